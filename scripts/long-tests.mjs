@@ -38,6 +38,7 @@ export const longTests = [
   'tests/integration/test/rolling-upgrade.test.ts',
   'tests/integration/test/runtime-soak.test.ts',
   'tests/integration/test/sim-directed.test.ts',
+  'tests/integration/test/sim-durable.test.ts',
   'tests/integration/test/sim-files.test.ts',
   'tests/integration/test/sim-kv-files.test.ts',
   'tests/integration/test/sim-kv-moves.test.ts',

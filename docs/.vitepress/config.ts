@@ -42,6 +42,7 @@ const GUIDES = [
   'lost-majority',
   'move-to-etcd',
   'test-your-state-machine',
+  'durable-state',
 ]
 
 function guideOrder({ link = '' }: DefaultTheme.SidebarItem): string {

@@ -43,3 +43,33 @@ export interface StateMachine {
   /** Replaces the state by what a snapshot of any replica holds. If it throws, the replica stops. */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
 }
+
+/**
+ * A state machine that keeps its state in files of its own. The log is truncated after a `flush`, without a copy of the
+ * state; `snapshot` is called only when another replica needs one, or for `Replica.takeSnapshot`.
+ *
+ * Contract. After any crash the state must be exactly the one at `appliedIndex`; later commands are applied again. After
+ * a crash between the start of `restore` and the end of the `flush` that follows it, that may be the old state, the new
+ * one, or the empty one at index 0. `flush`, `restore` and the reading of a snapshot never overlap each other.
+ */
+export interface DurableStateMachine extends StateMachine {
+  /** Declares that the state machine follows this contract. */
+  readonly snapshots: 'on-demand'
+  /**
+   * The index of the recovered state, read once when the replica starts: that of the last completed `flush`, or of a
+   * later command or `flush`. 0 for an empty state.
+   */
+  readonly appliedIndex: LogIndex
+  /**
+   * Makes the current state durable. It is called between two calls of `apply`, which continue before it resolves. If it
+   * throws, the replica stops.
+   *
+   * @param index - the index of the current state. It may exceed that of the last command, as a log has other entries too.
+   */
+  flush(index: LogIndex): MaybePromise<void>
+}
+
+/** Whether a state machine declares that it is a {@link DurableStateMachine}. */
+export function isDurableStateMachine(machine: StateMachine): machine is DurableStateMachine {
+  return (machine as Partial<DurableStateMachine>).snapshots === 'on-demand'
+}

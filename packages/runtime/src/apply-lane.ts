@@ -11,6 +11,7 @@ import type {
   StateMachine,
 } from '@quorate/core'
 import { assert, entryBytes, QuorateError } from '@quorate/core'
+import { restoreState } from './checkpoint.ts'
 import type { Origin } from './envelope.ts'
 import { unwrapCommand } from './envelope.ts'
 import type { Meters } from './metrics.ts'
@@ -227,7 +228,7 @@ export class ApplyLane {
   }
 
   #restore(snapshot: SnapshotMeta, bytes: AsyncIterable<Uint8Array>): Promise<void> {
-    return this.#stateMachine.restore(bytes).then(
+    return restoreState(this.#stateMachine, snapshot, bytes).then(
       () => {
         if (this.#stopped) return
         this.appliedIndex = snapshot.index

@@ -17,9 +17,11 @@ import type {
   SnapshotPosition,
   StateMachine,
 } from '@quorate/core'
-import { QuorateError as Failure } from '@quorate/core'
+import { isDurableStateMachine, QuorateError as Failure } from '@quorate/core'
 import type { ApplyLaneHandlers } from './apply-lane.ts'
 import { ApplyLane } from './apply-lane.ts'
+import type { CheckpointerContext } from './checkpointer.ts'
+import { Checkpointer } from './checkpointer.ts'
 import type { Origin } from './envelope.ts'
 import { Exclusive } from './exclusive.ts'
 import { Gates } from './gates.ts'
@@ -28,7 +30,6 @@ import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-repli
 import { readBack } from './read-back.ts'
 import type { SnapshotFetcher } from './snapshot-exchange.ts'
 import { createSnapshotFetcher } from './snapshot-exchange.ts'
-import type { SnapshotTakerContext } from './snapshot-taker.ts'
 import { SnapshotTaker } from './snapshot-taker.ts'
 import type { StorageLaneHandlers } from './storage-lane.ts'
 import { StorageLane } from './storage-lane.ts'
@@ -59,7 +60,7 @@ export interface CoreDriverOwner extends HostedReplica {
 // A host may have thousands of these, most of them idle: what only a busy one needs is made when it
 // is needed first, and lanes call this object instead of functions made for them.
 export class CoreDriver
-  implements Sleeper, ApplyLaneHandlers, StorageLaneHandlers, SnapshotTakerContext
+  implements Sleeper, ApplyLaneHandlers, StorageLaneHandlers, CheckpointerContext
 {
   readonly group: GroupId
   readonly log: LogStorage
@@ -70,6 +71,8 @@ export class CoreDriver
   running = true
   /** Index of the snapshot that was installed last. */
   installedIndex: LogIndex = 0
+  /** Only for a durable state machine. */
+  readonly checkpointer: Checkpointer | undefined
   readonly #context: ReplicaContext
   readonly #owner: CoreDriverOwner
   readonly #core: ConsensusCore
@@ -105,7 +108,12 @@ export class CoreDriver
     this.#random = random
     this.#apply = new ApplyLane(context, options.stateMachine, appliedIndex, this)
     this.#storage = new StorageLane(log, context.clock, this)
-    this.#taker = new SnapshotTaker(context, this, options.snapshots ?? DEFAULT_POLICY, newest)
+    let policy = options.snapshots ?? DEFAULT_POLICY
+    if (isDurableStateMachine(this.stateMachine)) {
+      this.checkpointer = new Checkpointer(context.clock, this, this.stateMachine, policy, newest)
+      policy = { ...policy, everyBytes: Infinity, everyEntries: Infinity }
+    }
+    this.#taker = new SnapshotTaker(context, this, policy, newest?.index ?? 0)
   }
 
   get wakeAt(): number {
@@ -182,18 +190,29 @@ export class CoreDriver
     return index
   }
 
+  /** Takes a snapshot that a peer needs, unless one is being taken. */
+  orderSnapshot(): void {
+    this.#taker.take().catch((error) => this.onSnapshotFailed(error))
+  }
+
   /** No input reaches the core from now on, and nothing leaves it. */
   stop(cause: QuorateError): void {
     this.running = false
     this.#context.ticker.remove(this)
     this.#taker.stop()
+    this.checkpointer?.stop()
     this.#storage.close(cause)
     this.#gates.clear()
   }
 
   /** Resolves once state machine and log are idle and the log is closed. */
   async close(): Promise<void> {
-    await Promise.all([this.#apply.close(), this.#fetcher?.close(), this.#taker.close()])
+    await Promise.all([
+      this.#apply.close(),
+      this.#fetcher?.close(),
+      this.#taker.close(),
+      this.checkpointer?.close(),
+    ])
     await this.log.close()
   }
 
@@ -202,11 +221,13 @@ export class CoreDriver
     if (effects.persist !== undefined) this.#storage.write(effects.persist)
     this.#send(effects.send)
     if (effects.sendAfterPersist.length > 0) this.#gate(effects.sendAfterPersist)
+    if (effects.persist?.snapshot !== undefined)
+      this.checkpointer?.recorded(effects.persist.snapshot)
     if (effects.install !== undefined) this.#install(effects.install)
     this.#apply.apply(effects.apply)
     this.#owner.onAnswers(effects)
     if (effects.fetchSnapshot !== undefined) this.#fetcherOf().want(effects.fetchSnapshot)
-    if (effects.takeSnapshot) this.#taker.take().catch((error) => this.onSnapshotFailed(error))
+    if (effects.takeSnapshot) this.orderSnapshot()
     for (const request of effects.readEntries) this.#readEntries(request)
     if (effects.statusChanged) this.#owner.onStatusChanged()
   }
@@ -268,6 +289,7 @@ export class CoreDriver
     this.drive({ type: 'applied', index })
     this.#owner.onApplied(index)
     this.#taker.applied(entries, bytes)
+    this.checkpointer?.applied(entries, bytes)
   }
 
   /** The apply lane: the state machine was restored. */

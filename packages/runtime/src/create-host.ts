@@ -158,7 +158,15 @@ class RunningHost implements Host {
     this.#outbox = createOutbox(turns, limits, options.transport, this.#meters)
     this.#calls = new Calls({ id, clock, limits, logger, meters: this.#meters }, this.#outbox)
     this.#ticker = createTicker(clock, TICK_GRID_MS, this.#meters.stallSeconds)
-    this.#snapshots = createSnapshotServer(clock, limits, (group) => this.#replicas.get(group)?.log)
+    this.#snapshots = createSnapshotServer(
+      clock,
+      limits,
+      (from, { group, id: snapshot, offset }) => {
+        const replica = this.#replicas.get(group)
+        replica?.snapshotRequested(from, snapshot, offset)
+        return replica?.log
+      },
+    )
     this.#context = {
       id,
       clock,

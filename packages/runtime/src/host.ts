@@ -85,7 +85,7 @@ export interface ReplicaOptions {
   readonly snapshots?: SnapshotPolicy | undefined
 }
 
-/** When a replica takes a snapshot of its state machine and drops the log before it. */
+/** When a replica takes a snapshot of its state machine and drops the log before it. A `DurableStateMachine` is flushed instead. */
 export interface SnapshotPolicy {
   /** After this many applied payload bytes. Default 67,108,864 (64 MiB). */
   readonly everyBytes?: number | undefined

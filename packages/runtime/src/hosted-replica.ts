@@ -15,6 +15,7 @@ import type {
   QuorateError,
   Random,
   Replica,
+  SnapshotMeta,
   Tracer,
 } from '@quorate/core'
 import type { Calls } from './calls.ts'
@@ -74,8 +75,8 @@ export interface ReplicaStart {
   readonly random: Random
   /** What the state machine contains. */
   readonly appliedIndex: LogIndex
-  /** The index of its newest snapshot. */
-  readonly newest: LogIndex
+  /** Its newest snapshot. */
+  readonly newest: SnapshotMeta | undefined
 }
 
 /** A replica as its host sees it. */
@@ -89,6 +90,8 @@ export interface HostedReplica extends Replica {
   readonly failure: QuorateError | undefined
   /** Whether its disk is full and refuses writes. */
   readonly full: boolean
+  /** A peer requests a chunk of a snapshot; throws `SNAPSHOT_UNAVAILABLE` for one that is not to be sent. */
+  snapshotRequested(from: NodeId, id: string, offset: number): void
   /** Handles a message from a member's host. */
   receive(from: NodeId, message: unknown): void
   /** A connection to a host was made or lost. */

@@ -1,6 +1,7 @@
 // How a replica starts: what storage holds becomes a core and a state machine that agree.
-import type { LogStorage } from '@quorate/core'
-import { membershipOf } from '@quorate/core'
+import type { LogStorage, SnapshotMeta, StateMachine } from '@quorate/core'
+import { isDurableStateMachine, membershipOf, QuorateError } from '@quorate/core'
+import { isCheckpoint, restoreState } from './checkpoint.ts'
 import type { ReplicaOptions } from './host.ts'
 import type { HostedReplica, ReplicaContext } from './hosted-replica.ts'
 import { RunningReplica } from './replica.ts'
@@ -15,8 +16,9 @@ export async function openReplica(
   const recovered = await log.load({ tailBytesMax: context.limits.logWindowBytesMax })
   let appliedIndex = stateMachine.appliedIndex ?? 0
   const { snapshot } = recovered
+  checkDurable(options.group, stateMachine, snapshot)
   if (snapshot !== undefined && appliedIndex < snapshot.index) {
-    await stateMachine.restore(log.readSnapshot(snapshot.id))
+    await restoreState(stateMachine, snapshot, log.readSnapshot(snapshot.id))
     appliedIndex = snapshot.index
   }
   const random = context.incarnation(options.group)
@@ -31,8 +33,42 @@ export async function openReplica(
     limits: context.limits,
     tracer: context.tracer,
   })
-  const newest = snapshot?.index ?? 0
-  const replica = new RunningReplica(context, options, { log, core, random, appliedIndex, newest })
+  const replica = new RunningReplica(context, options, {
+    log,
+    core,
+    random,
+    appliedIndex,
+    newest: snapshot,
+  })
   replica.start()
   return replica
+}
+
+/** A checkpoint holds no state, so the state machine must have it. */
+function checkDurable(
+  group: string,
+  machine: StateMachine,
+  snapshot: SnapshotMeta | undefined,
+): void {
+  const isDurable = isDurableStateMachine(machine)
+  if (
+    isDurable &&
+    (typeof machine.flush !== 'function' || !Number.isSafeInteger(machine.appliedIndex))
+  ) {
+    throw new TypeError(
+      "a state machine with snapshots: 'on-demand' needs flush() and appliedIndex",
+    )
+  }
+  if (snapshot === undefined || !isCheckpoint(snapshot.id)) return
+  if (!isDurable) {
+    throw new QuorateError(
+      'INVALID_OPTIONS',
+      `the state of group "${group}" is in the files of a durable state machine; start with that one, and call takeSnapshot() before changing to another`,
+    )
+  }
+  if (machine.appliedIndex > snapshot.index) return
+  throw new QuorateError(
+    'STORAGE_CORRUPT',
+    `the state machine of group "${group}" is at index ${machine.appliedIndex}, but had flushed beyond ${snapshot.index}; put its files back, or delete all data of this host and let it rejoin`,
+  )
 }

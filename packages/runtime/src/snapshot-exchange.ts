@@ -16,6 +16,7 @@ import type {
 } from '@quorate/core'
 import { ByteReader, ByteWriter, isQuorateError, QuorateError } from '@quorate/core'
 import type { Calls } from './calls.ts'
+import { isCheckpoint } from './checkpoint.ts'
 import type { Meters } from './metrics.ts'
 import { pause } from './waiting.ts'
 
@@ -74,11 +75,11 @@ export interface SnapshotServer {
   close(): Promise<void>
 }
 
-/** Makes the server of a host; `logOf` finds the log of a group that it holds. */
+/** Makes the server of a host; `logOf` finds the log that answers a request. */
 export function createSnapshotServer(
   clock: Clock,
   limits: Limits,
-  logOf: (group: GroupId) => LogStorage | undefined,
+  logOf: (from: NodeId, request: ChunkRequest) => LogStorage | undefined,
 ): SnapshotServer {
   // Chunks are requested in order: an open reader for each transfer saves a seek for each chunk.
   const readers = new Map<string, OpenReader>()
@@ -126,7 +127,7 @@ export function createSnapshotServer(
       if (bytes > limits.snapshotChunkBytes * 4) {
         throw new QuorateError('LIMIT_EXCEEDED', `a chunk of ${bytes} bytes was asked for`)
       }
-      const log = logOf(group)
+      const log = logOf(from, { group, id, offset, bytes })
       if (log === undefined)
         throw new QuorateError('SNAPSHOT_UNAVAILABLE', `no replica of group "${group}" here`)
       const key = `${from}/${group}/${id}`
@@ -246,7 +247,8 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     try {
       for (let round = 0; round < ROUNDS_MAX && !signal.aborted; round++) {
         const before = writer.offset
-        const from = wish?.from ?? []
+        // A request for a checkpoint makes the donor write a full snapshot: one donor is enough.
+        const from = wish?.from.slice(0, isCheckpoint(meta.id) ? 1 : undefined) ?? []
         let gone = false
         for (const donor of from) {
           try {

@@ -50,6 +50,20 @@ interface Captured {
   readonly chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 }
 
+/** Whether a policy requires a snapshot after this much was applied. */
+export function isSnapshotDue(policy: SnapshotPolicy, entries: number, bytes: number): boolean {
+  const { everyBytes = 67_108_864, everyEntries = 100_000 } = policy
+  return entries >= everyEntries || bytes >= everyBytes
+}
+
+/** The last entry that a policy drops after a snapshot at `index`. */
+export function compactionIndex(
+  { keepEntries = 1_000 }: SnapshotPolicy,
+  index: LogIndex,
+): LogIndex {
+  return Math.max(0, index - keepEntries)
+}
+
 /** Takes the snapshots of one replica. */
 export class SnapshotTaker {
   readonly #host: SnapshotTakerHost
@@ -82,8 +96,7 @@ export class SnapshotTaker {
     this.#entriesSince += entries
     this.#bytesSince += bytes
     if (this.#closed || this.#taking !== undefined) return
-    const { everyBytes = 67_108_864, everyEntries = 100_000 } = this.#policy
-    const isDue = this.#entriesSince >= everyEntries || this.#bytesSince >= everyBytes
+    const isDue = isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince)
     if (!isDue && !this.#isFirstDue) return
     this.#isFirstDue = false
     this.take().catch((error: unknown) => this.#context.onSnapshotFailed(error))
@@ -155,8 +168,7 @@ export class SnapshotTaker {
       const { meters, clock } = this.#host
       meters.snapshotBytesTaken.add(snapshot.sizeBytes)
       meters.snapshotSecondsTaken.record((clock.now() - started) / 1_000)
-      const { keepEntries = 1_000 } = this.#policy
-      this.#context.onSnapshotTaken(snapshot, Math.max(0, snapshot.index - keepEntries))
+      this.#context.onSnapshotTaken(snapshot, compactionIndex(this.#policy, snapshot.index))
       return snapshot.index
     } finally {
       await writer.close()

@@ -13,10 +13,13 @@ import type { CrashFs } from '../fs/crash-fs.ts'
 import { crashFs } from '../fs/crash-fs.ts'
 import type { RotMode } from '../fs/rot.ts'
 import { DiskImage } from './disk-image.ts'
+import type { DiskStep } from './machine-storage.ts'
 import { exponential } from './network.ts'
 
 /** A device that has not answered for this long is reset, and then answers. */
 const WRITE_MS_MAX = 5_000
+/** The time of a step in the page cache, in milliseconds: only a sync waits for the device. */
+const STEP_MS = 0.05
 /** Files can grow without limit on a disk that is not full. */
 const ROOM_BYTES = 1e12
 
@@ -82,6 +85,8 @@ export class SimDisk {
   slowness = 1
   /** The files on it, where a storage of files is used. */
   readonly fs: CrashFs = crashFs()
+  /** The files of programs and state machines. */
+  readonly machineFs: CrashFs = crashFs()
   #full = false
   /** Whether a storage of files is on it: then it is files that rot. */
   usesFiles = false
@@ -118,6 +123,7 @@ export class SimDisk {
   wipe(): void {
     this.groups.clear()
     this.fs.wipe()
+    this.machineFs.wipe()
     this.rotten = false
   }
 
@@ -127,6 +133,11 @@ export class SimDisk {
     const stretch = this.#random.fraction() < stall ? 100 : 1
     const drawn = exponential(this.#random, writeMeanMs) * stretch * this.slowness
     return writeMinMs + Math.min(drawn, WRITE_MS_MAX)
+  }
+
+  /** How long a step on a file takes, in milliseconds. */
+  stepMs(step: DiskStep): number {
+    return step === 'sync' ? this.writeMs() : STEP_MS
   }
 
   /** Makes writes durable, in order. */

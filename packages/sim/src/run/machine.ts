@@ -42,10 +42,11 @@ function placed(index: LogIndex, result: Uint8Array): Uint8Array {
 export class WatchedMachine implements StateMachine {
   readonly #inner: StateMachine
   readonly #onApplied: OnApplied
-  #index: LogIndex = 0
+  #index: LogIndex
 
-  /** Wraps `inner`, which must be new. */
-  constructor(inner: StateMachine, onApplied: OnApplied) {
+  /** Wraps `inner`, whose last command is at `index`. */
+  constructor(inner: StateMachine, onApplied: OnApplied, index: LogIndex = 0) {
+    this.#index = index
     this.#inner = inner
     this.#onApplied = onApplied
   }

@@ -2,6 +2,8 @@
 // cluster, the kinds of faults, and their strength.
 import type {
   ConsensusFactory,
+  DurableStateMachine,
+  GroupId,
   Limits,
   NodeId,
   Random,
@@ -13,6 +15,7 @@ import type { Promises } from '../model/history.ts'
 import type { DiskFaults } from './disk.ts'
 import type { Fault, FaultKind } from './faults.ts'
 import { drawPlan, faultKinds } from './faults.ts'
+import type { MachineFiles } from './machine-files.ts'
 import type { StorageFactory } from './machine-storage.ts'
 import type { NetworkFaults } from './network.ts'
 import type { OperationRecord } from './oracle.ts'
@@ -37,6 +40,13 @@ export interface SimulateOptions {
   readonly consensus: ConsensusFactory | ((random: Random) => ConsensusFactory)
   /** Makes the state machine of one replica: a new one at each start, and one as the reference. */
   readonly stateMachine: () => StateMachine
+  /**
+   * Opens the state machine of one replica from the files of its host, at each start. `stateMachine` is then only the
+   * reference in memory, whose results it must give, and `canonicalSnapshots` has no effect. Default: none.
+   */
+  readonly durableStateMachine?:
+    | ((files: MachineFiles, group: GroupId) => Promise<DurableStateMachine>)
+    | undefined
   /** What the clients do. */
   readonly workload: Workload
   /** Decides everything: an integer from 0 to 2^32 − 1. */

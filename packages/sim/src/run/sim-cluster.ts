@@ -22,6 +22,7 @@ import type { Fault, FaultKind } from './faults.ts'
 import { GroupWatch } from './group-watch.ts'
 import type { HostScope } from './host-clock.ts'
 import { HostOscillator, hostClock } from './host-clock.ts'
+import type { MachineFiles } from './machine-files.ts'
 import type { StorageFactory } from './machine-storage.ts'
 import { Nemesis } from './nemesis.ts'
 import type { NetworkCounts, NetworkFaults } from './network.ts'
@@ -66,7 +67,7 @@ export interface SimClusterOptions {
   /** The hosts. They are down until they are started. */
   readonly hosts: readonly NodeId[]
   /** Runs at each start of a host; the host is up once it has resolved. */
-  readonly program: (host: Host, start: HostStart) => Promise<void>
+  readonly program: (host: Host, start: HostStart, files: MachineFiles) => Promise<void>
   /** The groups that faults aimed at a leader or a group mean; the first counts for leaders. */
   readonly groups?: readonly GroupId[] | undefined
   /** What the algorithm promises. Default: everything. */
@@ -170,7 +171,8 @@ export interface SimCluster {
   /** Breaks all connections of clients to a host, which may dial again. */
   resetClients(host: NodeId): void
   /**
-   * Compares the state machines of replicas that have applied equally much, byte for byte.
+   * Compares the state machines of replicas that have applied equally much, byte for byte. Durable state
+   * machines are left out: reading their files takes simulated time.
    *
    * @throws InvariantViolation `state-machine-safety`
    */
@@ -374,7 +376,7 @@ class Cluster implements SimCluster {
       const first = new Map<number, { readonly id: NodeId; readonly text: string }>()
       for (const [id, { machines }] of this.#known) {
         const machine = machines.get(group)
-        if (machine?.index === undefined) continue
+        if (machine?.index === undefined || machine.snapshots === 'on-demand') continue
         const { index } = machine
         let text = ''
         for await (const chunk of machine.snapshot()) text += chunk.join()
@@ -416,7 +418,7 @@ class Cluster implements SimCluster {
       storage: this.#options.storage,
       groups: [],
       snapshots: { everyEntries: 0, keepEntries: 0 },
-      program: (running) => this.#program(known, running),
+      program: (running, files) => this.#program(known, running, files),
       randomOf: (start) => root.fork(`host/${id}/${start}`),
       consensusOf: noGroups,
       machineOf: noGroups,
@@ -438,11 +440,11 @@ class Cluster implements SimCluster {
     return known
   }
 
-  async #program(known: Known, running: Host): Promise<void> {
+  async #program(known: Known, running: Host, files: MachineFiles): Promise<void> {
     const { id, scope } = known.host
     if (scope === undefined) return
     const listener = this.#clients.listener(id, scope)
-    await this.#options.program(watchedHost(running, known), { listener })
+    await this.#options.program(watchedHost(running, known), { listener }, files)
   }
 
   #diskWatcher(dropped: Set<GroupId>): DiskWatcher {

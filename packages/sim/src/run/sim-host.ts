@@ -19,6 +19,7 @@ import type { SimDisk } from './disk.ts'
 import type { DiskImage } from './disk-image.ts'
 import type { HostOscillator, HostScope } from './host-clock.ts'
 import { hostClock } from './host-clock.ts'
+import type { MachineFiles } from './machine-files.ts'
 import type { MachineStorage, StorageFactory } from './machine-storage.ts'
 import type { SimNetwork } from './network.ts'
 import { SimStorage } from './storage.ts'
@@ -40,13 +41,13 @@ export interface SimHostContext {
   /** When replicas take snapshots. */
   readonly snapshots: { readonly everyEntries: number; readonly keepEntries: number }
   /** What runs on it besides the groups; it is up once this has resolved. Default: nothing. */
-  readonly program?: ((host: Host) => Promise<void>) | undefined
+  readonly program?: ((host: Host, files: MachineFiles) => Promise<void>) | undefined
   /** The randomness of one start. */
   randomOf(start: number): Random
   /** The algorithm of one group, watched. */
   consensusOf(group: string): ConsensusFactory
   /** A new state machine for one group. */
-  machineOf(group: string): StateMachine
+  machineOf(group: string, files: MachineFiles): StateMachine | Promise<StateMachine>
   /** Where events and marks go. */
   readonly tracer: Tracer
   /** Where log lines go. */
@@ -179,6 +180,9 @@ export class SimHost {
     this.#process = undefined
     process.over = true
     process.storage?.crash(power)
+    const { machineFs } = this.disk
+    if (power) machineFs.losePower(this.#context.randomOf(this.starts).fork('machine-files'))
+    else machineFs.endProcess()
     this.#context.network.drop(this.id, process)
   }
 
@@ -269,16 +273,24 @@ export class SimHost {
     host.on('replicaFailed', ({ error }) => {
       if (!process.over) this.#context.onFailed(error)
     })
+    const files: MachineFiles = {
+      fs: this.disk.machineFs,
+      pace: (step) =>
+        new Promise((resolve) =>
+          timeline.after(this.disk.stepMs(step), () => process.enter(resolve)),
+        ),
+    }
     for (const group of groups) {
+      const machine = this.#context.machineOf(group, files)
       await host.createReplica({
         group,
         consensus: this.#context.consensusOf(group),
-        stateMachine: this.#context.machineOf(group),
+        stateMachine: machine instanceof Promise ? await machine : machine,
         members: members === undefined ? undefined : { voters: members },
         snapshots,
       })
     }
-    await program?.(host)
+    await program?.(host, files)
     process.host = host
   }
 }

@@ -15,9 +15,12 @@ import { InvariantViolation } from '../model/violation.ts'
 import { Clients, PROBE } from './clients.ts'
 import type { DiskWatcher } from './disk.ts'
 import { SimDisk } from './disk.ts'
+import { Reference, WatchedDurableMachine } from './durable-machine.ts'
 import type { FaultKind } from './faults.ts'
 import { GroupWatch } from './group-watch.ts'
 import { HostOscillator } from './host-clock.ts'
+import type { MachineFiles } from './machine-files.ts'
+import type { OnApplied } from './machine.ts'
 import { WatchedMachine } from './machine.ts'
 import type { NetworkCounts } from './network.ts'
 import { SimNetwork } from './network.ts'
@@ -97,6 +100,7 @@ class Simulation {
   readonly #applied = new Map<string, Map<number, AppliedCommand>>()
   readonly #marks = new Map<string, number>()
   readonly #machines = new Map<string, WatchedMachine>()
+  readonly #references = new Map<string, Reference>()
   readonly #clients: Clients
   readonly #nemesis: Nemesis
   readonly #recorder: Recorder | undefined
@@ -192,7 +196,7 @@ class Simulation {
         randomOf: (start) => root.fork(`host/${id}/${start}`),
         consensusOf: (group) =>
           watchedConsensus(this.#setup.consensus, (init) => this.#watch(group).watcherOf(init)),
-        machineOf: (group) => this.#machine(id, group),
+        machineOf: (group, files) => this.#machine(id, group, files),
         tracer: this.#tracer(id),
         logger: this.#recorder?.logger(id) ?? silentLogger,
         onUp: () => this.#recorder?.up(id),
@@ -224,9 +228,30 @@ class Simulation {
     return this.#watches.get(group) as GroupWatch
   }
 
-  #machine(id: NodeId, group: string): WatchedMachine {
+  #machine(
+    id: NodeId,
+    group: string,
+    files: MachineFiles,
+  ): WatchedMachine | Promise<WatchedMachine> {
+    const { stateMachine, durableStateMachine } = this.#options
+    const onApplied = this.#onApplied(id, group)
+    if (durableStateMachine === undefined) {
+      const machine = new WatchedMachine(stateMachine(), onApplied)
+      this.#machines.set(`${id}/${group}`, machine)
+      return machine
+    }
+    const reference =
+      this.#references.get(group) ??
+      new Reference(new WatchedMachine(stateMachine(), this.#onApplied('reference', group)))
+    this.#references.set(group, reference)
+    return durableStateMachine(files, group).then(
+      (inner) => new WatchedDurableMachine(inner, reference, onApplied),
+    )
+  }
+
+  #onApplied(id: NodeId, group: string): OnApplied {
     const log = this.#applied.get(group) as Map<number, AppliedCommand>
-    const machine = new WatchedMachine(this.#options.stateMachine(), (index, attempt, result) => {
+    return (index, attempt, result) => {
       try {
         this.#watch(group).applied(id, index, result)
       } catch (error) {
@@ -234,9 +259,7 @@ class Simulation {
         throw error
       }
       if (!log.has(index)) log.set(index, { ...attempt, result })
-    })
-    this.#machines.set(`${id}/${group}`, machine)
-    return machine
+    }
   }
 
   #tracer(id: NodeId): Tracer {

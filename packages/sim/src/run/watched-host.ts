@@ -9,6 +9,7 @@ import type {
   Replica,
   StateMachine,
 } from '@quorate/core'
+import { isDurableStateMachine } from '@quorate/core'
 import type { Host, ReplicaOptions } from '@quorate/runtime'
 import { InvariantViolation, hold } from '../model/violation.ts'
 import type { GroupWatch } from './group-watch.ts'
@@ -86,6 +87,14 @@ export class WatchedState implements StateMachine {
 
   get appliedIndex(): LogIndex | undefined {
     return this.#inner.appliedIndex
+  }
+
+  get snapshots(): 'on-demand' | undefined {
+    return isDurableStateMachine(this.#inner) ? 'on-demand' : undefined
+  }
+
+  async flush(index: LogIndex): Promise<void> {
+    if (isDurableStateMachine(this.#inner)) await this.#inner.flush(index)
   }
 
   apply(commands: readonly Command[]): Promise<readonly Uint8Array[]> | readonly Uint8Array[] {

@@ -20,9 +20,6 @@ import type { DiskStep, MachineStorage, StorageFactory } from './machine-storage
 import type { Timeline } from './timeline.ts'
 import { WatchedLog } from './watched-log.ts'
 
-/** The time of a step in the page cache, in milliseconds: only a sync waits for the device. */
-const STEP_MS = 0.05
-
 /** What a watched storage is made with. */
 export interface WatchedStorageContext {
   readonly timeline: Timeline
@@ -128,7 +125,7 @@ export class WatchedStorage implements MachineStorage {
 
   #pace(step: DiskStep): Promise<void> {
     const { timeline, scope, disk } = this.#context
-    const ms = step === 'sync' ? disk.writeMs() : STEP_MS
+    const ms = disk.stepMs(step)
     return new Promise((resolve) => timeline.after(ms, () => scope.enter(resolve)))
   }
 }

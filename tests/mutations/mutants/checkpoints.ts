@@ -1,0 +1,32 @@
+// Wrong handling of durable state machines: logs that are truncated too early, and transfers that never end.
+import type { Mutant } from '../src/mutant.ts'
+
+const checkpointer = 'packages/runtime/src/checkpointer.ts'
+const file = 'tests/integration/test/sim-durable.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'checkpoints-before-flush',
+    file: checkpointer,
+    find: 'await this.#machine.flush(current.index)',
+    replace: '',
+    breaks: 'The log is truncated only after the state is durable.',
+    killedBy: [{ file, name: 'is copied only when a follower needs it' }],
+  },
+  {
+    id: 'checkpoints-during-transfer',
+    file: checkpointer,
+    find: 'hold.until = now + HOLD_MS + (now - hold.since)',
+    replace: '',
+    breaks: 'A follower of a busy group catches up after one transfer.',
+    killedBy: [{ file, name: 'completes a slow transfer' }],
+  },
+  {
+    id: 'checkpoints-sent',
+    file: checkpointer,
+    find: 'if (isCheckpoint(id)) {',
+    replace: 'if (isCheckpoint(from)) {',
+    breaks: 'A checkpoint is never restored as if it held state.',
+    killedBy: [{ file, name: 'is copied only when a follower needs it' }],
+  },
+]
