@@ -69,8 +69,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-locks-first-permit-alone',
     file: contender,
-    find: '!held.some((one) => one.key === key))[before]',
-    replace: 'held.length >= 0 || key === this.#key)[before]',
+    find: '!taken.has(key)).slice(before)',
+    replace: '!taken.has(key) && key === this.#key).slice(before)',
     breaks: 'A semaphore has as many holders as permits.',
     killedBy: [{ file: semaphores, name: 'as many holders as permits' }],
   },

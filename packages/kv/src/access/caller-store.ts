@@ -79,6 +79,10 @@ class CheckedRouter implements Router {
     return this.#router.clock
   }
 
+  get closed(): AbortSignal {
+    return this.#router.closed
+  }
+
   get calls(): number {
     return this.#router.calls
   }

@@ -31,7 +31,7 @@ interface Shared extends EngineRouterContext {
   readonly feeds: Feeds
   /** How many calls are under way. */
   calls: number
-  closed: boolean
+  readonly closing: AbortController
 }
 
 /** A router with one shard, which is an engine. */
@@ -54,8 +54,12 @@ export class EngineRouter implements Router {
     this.#shared =
       'feeds' in context
         ? context
-        : { ...context, feeds: new Feeds(engine, clock), calls: 0, closed: false }
+        : { ...context, feeds: new Feeds(engine, clock), calls: 0, closing: new AbortController() }
     this.#isSteady = isSteady
+  }
+
+  get closed(): AbortSignal {
+    return this.#shared.closing.signal
   }
 
   get calls(): number {
@@ -147,7 +151,7 @@ export class EngineRouter implements Router {
   }
 
   close(): void {
-    this.#shared.closed = true
+    this.#shared.closing.abort()
     this.#shared.feeds.close()
   }
 
@@ -155,7 +159,7 @@ export class EngineRouter implements Router {
     checkTimeout(options.timeoutMs)
     const shared = this.#shared
     const { callsMax } = shared
-    if (shared.closed) throw new QuorateError('CLOSED', 'the store is closed')
+    if (this.closed.aborted) throw new QuorateError('CLOSED', 'the store is closed')
     if (shared.calls >= callsMax) {
       const message = `more than ${callsMax} calls are under way`
       throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })

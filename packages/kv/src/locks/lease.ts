@@ -1,6 +1,6 @@
 // Keys that live as long as their owner: a lease gives them a lifetime and renews it, those of each shard
 // together. The rule over shards is that of one key: without renewals each is gone after the lifetime.
-import { QuorateError, isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, Key, ShardId, Timer } from '@quorate/core'
 import { keyBytes, rawKey, valueBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
@@ -20,6 +20,8 @@ const GROUP_BYTES = 131_072
 export interface LeaseContext {
   readonly store: Pick<KvStore, 'put' | 'transact'>
   readonly clock: Clock
+  /** Aborted when the store is closed. */
+  readonly closed: AbortSignal
   readonly router: Pick<Router, 'shardOf'>
 }
 
@@ -33,6 +35,10 @@ interface Leased {
   version: number | undefined
   /** When the last write that was answered was sent. */
   sent: Moment
+  /** The last renewal, which may still be in flight. */
+  renewal?: Promise<unknown>
+  /** Whether this lease has deleted the key. */
+  isDeleted?: boolean
 }
 
 /** Keys that are kept. */
@@ -42,9 +48,11 @@ export class KeptKeys implements Lease {
   readonly #keys = new Map<RawKey, Leased>()
   readonly #writes = new Set<Promise<unknown>>()
   readonly #lost = new AbortController()
+  readonly #onClosed = (): void => this.#lose('the store was closed')
   /** No key was last written before it: a put need not look at all of them. */
   #oldest: Moment
-  #timers: readonly Timer[] = []
+  #expiryTimer: Timer | undefined
+  #renewalTimer: Timer | undefined
   #hasEnded = false
   #failure: unknown
   #releasing: Promise<void> | undefined
@@ -54,6 +62,8 @@ export class KeptKeys implements Lease {
     this.#ttlMs = ttlMs
     this.#oldest = momentOf(context.clock)
     this.#later(ttlMs / 3)
+    if (context.closed.aborted) this.#onClosed()
+    else onAbort(context.closed, this.#onClosed)
   }
 
   get size(): number {
@@ -87,6 +97,7 @@ export class KeptKeys implements Lease {
       if ((this.#keys.get(raw)?.putAt ?? 0) < version) {
         this.#keys.set(raw, { ...leased, putAt: version, version })
         this.#oldest = earlier(this.#oldest, leased.sent)
+        this.#watchExpiry()
       }
       return result
     } finally {
@@ -99,9 +110,8 @@ export class KeptKeys implements Lease {
     const leased = this.#keys.get(raw)
     if (leased === undefined) return false
     await this.#write([leased], 'delete', options)
-    const wasKept = this.#keys.get(raw) === leased
-    if (wasKept) this.#keys.delete(raw)
-    return wasKept
+    if (this.#keys.get(raw) === leased) this.#keys.delete(raw)
+    return leased.isDeleted === true
   }
 
   release(): Promise<void> {
@@ -133,13 +143,19 @@ export class KeptKeys implements Lease {
   }
 
   #later(renewMs: number): void {
-    const { clock } = this.#context
     this.#findOldest()
-    for (const timer of this.#timers) timer.cancel()
-    this.#timers = [
-      clock.setTimer(this.#leftMs, () => this.#check()),
-      clock.setTimer(renewMs, () => this.#renew()),
-    ]
+    this.#watchExpiry()
+    this.#renewalTimer = this.#context.clock.setTimer(renewMs, () => this.#renew())
+  }
+
+  /** Sets the timer that aborts the signal before the oldest key can expire. */
+  #watchExpiry(): void {
+    this.#expiryTimer?.cancel()
+    if (this.#hasEnded) return
+    this.#expiryTimer = this.#context.clock.setTimer(Math.ceil(this.#leftMs), () => {
+      this.#check()
+      this.#watchExpiry()
+    })
   }
 
   #renew(): void {
@@ -153,7 +169,7 @@ export class KeptKeys implements Lease {
       },
       (error: unknown) => {
         this.#failure = error
-        if (isQuorateError(error, 'CLOSED')) return this.#lose('the store was closed')
+        if (isQuorateError(error, 'CLOSED')) return this.#onClosed()
         if (!this.#hasEnded) this.#later(RETRY_MS)
       },
     )
@@ -174,7 +190,9 @@ export class KeptKeys implements Lease {
 
   #end(): void {
     this.#hasEnded = true
-    for (const timer of this.#timers) timer.cancel()
+    offAbort(this.#context.closed, this.#onClosed)
+    this.#expiryTimer?.cancel()
+    this.#renewalTimer?.cancel()
   }
 
   async #writeAll(type: 'touch' | 'delete', options: CallOptions): Promise<void> {
@@ -183,7 +201,11 @@ export class KeptKeys implements Lease {
       type === 'touch' ? this.#context.clock.now() - this.#ttlMs / 6 : Number.POSITIVE_INFINITY
     const due = [...this.#keys.values()].filter(({ sent }) => sent.monotonicMs <= olderMs)
     const done = await Promise.allSettled(
-      this.#groups(due).map((group) => this.#write(group, type, options)),
+      this.#groups(due).map((group) => {
+        const writing = this.#write(group, type, options)
+        if (type === 'touch') for (const leased of group) leased.renewal = writing
+        return writing
+      }),
     )
     const failed = done.find((outcome) => outcome.status === 'rejected')
     if (failed !== undefined) throw failed.reason
@@ -226,18 +248,23 @@ export class KeptKeys implements Lease {
       const body = { if: conditions, do: group.map(step) }
       const { succeeded, version } = await this.#context.store.transact(body, options)
       if (succeeded) {
-        for (const leased of group) Object.assign(leased, { sent, version })
+        const written = type === 'touch' ? { sent, version } : { isDeleted: true }
+        for (const leased of group) Object.assign(leased, written)
         return
       }
     } catch (error) {
-      // A range was split between the keys; nothing has been written.
-      if (!isQuorateError(error, 'CROSS_SHARD')) {
+      if (group.length === 1 || !needsSmallerGroups(error)) {
         for (const leased of group) leased.version = undefined
         throw error
       }
     }
     const [first] = group
     if (group.length === 1 && first !== undefined) {
+      if (type === 'delete') {
+        // The version may be that of a concurrent renewal, and not of another caller.
+        await Promise.allSettled([first.renewal])
+        if (first.version !== conditions[0]?.version) return this.#write(group, type, options)
+      }
       const raw = rawKey(first.key)
       // Unless it was written again by this owner.
       if (this.#keys.get(raw) === first) this.#keys.delete(raw)
@@ -249,4 +276,10 @@ export class KeptKeys implements Lease {
       this.#write(group.slice(middle), type, options),
     ])
   }
+}
+
+/** Whether nothing was written because a range was split between the keys, or the command was too large. */
+function needsSmallerGroups(error: unknown): boolean {
+  if (isQuorateError(error, 'LIMIT_EXCEEDED')) return !error.retryable
+  return isQuorateError(error, 'CROSS_SHARD')
 }

@@ -15,6 +15,8 @@ const RETRY_MS = 100
 interface Finished {
   /** The period's number since 1970. */
   readonly period: number
+  /** The length of that period; absent in records of earlier releases. */
+  readonly periodMs?: number
   /** The fencing token of the run. */
   readonly fence: number
 }
@@ -40,11 +42,16 @@ type Records = Pick<KvOperations, 'get' | 'compareAndSet'>
 /** Whether a job has ended for its period, or a later one. */
 export async function hasEnded(
   store: Records,
-  { key, period }: PeriodJob,
+  job: PeriodJob,
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
-  const entry = await store.get(key, { signal })
-  return entry !== undefined && readFinished(entry.value).period >= period
+  const entry = await store.get(job.key, { signal })
+  return entry !== undefined && covers(readFinished(entry.value), job)
+}
+
+/** Compares the times at which periods begin, since a program may change their length. */
+function covers(finished: Finished, { period, periodMs }: PeriodJob): boolean {
+  return finished.period * (finished.periodMs ?? periodMs) >= period * periodMs
 }
 
 /**
@@ -53,17 +60,18 @@ export async function hasEnded(
  */
 export async function recordEnd(
   { store, clock }: { readonly store: Records; readonly clock: KeptKeyContext['clock'] },
-  { key, periodMs, period }: PeriodJob,
+  job: PeriodJob,
   lock: Pick<KeptKey, 'fence' | 'signal'>,
 ): Promise<void> {
+  const { key, periodMs, period } = job
   const { fence, signal } = lock
-  const value = JSON.stringify({ period, fence } satisfies Finished)
+  const value = JSON.stringify({ period, periodMs, fence } satisfies Finished)
   // A name that is no longer used leaves nothing behind.
   const ttlMs = Math.min(Number.MAX_SAFE_INTEGER, 2 * periodMs)
   for (;;) {
     try {
       const before = await store.get(key, { signal })
-      if (before !== undefined && readFinished(before.value).period >= period) return
+      if (before !== undefined && covers(readFinished(before.value), job)) return
       const expected = { version: before?.version ?? 0 }
       if ((await store.compareAndSet(key, expected, value, { ttlMs, signal })).swapped) return
     } catch (error) {

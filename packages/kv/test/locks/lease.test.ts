@@ -28,22 +28,27 @@ class Shards {
   readonly store: Operations<Uint8Array | string, Uint8Array>
   readonly context: LeaseContext
 
-  constructor() {
+  constructor(commandBytesMax = 1_000_000) {
     const router = {
       ranged: false,
       clock: this.clock,
       shardOf: (key: Uint8Array) => (key.at(-1) as number) % 2,
       transact: (shard: number, body: TransactionBody) => this.#transact(shard, body),
     } as unknown as Router
-    const context = { router, commandBytesMax: 1_000_000 } as unknown as OperationsContext
+    const context = { router, commandBytesMax } as unknown as OperationsContext
     this.store = new Operations(context, plainValues)
-    this.context = { store: this.store, clock: this.clock, router }
+    this.context = {
+      store: this.store,
+      clock: this.clock,
+      router,
+      closed: new AbortController().signal,
+    }
   }
 
   async #transact(shard: number, body: TransactionBody): Promise<DoneResult> {
     if (this.isDown[shard] === true) throw new QuorateError('TIMEOUT', 'no leader')
     const log = this.logs[shard] as Log
-    log.timeMs = START_MS + this.clock.time
+    log.timeMs = START_MS + Math.floor(this.clock.time)
     this.commands++
     const { success, ...rest } = body
     const result = log.run(this.sessions[shard] as number, ++this.#seq, success, rest)
@@ -166,10 +171,34 @@ it('counts the lifetime of a key from its put, however late the answer comes', a
   await shards.pass(0.7 * TTL_MS)
   answer()
   await late
-  expect(lease.signal.aborted).toBe(false)
+  // Read once, as a program does that passes it on: only a timer can abort it then.
+  const { signal } = lease
+  expect(signal.aborted).toBe(false)
   await shards.pass(0.2 * TTL_MS)
   expect(shards.held().size).toBe(1)
-  expect(lease.signal.aborted).toBe(true)
+  expect(signal.aborted).toBe(true)
+})
+
+it.each(['delete', 'release'])(
+  'removes a key by %s while its renewal is in flight',
+  async (call) => {
+    const shards = new Shards()
+    const lease = new KeptKeys(shards.context, TTL_MS)
+    await lease.put('k', 'v')
+    shards.clock.advance(TTL_MS / 2)
+    expect(shards.commands).toBe(2)
+    const result = await (call === 'delete' ? lease.delete('k') : lease.release())
+    expect(shards.held().size).toBe(0)
+    expect(result).not.toBe(false)
+  },
+)
+
+it('renews its keys in a store with a low limit on commands', async () => {
+  const shards = new Shards(4_096)
+  const lease = new KeptKeys(shards.context, TTL_MS)
+  for (let key = 0; key < 400; key++) await lease.put(`k${key}`, 'v')
+  await shards.pass(2 * TTL_MS)
+  expect(shards.held().size).toBe(400)
 })
 
 it('renews many keys with few commands', async () => {

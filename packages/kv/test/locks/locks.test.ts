@@ -2,11 +2,12 @@
 // ranges. Nobody sleeps: a test goes on when the store lets it.
 import { isQuorateError } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
 import type { ElectedLeader, Kv, KvClient, Lock } from '../../src/index.ts'
 import { testCluster } from '../support/cluster.ts'
 import type { TestCluster } from '../support/cluster.ts'
+import { countingClock } from '../support/counting-clock.ts'
 
 const members = ['a', 'b', 'c']
 
@@ -104,6 +105,21 @@ describe.each([
     expect(left).toEqual([])
   })
 
+  it('is handed from one waiting caller to the next without a conflicting write', async () => {
+    const first = await kv.lock('herd')
+    const writes = vi.spyOn(client, 'compareAndSet')
+    const all = Array.from({ length: 12 }, async () => {
+      await (await client.lock('herd', { ttlMs: 3_600_000 }))?.release()
+    })
+    await waiting('herd', all.length)
+    await first?.release()
+    await Promise.all(all)
+    const toHolder = writes.mock.calls.filter(([key]) => key === 'quorate.lock/{herd}/holder')
+    writes.mockRestore()
+    // One to acquire it and one to release it.
+    expect(toHolder).toHaveLength(2 * all.length)
+  })
+
   it('takes any text for a name, and keeps them apart', async () => {
     const names = ['a', 'a}', '{a', 'a}/holder', 'a/waiting/b', '%7B', '{', '\0', ' ', 'ä', '🔒']
     names.push('x'.repeat(256))
@@ -151,6 +167,20 @@ describe('locks and elections', () => {
       expect(signal.reason).toMatchObject({ code: 'ABORTED' })
       await lock.release()
     }
+  })
+
+  it('ends locks and leases when their store is closed, and leaves no timer', async () => {
+    const clock = countingClock()
+    const client = await connect({
+      addresses: ['client:a'],
+      dialer: cluster.network.dialer(),
+      clock,
+    })
+    const options = { ttlMs: 3_600_000 }
+    const held = [await client.lock('timers', options), await client.lease(options)]
+    await client.close()
+    expect(held.map((one) => one?.signal.aborted)).toEqual([true, true])
+    expect(clock.pending).toBe(0)
   })
 
   it('lets no newcomer overtake those who wait, also while nobody has the lock', async () => {

@@ -60,6 +60,14 @@ describe.each([
     expect(await kv.count({ prefix: 'quorate.semaphore/{three}/' })).toBe(0)
   })
 
+  it('gives all free permits to concurrent callers that do not wait', async () => {
+    const all = await Promise.all(
+      Array.from({ length: 10 }, () => client.semaphore('burst', { permits: 8, waitMs: 0 })),
+    )
+    expect(all.filter((permit) => permit !== undefined)).toHaveLength(8)
+    for (const permit of all) await permit?.release()
+  })
+
   it('serves waiting callers in the order of their arrival', async () => {
     const permits = 2
     const held = [
@@ -144,6 +152,21 @@ describe('a job that runs once in a period', () => {
     expect(await run(cluster.kv('b'), 'behind')).toBe(false)
     expect(runs.slice(1)).toEqual(['later'])
     await later.close()
+  })
+
+  it('is run after its period was made longer', async () => {
+    const HOUR_MS = 3_600_000
+    let hours = 23.5
+    await using client = await connect({
+      addresses: ['client:a'],
+      dialer: cluster.network.dialer(),
+      clock: { ...systemClock(), wallNow: () => hours * HOUR_MS },
+    })
+    const run = (periodMs: number): Promise<boolean> =>
+      client.oncePerPeriod('changed', { periodMs }, () => {})
+    expect([await run(HOUR_MS), await run(24 * HOUR_MS)]).toEqual([true, false])
+    hours++
+    expect([await run(24 * HOUR_MS), await run(24 * HOUR_MS)]).toEqual([true, false])
   })
 
   it('is run by the next caller where it fails', async () => {
