@@ -5,7 +5,7 @@ import { QuorateError } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import type { SimulateOptions } from '@quorate/sim'
 import { raft } from '@quorate/raft'
-import { hashRing } from '@quorate/ring'
+import { hashRing, redisSlotHash } from '@quorate/ring'
 import { fsStorage } from '@quorate/storage-fs'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
 import { memoryStorage } from '@quorate/storage-memory'
@@ -97,8 +97,10 @@ export function placement(
   members: readonly NodeId[],
   shards: number,
   replicas: number,
+  redisSlots: boolean = false,
 ): Partitioner {
-  return hashRing({ members: [...members], shards, replicas })
+  const hash = redisSlots ? redisSlotHash : undefined
+  return hashRing({ members: [...members], shards, replicas, hash })
 }
 
 /**

@@ -38,6 +38,15 @@ describe('ioredis', () => {
     await redis.quit()
   })
 
+  it('watches a limited number of keys', async () => {
+    const redis = new Redis(store.port, '127.0.0.1', { password: 'secret' })
+    await redis.watch(Array.from({ length: 4_096 }, (_, n) => `{w}${n}`))
+    expect(await redis.watch('{w}0')).toBe('OK')
+    await expect(redis.watch('{w}more')).rejects.toThrow('at most 4096 keys')
+    expect(await redis.multi().set('{w}0', 'v').exec()).toEqual([[null, 'OK']])
+    await redis.quit()
+  })
+
   it('works as with a cluster', async () => {
     const options = { redisOptions: { password: 'secret' } }
     const cluster = new Cluster([{ host: '127.0.0.1', port: store.port }], options)

@@ -1,9 +1,11 @@
 // Clients of clusters get to know all hosts from one, share them, and go on without one that has stopped.
+import { redisSlot, redisSlotHash } from '@quorate/ring'
 import { Cluster } from 'ioredis'
 import { createCluster } from 'redis'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
+import { slotsOfLeaders } from '../src/store/slot-ranges.ts'
 import { openCluster } from './support/cluster.ts'
-import type { ServedCluster } from './support/cluster.ts'
+import type { ServedCluster, ServedHost } from './support/cluster.ts'
 import { rawClient } from './support/raw-client.ts'
 import type { Shown } from './support/raw-client.ts'
 
@@ -61,5 +63,51 @@ describe('a cluster', () => {
     expect(store.hosts.map(({ server }) => server.connections > 0)).toEqual([true, true, true])
     expect(await cluster.get('key/7')).toBe('v')
     await cluster.close()
+  })
+})
+
+describe('a cluster whose shards are ranges of slots', () => {
+  it('gets each command of a cluster client on the leader of its shard', async () => {
+    await using store = await openCluster(redisSlotHash)
+    const [{ kv, server }] = store.hosts as [ServedHost]
+    const reads = store.hosts.map((host) => vi.spyOn(host.kv, 'get'))
+    for (const key of KEYS) await kv.put(key, 'v')
+    for (;;) {
+      const { shards: before } = await kv.status()
+      const cluster = new Cluster([{ host: '127.0.0.1', port: server.port }])
+      const reached: (string | undefined)[] = []
+      for (const key of KEYS) {
+        for (const read of reads) read.mockClear()
+        await cluster.get(key)
+        reached.push(store.hosts.find((_, at) => reads[at]?.mock.calls.length === 1)?.kv.host)
+      }
+      await cluster.quit()
+      const { shards } = await kv.status()
+      // On a slow machine there may have been an election meanwhile.
+      const isStable = shards.every(
+        ({ term, leader }, at) =>
+          leader && term === before[at]?.term && leader === before[at].leader,
+      )
+      if (!isStable) continue
+      expect(reached).toEqual(KEYS.map((key) => shards[kv.shardOf(key)]?.leader))
+      return
+    }
+  })
+
+  it('writes keys together that share a slot and no tag', async () => {
+    await using store = await openCluster(redisSlotHash)
+    const [{ kv, server }] = store.hosts as [ServedHost]
+    const keys = Array.from({ length: 100_000 }, (_, n) => `k${n}`).filter(
+      (key) => redisSlot(key) === redisSlot('k0'),
+    )
+    expect(keys.length).toBeGreaterThan(3)
+    await kv.put('k0', 'old')
+    using client = await rawClient(server.port)
+    expect(await client.send('MSET', ...keys.flatMap((key) => [key, 'v']))).toBe('+OK')
+  })
+
+  it('assigns every slot and lists every host, also without leaders', () => {
+    const ranges = slotsOfLeaders(3, [0, -1, 0]).map((own) => own.join(' '))
+    expect(ranges).toEqual(['1,5461 10923,16383', '5462,10922', '0,0'])
   })
 })

@@ -57,7 +57,13 @@ export type {
   RangeTableJson,
   RangeTableOptions,
 } from './table/range-table.ts'
-export { REDIS_SLOTS, redisSlot, redisSlots, redisSlotsFrom } from './table/redis-slots.ts'
+export {
+  REDIS_SLOTS,
+  redisSlot,
+  redisSlotHash,
+  redisSlots,
+  redisSlotsFrom,
+} from './table/redis-slots.ts'
 export type { RedisSlotsOptions } from './table/redis-slots.ts'
 export { rendezvous, rendezvousFrom } from './algorithms/rendezvous.ts'
 export type { Rendezvous, RendezvousJson } from './algorithms/rendezvous.ts'

@@ -41,6 +41,18 @@ it('serves Redis clients', async () => {
   expect(replies).toBe('+OK\r\n$1\r\nv\r\n+OK\r\n')
 })
 
+it('shards by slot with --redis-slots, for all clients and hosts, and keeps that choice', async () => {
+  const first = await hosts.serve('--shards', '4', '--redis-slots')
+  const port = await redisPort('--id', 'b', '--join', first.clientAddress)
+  // One slot, and two shards by the default hash.
+  const replies = await talk(connect(port, '127.0.0.1'), 'MSET k0 v k12773 w\r\nQUIT\r\n')
+  expect(replies).toBe('+OK\r\n+OK\r\n')
+  const read = await runCommand('get', 'k12773', '--connect', first.clientAddress)
+  expect(read.out.trim()).toBe('w')
+  await first.stop()
+  await expect(hosts.serve('--shards', '4')).rejects.toThrow('--redis-slots')
+})
+
 it.each([
   ['localhost', 'localhost'],
   ['[::1]', '::1'],

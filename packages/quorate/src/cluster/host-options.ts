@@ -37,6 +37,7 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly lock?: boolean
   readonly watchHistory?: number
   readonly redis?: number
+  readonly redisSlots?: boolean
   readonly redisPasswordFile?: string
   readonly httpNames?: readonly string[]
   readonly tokenFile?: string

@@ -43,6 +43,7 @@ export async function foundingHost(options: NodeOptions): Promise<HostSettings> 
     consensus,
     shards,
     replicas,
+    redisSlots: options.redisSlots || undefined,
     members: Object.keys(given).sort(compareIds),
   }
   const hosts = withAddresses(file?.hosts ?? [], given)
@@ -171,7 +172,7 @@ function checkPresent(id: string, file: HostFile | undefined): void {
 
 /** Options on the command line must match the cluster. */
 function expectedOf(options: NodeOptions, isGiven: (option: string) => boolean): ExpectedPlan {
-  const names = ['cluster', 'consensus', 'shards', 'replicas'] as const
+  const names = ['cluster', 'consensus', 'shards', 'replicas', 'redisSlots'] as const
   return Object.fromEntries(names.filter(isGiven).map((name) => [name, options[name]]))
 }
 

@@ -26,6 +26,8 @@ export interface ClusterPlan {
   readonly shards: number
   /** How many replicas each has. */
   readonly replicas: number
+  /** Whether each shard is a range of the slots of Redis Cluster. */
+  readonly redisSlots?: true | undefined
   /** The founding hosts, which determine the initial place of each shard. */
   readonly members: readonly string[]
 }
@@ -50,6 +52,10 @@ export function differing(
  * @throws QuorateError `INVALID_OPTIONS`, naming the first option that differs
  */
 export function checkExpected(expected: ExpectedPlan, plan: ClusterPlan): void {
+  if (expected.redisSlots === true && plan.redisSlots !== true) {
+    const message = 'the cluster was created without --redis-slots; omit it with --join'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
   const name = differing(expected, plan)
   if (name === undefined) return
   throw new QuorateError(
@@ -119,7 +125,7 @@ export function isHostEntry(value: unknown): value is HostEntry {
 /** Whether received data is a plan. */
 export function isClusterPlan(value: unknown): value is ClusterPlan {
   if (typeof value !== 'object' || value === null) return false
-  const { cluster, consensus, shards, replicas, members } = value as Partial<
+  const { cluster, consensus, shards, replicas, redisSlots, members } = value as Partial<
     Record<keyof ClusterPlan, unknown>
   >
   return (
@@ -127,6 +133,7 @@ export function isClusterPlan(value: unknown): value is ClusterPlan {
     typeof consensus === 'string' &&
     Number.isSafeInteger(shards) &&
     Number.isSafeInteger(replicas) &&
+    (redisSlots === undefined || redisSlots === true) &&
     Array.isArray(members) &&
     members.every(isId)
   )

@@ -121,6 +121,10 @@ export function withHost(command: Command): Command {
     )
     .option('--redis <port>', 'a port for Redis clients; 0: a free one', integer(0, 65_535))
     .option(
+      '--redis-slots',
+      'shard keys by Redis slot, so that cluster clients reach leaders directly; fixed when the cluster is created',
+    )
+    .option(
       '--redis-password-file <file>',
       'the password of Redis clients; needed where other machines reach the port and the host has no certificates',
     )

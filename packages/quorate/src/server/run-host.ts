@@ -132,7 +132,7 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
     // Not before the storage is open: if another process has the data open, that error must be
     // reported.
     checkUnchanged(settings)
-    const partitioner = placement(plan.members, plan.shards, plan.replicas)
+    const partitioner = placement(plan.members, plan.shards, plan.replicas, plan.redisSlots)
     const { managed, rejoin, watchHistory: bytesMax } = settings
     const history = bytesMax === undefined ? undefined : { bytesMax }
     const kv = await createKv({ host, consensus, partitioner, managed, rejoin, history })
@@ -226,7 +226,7 @@ function warnIfOpen(
 function checkUnchanged({ id, plan, before }: HostSettings): void {
   if (before === undefined) return
   const founded = (of: ClusterPlan): string =>
-    `--shards ${of.shards} --replicas ${of.replicas} and the hosts ${of.members.join(', ')}`
+    `--shards ${of.shards} --replicas ${of.replicas}${of.redisSlots ? ' --redis-slots' : ''} and the hosts ${of.members.join(', ')}`
   if (founded(plan) === founded(before)) return
   throw new QuorateError(
     'INVALID_OPTIONS',

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { HostStorage, Transport } from '@quorate/core'
 import type { KvOptions } from '@quorate/kv'
 import { raft } from '@quorate/raft'
-import { hashRing } from '@quorate/ring'
+import { hashRing, redisSlotHash } from '@quorate/ring'
 import type { HostOptions } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import { memoryNetwork } from '@quorate/transport-memory'
@@ -45,8 +45,10 @@ export function planStore(options: StoreOptions, layout: Layout | undefined): St
   }
 }
 
-function ringOf({ plan: { members, shards, replicas } }: Layout): KvOptions['partitioner'] {
-  return hashRing({ members: [...members], shards, replicas })
+function ringOf({
+  plan: { members, shards, replicas, redisSlots },
+}: Layout): KvOptions['partitioner'] {
+  return hashRing({ members: [...members], shards, replicas, hash: redisSlots && redisSlotHash })
 }
 
 function storageOf(options: StoreOptions, layout: Layout | undefined): HostStorage {

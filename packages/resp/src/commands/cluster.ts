@@ -25,7 +25,7 @@ function state(size: number): string {
     .join('')
 }
 
-function shard({ id, host, port, first, last }: SlotHost): Reply {
+function shard({ id, host, port, ranges }: SlotHost): Reply {
   const node = new Fields([
     ['id', id],
     ['port', port],
@@ -36,14 +36,15 @@ function shard({ id, host, port, first, last }: SlotHost): Reply {
     ['health', 'online'],
   ])
   return new Fields([
-    ['slots', [first, last]],
+    ['slots', ranges.flat()],
     ['nodes', [node]],
   ])
 }
 
-function line({ id, host, port, first, last, isOwn }: SlotHost): string {
+function line({ id, host, port, ranges, isOwn }: SlotHost): string {
   const flags = isOwn ? 'myself,master' : 'master'
-  return `${id} ${host}:${port}@${port} ${flags} - 0 0 1 connected ${first}-${last}\n`
+  const slots = ranges.map((range) => range.join('-')).join(' ')
+  return `${id} ${host}:${port}@${port} ${flags} - 0 0 1 connected ${slots}\n`
 }
 
 async function cluster(session: Session, args: Arguments): Promise<Reply> {
@@ -58,7 +59,11 @@ async function cluster(session: Session, args: Arguments): Promise<Reply> {
   const all = await hosts.slots(session.local, lanes.context.timeoutMs)
   switch (word) {
     case 'SLOTS':
-      return all.map(({ id, host, port, first, last }) => [first, last, [host, port, id, []]])
+      return all
+        .flatMap(({ id, host, port, ranges }) =>
+          ranges.map((range) => [...range, [host, port, id, []]] as const),
+        )
+        .toSorted(([a], [b]) => a - b)
     case 'SHARDS':
       return all.map(shard)
     case 'NODES':

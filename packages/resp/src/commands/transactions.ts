@@ -14,6 +14,8 @@ import type { Command, Session, SessionCommand, TaskCommand } from './session.ts
 /** Most commands and bytes between `MULTI` and `EXEC`. */
 const QUEUED_MAX = 4_096
 const QUEUED_BYTES_MAX = 4_194_304
+/** Most keys that a connection watches: each is a condition of its transaction. */
+const WATCHED_MAX = 4_096
 const QUEUED = new Status('QUEUED')
 
 /** Keeps a command for `EXEC`. */
@@ -86,6 +88,9 @@ async function watch(session: Session, args: Arguments): Promise<Reply> {
   const keys = args.slice(1)
   const before = [...(session.watched?.values() ?? [])].map(({ key }) => key)
   if (commonSlot([...before, ...keys]) === undefined) return crossSlot
+  if (new Set([...before, ...keys].map(keyName)).size > WATCHED_MAX) {
+    return new Failure(`ERR a connection watches at most ${WATCHED_MAX} keys: use UNWATCH`)
+  }
   const own = keys.map((key) => Buffer.from(key))
   const entries = await kv.getMany(own, { timeoutMs: lanes.context.timeoutMs })
   const watched = new Map(session.watched as Watched | undefined)

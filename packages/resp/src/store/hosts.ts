@@ -3,7 +3,8 @@
 import { createHash } from 'node:crypto'
 import { hostname } from 'node:os'
 import type { Kv, KvStore } from '@quorate/kv'
-import { REDIS_SLOTS } from '@quorate/ring'
+import { hasSlotShards, slotsByShare, slotsOfLeaders } from './slot-ranges.ts'
+import type { SlotRange } from './slot-ranges.ts'
 
 const SERVICE = 'redis'
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/
@@ -19,9 +20,8 @@ export interface Endpoint {
 export interface SlotHost extends Endpoint {
   /** Its name for clients: 40 hexadecimal digits. */
   readonly id: string
-  /** The slots that it is named for, both ends included. */
-  readonly first: number
-  readonly last: number
+  /** Its slots, in ascending order. */
+  readonly ranges: readonly SlotRange[]
   /** Whether it is the host that answers. */
   readonly isOwn: boolean
 }
@@ -38,7 +38,7 @@ function nodeId({ host, port }: Endpoint): string {
 
 /** The hosts of a store that serve Redis clients. */
 export class RedisHosts {
-  readonly #kv: KvStore & Partial<Pick<Kv, 'announce' | 'host'>>
+  readonly #kv: KvStore & Partial<Pick<Kv, 'announce' | 'host' | 'shardOf'>>
   #announced: Endpoint | undefined
 
   constructor(kv: KvStore) {
@@ -56,39 +56,32 @@ export class RedisHosts {
     return nodeId(this.#announced ?? connected)
   }
 
-  /** The hosts, each with its part of the slots, which grows with the number of shards that it leads. */
+  /** The hosts with their slots. */
   async slots(connected: Endpoint, timeoutMs: number): Promise<readonly SlotHost[]> {
-    const { host: ownId } = this.#kv
-    const own = { ...(this.#announced ?? connected), isOwn: true, leads: 0 }
-    const found = [own]
-    // A client of a store elsewhere knows of no other server like this one.
-    const status = ownId === undefined ? undefined : await this.#kv.status({ timeoutMs })
-    for (const { id, services, suspect, leads } of status?.hosts ?? []) {
-      if (id === ownId) own.leads = leads
+    const kv = this.#kv
+    const found = [{ name: kv.host, endpoint: this.#announced ?? connected }]
+    // A remote client of the store knows no other server.
+    const status = kv.host === undefined ? undefined : await kv.status({ timeoutMs })
+    for (const { id, services, suspect } of status?.hosts ?? []) {
       const text = services?.[SERVICE]
-      const endpoint = id === ownId || suspect || !text ? undefined : endpointOf(text)
-      if (endpoint !== undefined) found.push({ ...endpoint, isOwn: false, leads })
+      const endpoint = id === kv.host || suspect || !text ? undefined : endpointOf(text)
+      if (endpoint !== undefined) found.push({ name: id, endpoint })
     }
-    return divided(found)
+    // The same order in the replies of all hosts.
+    const hosts = found
+      .map((host) => ({ ...host, id: nodeId(host.endpoint) }))
+      .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+    const shards = status?.shards ?? []
+    const leaders = shards.map(({ leader }) => hosts.findIndex(({ name }) => name === leader))
+    const isBySlot = shards.length > 0 && hasSlotShards((key) => kv.shardOf?.(key), shards.length)
+    const ranges = (isBySlot ? slotsOfLeaders : slotsByShare)(hosts.length, leaders)
+    return hosts.map(({ name, endpoint, id }, at) => ({
+      ...endpoint,
+      id,
+      isOwn: name === kv.host,
+      ranges: ranges[at] ?? [],
+    }))
   }
-}
-
-type Leader = Endpoint & Pick<SlotHost, 'isOwn'> & { readonly leads: number }
-
-function divided(hosts: readonly Leader[]): readonly SlotHost[] {
-  // The same order in the answers of all hosts.
-  const named = hosts
-    .map((host) => ({ ...host, id: nodeId(host) }))
-    .toSorted((a, b) => (a.id < b.id ? -1 : 1))
-  // Clients need a slot to know of a host, also of one that leads no shard yet.
-  const all = named.reduce((sum, { leads }) => sum + leads + 1, 0)
-  const slotAt = (parts: number): number => Math.floor((REDIS_SLOTS * parts) / all)
-  let before = 0
-  return named.map(({ leads, ...host }) => {
-    const first = slotAt(before)
-    before += leads + 1
-    return { ...host, first, last: slotAt(before) - 1 }
-  })
 }
 
 /** An address of one machine alone is of use there alone, so it has the name of the machine. */

@@ -3,6 +3,7 @@ import { createKv } from '@quorate/kv'
 import type { Kv } from '@quorate/kv'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
+import type { KeyHash } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
@@ -24,9 +25,9 @@ export interface ServedCluster extends AsyncDisposable {
 }
 
 /** Opens a store on three hosts and serves each. */
-export async function openCluster(): Promise<ServedCluster> {
+export async function openCluster(hash?: KeyHash): Promise<ServedCluster> {
   const network = memoryNetwork()
-  const partitioner = hashRing({ members, shards: 8, replicas: 3 })
+  const partitioner = hashRing({ members, shards: 7, replicas: 3, hash })
   const opened = await Promise.all(
     members.map(async (id) => {
       const host = await createHost({

@@ -2,6 +2,7 @@
 // them is the same that places any shards.
 import type { Key } from '@quorate/core'
 import { crc16 } from '../hashes/crc16.ts'
+import type { KeyHash } from '../hashes/hash.ts'
 import { tagEnd, tagStart } from '../key.ts'
 import { tableByRule, tableFromJson } from './shard-table.ts'
 import type { ShardTable, ShardTableJson, ShardTableOptions } from './shard-table.ts'
@@ -18,6 +19,16 @@ function hashOfTag(key: Key): number {
 /** The slot of a key, 0 to 16,383, as `CLUSTER KEYSLOT` answers it: keys with equal hash tags share one. */
 export function redisSlot(key: Key): number {
   return hashOfTag(key) % REDIS_SLOTS
+}
+
+/**
+ * The slot of a key in the upper 14 of 32 bits. With `hashRing({ members, shards, hash: redisSlotHash })` each shard is a
+ * range of slots of Redis Cluster. It has too few values for a ring of virtual nodes.
+ */
+export const redisSlotHash: KeyHash = {
+  name: 'redis-slot',
+  bits: 32,
+  hash: (key, seed, from, to) => (crc16.hash(key, seed, from, to) << 18) >>> 0,
 }
 
 const rule: ShardRule = {
