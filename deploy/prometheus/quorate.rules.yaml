@@ -28,7 +28,7 @@ groups:
         expr: increase(kv_replicas_differing_total[2h]) > 0
         labels: { severity: critical }
         annotations:
-          summary: A replica of a shard that {{ $labels.instance }} leads had other data than most
+          summary: A replica of a shard that {{ $labels.instance }} leads had different data than the majority
 
       - alert: QuorateDiskNearlyFull
         expr: quorate_storage_free_bytes < 2e9 or quorate_storage_ballast_bytes == 0

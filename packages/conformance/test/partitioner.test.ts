@@ -18,7 +18,7 @@ placementConformance({ ...soundPlacement, test: { describe, it: test } })
 describe('a partitioner that', () => {
   test.each(brokenPartitioners)('$name', ({ fails: name, subject }) => {
     const check = partitionerChecks.find((each) => each.name === name)!
-    expect(() => check.run(soundPartitioner)).not.toThrow()
+    check.run(soundPartitioner)
     expect(() => check.run(subject)).toThrow(/./)
   })
 
@@ -31,7 +31,7 @@ describe('a partitioner that', () => {
 describe('a placement that', () => {
   test.each(brokenPlacements)('$name', ({ fails: name, subject }) => {
     const check = placementChecks.find((each) => each.name === name)!
-    expect(() => check.run(soundPlacement)).not.toThrow()
+    check.run(soundPlacement)
     expect(() => check.run(subject)).toThrow(/./)
   })
 

@@ -96,7 +96,7 @@ export const membershipCodec: Codec<Membership> = {
     const version = reader.varint()
     const [voters, learners, witnesses, outgoing, learnersNext] = LISTS.map(() => {
       const ids = Array.from({ length: reader.count(2) }, () => reader.text())
-      if (!ids.every(isId)) throw new QuorateError('MALFORMED', 'a member that is no id')
+      if (!ids.every(isId)) throw new QuorateError('MALFORMED', 'an invalid member id')
       if (ids.some((id, at) => at > 0 && compareIds(ids[at - 1] as string, id) >= 0)) {
         throw new QuorateError('MALFORMED', 'a membership whose lists are not sorted and distinct')
       }

@@ -53,7 +53,7 @@ export class KeyvStore {
     const { prefix = 'keyv/', consistency } = options
     if (typeof prefix !== 'string' || prefix === '') {
       const message =
-        'the prefix of KeyvStore is a text of at least one character: clear removes all below it'
+        'the prefix of KeyvStore must be a non-empty string: clear removes all below it'
       throw new QuorateError('INVALID_OPTIONS', message)
     }
     this.#kv = kv

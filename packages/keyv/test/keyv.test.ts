@@ -136,7 +136,7 @@ describe('the adapter', () => {
       code: 'INVALID_ARGUMENT',
       message: expect.stringContaining('serialization') as string,
     })
-    expect(() => new KeyvStore(kv, { prefix: '' })).toThrow(/at least one character/)
+    expect(() => new KeyvStore(kv, { prefix: '' })).toThrow(/non-empty string/)
     expect(() => new KeyvStore(kv, { prefx: 'a' } as object)).toThrow(/is "prefix" meant/)
     expect(() => new KeyvStore('redis://localhost' as never)).toThrow(/store\.kv of openStore/)
   })

@@ -25,7 +25,7 @@ const KNOWN: readonly (readonly [
   [
     'has been compacted',
     'COMPACTED',
-    'what is asked for is older than the history that etcd keeps: read the keys again',
+    'etcd has compacted the requested revision: read the keys again',
   ],
   [
     'database space exceeded',

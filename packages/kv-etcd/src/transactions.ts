@@ -111,7 +111,7 @@ export class Transactions {
       now = response
       if (conflicts >= CONFLICTS_AT_ONCE) await time.pause(Math.min(conflicts, 20))
       if (time.signal.aborted) {
-        const message = 'other writers were faster each time'
+        const message = 'every attempt conflicted with a concurrent write'
         throw new CallFailure(10, message, false)
       }
     }

@@ -118,7 +118,7 @@ const frames = (() => {
 const readFrame = (frame: Uint8Array): void =>
   eachRecord(frame, (record) => {
     for (const reader of [readHello, readRequestRecord, readReplyRecord])
-      mustBeTyped(reader, record)
+      assertTypedError(reader, record)
   })
 
 /** Each decoder with bytes that it can read. */
@@ -162,7 +162,7 @@ function welcomeBody(): Uint8Array {
   return body
 }
 
-function mustBeTyped(decode: (input: Uint8Array) => unknown, input: Uint8Array): void {
+function assertTypedError(decode: (input: Uint8Array) => unknown, input: Uint8Array): void {
   try {
     decode(input)
   } catch (thrown) {
@@ -193,10 +193,9 @@ describe('decoders', () => {
   test.each(decoders)(
     'of %s refuse every shorter input or read it whole',
     (_name, decode, samples) => {
-      expect.hasAssertions()
       for (const sample of samples) {
         for (let length = 0; length < sample.length; length++) {
-          expect(() => mustBeTyped(decode, sample.subarray(0, length))).not.toThrow()
+          assertTypedError(decode, sample.subarray(0, length))
         }
       }
     },

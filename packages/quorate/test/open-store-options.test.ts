@@ -23,7 +23,7 @@ const refused: readonly [string, unknown, RegExp][] = [
   ['a directory as storage', { storage: './data' }, /such as fsStorage\('\.\/data'\), got/],
   ['a storage that was not called', { storage: memoryStorage }, /has to be called/],
 
-  ['peers without id', { storage, peers }, /by id .*a, b/],
+  ['peers without id', { storage, peers }, /set id .*a, b/],
   ['an id that peers does not name', { storage, id: 'c', peers }, /"c" is not among a, b/],
   ['an inherited name', { storage, id: 'toString', peers }, /"toString" is not among a, b/],
   ['peers that are none', { storage, peers: null }, /peers is an object/],
@@ -54,14 +54,18 @@ const refused: readonly [string, unknown, RegExp][] = [
   ],
 
   ['joining without an address of its own', { storage, join: 'ws://x' }, /peers: \{ d: 'ws:/],
-  ['joining nowhere', { storage, id: 'a', peers, join: [] }, /join is where hosts/],
-  ['joining at no URL', { storage, id: 'a', peers, join: '127.0.0.1:7002' }, /join is where hosts/],
+  ['joining nowhere', { storage, id: 'a', peers, join: [] }, /join must be the client address/],
+  [
+    'joining at no URL',
+    { storage, id: 'a', peers, join: '127.0.0.1:7002' },
+    /join must be the client address/,
+  ],
   [
     'joining with files that keep no addresses',
     { storage: fsStorage('./unused'), id: 'a', peers: { a: peers.a }, join: peers.b },
     /which keeps the addresses .* pass data instead of storage/,
   ],
-  ['a host alone that rejoins', { storage, rejoin: true }, /a host alone begins without it/],
+  ['a host alone that rejoins', { storage, rejoin: true }, /start a single host without it/],
   ['text as rejoin', { storage, rejoin: 'no' }, /rejoin is true or false/],
 
   ['a port as text', { storage, clients: '7002' }, /clients is a port .* got "7002"/],

@@ -92,7 +92,7 @@ describe('openStore', () => {
       [{ data, consensus: paxos() }, 'founded with consensus: raft'],
       [{ data, host: { cluster: 'orders' } }, 'founded with cluster: quorate'],
       [{ data, id: 'a', peers }, "its hosts are a, and peers names b: start b with join: 'ws://"],
-      [{ data, rejoin: true }, 'a host alone begins without it'],
+      [{ data, rejoin: true }, 'start a single host without it'],
     ] as const)
       await expectRefusal(options, why)
     const again = await open({ data })

@@ -14,9 +14,9 @@ export interface RateLimitOptions {
   readonly prefix?: string | undefined
 }
 
-/** How often a client was here in its current window. */
+/** The requests of a client in its current window. */
 export interface Hits {
-  /** Its requests. */
+  /** Their number, including refused ones. */
   readonly totalHits: number
   /** When the window ends. */
   readonly resetTime: Date | undefined

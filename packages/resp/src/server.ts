@@ -139,7 +139,7 @@ function checkOptions({
     (password === undefined &&
       !isLoopback(host) &&
       !(tls?.requestCert === true && tls.rejectUnauthorized !== false) &&
-      `on ${host} others than programs of this machine can connect: set a password, or ask for certificates`)
+      `on ${host} other machines can connect: set a password, or ask for certificates`)
   if (problem !== false) throw new QuorateError('INVALID_OPTIONS', `serveRedis: ${problem}`)
 }
 

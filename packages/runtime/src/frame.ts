@@ -124,7 +124,7 @@ function readError(reader: ByteReader): QuorateError {
   // any other code.
   const code = reader.text() as ErrorCode
   if (!/^[A-Z][A-Z_]{0,63}$/.test(code)) {
-    throw new QuorateError('MALFORMED', 'an error whose code is none')
+    throw new QuorateError('MALFORMED', 'an invalid error code')
   }
   const retryable = reader.uint8() === 1
   const message = reader.text()

@@ -85,10 +85,10 @@ export function createMeters(metrics: Metrics, host: NodeId): Meters {
   const transfers = ['quorate_snapshot_seconds', 'How long snapshots took'] as const
   return {
     proposals: byOutcome((outcome) =>
-      count('quorate_proposals_total', 'Proposals by how they ended', { outcome }),
+      count('quorate_proposals_total', 'Proposals by outcome', { outcome }),
     ),
     calls: byOutcome((outcome) =>
-      count('quorate_calls_total', 'Calls to other hosts by how they ended', { outcome }),
+      count('quorate_calls_total', 'Calls to other hosts by outcome', { outcome }),
     ),
     proposalsPending: level('quorate_proposals_pending', 'Proposals without an outcome yet'),
     readsPending: level('quorate_reads_pending', 'Read barriers not passed yet'),
@@ -97,7 +97,7 @@ export function createMeters(metrics: Metrics, host: NodeId): Meters {
     leaderChanges: count('quorate_leader_changes_total', 'Changes of leader seen by replicas'),
     applySeconds: distribution(
       'quorate_commit_to_apply_seconds',
-      'From the commit of entries to their end in the state machine',
+      'Time from the commit of entries until they are applied',
     ),
     applyEntries: distribution('quorate_apply_batch_entries', 'Entries applied at once'),
     snapshotBytesTaken: count(...snapshots, { direction: 'taken' }),
@@ -106,7 +106,7 @@ export function createMeters(metrics: Metrics, host: NodeId): Meters {
     snapshotSecondsFetched: distribution(...transfers, { direction: 'fetched' }),
     stallSeconds: distribution(
       'quorate_loop_stall_seconds',
-      'By how much timers came late because the event loop was busy',
+      'Delay of timers caused by a busy event loop',
     ),
     sent: { fast: sentOn('fast'), bulk: sentOn('bulk') },
     received: lane(

@@ -37,7 +37,7 @@ export class Sessions {
     const { prefix = 'session/', ttlMs = DAY_MS } = options
     const problem =
       ((typeof prefix !== 'string' || prefix === '') &&
-        'the prefix is a text of at least one character: clear removes all below it') ||
+        'the prefix must be a non-empty string: clear removes all below it') ||
       (!(Number.isSafeInteger(ttlMs) && ttlMs > 0) &&
         `ttlMs is a whole number of milliseconds from 1, not ${String(ttlMs)}`)
     if (problem !== false) throw new QuorateError('INVALID_OPTIONS', `SessionStore: ${problem}`)

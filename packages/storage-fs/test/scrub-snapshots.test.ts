@@ -194,7 +194,7 @@ describe('the scrubber', () => {
     await clock.pass(2 * ROUND_MS)
     expect(storage.damagedSnapshots).toEqual([])
     expect(errors(watch)).toMatchObject([{ fields: { group: 'g', damaged: older.id } }])
-    expect(errors(watch)[0]?.message).toContain('the newest is sound as far as is known')
+    expect(errors(watch)[0]?.message).toContain('no damage is known in the newest one')
     expect(await started(fs.afterCrash(fs.effects))).toBe('20 and 20 entries from 21')
     const next = await snapshotAt(log, 30)
     await log.write({ seq, append: [], snapshot: next, compactTo: 30 })

@@ -167,7 +167,7 @@ export class Channel {
     const sealed = this.#tagBytes > 0
     const first = message[0]
     if (!isBinary || first === undefined) throw malformed('an empty or a text message')
-    if (first >= SEALED !== sealed) throw malformed('a message without its seal')
+    if (first >= SEALED !== sealed) throw malformed('a message without its authentication tag')
     if (sealed && this.peer.seals?.receive.check(message) !== true) {
       throw malformed('a message that the peer did not send on this connection, in this place')
     }

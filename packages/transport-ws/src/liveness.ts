@@ -46,7 +46,7 @@ export class Liveness {
     this.#answered = false
     this.#stuck = stuck ? this.#stuck + 1 : 0
     this.#pending = taken
-    if (this.#silent >= BAD_CHECKS_MAX) return 'the other side is silent'
+    if (this.#silent >= BAD_CHECKS_MAX) return 'the other side does not respond'
     if (this.#stuck >= BAD_CHECKS_MAX) return 'the other side does not read'
     if (this.#silent > 0) this.#ping()
     return undefined

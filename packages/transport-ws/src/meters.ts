@@ -23,16 +23,16 @@ export function meters(metrics: Metrics): Meters {
     ),
     droppedFrames: metrics.counter(
       'quorate_transport_dropped_frames_total',
-      'Frames refused because no connection stood or its queue was full',
+      'Frames refused because there was no connection or its queue was full',
     ),
-    connections: metrics.gauge('quorate_transport_connections', 'Connections to peers that stand'),
+    connections: metrics.gauge('quorate_transport_connections', 'Established connections to peers'),
     refusedHandshakes: metrics.counter(
       'quorate_transport_refused_handshakes_total',
       'Handshakes that ended without a connection',
     ),
     rejectedSockets: metrics.counter(
       'quorate_transport_rejected_sockets_total',
-      'Sockets turned away before a handshake: too many, too slow, or not allowed',
+      'Sockets rejected before a handshake: too many, too slow, or not allowed',
     ),
   }
 }

@@ -33,6 +33,6 @@ export class WaitingBudget {
     }
     if (largest === undefined) return
     this.set(largest, 0)
-    largest.abort('all clients together hold too much, and this one the most')
+    largest.abort('client buffers are full, and this one is the largest')
   }
 }

@@ -152,7 +152,7 @@ function readHello(reader: ByteReader): Hello {
   const instance = reader.raw(INSTANCE_BYTES)
   const nonce = reader.raw(NONCE_BYTES)
   const store = reader.text()
-  if (store !== '' && !isId(store)) throw malformed('a storage whose name is no id')
+  if (store !== '' && !isId(store)) throw malformed('an invalid storage id')
   const epoch = reader.varint()
   const rejoin = reader.uint8()
   if (rejoin > 1) throw malformed('neither yes nor no')
@@ -183,7 +183,7 @@ function readRefusal(reader: ByteReader): Refusal {
 
 function idOf(reader: ByteReader): string {
   const id = reader.text()
-  if (!isId(id)) throw malformed('a name that is no id')
+  if (!isId(id)) throw malformed('an invalid name')
   return id
 }
 

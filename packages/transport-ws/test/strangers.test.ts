@@ -249,7 +249,7 @@ describe('too slow:', () => {
     // Reads, but answers no ping: what a machine that lost its power looks like.
     await upgraded(port)
     for (let check = 0; check < 4; check++) clock.advance(10_000)
-    await callers[0]!.until('closed: the other side is silent')
+    await callers[0]!.until('closed: the other side does not respond')
     expect(callers[0]!.lines).toHaveLength(1)
   })
 
@@ -302,7 +302,7 @@ describe('too much:', () => {
         const each = await upgraded(port)
         each.socket.write(frame(new Uint8Array(size), { length: 1_000_000 }))
       }
-      await callers[1]!.until('closed: all clients together hold too much, and this one the most')
+      await callers[1]!.until('closed: client buffers are full, and this one is the largest')
       await stillServes(port)
       expect([callers[0]!.lines, callers[2]!.lines]).toEqual([[], []])
     })
@@ -316,9 +316,7 @@ describe('too much:', () => {
         each.socket.write(Uint8Array.of(0))
         await new Promise<void>((resolve) => setImmediate(resolve))
       }
-      expect(closed()).toEqual([
-        'closed: all clients together hold too much, and this one the most',
-      ])
+      expect(closed()).toEqual(['closed: client buffers are full, and this one is the largest'])
     })
 
     test('answers that are not read count too, and whole messages do not', async () => {
@@ -335,7 +333,7 @@ describe('too much:', () => {
         for (const { connection } of stuck) connection!.send(new Uint8Array(100_000))
         await new Promise<void>((resolve) => setImmediate(resolve))
       }
-      expect(closed()[0]).toContain('all clients together hold too much')
+      expect(closed()[0]).toContain('client buffers are full')
       expect(callers[0]!.lines.filter((line) => line.startsWith('closed'))).toEqual([])
     })
   })

@@ -252,7 +252,7 @@ export function settleTransfer(r: Transferring<TransferPeer>): void {
   r.transfer = undefined
   if (transfer.id === undefined) return
   if (transfer.chosen || r.leader === transfer.to) r.out.complete(transfer.id)
-  else r.out.reject(transfer.id, 'UNAVAILABLE', 'another replica came to lead', r.leader)
+  else r.out.reject(transfer.id, 'UNAVAILABLE', 'another replica became the leader', r.leader)
 }
 
 /** A replica leads again: the transfer that it began earlier has failed. */

@@ -176,7 +176,7 @@ export class Access implements KvAccess {
         return error as QuorateError
       }
       if (record === undefined) {
-        return refuse(`what user ${user} has signed in with is not valid any more: sign in again`)
+        return refuse(`the credentials of user ${user} are no longer valid: sign in again`)
       }
       const { grants, password } = record
       const missing = missingOf(grants, needs)

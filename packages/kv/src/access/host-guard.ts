@@ -77,7 +77,7 @@ export class HostGuard {
       const isOlder = reply.error.code === 'MALFORMED'
       const message = isOlder
         ? `host ${from} runs an earlier release, which does not check the rights of users: upgrade it`
-        : `host ${from} has not said yet that it checks the rights of users`
+        : `host ${from} has not confirmed yet that it checks the rights of users`
       return new QuorateError(isOlder ? 'UNAUTHORIZED' : 'UNAVAILABLE', message)
     }
     const { wasOn } = JSON.parse(decodeUtf8(reply.body)) as UsersSeen

@@ -60,7 +60,7 @@ export interface KvUser {
   readonly tokens: readonly Omit<KvToken, 'hash'>[]
 }
 
-/** What an admin is told after a change. */
+/** The response to a change of users. */
 export interface UserChangeResult {
   /** Hosts that could not be reached: they follow within the time that the guide names. */
   readonly behind: readonly NodeId[]

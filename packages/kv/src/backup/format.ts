@@ -189,7 +189,7 @@ function noBackup(first: Uint8Array): QuorateError {
     ? 'the backup was compressed with gzip: unpack it first'
     : begins(SIGNATURE.subarray(0, 4))
       ? 'the backup was changed when it was copied as text: copy it again as a binary file'
-      : 'this is no backup of a store; lines of JSON are restored by `quorate import`'
+      : 'this is not a backup of a store; lines of JSON are restored by `quorate import`'
   return new QuorateError('STORAGE_CORRUPT', message)
 }
 

@@ -117,7 +117,7 @@ export function eachRecord(frame: Uint8Array, visit: (record: Uint8Array) => voi
 /** Reads a client's first record: the name of the store. */
 export function readHello(record: Uint8Array): string {
   const reader = new ByteReader(record)
-  if (reader.uint32() !== MAGIC) throw malformed('this is no client of a store')
+  if (reader.uint32() !== MAGIC) throw malformed('the peer is not a client of a store')
   const version = reader.uint8()
   if (version !== PROTOCOL_VERSION) {
     const message = `the client speaks version ${version}, this host ${PROTOCOL_VERSION}`

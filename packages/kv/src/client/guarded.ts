@@ -56,7 +56,7 @@ export function handleFor(
   }
   const goIfOwn = (owner: string | undefined): void => {
     if (owner === user) return go(respond)
-    refuse(new QuorateError('SESSION_EXPIRED', `session ${id} is not known as one of this user`))
+    refuse(new QuorateError('SESSION_EXPIRED', `session ${id} does not belong to this user`))
   }
   const known = owners.of(shard, id)
   if (known !== undefined) return goIfOwn(known)

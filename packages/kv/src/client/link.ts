@@ -148,7 +148,7 @@ export class Link {
   async #shakeHands(connection: Connection): Promise<void> {
     const reply = await new Promise<KvReply>((resolve) => {
       this.#welcomed = resolve
-      const late = unavailable(`${this.address} gave no welcome in time`)
+      const late = unavailable(`${this.address} did not complete the handshake in time`)
       this.#handshake = this.#context.clock.setTimer(HANDSHAKE_TIMEOUT_MS, () => resolve(late))
       const frame = new FrameWriter()
       frame.hello(this.#context.store)
@@ -231,8 +231,8 @@ export class Link {
         else this.#settle(id, reply)
       })
     } catch {
-      this.#connection?.close('a frame that cannot be read')
-      this.#onClose(this.#connection, 'a frame that cannot be read')
+      this.#connection?.close('a malformed frame')
+      this.#onClose(this.#connection, 'a malformed frame')
     }
   }
 

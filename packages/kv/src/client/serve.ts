@@ -199,8 +199,8 @@ class ClientConnection implements ConnectionHandlers {
         else this.#hello(record)
       })
     } catch (error) {
-      this.#server.store.host.logger.warn({ error }, 'a client sent what cannot be read')
-      this.end('a frame that cannot be read')
+      this.#server.store.host.logger.warn({ error }, 'a client sent a malformed request')
+      this.end('a malformed frame')
     }
   }
 
@@ -256,7 +256,7 @@ class ClientConnection implements ConnectionHandlers {
     const { store, inFlightMax, inFlightBytesMax } = this.#server
     const bytes = record.length
     if (this.inFlight >= inFlightMax || this.#inFlightBytes + bytes > inFlightBytesMax) {
-      const message = 'too many requests of this client are under way'
+      const message = 'this client has too many requests in flight'
       const error = new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
       return this.#answer(id, errorReply(store.routes.version, error))
     }

@@ -57,7 +57,7 @@ export async function readHeld(
   const range = { ...bounds, reverse: false, keysOnly: false }
   const { pageEntriesMax: limit, pageBytesMax: bytesMax } = kvLimits
   const query = { type: 'range', ...range, limit, bytesMax } as const
-  const { entries, revision } = await router.query(shard, query, options, 'the look at a lock')
+  const { entries, revision } = await router.query(shard, query, options, 'the read of a lock')
   const held = entries.map((entry) => ({ ...readRecord(entry), key: decodeUtf8(entry.key) }))
   return { held, revision }
 }

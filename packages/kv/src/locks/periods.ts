@@ -33,7 +33,7 @@ export interface PeriodJob {
 /** Throws unless a period may be so long. */
 export function checkPeriod(periodMs: number): void {
   if (Number.isSafeInteger(periodMs) && periodMs >= PERIOD_MIN_MS) return
-  const message = `periodMs is a whole number from ${PERIOD_MIN_MS}, not ${String(periodMs)}`
+  const message = `periodMs must be an integer of at least ${PERIOD_MIN_MS}, not ${String(periodMs)}`
   throw new QuorateError('INVALID_OPTIONS', message)
 }
 
@@ -89,6 +89,6 @@ function readFinished(value: Uint8Array): Finished {
     // Reported below.
   }
   const message =
-    'the record of a job holds something else: keys that begin with "quorate." are reserved; delete it'
+    'the record of a job is malformed: keys that begin with "quorate." are reserved; delete it'
   throw new QuorateError('MALFORMED', message)
 }

@@ -50,7 +50,7 @@ export function readRecord({
     // Reported below.
   }
   const message =
-    'a key of a lock holds something else: keys that begin with "quorate." are reserved; delete it'
+    'the record of a lock is malformed: keys that begin with "quorate." are reserved; delete it'
   throw new QuorateError('MALFORMED', message)
 }
 
@@ -62,7 +62,7 @@ export function checkId(id: string): void {
 /** The requested lifetime, checked. */
 export function checkedTtl(ttlMs: number = TTL_MS): number {
   if (Number.isSafeInteger(ttlMs) && ttlMs >= TTL_MIN_MS) return ttlMs
-  const message = `ttlMs of a lock is a whole number from ${TTL_MIN_MS}, not ${String(ttlMs)}`
+  const message = `ttlMs of a lock or lease must be an integer of at least ${TTL_MIN_MS}, not ${String(ttlMs)}`
   throw new QuorateError('INVALID_OPTIONS', message)
 }
 

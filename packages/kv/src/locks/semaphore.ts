@@ -10,7 +10,7 @@ const PERMITS_MAX = 1_000
 /** Throws unless a semaphore may have so many permits. */
 export function checkPermits(permits: number): void {
   if (Number.isSafeInteger(permits) && permits >= 1 && permits <= PERMITS_MAX) return
-  const message = `permits is a whole number from 1 to ${PERMITS_MAX}, not ${String(permits)}`
+  const message = `permits must be an integer from 1 to ${PERMITS_MAX}, not ${String(permits)}`
   throw new QuorateError('INVALID_OPTIONS', message)
 }
 

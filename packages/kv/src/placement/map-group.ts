@@ -27,7 +27,7 @@ export function mapChanged(
   index: number,
 ): ShardMap | string {
   const { map } = placement
-  if (map === undefined) return 'it is not known who holds the map'
+  if (map === undefined) return 'the hosts of the shard map are unknown'
   const version = placement.version + 1
   if (change.type === 'map-plan') {
     if (map.move !== undefined) return 'the hosts of the map are being changed already'

@@ -125,7 +125,7 @@ function ended(
   const { receiving: _, ...taker } = receiver
   const own = taker.range && rangeFromJson(taker.range)
   const all = joined(own, given)
-  if (all === undefined) return `handover ${id} is not of ranges side by side`
+  if (all === undefined) return `handover ${id} is not between adjacent ranges`
   const epoch = held.epoch + 1
   const giver = { ...rest, epoch, forgetting: id, ...ranged(left) }
   return withShards(placement, [

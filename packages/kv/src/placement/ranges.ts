@@ -70,7 +70,10 @@ export class Ranges {
     try {
       await change()
     } catch (error) {
-      this.#context.store.host.logger.debug({ shard, error }, 'a range stays as it is for now')
+      this.#context.store.host.logger.debug(
+        { shard, error },
+        'a split or merge failed and will be retried',
+      )
     }
   }
 

@@ -171,7 +171,7 @@ export class Rebalancer {
       return true
     } catch (error) {
       const { logger } = this.#context.store.host
-      logger.debug({ error }, 'the placement could not be looked after this time')
+      logger.debug({ error }, 'rebalancing failed and will be retried')
       return false
     }
   }
@@ -227,7 +227,7 @@ export class Rebalancer {
         store.suspects(),
       )
     } catch (error) {
-      store.host.logger.debug({ error }, 'the hosts of the map stay as they are for now')
+      store.host.logger.debug({ error }, 'the membership of the shard map could not be changed yet')
     }
   }
 
@@ -402,7 +402,7 @@ export class Rebalancer {
         if (here === undefined) store.routes.route(shard).leader = group.leader
         await this.#removeStrays(shard, group)
       } catch (error) {
-        store.host.logger.debug({ shard, error }, 'a shard was not looked into this time')
+        store.host.logger.debug({ shard, error }, 'a shard could not be checked in this round')
       }
     }
   }

@@ -269,7 +269,7 @@ export class RoutedCall<T> implements Expiring {
       read = this.#spec.read(reply.body)
     } catch (cause) {
       // What a host of another make answers may be no answer at all; it may still have acted.
-      const message = `host ${target} gave an answer that cannot be read`
+      const message = `host ${target} sent a malformed response`
       const code = this.#spec.write ? 'OUTCOME_UNKNOWN' : 'MALFORMED'
       return this.#end(new QuorateError(code, message, { cause }))
     }
@@ -342,7 +342,7 @@ export class RoutedCall<T> implements Expiring {
   #refusal(error: ReplyError): QuorateError {
     const refused = errorOf(error)
     if (!this.#mayHaveRun) return refused
-    const message = `${this.#spec.what} was refused when it was asked again (${refused.message}); it may have been done`
+    const message = `${this.#spec.what} was refused on a retry (${refused.message}); it may have been done`
     return new QuorateError('OUTCOME_UNKNOWN', message, { cause: refused })
   }
 
@@ -363,7 +363,7 @@ export class RoutedCall<T> implements Expiring {
   #onExpired(error: ReplyError): void {
     // Once an attempt may have run, a new session would let it run a second time.
     if (this.#mayHaveRun || this.#spec.renew === undefined) {
-      const message = `${error.message}, so it cannot be said whether ${this.#spec.what} was done`
+      const message = `${error.message}, so it is unknown whether ${this.#spec.what} was done`
       return this.#end(errorOf({ ...error, message }))
     }
     // If the new session is refused as well, the next attempt waits.

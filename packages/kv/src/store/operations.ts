@@ -461,7 +461,7 @@ function resultOf<Type extends OpResult['type']>(
 ): OpResult & { readonly type: Type } {
   const [first] = result.results
   if (first?.type === type) return first as OpResult & { readonly type: Type }
-  throw new QuorateError('MALFORMED', `the answer to a ${type} is something else`)
+  throw new QuorateError('MALFORMED', `the response to a ${type} has the wrong type`)
 }
 
 function rangeOf(options: ScanOptions): Parameters<typeof mergedScan>[0]['range'] {

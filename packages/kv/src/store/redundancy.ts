@@ -22,7 +22,7 @@ export function watchRedundancy(context: RedundancyContext): Unsubscribe {
   const gauge: Gauge = renamedGauge(
     host.metrics,
     'kv_shards_under_replicated',
-    'shards with a replica on this host that fewer voters answer for than there should be',
+    'shards with a replica on this host and too few reachable voters',
     { store },
   )
   const look = (): void => {

@@ -67,7 +67,10 @@ export function comparisonOf<In>(
   const { version } = condition
   if (Number.isSafeInteger(version) && version >= 0)
     return { on: 'version', key, relation, version }
-  throw new QuorateError('INVALID_ARGUMENT', `a version is a whole number, not ${version}`)
+  throw new QuorateError(
+    'INVALID_ARGUMENT',
+    `a version must be a non-negative integer, not ${version}`,
+  )
 }
 
 /** The condition of a compare-and-set. */
@@ -86,5 +89,5 @@ function checkedBy(by: number): number {
 function checkTtl(ttlMs: number | undefined): number {
   if (ttlMs === undefined) return 0
   if (Number.isSafeInteger(ttlMs) && ttlMs >= 1) return ttlMs
-  throw new QuorateError('INVALID_ARGUMENT', `ttlMs is a whole number from 1, not ${ttlMs}`)
+  throw new QuorateError('INVALID_ARGUMENT', `ttlMs must be a positive integer, not ${ttlMs}`)
 }

@@ -453,7 +453,7 @@ export class Store {
           reply = readReply(bytes)
         } catch (cause) {
           // It was asked and it has answered: whatever it did is done.
-          const message = `host ${to} gave an answer that cannot be read`
+          const message = `host ${to} sent a malformed response`
           reply = errorReply(0, new QuorateError('OUTCOME_UNKNOWN', message, { cause }))
         }
         respond(reply)

@@ -152,7 +152,7 @@ export class Watching {
       await new Promise<void>((resolve) => void clock.setTimer(wait, resolve))
     }
     if (!this.#router.ranged || routes.route(shard).members.length > 0) return
-    throw new QuorateError('COMPACTED', `shard ${shard} is no more, nor are its changes`)
+    throw new QuorateError('COMPACTED', `shard ${shard} no longer exists, and its history is gone`)
   }
 }
 

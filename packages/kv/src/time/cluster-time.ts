@@ -211,7 +211,7 @@ export class ClusterTime {
     this.#read(id)
       .catch((error: unknown) => {
         // Hosts of the first release do not tell it at all.
-        host.logger.debug({ host: id, error }, 'a host does not tell its time')
+        host.logger.debug({ host: id, error }, 'a host did not report its time')
         return !isQuorateError(error, 'OUTCOME_UNKNOWN')
       })
       .then(
@@ -308,9 +308,9 @@ export class ClusterTime {
     this.#isDeviating = isDeviating
     const fields = { store, deviationMs }
     if (isDeviating) {
-      host.logger.warn(fields, 'the clock of this host is not that of most others; set it right')
+      host.logger.warn(fields, 'the clock of this host differs from the majority; synchronize it')
     } else {
-      host.logger.info(fields, 'the clock of this host is that of most others again')
+      host.logger.info(fields, 'the clock of this host agrees with the majority again')
     }
   }
 

@@ -24,7 +24,7 @@ function socketOf(data: string): string {
   }
   const [shortest = path] = [path, relative('', path)].sort((a, b) => a.length - b.length)
   if (Buffer.byteLength(shortest) <= PATH_BYTES_MAX) return shortest
-  throw new QuorateError('INVALID_OPTIONS', `the path of a socket cannot be so long: ${path}`)
+  throw new QuorateError('INVALID_OPTIONS', `the socket path is too long: ${path}`)
 }
 
 /**
@@ -42,7 +42,7 @@ export async function serveDemo(
     const [, asked, id = ''] = url.split('/')
     const action = ACTIONS.find((one) => one === asked)
     if (method !== 'POST' || action === undefined) {
-      throw new QuorateError('NOT_SUPPORTED', 'the demo runs another release: start it again')
+      throw new QuorateError('NOT_SUPPORTED', 'the demo runs a different release: restart it')
     }
     await cluster.act(action, id)
     return [id]

@@ -28,7 +28,7 @@ checksums, and gets its name once it is complete.`,
     )
     .action(backUpTo)
   withClient(
-    program.command('restore').description('restore a store from a file of backup'),
+    program.command('restore').description('restore a store from a backup file'),
     TIMEOUT_MS,
   )
     .argument('<file>', 'the file; "-" is standard input')

@@ -37,7 +37,7 @@ function addPut(program: Command): void {
     )
     .option(
       '--ttl <ms>',
-      'the key expires after so long (default: never)',
+      'the key expires after this time (default: never)',
       integer(1, Number.MAX_SAFE_INTEGER),
     )
     .action(async (key: string, given: string, options: PutOptions) => {
@@ -101,7 +101,7 @@ function addDelete(program: Command): void {
 
 function addScan(program: Command): void {
   withClient(program.command('scan').description('print keys and values in the order of keys'))
-    .argument('[prefix]', 'only keys that begin with it', '')
+    .argument('[prefix]', 'only keys with this prefix', '')
     .option('--limit <count>', 'print at most this many', integer(1, Number.MAX_SAFE_INTEGER))
     .option('--reverse', 'in descending order')
     .option('--keys', 'keys only')
@@ -146,7 +146,7 @@ async function readInput(): Promise<Uint8Array> {
     const most = kvLimits.valueBytesMax
     throw new CommandEnd(
       'usage',
-      `standard input has more than ${most} bytes, the most for a value`,
+      `standard input has more than ${most} bytes, the maximum size of a value`,
     )
   }
   return Buffer.concat(chunks)

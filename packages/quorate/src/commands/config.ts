@@ -21,11 +21,7 @@ export function addConfig(program: Command): void {
       refuseUnknown(command)
       command.help({ error: true })
     })
-  withOutput(
-    config
-      .command('check')
-      .description('print everything that is wrong; exit code 8 if anything is'),
-  )
+  withOutput(config.command('check').description('print all errors; exit code 8 if there are any'))
     .argument('<file>', 'YAML or JSON')
     .action(check)
   withOutput(

@@ -11,12 +11,12 @@ import { withOutput } from './options.ts'
 
 const ACTIONS: Readonly<Record<HostAction, readonly [description: string, done: string]>> = {
   kill: [
-    'end hosts of the demo without warning, which starts them again after two seconds',
+    'kill hosts of the demo; they are restarted after two seconds',
     'was killed, and is started again in 2 s',
   ],
-  restart: ['restart hosts of the demo in order, one after the other', 'runs again'],
+  restart: ['restart hosts of the demo gracefully, one at a time', 'runs again'],
   pause: ['freeze hosts of the demo', 'is paused, until "quorate resume"'],
-  resume: ['let paused hosts of the demo go on', 'goes on'],
+  resume: ['resume paused hosts of the demo', 'goes on'],
 }
 
 /** Adds the commands. */

@@ -14,7 +14,7 @@ export function addExport(program: Command): void {
     60_000,
   )
     .argument('<file>', 'the file; "-" is standard output')
-    .option('--prefix <prefix>', 'only keys that begin with it')
+    .option('--prefix <prefix>', 'only keys with this prefix')
     .addHelpText(
       'after',
       `

@@ -47,7 +47,7 @@ export function withFile(command: Command): Command {
     )
     .option(
       '--no-quotes',
-      'take quotes in a table for ordinary characters, as databases export them',
+      'treat quotes in a table as ordinary characters, as databases export them',
     )
     .option(
       '--header-line <number>',
@@ -118,5 +118,5 @@ function separator(text: string): string {
 function columnNames(text: string): readonly string[] {
   const names = text.split(',').map((name) => name.trim())
   if (names.every((name, at) => name !== '' && names.indexOf(name) === at)) return names
-  throw new InvalidArgumentError('It takes names that differ, separated by commas.')
+  throw new InvalidArgumentError('It takes distinct names, separated by commas.')
 }

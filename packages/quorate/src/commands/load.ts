@@ -36,7 +36,7 @@ export function addLoad(program: Command): void {
   )
     .argument('[file]', 'the file; "-" is standard input')
     .addOption(
-      new Option('--sample <name>', 'a data set for a try: 171,075 places').choices(['cities']),
+      new Option('--sample <name>', 'a sample data set: 171,075 places').choices(['cities']),
     )
     .option(
       '--key <template>',

@@ -25,20 +25,20 @@ export function addLock(program: Command): void {
     .argument('<program...>', 'what to run, after "--"')
     .option(
       '--ttl <ms>',
-      'another can have the lock so long after this process has died',
+      'the lock expires this long after its last renewal',
       integer(1_000, 86_400_000),
       10_000,
     )
     .option(
       '--wait <ms>',
-      'how long to wait while others have it, 0: not at all (default: as long as necessary)',
+      'how long to wait for the lock; 0: do not wait (default: no limit)',
       integer(0, Number.MAX_SAFE_INTEGER),
     )
     .addHelpText(
       'after',
       `
 The program finds the fencing token of the lock in the variable QUORATE_LOCK_FENCE. This command ends with
-its exit code, with 4 where others have the lock, and with 6 where the lock was lost: the program then gets
+its exit code, with 4 if the lock is held elsewhere, and with 6 if the lock was lost: the program then gets
 SIGTERM, and SIGKILL a moment later.`,
     )
     .action(async (name: string, words: readonly string[], options: LockCommandOptions) => {

@@ -58,7 +58,7 @@ interface StoreOptions extends OutputOptions {
 function withLock(command: Command): Command {
   return withOutput(command).option(
     '--no-lock',
-    'do not lock the data: only where no process can use it meanwhile',
+    'do not lock the data directory; safe only if no other process can open it',
   )
 }
 

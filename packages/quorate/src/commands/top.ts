@@ -24,7 +24,7 @@ export function addTop(program: Command): void {
       .command('top')
       .description('show hosts, shards, requests and their latency, live on a terminal'),
   )
-    .option('--interval <ms>', 'the time between two looks', integer(100, 3_600_000), 1_000)
+    .option('--interval <ms>', 'the refresh interval', integer(100, 3_600_000), 1_000)
     .action(async (options: TopOptions) => {
       const credentials = await credentialsOf(options)
       await withConnection(options, (client) => {
@@ -86,7 +86,7 @@ async function live(
         trouble = undefined
       } catch (error) {
         if (!isQuorateError(error)) throw error
-        trouble = `no news of the cluster: ${error.message}`
+        trouble = `cannot refresh the status: ${error.message}`
       }
     }
   } catch (error) {

@@ -15,10 +15,10 @@ interface WatchCommandOptions extends ClientOptions {
 /** Adds the command. */
 export function addWatch(program: Command): void {
   withClient(program.command('watch').description('print changes as they happen, until ctrl-C'))
-    .argument('[prefix]', 'only keys that begin with it', '')
+    .argument('[prefix]', 'only keys with this prefix', '')
     .option(
       '--from <revision>',
-      'continue after this one; each line of --json has its revision, and ctrl-C prints the last',
+      'resume after this revision; each line of --json has its revision, and ctrl-C prints the last',
       parseRevision,
     )
     .option('--count <count>', 'end after this many changes', integer(1, Number.MAX_SAFE_INTEGER))

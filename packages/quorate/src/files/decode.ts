@@ -246,7 +246,7 @@ class LabelledDecoder implements Decoder {
     if (!isUtf8(bytes.subarray(at, end))) return
     const line = this.line + lineFeeds(bytes.subarray(0, at))
     this.#onNote?.(
-      `${this.#name}, line ${line}: this looks like UTF-8, and --encoding ${this.#label} makes other letters of it; leave --encoding out`,
+      `${this.#name}, line ${line}: this looks like UTF-8, and --encoding ${this.#label} would garble it; leave --encoding out`,
     )
   }
 

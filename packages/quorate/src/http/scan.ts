@@ -44,7 +44,7 @@ function rangeOf(query: Query): Pick<ScanOptions, 'start' | 'end' | 'reverse'> {
   let [start, end] = [query.bytes('start'), query.bytes('end')]
   if (prefix !== undefined) {
     if (start !== undefined || end !== undefined) {
-      throw new QuorateError('INVALID_ARGUMENT', 'prefix goes without start and end')
+      throw new QuorateError('INVALID_ARGUMENT', 'prefix cannot be combined with start or end')
     }
     ;[start, end] = [prefix, prefixEnd(prefix)]
   }

@@ -6,7 +6,6 @@ import { QuorateError } from '@quorate/core'
 export interface RawUrl {
   /** The path, still encoded. */
   readonly path: string
-  /** The parameters. */
   readonly query: Query
 }
 

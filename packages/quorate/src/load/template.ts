@@ -20,10 +20,7 @@ export type TextOrBytes = string | Uint8Array
 export function compileTemplate(template: string): (record: SourceRecord) => TextOrBytes {
   const parts = template.split(/(\{[^{}]*\})/)
   if (parts.some((part, at) => at % 2 === 0 && /[{}]/.test(part))) {
-    throw new CommandEnd(
-      'usage',
-      `the template ${JSON.stringify(template)} has a brace without its counterpart`,
-    )
+    throw new CommandEnd('usage', `the template ${JSON.stringify(template)} has an unmatched brace`)
   }
   const names = fieldsOfTemplate(template)
   return (record) => {

@@ -13,12 +13,12 @@ export const exitCodes = {
   unknown: [5, 'timed out: the outcome is unknown'],
   unavailable: [6, 'no host or no quorum could be reached'],
   unauthorized: [7, 'the cluster refused the caller'],
-  config: [8, 'an option or a data directory does not fit'],
+  config: [8, 'invalid configuration or data directory'],
   corrupt: [9, 'stored data is damaged'],
   compacted: [10, 'the requested changes are no longer in the history'],
-  output: [73, 'the output could not be written in full: the disk is full, say'],
+  output: [73, 'the output could not be written in full, for example on a full disk'],
   disk: [74, 'the disk has failed: nothing is stored any more until a restart'],
-  interrupted: [130, 'interrupted before it could end in order'],
+  interrupted: [130, 'interrupted before a graceful shutdown'],
 } as const
 
 /** The name of an exit code. */

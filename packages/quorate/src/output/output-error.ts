@@ -5,7 +5,7 @@ import { CommandEnd } from './exit-codes.ts'
 const REASONS: Readonly<Record<string, string>> = {
   EDQUOT: 'the quota is used up',
   EFBIG: 'the file would be larger than allowed',
-  EPIPE: 'whatever was to read it has ended',
+  EPIPE: 'the reader has closed the pipe',
   ENOSPC: 'the disk is full',
 }
 

@@ -51,7 +51,10 @@ export function warnOfOpenHosts(access: Pick<KvAccess, 'isOn' | 'onChange'>, log
     if (!access.isOn) return
     stop()
     const remedy = 'give all hosts certificates or a shared secret'
-    logger.warn({}, `any program that reaches the port for hosts gets around the users: ${remedy}`)
+    logger.warn(
+      {},
+      `any program that reaches the port for hosts bypasses authentication: ${remedy}`,
+    )
   }
   const stop = access.onChange(look)
   look()

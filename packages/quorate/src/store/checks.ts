@@ -69,7 +69,7 @@ export function idOf({ id, peers, transport }: StoreOptions): string {
     return checkId(id ?? ALONE, 'the id of openStore')
   }
   const all = Object.keys(peers).join(', ')
-  if (id === undefined) throw invalid(`say by id which of the hosts in peers this is: ${all}`)
+  if (id === undefined) throw invalid(`set id to one of the hosts in peers: ${all}`)
   if (Object.hasOwn(peers, id)) return id
   throw invalid(
     `peers names every host, this one too, and ${JSON.stringify(id)} is not among ${all}: add it with the URL where the others reach it`,
@@ -81,7 +81,7 @@ function checkPeers(options: StoreOptions): void {
   if (peers === undefined) {
     if (join !== undefined)
       throw invalid(
-        "a host that joins says where the others reach it: id: 'd', peers: { d: 'ws://10.0.0.4:7001' }",
+        "a joining host needs its own peer address: id: 'd', peers: { d: 'ws://10.0.0.4:7001' }",
       )
     if (secret !== undefined)
       throw invalid('a secret is shared with other hosts: name them by peers')
@@ -119,7 +119,7 @@ function checkPeers(options: StoreOptions): void {
   if (places === undefined) return
   if (!Array.isArray(places) || places.length === 0 || !places.every(isWebSocketUrl))
     throw invalid(
-      `join is where hosts of the store serve programs (their clients), such as 'ws://10.0.0.1:7002', got ${shown(join)}`,
+      `join must be the client address of a running host, such as 'ws://10.0.0.1:7002', got ${shown(join)}`,
     )
   // Its next start would find groups and no address, and found a second store.
   if (options.storage !== undefined && 'directory' in options.storage)

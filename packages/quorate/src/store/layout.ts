@@ -193,7 +193,7 @@ function checkPresent(
 function checkRejoin({ rejoin }: StoreOptions, { hosts }: Found): void {
   if (rejoin !== true || presentHosts(hosts).length > 1) return
   throw invalid(
-    'rejoin is for one host of several, which the others bring up: a host alone begins without it, or from a backup with quorate restore',
+    'rejoin needs other hosts to recover from: start a single host without it, or from a backup with quorate restore',
   )
 }
 

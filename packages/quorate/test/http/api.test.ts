@@ -173,7 +173,7 @@ it.each<[string, string, Record<string, string>, string, number, RegExp]>([
   ['GET', '/v1/kv/%zz', {}, '', 400, /write %25/],
   ['GET', '/v1/kv?prefx=a', {}, '', 400, /"prefx" is unknown; possible are prefix/],
   ['GET', '/v1/kv?limit=0', {}, '', 400, /limit takes an integer from 1/],
-  ['GET', '/v1/kv?prefix=a&start=b', {}, '', 400, /prefix goes without/],
+  ['GET', '/v1/kv?prefix=a&start=b', {}, '', 400, /prefix cannot be combined/],
   ['PUT', '/v1/kv/a', { 'if-match': 'W/"1"' }, 'x', 400, /If-Match: "VERSION"/],
   ['PUT', `/v1/kv/${'k'.repeat(5_000)}`, {}, 'x', 413, /key/],
   ['POST', '/v1/kv/a', {}, 'x', 405, /takes GET, PUT, DELETE/],

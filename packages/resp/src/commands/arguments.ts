@@ -5,7 +5,6 @@ import type { Arguments } from '../protocol/requests.ts'
 
 /** Ends a command with an error as its reply. */
 export class Refusal extends Error {
-  /** The reply. */
   readonly failure: Failure
 
   constructor(text: string) {

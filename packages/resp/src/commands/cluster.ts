@@ -75,7 +75,6 @@ async function cluster(session: Session, args: Arguments): Promise<Reply> {
   }
 }
 
-/** The commands. */
 export const clusterCommands: readonly TaskCommand[] = [
   {
     kind: 'task',

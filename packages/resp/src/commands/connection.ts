@@ -177,7 +177,6 @@ export function own(name: string, arity: number, run: SessionCommand['run']): Se
   return { kind: 'session', name, arity, keys: [0, 0, 0], flags: ['fast'], run }
 }
 
-/** The commands. */
 export const connectionCommands: readonly SessionCommand[] = [
   own('ping', -1, (_session, args) => {
     if (args.length > 2) return wrongCount('ping')

@@ -88,7 +88,6 @@ function incrByFloat(args: Arguments, view: View): Reply {
   return value
 }
 
-/** The commands. */
 export const counterCommands: readonly DataCommand[] = [
   counter('incr', 2, () => 1n),
   counter('decr', 2, () => -1n),

@@ -85,7 +85,6 @@ function lifetime(
 
 const seconds = (ms: number): number => Math.floor((ms + 500) / 1_000)
 
-/** The commands. */
 export const keyCommands: readonly DataCommand[] = [
   reads('exists', -2, exists, MANY),
   reads('touch', -2, exists, MANY),

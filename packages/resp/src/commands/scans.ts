@@ -76,7 +76,9 @@ async function scan(session: Session, args: Arguments): Promise<Reply> {
   }
   const after = cursor === '0' ? undefined : cursors.get(cursor)
   if (cursor !== '0' && after === undefined) {
-    return new Failure('ERR invalid cursor: it is of another host, or too old; begin again with 0')
+    return new Failure(
+      'ERR invalid cursor: it belongs to another host or has expired; restart the scan at 0',
+    )
   }
   const most = Number(count < COUNT_MAX ? count : COUNT_MAX)
   const { keys, last } = await look(session, pattern, after, most)
@@ -127,7 +129,6 @@ function lone(
   return { kind: 'task', isLone: true, name, arity, keys, flags: ['readonly'], run }
 }
 
-/** The commands. */
 export const scanCommands: readonly TaskCommand[] = [
   lone('scan', -2, [0, 0, 0], scan),
   lone('keys', 2, [0, 0, 0], async (session, args) => {

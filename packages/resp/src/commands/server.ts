@@ -108,7 +108,6 @@ function lowerCase(text: Buffer): Buffer {
   return Buffer.from(text.toString('latin1', 0, 128).toLowerCase(), 'latin1')
 }
 
-/** The commands. */
 export const serverCommands: readonly SessionCommand[] = [
   own('command', -1, command),
   own('info', -1, info),

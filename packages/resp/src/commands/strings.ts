@@ -105,7 +105,6 @@ function append(args: Arguments, view: View): Reply {
   return value.length
 }
 
-/** The commands. */
 export const stringCommands: readonly DataCommand[] = [
   reads('get', 2, (args, view) => view.get(args[1] as Buffer)?.value ?? null),
   reads('strlen', 2, (args, view) => view.get(args[1] as Buffer)?.value.length ?? 0),

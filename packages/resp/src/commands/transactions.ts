@@ -107,7 +107,6 @@ function session(name: string, run: SessionCommand['run']): SessionCommand {
   return { kind: 'session', name, arity: 1, keys: [0, 0, 0], flags: ['noscript', 'fast'], run }
 }
 
-/** The commands. */
 export const transactionCommands: readonly (SessionCommand | TaskCommand)[] = [
   session('multi', multi),
   session('discard', discard),

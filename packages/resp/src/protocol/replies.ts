@@ -20,7 +20,6 @@ export const noList: unique symbol = Symbol('no list')
 
 /** A short word of confirmation, such as `OK`. */
 export class Status {
-  /** The word. */
   readonly text: string
 
   constructor(text: string) {

@@ -1,4 +1,4 @@
-// What a client is told when the store cannot do something. The first word decides what client
+// The error replies for failures of the store. The first word decides what client
 // libraries do: they repeat a command after some of them, so those stand only where nothing was done.
 import { isQuorateError } from '@quorate/core'
 import type { ErrorCode, Logger } from '@quorate/core'
@@ -36,8 +36,8 @@ export function replyOf(run: () => Reply, logger: Logger): Reply {
 export function failureOf(error: unknown, logger: Logger): Failure {
   if (error instanceof Refusal) return error.failure
   if (!isQuorateError(error)) {
-    logger.error({ error }, 'a command of a Redis client met a fault')
-    return new Failure('OUTCOME_UNKNOWN The host met a fault; its log has the details')
+    logger.error({ error }, 'internal error in a Redis command')
+    return new Failure('OUTCOME_UNKNOWN Internal error; see the log of the host')
   }
   const message = Buffer.from(error.message, 'utf8').toString('latin1')
   switch (error.code) {

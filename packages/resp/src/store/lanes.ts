@@ -188,7 +188,7 @@ export class Lanes {
   #options(deadline: number): CallOptions {
     const timeoutMs = deadline - this.context.clock.now()
     if (timeoutMs > 0) return { timeoutMs }
-    throw new QuorateError('TIMEOUT', 'others that came before took all the time')
+    throw new QuorateError('TIMEOUT', 'timed out waiting for earlier commands')
   }
 }
 

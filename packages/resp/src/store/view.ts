@@ -94,7 +94,6 @@ export class View {
     return [...this.#seen.values()]
   }
 
-  /** The changes. */
   get steps(): TransactionStep[] {
     return [...this.#changes.values()].map(({ key, held, keeps, touches }) => {
       if (held === undefined) return { type: 'delete', key }

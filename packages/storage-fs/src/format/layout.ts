@@ -63,7 +63,6 @@ export const SNAPSHOT_DIRECTORY = 'snapshots'
 export const META_FILE = 'meta'
 /** Space in reserve. */
 export const BALLAST_FILE = 'ballast'
-/** The lock. */
 export const LOCK_FILE = 'LOCK'
 
 /** A segment's file name: its number in ten digits, so that names sort as numbers do. */

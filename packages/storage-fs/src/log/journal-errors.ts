@@ -38,7 +38,7 @@ export function storageFailed(what: string, cause: unknown): QuorateError {
   const reason = cause instanceof Error ? cause.message : String(cause)
   return new QuorateError(
     'STORAGE_FAILED',
-    `${what}: ${reason}; restart this host once the disk is in order`,
+    `${what}: ${reason}; restart this host once the disk is repaired`,
     { cause },
   )
 }

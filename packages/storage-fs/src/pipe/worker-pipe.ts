@@ -62,7 +62,7 @@ class Thread {
     )
     this.#exited = new Promise((resolve) => {
       this.#worker.on('exit', () => {
-        this.#lose(new Error('the thread that writes has ended'), onGone)
+        this.#lose(new Error('the writer thread has exited'), onGone)
         resolve()
       })
     })

@@ -201,7 +201,7 @@ function refuseRemains({ fs, directory }: RecoveryContext): void {
   if (interruptedSalvage(fs, directory) !== undefined) {
     throw new QuorateError(
       'STORAGE_CORRUPT',
-      `a salvage of ${directory} was interrupted: make it again, or rebuild this host from its peers`,
+      `a salvage of ${directory} was interrupted: run it again, or rebuild this host from its peers`,
     )
   }
   const used = (namesIn(fs, `${directory}/${SNAPSHOT_DIRECTORY}`) ?? []).some((name) =>

@@ -62,8 +62,7 @@ export function applyRecord(
   const sound = payloadIsSound(bytes, record)
   if (!sound && type !== TYPE_ENTRY && type !== TYPE_COPY) {
     const part = PARTS[type]
-    if (part === undefined)
-      throw damaged(position, 'a record that cannot be done without is damaged')
+    if (part === undefined) throw damaged(position, 'a required record is damaged')
     image.damaged.set(part, position)
     return
   }
@@ -129,7 +128,7 @@ function parsed<T>(position: number, parse: () => T): T {
     return parse()
   } catch (cause) {
     if (!isQuorateError(cause)) throw cause
-    throw damaged(position, 'a record that makes no sense', cause)
+    throw damaged(position, 'an invalid record', cause)
   }
 }
 

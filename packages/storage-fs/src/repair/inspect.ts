@@ -106,7 +106,7 @@ interface OpenedStore {
 function openStore(fs: Fs, directory: string, note: (error: unknown) => void): OpenedStore {
   if (namesIn(fs, `${directory}/${LOG_DIRECTORY}`) === undefined) {
     const isInterrupted = interruptedSalvage(fs, directory) !== undefined
-    const what = isInterrupted ? 'holds half a salvage: make it again' : 'holds no store'
+    const what = isInterrupted ? 'holds an interrupted salvage: run it again' : 'holds no store'
     throw new QuorateError('INVALID_ARGUMENT', `${directory} ${what}`)
   }
   let segments: Segment[] = []

@@ -25,7 +25,6 @@ export interface Scrub {
   close(): void
 }
 
-/** What it needs. */
 export interface SegmentScrubContext {
   readonly pipe: LogPipe
   readonly clock: Clock

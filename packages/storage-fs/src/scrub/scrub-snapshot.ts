@@ -7,7 +7,6 @@ import type { Scrub } from './scrub-segment.ts'
 import type { OpenSnapshot, SnapshotFileOwner } from '../format/snapshot-file.ts'
 import { chunkExtent, chunkIn } from '../format/snapshot-file.ts'
 
-/** What it needs. */
 export interface SnapshotScrubContext {
   readonly pipe: LogPipe
   readonly owner: SnapshotFileOwner

@@ -11,7 +11,6 @@ import type { DamagedSnapshot } from './snapshot-sweep.ts'
 import { setAside } from './snapshot-sweep.ts'
 import type { StorageMeters } from '../storage-meters.ts'
 
-/** What it needs. */
 export interface LostSnapshotsContext {
   readonly fs: Fs
   readonly directory: string
@@ -53,7 +52,7 @@ export class LostSnapshots {
     if (id !== image.snapshot?.id) {
       meters.damaged(
         fields,
-        'the snapshot that is kept for the sake of the newest is damaged; the newest is sound as far as is known, and the next takes its place',
+        'the fallback snapshot is damaged; no damage is known in the newest one, and the next snapshot replaces the fallback',
       )
       return this.#giveUp(image, id)
     }
@@ -65,7 +64,7 @@ export class LostSnapshots {
       meters.damaged(
         { ...damaged },
         used === undefined
-          ? 'a snapshot is damaged and none stands in for it: this host cannot start again before its group has taken another; where it has ended, start it without its data, with "rejoin"'
+          ? 'a snapshot is damaged and there is no fallback: this host cannot start again before its group has taken another; where it has ended, start it without its data, with "rejoin"'
           : 'a snapshot is damaged: until its group takes another, a start uses the one before it',
       )
     }
