@@ -19,6 +19,7 @@ const allowed = {
   'kv-etcd': { packages: ['core', 'kv'], npm: [] },
   resp: { packages: ['core', 'kv', 'ring'], npm: [] },
   keyv: { packages: ['core', 'kv'], npm: [] },
+  blobs: { packages: ['core', 'kv', 'ring', 'runtime'], npm: [] },
   session: { packages: ['core', 'kv'], npm: ['express-session', '@types/express-session'] },
   'rate-limit': { packages: ['core', 'kv'], npm: [] },
   cron: { packages: ['core', 'kv'], npm: [] },
@@ -37,6 +38,7 @@ const usesNode = [
   'resp',
   'rate-limit',
   'session',
+  'blobs',
   'quorate',
   'create-quorate',
 ]

@@ -338,6 +338,43 @@ importers:
         specifier: 'catalog:'
         version: 1.6.4(@algolia/client-search@5.64.0)(@types/node@20.19.43)(lightningcss@1.33.0)(postcss@8.5.33)(search-insights@2.17.3)(typescript@6.0.3)
 
+  packages/blobs:
+    dependencies:
+      '@quorate/core':
+        specifier: workspace:^
+        version: link:../core
+      '@quorate/kv':
+        specifier: workspace:^
+        version: link:../kv
+      '@quorate/ring':
+        specifier: workspace:^
+        version: link:../ring
+      '@quorate/runtime':
+        specifier: workspace:^
+        version: link:../runtime
+    devDependencies:
+      '@quorate/linearizability':
+        specifier: workspace:^
+        version: link:../linearizability
+      '@quorate/raft':
+        specifier: workspace:^
+        version: link:../raft
+      '@quorate/sim':
+        specifier: workspace:^
+        version: link:../sim
+      '@quorate/storage-fs':
+        specifier: workspace:^
+        version: link:../storage-fs
+      '@quorate/transport-ws':
+        specifier: workspace:^
+        version: link:../transport-ws
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      esbuild:
+        specifier: 'catalog:'
+        version: 0.27.7
+
   packages/conformance:
     dependencies:
       '@quorate/core':

@@ -5,6 +5,8 @@
 /** Paths from the root. */
 export const longTests = [
   'apps/lab/test/page.test.ts',
+  'packages/blobs/test/crashes.test.ts',
+  'packages/blobs/test/processes.test.ts',
   'packages/kv-etcd/test/conformance.test.ts',
   'packages/kv-etcd/test/etcd.test.ts',
   'packages/kv-etcd/test/members.test.ts',

@@ -1,0 +1,168 @@
+// The blocks on this host's disk, one file each. Confirming a block cancels any deletion of it that is being
+// decided, which makes garbage collection safe without clocks: docs/adr/0040-blobs.md
+import { join } from 'node:path'
+import { QuorateError } from '@quorate/core'
+import type { Settings } from '../options.ts'
+import { KeyedMutex } from '../tasks.ts'
+import { TEMPORARY, bucketsIn, replaceFile, storageError } from './directory.ts'
+import type { Chunks, Files } from './files.ts'
+import { except, hasCode } from './files.ts'
+import { verifiedChunks } from './verified.ts'
+
+/** Damage beyond this is found again by a later scrub. */
+const DAMAGED_MAX = 65_536
+
+/** The result of reading a whole replica. */
+export interface Verdict {
+  readonly state: 'intact' | 'damaged' | 'absent'
+  readonly sizeBytes: number
+}
+
+/** The replicas of one host. */
+export class LocalBlocks {
+  /** Called when a replica is first found damaged. */
+  onDamage: (hash: string) => void = () => {}
+  readonly #files: Files
+  readonly #directory: string
+  readonly #reserveBytes: number
+  readonly #mutex = new KeyedMutex()
+  /** Damaged files stay until they are replaced: one may be the last replica, or the error may be transient. */
+  readonly #damaged = new Set<string>()
+  readonly #deleting = new Set<string>()
+
+  constructor(files: Files, settings: Pick<Settings, 'directory' | 'reserveBytes'>) {
+    this.#files = files
+    this.#directory = settings.directory
+    this.#reserveBytes = settings.reserveBytes
+  }
+
+  /** A part of a replica, unverified. */
+  read(hash: string, offset: number, length: number): Promise<Uint8Array> {
+    return this.#files.read(this.#path(hash), offset, length).catch((error: unknown) => {
+      if (hasCode(error, 'ENOENT')) throw new QuorateError('UNAVAILABLE', 'it has no replica')
+      return this.#fail(error)
+    })
+  }
+
+  isDamaged(hash: string): boolean {
+    return this.#damaged.has(hash)
+  }
+
+  /** Whether there is a replica that is not known to be damaged. */
+  async has(hash: string): Promise<boolean> {
+    return (
+      !this.isDamaged(hash) &&
+      this.read(hash, 0, 0).then(
+        () => true,
+        () => false,
+      )
+    )
+  }
+
+  verify(hash: string): Promise<Verdict> {
+    return this.#locked(hash, () => this.#verify(hash))
+  }
+
+  /** Whether there is an intact, durable replica, on which the caller may then rely. */
+  confirm(hash: string): Promise<boolean> {
+    return this.#locked(hash, () => this.#confirm(hash))
+  }
+
+  /** Confirms a replica, or else writes it from `chunks`, which must throw unless they match the hash. */
+  store(hash: string, chunks: Chunks): Promise<void> {
+    return this.#locked(hash, async () => {
+      if (await this.#confirm(hash)) return
+      if ((await this.#files.freeBytes(this.#directory)) < this.#reserveBytes) {
+        throw new QuorateError(
+          'NO_SPACE',
+          `${this.#directory} has less than reserveBytes (${this.#reserveBytes}) free`,
+        )
+      }
+      await except(this.#files.mkdir(this.#bucket(hash)), 'EEXIST')
+      await this.#files.syncDirectory(this.#directory)
+      await replaceFile(this.#files, this.#path(hash), chunks)
+      this.#damaged.delete(hash)
+    })
+  }
+
+  /** Deletes a replica if `isUnneeded` says so and it was not confirmed meanwhile. One call at a time. */
+  async deleteIf(hash: string, isUnneeded: () => Promise<boolean>): Promise<boolean> {
+    await this.#locked(hash, async () => this.#deleting.add(hash))
+    try {
+      if (!(await isUnneeded())) return false
+      return await this.#locked(hash, async () => {
+        if (!this.#deleting.has(hash)) return false
+        await this.#files.remove(this.#path(hash))
+        this.#damaged.delete(hash)
+        return true
+      })
+    } finally {
+      this.#deleting.delete(hash)
+    }
+  }
+
+  /**
+   * All hashes in order. Removes the temporary files that crashes have left.
+   *
+   * @param rotation - the fraction of the buckets that comes last instead of first
+   */
+  async *hashes(rotation = 0): AsyncGenerator<string, undefined> {
+    const buckets = await bucketsIn(this.#files, this.#directory).catch(this.#fail)
+    buckets.push(...buckets.splice(0, Math.floor(rotation * buckets.length)))
+    for (const bucket of buckets) {
+      const names = await this.#files.list(this.#bucket(bucket)).catch(this.#fail)
+      for (const name of names.toSorted()) {
+        const hash = /^[0-9a-f]{64}/.exec(name)?.[0]
+        if (hash === undefined || !hash.startsWith(bucket)) continue
+        if (name === hash) yield hash
+        else if (name === hash + TEMPORARY) {
+          await this.#locked(hash, () => this.#files.remove(this.#path(name)))
+        }
+      }
+    }
+  }
+
+  async #confirm(hash: string): Promise<boolean> {
+    this.#deleting.delete(hash)
+    if ((await this.#verify(hash)).state !== 'intact') return false
+    // An earlier process may have crashed between the rename and its sync.
+    await this.#files.syncDirectory(this.#bucket(hash))
+    return true
+  }
+
+  async #verify(hash: string): Promise<Verdict> {
+    const chunks = verifiedChunks(hash, (offset, length) =>
+      this.#files.read(this.#path(hash), offset, length),
+    )
+    let state: Verdict['state'] = 'intact'
+    let sizeBytes = 0
+    try {
+      for await (const chunk of chunks) sizeBytes += chunk.length
+    } catch (error) {
+      if (hasCode(error, 'EMFILE', 'ENFILE', 'ENOMEM')) throw error
+      state = hasCode(error, 'ENOENT') ? 'absent' : 'damaged'
+    }
+    if (state !== 'damaged') this.#damaged.delete(hash)
+    else if (!this.#damaged.has(hash) && this.#damaged.size < DAMAGED_MAX) {
+      this.#damaged.add(hash)
+      this.onDamage(hash)
+    }
+    return { state, sizeBytes }
+  }
+
+  #locked<T>(hash: string, task: () => Promise<T>): Promise<T> {
+    return this.#mutex.run(hash, task).catch(this.#fail)
+  }
+
+  readonly #fail = (error: unknown): never => {
+    throw storageError(error, this.#directory)
+  }
+
+  #bucket(hash: string): string {
+    return join(this.#directory, hash.slice(0, 2))
+  }
+
+  #path(name: string): string {
+    return join(this.#bucket(name), name)
+  }
+}

@@ -1,0 +1,18 @@
+// The parts of an open blob store, as uploads, downloads and maintenance receive them.
+import type { Exchange } from './blocks/exchange.ts'
+import type { LocalBlocks } from './blocks/local-blocks.ts'
+import type { Catalog } from './catalog/catalog.ts'
+import type { Registry } from './catalog/registry.ts'
+import type { Settings } from './options.ts'
+import type { Tasks } from './tasks.ts'
+
+/** The settings and parts of one host. */
+export interface BlobsContext extends Settings {
+  readonly catalog: Catalog
+  readonly registry: Registry
+  readonly local: LocalBlocks
+  readonly exchange: Exchange
+  readonly tasks: Tasks
+  /** An id that no host has used before. */
+  readonly newId: () => string
+}

@@ -1,0 +1,99 @@
+// Brings this host's disk in line with the references, by a merge of two sorted lists: copies the blocks that it
+// should hold, and deletes garbage and surplus replicas.
+import type { NodeId } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
+import type { MaintenanceReport } from '../blobs.ts'
+import type { Failures } from '../blocks/exchange.ts'
+import type { Layout } from '../catalog/layout.ts'
+import type { BlobsContext } from '../context.ts'
+import { checkSignal } from '../tasks.ts'
+
+/**
+ * One pass over all blocks.
+ *
+ * @param isReplaced - whether a host has been down for so long that others take its place
+ */
+export async function reconcile(
+  context: BlobsContext,
+  layout: Layout,
+  isReplaced: (id: NodeId) => boolean,
+  signal: AbortSignal,
+): Promise<MaintenanceReport> {
+  const { catalog, local, exchange, registry, host } = context
+  const live = layout.without(isReplaced)
+  const report = { copied: 0, missing: 0, deleted: 0 }
+  const failures: Failures = new Map()
+  const stored = local.hashes()
+  let next = (await stored.next()).value
+  let isFull = false
+
+  async function isGarbage(hash: string): Promise<boolean> {
+    // The scan of this pass is too old to decide.
+    if (await catalog.isReferenced(hash, signal)) return false
+    // Throws if the metadata as a whole has been deleted.
+    await registry.refresh(signal)
+    return true
+  }
+
+  async function isSurplus(hash: string, owners: readonly NodeId[]): Promise<boolean> {
+    if (!layout.suffices(owners)) return false
+    return (await Promise.all(owners.map((id) => exchange.confirm(id, hash, signal)))).every(
+      Boolean,
+    )
+  }
+
+  /** Deletes the garbage before a referenced hash, or all the rest; returns whether that hash is stored. */
+  async function sweepTo(referenced?: string): Promise<boolean> {
+    while (next !== undefined && (referenced === undefined || next <= referenced)) {
+      const hash = next
+      next = (await stored.next()).value
+      if (hash === referenced) return true
+      if (await local.deleteIf(hash, () => isGarbage(hash))) report.deleted++
+    }
+    return false
+  }
+
+  async function copy(hash: string): Promise<boolean> {
+    if (isFull) return false
+    const chunks = await exchange.fetch(layout.sources(hash, host.id), hash, failures, signal)
+    if (chunks === undefined) return false
+    try {
+      await local.store(hash, chunks)
+      report.copied++
+      return true
+    } catch (error) {
+      // The pass continues, since it may free space.
+      isFull = isQuorateError(error, 'NO_SPACE')
+      host.logger.warn({ error, hash }, 'cannot store a replica of a block')
+      return false
+    }
+  }
+
+  let previous: string | undefined
+  let isMissing = false
+  for await (const { value } of catalog.references.scan({ signal })) {
+    checkSignal(signal)
+    const { hash, name, upload } = value
+    if (hash !== previous) {
+      previous = hash
+      isMissing = false
+      const isStored = await sweepTo(hash)
+      const owners = live.owners(hash)
+      if (
+        isStored &&
+        !owners.includes(host.id) &&
+        (await local.deleteIf(hash, () => isSurplus(hash, owners)))
+      )
+        report.deleted++
+      else if (isStored ? local.isDamaged(hash) : owners.includes(host.id))
+        isMissing = !(await copy(hash))
+    }
+    // An unfinished upload may refer to a block that no host has yet.
+    if (isMissing && (await catalog.current(name, signal))?.upload === upload) {
+      report.missing++
+      isMissing = false
+    }
+  }
+  await sweepTo()
+  return report
+}

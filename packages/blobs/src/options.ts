@@ -1,0 +1,129 @@
+// The options of a blob store, their defaults, and the checks of options and arguments.
+import type { AbortOptions } from '@quorate/core'
+import { QuorateError, isId, rejectUnknownOptions, requirePart } from '@quorate/core'
+import type { KvOperations } from '@quorate/kv'
+import type { Host } from '@quorate/runtime'
+
+/** Options of `createBlobs`; `signal` aborts only the opening. */
+export interface BlobsOptions extends AbortOptions {
+  /** Carries blocks to and from the other hosts. */
+  readonly host: Host
+  /** Holds the metadata, under `blobs/NAME/`. The same store on all hosts. */
+  readonly kv: KvOperations
+  /** The directory for this host's blocks; created if it is missing. */
+  readonly directory: string
+  /** Distinguishes blob stores in one cluster: up to 32 of `A-Z a-z 0-9 _ -`. Default `default`. */
+  readonly name?: string | undefined
+  /** This host's failure domain, such as a rack. Default: a zone of its own. */
+  readonly zone?: string | undefined
+  /** This host's relative share of blocks, 0 to 1,000; with 0 its blocks move to the others. Default 1. */
+  readonly weight?: number | undefined
+  /** Replicas of each block, 1 to 16. The largest value that any host has passed applies. Default for a new store: 3. */
+  readonly replicas?: number | undefined
+  /** Replicas that suffice for a `put` on this host when no more can be written. Default: `replicas`. */
+  readonly replicasMin?: number | undefined
+  /** The block size of uploads on this host, 1 KiB to 64 MiB. Default 8 MiB. */
+  readonly blockBytes?: number | undefined
+  /** This host accepts no block while its disk has less free space. Default 512 MiB. */
+  readonly reserveBytes?: number | undefined
+  /** The time limit of one step, such as a call of `kv` or the transfer of a block to one host. Default 30,000. */
+  readonly stepTimeoutMs?: number | undefined
+  /** How long abandoned uploads and replaced versions are kept; the same on all hosts. Default 600,000. */
+  readonly leaseMs?: number | undefined
+  /** How long a host may be unreachable before other hosts take over its blocks. Default 600,000. */
+  readonly replaceAfterMs?: number | undefined
+  /** The pause between passes of repair and garbage collection; 0: only by `maintain()`. Default 300,000. */
+  readonly maintainEveryMs?: number | undefined
+  /** The read rate of the background scrub; 0: only by `scrub()`. Default 4 MiB. */
+  readonly scrubBytesPerSecond?: number | undefined
+}
+
+const MIB = 1024 * 1024
+const TIMER_MS_MAX = 2 ** 31 - 1
+export const BLOCK_BYTES_MAX: number = 64 * MIB
+export const NAME_BYTES_MAX = 1024
+
+type Optional = 'zone' | 'replicas' | 'replicasMin'
+/** The options with their defaults. */
+export type Settings = Pick<BlobsOptions, Optional> & {
+  readonly [K in Exclude<keyof BlobsOptions, Optional | 'signal'>]: NonNullable<BlobsOptions[K]>
+}
+
+/** Checks the options and fills in defaults. */
+export function settingsOf(options: BlobsOptions): Settings {
+  const { host, kv, directory, name = 'default', zone } = options
+  const integer = (key: keyof BlobsOptions, min: number, max?: number): number | undefined =>
+    checkInteger(key, options[key], min, max)
+  const settings: Settings = {
+    host,
+    kv,
+    directory,
+    name,
+    zone,
+    weight: integer('weight', 0, 1000) ?? 1,
+    replicas: integer('replicas', 1, 16),
+    replicasMin: integer('replicasMin', 1, options.replicas ?? 16),
+    blockBytes: integer('blockBytes', 1024, BLOCK_BYTES_MAX) ?? 8 * MIB,
+    reserveBytes: integer('reserveBytes', 0) ?? 512 * MIB,
+    stepTimeoutMs: integer('stepTimeoutMs', 100, TIMER_MS_MAX) ?? 30_000,
+    leaseMs: integer('leaseMs', 1000, TIMER_MS_MAX) ?? 600_000,
+    replaceAfterMs: integer('replaceAfterMs', 0) ?? 600_000,
+    maintainEveryMs: integer('maintainEveryMs', 0, TIMER_MS_MAX) ?? 300_000,
+    scrubBytesPerSecond: integer('scrubBytesPerSecond', 0) ?? 4 * MIB,
+  }
+  rejectUnknownOptions(options, [...Object.keys(settings), 'signal'], 'createBlobs')
+  requirePart('the host of createBlobs', host, ['serve', 'call'], 'store.host')
+  requirePart('the kv of createBlobs', kv, ['compareAndSet', 'scan'], 'store.kv')
+  if (typeof directory !== 'string' || directory === '') throw invalid('directory', 'a path')
+  if (!isId(name) || name.length > 32)
+    throw invalid('name', '1 to 32 of A-Z, a-z, 0-9, "_" and "-"')
+  if (zone !== undefined && !isId(zone))
+    throw invalid('zone', '1 to 64 of A-Z, a-z, 0-9, "_" and "-"')
+  return settings
+}
+
+/** Returns an option that is absent or an integer within bounds. */
+export function checkInteger(
+  option: string,
+  value: unknown,
+  min: number,
+  max: number = Number.MAX_SAFE_INTEGER,
+): number | undefined {
+  if (value === undefined) return undefined
+  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
+    return value
+  throw invalid(
+    option,
+    `an integer from ${min} to ${max}, got ${typeof value === 'number' ? value : typeof value}`,
+  )
+}
+
+/** Refuses text that is too long or that UTF-8 cannot represent. */
+export function checkText(what: string, text: unknown, bytesMax: number): void {
+  if (typeof text !== 'string') throw new TypeError(`${what} must be a string, got ${typeof text}`)
+  const size = Buffer.byteLength(text)
+  if (size > bytesMax) {
+    throw new QuorateError('LIMIT_EXCEEDED', `${what} has ${size} bytes; use at most ${bytesMax}`, {
+      details: { size, limit: bytesMax },
+    })
+  }
+  if (!text.isWellFormed()) {
+    throw new QuorateError(
+      'INVALID_ARGUMENT',
+      `${what} has a lone surrogate; use well-formed Unicode`,
+    )
+  }
+}
+
+/** Refuses what cannot name a blob. */
+export function checkName(name: string): void {
+  checkText('the name of a blob', name, NAME_BYTES_MAX)
+  if (name === '')
+    throw new QuorateError('INVALID_ARGUMENT', 'the name of a blob must not be empty')
+}
+
+function invalid(option: string, expected: string): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `${option} must be ${expected}`, {
+    details: { option },
+  })
+}

@@ -1,0 +1,103 @@
+// Cancellation, waiting and mutual exclusion for the asynchronous work of a blob store.
+import type { Clock } from '@quorate/core'
+import { QuorateError, abortError, isQuorateError, offAbort, onAbort } from '@quorate/core'
+
+const WHAT = 'the call of the blob store'
+
+/** Throws `ABORTED` if the signal is aborted. */
+export function checkSignal(signal: AbortSignal): void {
+  if (signal.aborted) throw abortError(signal, WHAT)
+}
+
+/** Stops waiting for a promise when the signal is aborted. */
+export function abortable<T>(promise: Promise<T>, signal: AbortSignal): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(abortError(signal, WHAT))
+    if (signal.aborted) abort()
+    else onAbort(signal, abort)
+    promise.finally(() => offAbort(signal, abort)).then(resolve, reject)
+  })
+}
+
+/** Resolves after a delay, or early when the signal is aborted. */
+export function pause(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
+  if (signal.aborted) return Promise.resolve()
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel()
+      offAbort(signal, end)
+      resolve()
+    }
+    const timer = clock.setTimer(delayMs, end)
+    onAbort(signal, end)
+  })
+}
+
+/** Yields once for each attempt, with exponential backoff, until `forMs` have passed; at least twice. */
+export async function* attempts(
+  clock: Clock,
+  forMs: number,
+  signal: AbortSignal,
+): AsyncGenerator<number> {
+  const deadline = clock.now() + forMs
+  for (let attempt = 0; attempt < 2 || clock.now() < deadline; attempt++) {
+    if (attempt > 0) await pause(clock, Math.min(25 * 2 ** attempt, 1000), signal)
+    checkSignal(signal)
+    yield attempt
+  }
+  checkSignal(signal)
+}
+
+/** The running calls of a store, which closing aborts and waits for. */
+export class Tasks {
+  readonly #running = new Map<AbortController, Promise<unknown>>()
+  #isClosed = false
+
+  /** Runs a task with a signal that `outer` and `close` abort. */
+  async run<T>(
+    outer: AbortSignal | undefined | readonly (AbortSignal | undefined)[],
+    task: (signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    if (this.#isClosed) throw closed()
+    const controller = new AbortController()
+    const signals = [outer].flat().filter((signal) => signal !== undefined)
+    const abort = (): void => controller.abort(signals.find(({ aborted }) => aborted)?.reason)
+    signals.forEach(checkSignal)
+    for (const signal of signals) onAbort(signal, abort)
+    try {
+      const running = task(controller.signal)
+      this.#running.set(controller, running)
+      return await running
+    } catch (error) {
+      throw this.#isClosed && isQuorateError(error, 'ABORTED') ? closed() : error
+    } finally {
+      this.#running.delete(controller)
+      for (const signal of signals) offAbort(signal, abort)
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    for (const controller of this.#running.keys()) controller.abort()
+    await Promise.allSettled(this.#running.values())
+  }
+}
+
+function closed(): QuorateError {
+  return new QuorateError('CLOSED', 'the blob store is closed')
+}
+
+/** Runs tasks with the same key one after the other. */
+export class KeyedMutex {
+  readonly #last = new Map<string, Promise<unknown>>()
+
+  async run<T>(key: string, task: () => Promise<T>): Promise<T> {
+    const running = this.#last.get(key)?.then(task, task) ?? task()
+    this.#last.set(key, running)
+    try {
+      return await running
+    } finally {
+      if (this.#last.get(key) === running) this.#last.delete(key)
+    }
+  }
+}
