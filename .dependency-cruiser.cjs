@@ -177,6 +177,12 @@ module.exports = {
       },
     },
     {
+      name: 'examples-use-public-exports',
+      severity: 'error',
+      from: { path: '^examples/' },
+      to: { path: '^(packages|apps|tests|scripts)/', pathNot: entryPoints },
+    },
+    {
       name: 'sources-import-no-tests',
       severity: 'error',
       from: { path: '^(packages|apps)/[^/]+/src/' },
@@ -185,14 +191,14 @@ module.exports = {
     {
       name: 'resolvable',
       severity: 'error',
-      from: { path: '^(packages|apps|tests)/' },
+      from: { path: '^(packages|apps|examples|tests)/' },
       to: { couldNotResolve: true },
     },
     {
       name: 'packages-below-apps',
       severity: 'error',
       from: { path: '^packages/' },
-      to: { path: '^(apps|tests|docs|scripts)/' },
+      to: { path: '^(apps|examples|tests|docs|scripts)/' },
     },
   ],
   options: {

@@ -39,6 +39,9 @@ catalogs:
     '@types/node':
       specifier: 20.19.43
       version: 20.19.43
+    '@types/sql.js':
+      specifier: 1.4.11
+      version: 1.4.11
     '@types/ws':
       specifier: 8.18.2
       version: 8.18.2
@@ -147,6 +150,9 @@ catalogs:
     reflect-metadata:
       specifier: 0.2.2
       version: 0.2.2
+    sql.js:
+      specifier: 1.17.0
+      version: 1.17.0
     tsup:
       specifier: 8.5.1
       version: 8.5.1
@@ -337,6 +343,55 @@ importers:
       vitepress:
         specifier: 'catalog:'
         version: 1.6.4(@algolia/client-search@5.64.0)(@types/node@20.19.43)(lightningcss@1.33.0)(postcss@8.5.33)(search-insights@2.17.3)(typescript@6.0.3)
+
+  examples:
+    dependencies:
+      '@quorate/blobs':
+        specifier: workspace:^
+        version: link:../packages/blobs
+      '@quorate/core':
+        specifier: workspace:^
+        version: link:../packages/core
+      '@quorate/kv':
+        specifier: workspace:^
+        version: link:../packages/kv
+      '@quorate/linearizability':
+        specifier: workspace:^
+        version: link:../packages/linearizability
+      '@quorate/raft':
+        specifier: workspace:^
+        version: link:../packages/raft
+      '@quorate/ring':
+        specifier: workspace:^
+        version: link:../packages/ring
+      '@quorate/runtime':
+        specifier: workspace:^
+        version: link:../packages/runtime
+      '@quorate/sim':
+        specifier: workspace:^
+        version: link:../packages/sim
+      '@quorate/storage-fs':
+        specifier: workspace:^
+        version: link:../packages/storage-fs
+      '@quorate/storage-memory':
+        specifier: workspace:^
+        version: link:../packages/storage-memory
+      '@quorate/transport-memory':
+        specifier: workspace:^
+        version: link:../packages/transport-memory
+      sql.js:
+        specifier: 'catalog:'
+        version: 1.17.0
+    devDependencies:
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      '@types/sql.js':
+        specifier: 'catalog:'
+        version: 1.4.11
+      esbuild:
+        specifier: 'catalog:'
+        version: 0.27.7
 
   packages/blobs:
     dependencies:
@@ -2646,6 +2701,9 @@ packages:
   '@types/deep-eql@4.0.2':
     resolution: {integrity: sha512-c9h9dVVMigMPc4bwTvC5dxqtqJZwQPePsWjPlpSOnojbor6pGqdk541lfA7AqFQr5pB1BRdq0juY9db81BwyFw==}
 
+  '@types/emscripten@1.41.6':
+    resolution: {integrity: sha512-uN+9i8bFT5CUcZfyIEYDrSueACEyKGbUs5kC/72DGlZZoinh84sJfVV0i8UOJD1asdzkvLPBRrKs41kZ8MdEXg==}
+
   '@types/estree@1.0.10':
     resolution: {integrity: sha512-lTyOMnOcmRBzdCv6/4zUZCrEhV0xrqQiUZBZtVcbmLHBXKLnN8q89v/wKRF/Q0HbwVsqbIG3o5HDoFl9sduM+g==}
 
@@ -2693,6 +2751,9 @@ packages:
 
   '@types/serve-static@2.2.0':
     resolution: {integrity: sha512-8mam4H1NHLtu7nmtalF7eyBH14QyOASmcxHhSfEoRyr0nP/YdoesEtU+uSRvMe96TW/HPTtkoKqQLl53N7UXMQ==}
+
+  '@types/sql.js@1.4.11':
+    resolution: {integrity: sha512-QXIx38p2ZThJaK9vP5ZdqdlRe1FG9I8SmCZOS7FHfB/2qPAjZwkL7/vlfPg6N/oWHuuOaGg/P/IRwfP2W0kWVQ==}
 
   '@types/unist@3.0.3':
     resolution: {integrity: sha512-ko/gIFJRv177XgZsZcBwnqJN5x/Gien8qNOn0D5bQU/zAzVf9Zt3BlcUiLqhV9y4ARk0GbT3tnUiPNgnTXzc/Q==}
@@ -4521,6 +4582,9 @@ packages:
 
   sprintf-js@1.0.3:
     resolution: {integrity: sha512-D9cPgkvLlV3t3IzL0D0YLvGA9Ahk4PcvVwUbN0dSGr1aP0Nrt4AEnTUbuGvquEC0mA64Gqt1fzirlRs5ibXx8g==}
+
+  sql.js@1.17.0:
+    resolution: {integrity: sha512-HNdo5+2eSTEm7iLcfXUd2mjZX3Oe+5mJ0uDgIpirS7gSLHhZIw9kWDWxNcDVeFGEIBxJlkgo525g0CZJoH8GgA==}
 
   stackback@0.0.2:
     resolution: {integrity: sha512-1XMJE5fQo1jGH6Y/7ebnwPOBEkIEnT4QF32d5R1+VXdXveM0IBMJt8zfaxX1P3QhVwrYe+576+jkANtSS2mBbw==}
@@ -6358,6 +6422,8 @@ snapshots:
 
   '@types/deep-eql@4.0.2': {}
 
+  '@types/emscripten@1.41.6': {}
+
   '@types/estree@1.0.10': {}
 
   '@types/express-serve-static-core@5.1.5':
@@ -6413,6 +6479,11 @@ snapshots:
   '@types/serve-static@2.2.0':
     dependencies:
       '@types/http-errors': 2.0.5
+      '@types/node': 20.19.43
+
+  '@types/sql.js@1.4.11':
+    dependencies:
+      '@types/emscripten': 1.41.6
       '@types/node': 20.19.43
 
   '@types/unist@3.0.3': {}
@@ -8318,6 +8389,8 @@ snapshots:
   split2@4.2.0: {}
 
   sprintf-js@1.0.3: {}
+
+  sql.js@1.17.0: {}
 
   stackback@0.0.2: {}
 

@@ -3,6 +3,7 @@ packages:
   - apps/*
   - tests/*
   - docs
+  - examples
   - scripts
 
 catalog:
@@ -17,6 +18,7 @@ catalog:
   '@types/express': 5.0.6
   '@types/express-session': 1.19.0
   '@types/node': 20.19.43
+  '@types/sql.js': 1.4.11
   '@types/ws': 8.18.2
   ajv: 8.20.0
   axe-core: 4.14.1
@@ -53,6 +55,7 @@ catalog:
   publint: 0.3.25
   redis: 6.4.0
   reflect-metadata: 0.2.2
+  sql.js: 1.17.0
   tsup: 8.5.1
   turbo: 2.11.11
   typedoc: 0.28.20

@@ -34,6 +34,7 @@ export default defineConfig({
         : [
             'packages/*/test/**/*.test.ts',
             'apps/*/test/**/*.test.ts',
+            'examples/test/*.test.ts',
             'tests/*/test/**/*.test.ts',
             'scripts/test/**/*.test.ts',
           ],

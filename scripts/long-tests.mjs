@@ -5,6 +5,7 @@
 /** Paths from the root. */
 export const longTests = [
   'apps/lab/test/page.test.ts',
+  'examples/test/output.test.ts',
   'packages/blobs/test/crashes.test.ts',
   'packages/blobs/test/processes.test.ts',
   'packages/kv-etcd/test/conformance.test.ts',

@@ -19,7 +19,13 @@ function manifests() {
     .flatMap((group) =>
       readdirSync(join(root, group)).map((name) => `${group}/${name}/package.json`),
     )
-  return ['package.json', 'docs/package.json', 'scripts/package.json', ...nested]
+  return [
+    'package.json',
+    'docs/package.json',
+    'examples/package.json',
+    'scripts/package.json',
+    ...nested,
+  ]
     .filter((file) => existsSync(join(root, file)))
     .toSorted()
 }
