@@ -1,7 +1,7 @@
 // The calls of a blob store, their arguments, and the formats that later releases must keep.
 import { getEventListeners } from 'node:events'
 import { Readable } from 'node:stream'
-import { decode, encode } from '@quorate/core'
+import { QuorateError, decode, encode } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import type { BlockRequest } from '../src/blocks/wire.ts'
 import { requestCodec } from '../src/blocks/wire.ts'
@@ -108,6 +108,21 @@ describe('blobs', () => {
     await world.collect()
     expect([await world.read('f')]).toEqual(world.files())
     expect(world.files()).toEqual([sha256('old')])
+  })
+
+  it('reports an unknown outcome for the commit, and for no earlier write', async () => {
+    using world = await startWorld(alone)
+    for (const code of ['OUTCOME_UNKNOWN', 'SESSION_EXPIRED'] as const) {
+      for (const [field, expected] of [
+        ['"pending"', 'UNAVAILABLE'],
+        ['"blob"', 'OUTCOME_UNKNOWN'],
+      ] as const) {
+        world.onStep = (_, step) => {
+          if (step.includes(field)) throw new QuorateError(code, 'injected')
+        }
+        expect(await codeOf(world.put('f', 'x'))).toBe(expected)
+      }
+    }
   })
 
   it('refuses invalid arguments and options', async () => {

@@ -1,6 +1,6 @@
 // JSON records under one prefix of the store. Every write concerns one key, so any partitioner will do.
 import type { CallOptions } from '@quorate/core'
-import { QuorateError, compareBytes, encodeUtf8 } from '@quorate/core'
+import { QuorateError, compareBytes, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { KvEntry } from '@quorate/kv'
 import { prefixEnd } from '@quorate/kv'
 import type { BlobListOptions } from '../blobs.ts'
@@ -74,7 +74,13 @@ export class Table<T extends object> {
       const text = value === undefined ? undefined : JSON.stringify(value)
       if (text === entry?.text()) return value
       const expected = entry === undefined ? { absent: true as const } : { version: entry.version }
-      const result = await kv.compareAndSet(this.#prefix + key, expected, text, this.#call(signal))
+      const result = await kv
+        .compareAndSet(this.#prefix + key, expected, text, this.#call(signal))
+        .catch((cause: unknown) => {
+          // With this code, too, kv may have applied the write.
+          if (!isQuorateError(cause, 'SESSION_EXPIRED')) throw cause
+          throw new QuorateError('OUTCOME_UNKNOWN', cause.message, { cause })
+        })
       if (result.swapped) return value
       entry = result.current
     }
