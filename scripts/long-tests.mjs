@@ -27,6 +27,7 @@ export const longTests = [
   'packages/storage-fs/test/strace.test.ts',
   'packages/transport-ws/test/fuzz.test.ts',
   'tests/integration/test/admin-command.test.ts',
+  'tests/integration/test/chaos-command.test.ts',
   'tests/integration/test/command.test.ts',
   'tests/integration/test/damaged-log.test.ts',
   'tests/integration/test/dashboard.test.ts',

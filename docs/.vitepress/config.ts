@@ -38,6 +38,7 @@ const GUIDES = [
   'use-http',
   'deploy',
   'break-a-cluster',
+  'chaos',
   'look-after-a-cluster',
   'lost-majority',
   'move-to-etcd',

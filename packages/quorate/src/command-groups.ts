@@ -125,6 +125,11 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     heading: LOOK_INTO,
+    names: ['chaos'],
+    load: () => import('./commands/chaos.ts').then(({ addChaos }) => addChaos),
+  },
+  {
+    heading: LOOK_INTO,
     names: ['store'],
     load: () => import('./commands/store.ts').then(({ addStore }) => addStore),
   },

@@ -31,6 +31,7 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly peerPort?: number
   readonly clientPort?: number
   readonly advertise?: string
+  readonly peerProxy?: string
   readonly rejoin?: true
   readonly clientAuth?: ClientAuth
   readonly connectionsPerAddress?: number

@@ -147,6 +147,8 @@ export function addNode(program: Command): void {
         integer(0, 65_535),
       ),
   )
+  // For `quorate chaos`, which starts the proxy.
+  command.addOption(new Option('--peer-proxy <address>').hideHelp())
   command.action((options: NodeOptions) => runNode(command, options))
 }
 
@@ -158,7 +160,7 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
     !['default', undefined].includes(command.getOptionValueSource(name))
   const settings =
     options.join === undefined ? await foundingHost(options) : await joiningHost(options, isGiven)
-  const host = await runHost(settings, logger)
+  const host = await runHost({ ...settings, peerProxy: options.peerProxy }, logger)
   const { clientAddress, dashboard, redis } = host
   // A host in a terminal ends with it, unless it has something to read again.
   if (

@@ -39,6 +39,8 @@ export interface DirectoryContext {
   readonly file: HostFile
   /** Where that is kept; `undefined` for a host in memory, which learns it from the others again. */
   readonly path: string | undefined
+  /** The address to dial for a host. Default: that of its entry. */
+  route?(entry: HostEntry): string
   /** The hosts in the placement. */
   placed(): Promise<readonly NodeId[]>
 }
@@ -113,7 +115,7 @@ class Directory implements HostDirectory {
     this.#check(request)
     const known = this.#hosts.find((entry) => entry.id === id)
     // Set again even without a change: a host on a new disk would be refused otherwise.
-    if (known?.peer === peer) host.setPeer(id, peer)
+    if (known?.peer === peer) host.setPeer(id, this.#route(known))
     else this.#merge([{ id, peer, stamp: Math.max(Date.now(), (known?.stamp ?? 0) + 1) }])
     await this.#lane
     const { plan, peerPort } = file
@@ -139,6 +141,10 @@ class Directory implements HostDirectory {
     this.#closed = true
     this.#retry?.cancel()
     await this.#lane
+  }
+
+  #route(entry: HostEntry): string {
+    return this.#context.route?.(entry) ?? entry.peer
   }
 
   #check({ id, peer, fresh, rejoin, expected }: JoinRequest): void {
@@ -171,12 +177,13 @@ class Directory implements HostDirectory {
     this.#hosts = hosts
     this.#agreed.clear()
     if (from !== undefined && mergeHosts(news, hosts).changed.length === 0) this.#agreed.add(from)
-    for (const { id, peer, gone } of changed) {
+    for (const entry of changed) {
+      const { id, peer, gone } = entry
       if (id === host.id) {
         if (gone === true) host.logger.warn({}, 'this host has left the cluster: stop it')
         continue
       }
-      host.setPeer(id, gone === true ? undefined : peer)
+      host.setPeer(id, gone === true ? undefined : this.#route(entry))
       const fields = { peer: id, address: peer }
       host.logger.info(fields, gone === true ? 'a host has left' : 'a host belongs to the cluster')
     }

@@ -46,6 +46,8 @@ export interface HostSettings {
   readonly bind: string
   /** The name or address under which others reach this host. */
   readonly advertise: string
+  /** The proxy of `quorate chaos`: other hosts are dialed at `PROXY/THIS/OTHER`. Default: directly. */
+  readonly peerProxy?: string | undefined
   /** The data directory; the host has its own below it. */
   readonly data: string
   readonly storage: string
@@ -147,6 +149,7 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
       host,
       file: { plan, peerPort, clientPort: settings.clientPort, hosts: settings.hosts },
       path: hostFilePath(settings.data, id),
+      route: (entry) => routeTo(entry, settings),
       placed: async () => Object.keys((await kv.admin.placement({ timeoutMs: 3_000 })).hosts),
     })
     open.push(hosts)
@@ -244,10 +247,16 @@ function onDamage({ onDamage: chosen, plan }: HostSettings): 'halt' | 'repair' {
 }
 
 /** The addresses of the others. They are as old as the cluster, which may have got certificates since. */
-function peersOf({ id, hosts }: HostSettings, secure: boolean): Readonly<Record<string, string>> {
-  const others = presentHosts(hosts).filter((entry) => entry.id !== id)
+function peersOf(settings: HostSettings, secure: boolean): Readonly<Record<string, string>> {
+  const others = presentHosts(settings.hosts).filter((entry) => entry.id !== settings.id)
   const scheme = secure ? 'wss:' : 'ws:'
-  return Object.fromEntries(others.map(({ id: of, peer }) => [of, peer.replace(/^wss?:/, scheme)]))
+  return Object.fromEntries(
+    others.map((entry) => [entry.id, routeTo(entry, settings).replace(/^wss?:/, scheme)]),
+  )
+}
+
+function routeTo(other: HostEntry, { id, peerProxy }: HostSettings): string {
+  return peerProxy === undefined ? other.peer : `${peerProxy}/${id}/${other.id}`
 }
 
 async function listen(
