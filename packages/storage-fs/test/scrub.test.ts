@@ -1,6 +1,6 @@
 // Finished segments are read again, at the rate that was asked for; what the disk has lost is told as
 // faulty, once, while everything else goes on.
-import { createRandom } from '@quorate/core'
+import { membershipOf, createRandom } from '@quorate/core'
 import type { Entry } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs, FsCall } from '@quorate/sim'
@@ -20,11 +20,11 @@ const entry = (index: number): Entry => ({
   payload: new Uint8Array(PAYLOAD).fill(index),
 })
 
-async function filled(options: FsStorageOptions = {}) {
+async function filled(options: FsStorageOptions = {}, pace?: () => Promise<void>) {
   const fs = crashFs()
   const clock = new SteppedClock()
   const watch = new Watch()
-  const storage = storageOver(fs, createRandom(1), { scrubBytesPerSecond: RATE, ...options })
+  const storage = storageOver(fs, createRandom(1), { scrubBytesPerSecond: RATE, ...options }, pace)
   await storage.open({ ...contextWith(clock), logger: watch.logger, metrics: watch.metrics })
   const log = storage.group('g', ALGORITHM)
   for (let index = 1; index <= 60; index++) await log.write({ seq: index, append: [entry(index)] })
@@ -122,6 +122,27 @@ describe('the scrubber', () => {
     expect(watch.sum('quorate_storage_damage_total')).toBe(0)
     await storage.close()
     expect(fs.openFiles).toBe(0)
+  })
+
+  it('reports no damage for a segment whose removal is being synced', async () => {
+    let unlinked = false
+    const { fs, clock, watch, storage, log } = await filled({}, async () => {
+      if (!unlinked) return
+      unlinked = false
+      await clock.pass(60_000)
+    })
+    fs.hook = ({ name, path }: FsCall) => {
+      unlinked ||= name === 'unlink' && path.endsWith('0000000001.seg')
+      return undefined
+    }
+    const membership = membershipOf({ voters: ['a'] })
+    const writer = await log.snapshotWriter({ index: 60, epoch: 1, membership })
+    await log.write({ seq: 61, append: [], snapshot: await writer.finish(), compactTo: 60 })
+    for (let index = 61; index <= 120; index++)
+      await log.write({ seq: index + 1, append: [entry(index)] })
+    await storage.close()
+    expect(clock.now()).toBe(60_000)
+    expect(watch.sum('quorate_storage_damage_total')).toBe(0)
   })
 
   it('reads nothing where it is turned off', async () => {

@@ -15,6 +15,14 @@ const starts = `${tests}/unclean-starts.test.ts`
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'storage-faults-removed-segment-scrubbed',
+    file: 'packages/storage-fs/src/scrub/scrubber.ts',
+    find: 'if (segment === journal.removing) return undefined',
+    replace: '',
+    breaks: 'A segment that is being removed is reported as damage.',
+    killedBy: [{ file: 'packages/storage-fs/test/scrub.test.ts', name: 'whose removal' }],
+  },
+  {
     id: 'storage-faults-directory-made-twice',
     file: `${src}/files/directories.ts`,
     find: "    if (systemCode(error) !== 'EEXIST') throw error\n",

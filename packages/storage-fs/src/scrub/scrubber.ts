@@ -114,6 +114,7 @@ export class Scrubber {
   #openSegment(segment: Segment): Scrub | undefined {
     this.#lastSegment = segment.header.seq
     const { fs, pipe, clock, journal } = this.#context
+    if (segment === journal.removing) return undefined
     try {
       const file = fs.open(segment.path, 'r')
       const found = (where: Segment, offset: number): void => this.#report(where, offset)

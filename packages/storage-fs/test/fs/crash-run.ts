@@ -61,6 +61,7 @@ export function storageOver(
   fs: CrashFs,
   random: Random,
   options: FsStorageOptions = {},
+  pace: () => Promise<void> = () => Promise.resolve(),
 ): FsStorage {
   return createFsStorage(
     DIRECTORY,
@@ -74,7 +75,7 @@ export function storageOver(
     },
     {
       fs,
-      pipe: (bytes) => pacedPipe(fs, bytes, () => Promise.resolve()),
+      pipe: (bytes) => pacedPipe(fs, bytes, pace),
       newStore: () => Uint8Array.from({ length: 16 }, () => random.below(256)),
     },
   )
