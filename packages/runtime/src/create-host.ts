@@ -296,6 +296,10 @@ class RunningHost implements Host {
     return peer === this.id || this.#reachable.has(peer)
   }
 
+  reachablePeers(): readonly NodeId[] {
+    return [...this.#reachable]
+  }
+
   setPeer(peer: NodeId, address: string | undefined): void {
     this.#checkOpen()
     this.#options.transport.setPeer(peer, address)

@@ -303,12 +303,12 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['tests/integration/test/rejoin-options.test.ts'],
   },
   {
-    id: 'kv-placement-callers-not-asked',
+    id: 'kv-placement-peers-not-asked',
     file: `${placement}/reconciler.ts`,
-    find: ', ...store.callers])',
+    find: ', ...peers])',
     replace: '])',
-    breaks: 'The first host of a store finds the others again although it was given none.',
-    killedBy: ['packages/kv/test/placement/began-alone.test.ts'],
+    breaks: 'No host can join once all founding hosts have left.',
+    killedBy: ['packages/kv/test/placement/founders-gone.test.ts'],
   },
   {
     id: 'kv-placement-forgets-an-early-end',

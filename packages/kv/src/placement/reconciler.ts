@@ -165,8 +165,9 @@ export class Reconciler implements Administration {
   async #findMap(): Promise<void> {
     const { store, initial, known } = this.#context
     const placed = [...Object.keys(initial.hosts), ...Object.keys(this.#placement.hosts)]
-    // A host that began the store alone, and has lost its data, was given no other.
-    const hosts = new Set([...this.mapRoute.members, ...known, ...placed, ...store.callers])
+    // A host without data knows only the founding hosts, and all of them may have left.
+    const peers = store.host.reachablePeers()
+    const hosts = new Set([...this.mapRoute.members, ...known, ...placed, ...peers])
     await Promise.all(
       [...hosts].map(async (host) => {
         if (host === store.host.id) return
