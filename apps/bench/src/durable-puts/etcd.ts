@@ -18,6 +18,12 @@ export interface MeasuredStore {
   stop(): Promise<void>
 }
 
+/** A store that answers reads too. */
+export interface ReadableStore extends MeasuredStore {
+  /** A linearizable get; resolves with bytes that contain the value. */
+  get(key: string): Promise<Uint8Array | undefined>
+}
+
 /** Whether etcd is installed (Debian packages `etcd-server` and `etcd-client`). */
 export function hasEtcd(): boolean {
   try {
@@ -68,7 +74,7 @@ export function etcdVersion(): string {
 }
 
 /** A cluster of etcd, and where its leader takes clients. */
-export interface MeasuredEtcd extends MeasuredStore {
+export interface MeasuredEtcd extends ReadableStore {
   readonly leader: string
 }
 
@@ -85,6 +91,7 @@ export async function startEtcd(directory: string, port: number): Promise<Measur
       name: `etcd ${etcdVersion()}`,
       leader,
       put: (key, value) => grpcPut(session, key, value),
+      get: (key) => grpcCall(session, 'etcdserverpb.KV/Range', field(1, Buffer.from(key))),
       async stop() {
         session.destroy()
         await stopAll()

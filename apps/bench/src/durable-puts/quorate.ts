@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { connect } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
-import type { MeasuredStore } from './etcd.ts'
+import type { ReadableStore } from './etcd.ts'
 import { stopChildren } from './etcd.ts'
 
 const HOSTS = ['a', 'b', 'c'] as const
@@ -54,7 +54,7 @@ export function forkQuorate(
 }
 
 /** A cluster, and the process of each host. */
-export interface MeasuredHosts extends MeasuredStore {
+export interface MeasuredHosts extends ReadableStore {
   /** Process ids, in the order of {@link quorateHosts}. */
   readonly pids: readonly number[]
 }
@@ -74,6 +74,7 @@ export async function startQuorate(
       name: `quorate (${options.consensus}, ${options.shards} shards)`,
       pids: children.map(({ pid }) => pid as number),
       put: (key, value) => client.put(key, value),
+      get: async (key) => (await client.get(key))?.value,
       async stop() {
         await client.close()
         await stopChildren(children)

@@ -1,0 +1,88 @@
+// Measures stores in turn, round after round, and compares the first with each of the others.
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { median, record, round } from '../record.ts'
+import type { MeasuredStore, ReadableStore } from './etcd.ts'
+import { hasEtcd, startEtcd } from './etcd.ts'
+import type { LoopResult, Put } from './load.ts'
+import { closedLoop } from './load.ts'
+import { startQuorate } from './quorate.ts'
+
+/** The size of each value. */
+export const VALUE_BYTES = 256
+
+/** The options of a comparison, for `parseArgs`. */
+export const comparisonOptions = {
+  seconds: { type: 'string', default: '8' },
+  rounds: { type: 'string', default: '3' },
+  clients: { type: 'string', default: '64,256,1' },
+  consensus: { type: 'string', default: 'raft' },
+  shards: { type: 'string', default: '16' },
+  dir: { type: 'string' },
+} as const
+
+type Values = Readonly<Record<Exclude<keyof typeof comparisonOptions, 'dir'>, string>> & {
+  readonly dir?: string
+}
+type Start<Store> = (directory: string) => Promise<Store>
+type Run = LoopResult & { readonly store: string }
+
+/** Quorate, and etcd if it is installed. */
+export function quorateAndEtcd({ consensus, shards }: Values): Start<ReadableStore>[] {
+  const ours: Start<ReadableStore> = (directory) =>
+    startQuorate(directory, 17_400, { consensus, shards: Number(shards) })
+  if (hasEtcd()) return [ours, (directory) => startEtcd(directory, 17_500)]
+  console.error(
+    'etcd is not installed (Debian packages etcd-server and etcd-client): measured without it',
+  )
+  return [ours]
+}
+
+/** Runs the operation that `prepare` returns on each store, then prints and records the medians. */
+export async function compare<Store extends MeasuredStore>(
+  suite: string,
+  values: Values,
+  starts: readonly Start<Store>[],
+  prepare: (store: Store) => Put | Promise<Put>,
+): Promise<void> {
+  const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)]
+  const counts = values.clients.split(',').map(Number)
+  const runs: Run[] = []
+  for (const start of Array.from({ length: rounds }, () => starts).flat()) {
+    const directory = await mkdtemp(join(values.dir ?? tmpdir(), 'quorate-bench-'))
+    let store: Store | undefined
+    try {
+      store = await start(directory)
+      const operation = await prepare(store)
+      for (const clients of counts) {
+        const options = { clients, seconds, valueBytes: VALUE_BYTES, label: String(clients) }
+        runs.push({ store: store.name, ...(await closedLoop(operation, options)) })
+      }
+    } finally {
+      await store?.stop()
+      await rm(directory, { recursive: true, force: true })
+    }
+  }
+  const rows = runs.slice(0, starts.length * counts.length).map((run) => summarise(run, runs))
+  console.table(rows)
+  record(suite, { valueBytes: VALUE_BYTES, rounds, seconds, rows })
+}
+
+/** The medians of a store, and those of the first store's ratio to it within a round. */
+function summarise({ store, clients }: Run, runs: readonly Run[]): object {
+  const runsOf = (name: string | undefined): Run[] =>
+    runs.filter((run) => run.store === name && run.clients === clients)
+  const ours = runsOf(runs[0]?.store)
+  const of = (pick: (run: Run, our: Run) => number): number =>
+    round(median(runsOf(store).map((run, turn) => pick(run, ours[turn] as Run))))
+  return {
+    store,
+    clients,
+    perSecond: of((run) => run.perSecond),
+    p50Ms: of((run) => run.p50Ms),
+    p99Ms: of((run) => run.p99Ms),
+    throughputRatio: of((run, our) => our.perSecond / run.perSecond),
+    p99Ratio: of((run, our) => our.p99Ms / run.p99Ms),
+  }
+}

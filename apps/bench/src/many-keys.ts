@@ -1,0 +1,88 @@
+// What many small keys cost one host: memory for each, and the time from a restart to the first read of all shards.
+// The limit beside it is a `Map` of the same strings.
+//
+//   bench many-keys [--keys 2000000] [--dir DIRECTORY]
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import type { Kv } from '@quorate/kv'
+import { createKv } from '@quorate/kv'
+import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
+import { createHost } from '@quorate/runtime'
+import { fsStorage } from '@quorate/storage-fs'
+import { memoryNetwork } from '@quorate/transport-memory'
+import { record, round } from './record.ts'
+
+const { values } = parseArgs({
+  options: {
+    keys: { type: 'string', default: '2000000' },
+    dir: { type: 'string', default: tmpdir() },
+  },
+})
+const BATCH = 2_000
+const KEYS = Math.ceil(Number(values.keys) / BATCH) * BATCH
+const patient = { timeoutMs: 600_000 }
+
+/** 16 bytes each, in an order that is not sorted. */
+function entry(number: number): { readonly key: string; readonly value: string } {
+  const digits = (Math.imul(number, 0x9e3779b1) >>> 0).toString().padStart(11, '0')
+  return { key: ['user/', digits].join(''), value: ['name ', digits].join('') }
+}
+
+async function usedBytes(): Promise<number> {
+  for (let turn = 0; turn < 2; turn++) await setImmediate(globalThis.gc?.())
+  const { heapUsed, arrayBuffers } = process.memoryUsage()
+  return heapUsed + arrayBuffers
+}
+
+async function withStore<T>(directory: string, job: (kv: Kv) => Promise<T>): Promise<T> {
+  const transport = memoryNetwork().transport()
+  await using host = await createHost({ id: 'a', transport, storage: fsStorage(directory) })
+  const partitioner = hashRing({ members: ['a'], shards: 16, replicas: 1 })
+  await using kv = await createKv({ host, consensus: raft(), partitioner })
+  return await job(kv)
+}
+
+/** Starts to measure; the result ends it, with the number of keys that are there. */
+async function begin(what: string): Promise<(keys: number) => Promise<object>> {
+  const bytes = await usedBytes()
+  const [started, cpu] = [performance.now(), process.cpuUsage()]
+  return async (keys) => {
+    const seconds = round((performance.now() - started) / 1_000)
+    const { user, system } = process.cpuUsage(cpu)
+    if (keys !== KEYS) throw new Error(`${what}: ${keys} keys instead of ${KEYS}`)
+    const bytesPerKey = round(((await usedBytes()) - bytes) / KEYS)
+    return { what, seconds, cpuSeconds: round((user + system) / 1e6), bytesPerKey }
+  }
+}
+
+const rows: object[] = []
+const directory = await mkdtemp(join(values.dir, 'quorate-bench-'))
+try {
+  const loaded = await begin('load')
+  await withStore(directory, async (kv) => {
+    for (let first = 0; first < KEYS; first += BATCH) {
+      await kv.batch(
+        Array.from({ length: BATCH }, (_, at) => ({ type: 'put', ...entry(first + at) })),
+        patient,
+      )
+    }
+    rows.push(await loaded(await kv.count(patient)))
+  })
+  const restarted = await begin('restart')
+  rows.push(await withStore(directory, async (kv) => restarted(await kv.count(patient))))
+} finally {
+  await rm(directory, { recursive: true, force: true })
+}
+const filled = await begin('fill a Map')
+const map = new Map<string, string>()
+for (let number = 0; number < KEYS; number++) {
+  const { key, value } = entry(number)
+  map.set(key, value)
+}
+rows.push(await filled(map.size))
+console.table(rows)
+record('many-keys', { keys: map.size, rows })

@@ -1,0 +1,17 @@
+// Linearizable gets through three processes on loopback, ours and etcd's in turn in one run.
+//
+//   bench reads [the options of durable-puts]
+import { parseArgs } from 'node:util'
+import { VALUE_BYTES, compare, comparisonOptions, quorateAndEtcd } from './durable-puts/compare.ts'
+
+const { values } = parseArgs({ options: comparisonOptions })
+const keys = Array.from({ length: 1_000 }, (_, at) => `bench/read/${at}`)
+
+await compare('reads', values, quorateAndEtcd(values), async (store) => {
+  await Promise.all(keys.map((key) => store.put(key, new Uint8Array(VALUE_BYTES))))
+  let next = 0
+  return async () => {
+    const answer = await store.get(keys[next++ % keys.length] as string)
+    if ((answer?.length ?? 0) < VALUE_BYTES) throw new Error(`${store.name} has returned no value`)
+  }
+})
