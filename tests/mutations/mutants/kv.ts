@@ -14,6 +14,14 @@ const managed = 'packages/kv/test/placement/managed.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'kv-history-keeps-dropped-values',
+    file: 'packages/kv/src/machine/history.ts',
+    find: 'groups[first++] = []',
+    replace: 'first++',
+    breaks: 'The values of a thousand commands stay in memory beyond the limit of the history.',
+    killedBy: ['packages/kv/test/machine/memory.test.ts'],
+  },
+  {
     id: 'kv-session-not-recorded',
     file: `${machine}/shard-machine.ts`,
     find: '    this.#sessions.record(session, seq, answer)\n',

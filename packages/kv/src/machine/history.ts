@@ -3,6 +3,7 @@
 import type { Change } from './change.ts'
 import { PackedHistory, pageOf, withoutBefore } from './packed-history.ts'
 import type { HistoryPage } from './packed-history.ts'
+import { valueLength } from './stored.ts'
 
 /** Of a long history, the newest changes are kept as they are: most watches want only these. */
 const RECENT = { changesMax: 1_024, bytesMax: 1_048_576 }
@@ -70,7 +71,8 @@ export function changeHistory(limits: HistoryLimits, revision = 0): History {
       whole++
       oldBytes -= oldSizeOf(group)
     }
-    first++
+    // The array is shortened only now and then; until then it must not keep the values in memory.
+    groups[first++] = []
     changes -= group.length
     bytes -= sizeOf(group)
     compacted = revisionOf(group)
@@ -173,6 +175,6 @@ function sizeOf(group: readonly Change[]): number {
 
 function oldSizeOf(group: readonly Change[]): number {
   let bytes = 0
-  for (const { before } of group) bytes += before?.value.length ?? 0
+  for (const { before } of group) bytes += valueLength(before)
   return bytes
 }

@@ -10,6 +10,7 @@ import type { KeyRange } from './key-range.ts'
 import { orderedMap } from './ordered-map.ts'
 import type { OrderedMap, OrderedView } from './ordered-map.ts'
 import type { OpResult } from './result.ts'
+import { storedOf, touched, valueLength } from './stored.ts'
 import type { Stored } from './stored.ts'
 
 /** What a transaction gave. */
@@ -76,7 +77,7 @@ class Space implements Keyspace {
   constructor(entries: readonly (readonly [RawKey, Stored])[], range: KeyRange | undefined) {
     this.entries = orderedMap(entries)
     for (const [key, stored] of entries) {
-      this.#bytes += key.length + stored.value.length
+      this.#bytes += key.length + valueLength(stored)
       if (stored.expiresMs > 0) this.#mortal++
     }
     this.serve(range)
@@ -93,7 +94,7 @@ class Space implements Keyspace {
   }
 
   place(key: RawKey, stored: Stored | undefined): void {
-    this.#set(key, stored && { ...stored, value: own(stored.value) })
+    this.#set(key, stored && storedOf(stored.value, stored.version, stored.expiresMs))
   }
 
   get size(): number {
@@ -171,7 +172,7 @@ class Space implements Keyspace {
     const key = rawKey(op.key)
     if (op.type === 'put') {
       const expiresMs = expiryOf(op.ttlMs, timeMs)
-      staged.set(key, { value: own(op.value), version: revision, expiresMs })
+      staged.set(key, storedOf(op.value, revision, expiresMs))
       return { type: 'put' }
     }
     const stored = staged.has(key) ? staged.get(key) : this.entries.get(key)
@@ -182,12 +183,12 @@ class Space implements Keyspace {
     }
     if (op.type === 'rewrite') {
       const expiresMs = stored?.expiresMs ?? 0
-      staged.set(key, { value: own(op.value), version: revision, expiresMs })
+      staged.set(key, storedOf(op.value, revision, expiresMs))
       return { type: 'put' }
     }
     if (op.type === 'touch') {
       if (stored === undefined) return { type: 'touch', existed: false }
-      staged.set(key, { ...stored, version: revision, expiresMs: expiryOf(op.ttlMs, timeMs) })
+      staged.set(key, touched(stored, revision, expiryOf(op.ttlMs, timeMs)))
       return { type: 'touch', existed: true }
     }
     const before = stored === undefined ? 0 : integerOf(stored.value)
@@ -195,7 +196,7 @@ class Space implements Keyspace {
     const value = before + op.by
     if (!Number.isSafeInteger(value)) return 'the incremented value would exceed 2^53 - 1'
     const expiresMs = stored?.expiresMs ?? 0
-    staged.set(key, { value: digits(value), version: revision, expiresMs })
+    staged.set(key, storedOf(digits(value), revision, expiresMs))
     return { type: 'increment', value }
   }
 
@@ -209,14 +210,14 @@ class Space implements Keyspace {
   #set(key: RawKey, stored: Stored | undefined): Stored | undefined {
     const before = stored === undefined ? this.entries.delete(key) : this.entries.set(key, stored)
     if (before !== undefined) {
-      this.#bytes -= key.length + before.value.length
+      this.#bytes -= key.length + valueLength(before)
       if (before.expiresMs > 0) {
         this.#mortal--
         this.#due.delete(dueKey(before.expiresMs, key))
       }
     }
     if (stored !== undefined) {
-      this.#bytes += key.length + stored.value.length
+      this.#bytes += key.length + valueLength(stored)
       if (stored.expiresMs > 0) {
         this.#mortal++
         if (holds(this.#range, key)) this.#due.set(dueKey(stored.expiresMs, key), key)
@@ -242,14 +243,6 @@ function relates(difference: number, relation: Relation): boolean {
     case '>':
       return difference > 0
   }
-}
-
-/**
- * The value in memory of its own size: a view would keep a whole frame from being freed. Not by
- * `slice`, which in Node's own kind of bytes is a view too.
- */
-function own(value: Uint8Array): Uint8Array {
-  return new Uint8Array(value)
 }
 
 /** The safe integer that the bytes write in decimal, in the one way that {@link digits} has. */

@@ -4,6 +4,7 @@ import { ByteReader, ByteWriter } from '@quorate/core'
 import { rawKey } from '../key.ts'
 import { readChange, writeChange } from './change.ts'
 import type { Change } from './change.ts'
+import { valueLength } from './stored.ts'
 
 /** The changes of some commands in a row. */
 export interface HistoryPage {
@@ -31,7 +32,7 @@ export function pageOf(
   let last = after
   for (const change of flat(groups)) {
     writeChange(writer, change, hasBefore)
-    if (hasBefore) oldBytes += change.before?.value.length ?? 0
+    if (hasBefore) oldBytes += valueLength(change.before)
     last = change.revision
     changes++
   }

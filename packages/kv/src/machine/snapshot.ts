@@ -11,6 +11,7 @@ import type { OwnershipState } from './ownership.ts'
 import type { OrderedView } from './ordered-map.ts'
 import type { HistoryPage } from './packed-history.ts'
 import type { SessionRecord } from './sessions.ts'
+import { storedOf } from './stored.ts'
 import type { Stored } from './stored.ts'
 
 const MAGIC = 0x31564b51 // "QKV1"
@@ -228,10 +229,10 @@ class SnapshotReading {
       this.#last = key
       const version = reader.varint()
       const expiresMs = reader.varint()
-      const value = new Uint8Array(reader.bytes())
+      const value = reader.bytes()
       if (value.length > kvLimits.valueBytesMax) throw malformed('a value that is too long')
       if (version < 1 || version > this.#versionMax) throw malformed('a version out of range')
-      this.#entries.push([key, { value, version, expiresMs }])
+      this.#entries.push([key, storedOf(value, version, expiresMs)])
     }
   }
 
