@@ -15,6 +15,8 @@ type OnPeer = (event: HostEvents['peer']) => void
 /** A network on which calls fail while a host is busy, and timers run when the test says so. */
 class Network {
   readonly busy = new Set<string>()
+  /** Hosts that have joined the placement. */
+  readonly placed: string[] = []
   readonly directories = new Map<string, HostDirectory>()
   readonly #handlers = new Map<string, CallHandler>()
   readonly #listeners = new Map<string, OnPeer>()
@@ -54,7 +56,7 @@ class Network {
       host: host as unknown as Host,
       file: { plan, peerPort: 1, clientPort: 2, hosts },
       path: join(path, `${id}.hosts.json`),
-      placed: () => Promise.resolve(known),
+      placed: () => Promise.resolve([...known, ...this.placed]),
     })
     this.directories.set(id, directory)
     return directory
@@ -107,4 +109,13 @@ it('a host that was busy when another one joined hears of it later', async () =>
   // A host that comes again is answered once what was under way has ended.
   await a.join({ ...joining, rejoin: true })
   expect(network.known()).toEqual({ a: 'abcd', b: 'abcd', c: 'abcd' })
+})
+
+it('admits a host again whose first answer was lost, until it is in the placement', async () => {
+  const a = await network.start('a', path, ['a'])
+  await a.join(joining)
+  const again = { ...joining, peer: 'ws://d:2' }
+  expect((await a.join(again)).hosts).toMatchObject([{ id: 'a' }, { id: 'd', peer: 'ws://d:2' }])
+  network.placed.push('d')
+  await expect(a.join(again)).rejects.toThrow('its data is missing')
 })

@@ -6,6 +6,15 @@ const http = 'packages/quorate/test/http'
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'quorate-repeated-join-refused',
+    file: `${src}/server/host-directory.ts`,
+    find: 'if (hasRun || ',
+    replace: 'if (!hasRun || ',
+    breaks:
+      'A host whose first request to join got no answer is refused as one that has lost its data.',
+    killedBy: ['packages/quorate/test/host-directory.test.ts'],
+  },
+  {
     id: 'quorate-file-over-environment',
     file: `${src}/config/resolve.ts`,
     find: "if (text !== undefined && text !== '') {",

@@ -113,6 +113,11 @@ class Directory implements HostDirectory {
     const { id, peer } = request
     const { host, file } = this.#context
     this.#check(request)
+    if (request.fresh && !request.rejoin && this.#hosts.some((entry) => entry.id === id)) {
+      await this.#checkNeverPlaced(id)
+      // The table may have changed meanwhile.
+      this.#check(request)
+    }
     const known = this.#hosts.find((entry) => entry.id === id)
     // Set again even without a change: a host on a new disk would be refused otherwise.
     if (known?.peer === peer) host.setPeer(id, this.#route(known))
@@ -147,7 +152,7 @@ class Directory implements HostDirectory {
     return this.#context.route?.(entry) ?? entry.peer
   }
 
-  #check({ id, peer, fresh, rejoin, expected }: JoinRequest): void {
+  #check({ id, peer, expected }: JoinRequest): void {
     const { host, file } = this.#context
     checkExpected(expected, file.plan)
     const known = this.#hosts.find((entry) => entry.id === id)
@@ -161,7 +166,16 @@ class Directory implements HostDirectory {
     if (id === host.id || (known.peer !== peer && host.reachable(id))) {
       throw new QuorateError('CONFLICT', `the cluster already has a host ${id}`)
     }
-    if (fresh && !rejoin) {
+  }
+
+  /**
+   * A known host without data has lost it, or has never got the answer to its first request. In that case it is not
+   * in the placement, so it has no votes to forget.
+   */
+  async #checkNeverPlaced(id: NodeId): Promise<void> {
+    const { host, file } = this.#context
+    const hasRun = file.plan.members.includes(id) || host.reachable(id)
+    if (hasRun || (await this.#context.placed()).includes(id)) {
       throw new QuorateError(
         'CONFLICT',
         `host ${id} belongs to the cluster, but its data is missing: if it is lost for good, add --rejoin`,

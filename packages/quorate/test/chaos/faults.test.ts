@@ -50,7 +50,7 @@ describe('the proxy', () => {
     const rest = text(b)
 
     proxy.setDelay((from, to) => (from === 'a' && to === 'b' ? Infinity : 2))
-    a.end('late')
+    a.write('late')
     for (const word of ['one', 'two', 'three']) {
       b.write(word)
       expect(String(await once(a, 'data'))).toBe(word)
@@ -58,6 +58,7 @@ describe('the proxy', () => {
     expect(b.bytesRead).toBe(bytesRead)
 
     proxy.setDelay(NO_DELAY)
+    a.end()
     expect(await rest).toBe('late')
   })
 
