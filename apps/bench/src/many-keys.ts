@@ -46,6 +46,15 @@ async function withStore<T>(directory: string, job: (kv: Kv) => Promise<T>): Pro
   return await job(kv)
 }
 
+/** The number of keys, once every shard has answered a linearizable read. */
+async function keysOf(kv: Kv): Promise<number> {
+  await kv.getMany(
+    Array.from({ length: BATCH }, (_, at) => entry(at).key),
+    patient,
+  )
+  return (await kv.status(patient)).shards.reduce((sum, { keys }) => sum + keys, 0)
+}
+
 /** Starts to measure; the result ends it, with the number of keys that are there. */
 async function begin(what: string): Promise<(keys: number) => Promise<object>> {
   const bytes = await usedBytes()
@@ -70,10 +79,10 @@ try {
         patient,
       )
     }
-    rows.push(await loaded(await kv.count(patient)))
+    rows.push(await loaded(await keysOf(kv)))
   })
   const restarted = await begin('restart')
-  rows.push(await withStore(directory, async (kv) => restarted(await kv.count(patient))))
+  rows.push(await withStore(directory, async (kv) => restarted(await keysOf(kv))))
 } finally {
   await rm(directory, { recursive: true, force: true })
 }
