@@ -156,3 +156,15 @@ function evidenceBeyond({ bytes, view, seed, end }: SegmentBytes, from: number):
   }
   return highest
 }
+
+/** The segment that holds a position, of segments in order. */
+export function segmentAt(segments: readonly Segment[], position: number): Segment | undefined {
+  let low = 0
+  let high = segments.length - 1
+  while (low < high) {
+    const middle = Math.ceil((low + high) / 2)
+    if ((segments[middle] as Segment).header.start <= position) low = middle
+    else high = middle - 1
+  }
+  return segments[low]
+}
