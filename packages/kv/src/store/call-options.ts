@@ -36,6 +36,7 @@ export const SCAN: OptionNames<ScanOptions> = {
   limit: true,
   keysOnly: true,
   pageEntries: true,
+  shard: true,
 }
 export const BACKUP: OptionNames<BackupOptions> = { ...CALL, onProgress: true }
 export const RESTORE: OptionNames<RestoreOptions> = { ...BACKUP, overwrite: true }

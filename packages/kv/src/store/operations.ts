@@ -358,9 +358,10 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
     const limit = options.limit ?? Number.POSITIVE_INFINITY
     const page = (shard: ShardId, part: RangeQuery): Promise<Page> =>
       router.query(shard, { type, ...part }, options, 'scan')
+    const shards = shardsToScan(router, options.shard)
     const entries = router.ranged
       ? rangedScan({ router, range, limit, options, page })
-      : mergedScan({ shards: router.routes.all.map(({ shard }) => shard), range, limit, page })
+      : mergedScan({ shards, range, limit, page })
     for await (const found of entries) {
       if (options.signal?.aborted === true) throw abortError(options.signal, 'the scan')
       yield keysOnly ? keyEntry<Out>(found.key, found) : entryOf(this.#format, found.key, found)
@@ -488,6 +489,16 @@ function rangeOf(options: ScanOptions): Parameters<typeof mergedScan>[0]['range'
     limit: Math.min(limit ?? pageEntries, pageEntries, kvLimits.pageEntriesMax),
     bytesMax: 262_144,
   }
+}
+
+function shardsToScan(router: Router, only: ShardId | undefined): readonly ShardId[] {
+  if (only === undefined) return router.routes.all.map(({ shard }) => shard)
+  if (router.ranged) {
+    const message = 'sorted ranges cannot be scanned by shard, since they split; use start and end'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  checkCount(only, 'shard', 0)
+  return [router.routes.route(only).shard]
 }
 
 function checkCount(value: number, what: string, min: number): void {
