@@ -3,6 +3,8 @@
 import type { ClusterView, HostView, ShardView } from '../src/server/view.ts'
 
 const REFRESH_MS = 500
+/** Without a limit, the page of a frozen host would show its last state as current. */
+const TIMEOUT_MS = 5_000
 const EVENTS_MAX = 50
 
 let previous: ClusterView | undefined
@@ -233,11 +235,28 @@ function showMoveEvents(before: ClusterView, view: ClusterView): void {
   }
 }
 
+/** Links to the other hosts of the last state. They refuse requests from this page, so it cannot ask them itself. */
+function showOtherDashboards(): void {
+  const line = element('elsewhere')
+  if (previous === undefined || !line.hidden) return
+  const links = previous.hosts.flatMap(({ id, address = '' }) => {
+    const [, secure, host] = /^ws(s?):\/\/([^/]+)/.exec(address) ?? []
+    if (host === undefined || host === location.host) return []
+    const link = make('a', '', id)
+    link.setAttribute('href', `http${secure}://${host}/`)
+    return [' ', link]
+  })
+  const others = links.length > 0 ? ' Dashboards of other hosts:' : ''
+  line.replaceChildren(`This is the last known state.${others}`, ...links)
+  line.hidden = false
+}
+
 async function refresh(): Promise<void> {
   try {
-    const response = await fetch('/api/cluster')
+    const response = await fetch('/api/cluster', { signal: AbortSignal.timeout(TIMEOUT_MS) })
     if (!response.ok) throw new Error(`the host answered ${response.status}`)
     const view = (await response.json()) as ClusterView
+    element('elsewhere').hidden = true
     showHealth(view)
     showHosts(view)
     showMoves(view)
@@ -247,6 +266,7 @@ async function refresh(): Promise<void> {
     const health = element('health')
     health.dataset['state'] = 'unavailable'
     health.textContent = `unavailable: the host that served this page does not answer (${(error as Error).message})`
+    showOtherDashboards()
   }
 }
 

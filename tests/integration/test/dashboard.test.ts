@@ -1,12 +1,14 @@
 // The dashboard: what the page shows in a real browser, and whom its HTTP side refuses.
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import type { IncomingMessage } from 'node:http'
-import { request } from 'node:http'
+import { createServer, request } from 'node:http'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest'
 import { hasChromium } from './chromium.ts'
 import type { ProcessCluster } from './processes.ts'
 import { processCluster } from './processes.ts'
@@ -17,7 +19,7 @@ let cluster: ProcessCluster
 let origin: string
 
 /** The page's elements after its scripts have run for some seconds. */
-async function dumpPage(): Promise<string> {
+async function dumpPage(from = origin): Promise<string> {
   const profile = await mkdtemp(join(tmpdir(), 'quorate-chromium-'))
   try {
     const { stdout } = await promisify(execFile)(
@@ -34,7 +36,7 @@ async function dumpPage(): Promise<string> {
         `--user-data-dir=${profile}`,
         '--virtual-time-budget=4000',
         '--dump-dom',
-        `${origin}/`,
+        `${from}/`,
       ],
       { timeout: 300_000, killSignal: 'SIGKILL', maxBuffer: 1 << 24 },
     )
@@ -127,6 +129,32 @@ describe('the page', () => {
       expect(moving).toMatch(/data-move="2"><b>shard 2<\/b> a → d <span class="note">asked for/)
       await cluster.join('d')
       await untilPage((html) => !html.includes('data-moving="true"') && html.includes('healthy'))
+    },
+  )
+
+  it.skipIf(!present && !required)(
+    'links to other hosts when its own stops answering',
+    async () => {
+      const view = JSON.parse((await ask('/api/cluster')).body) as { hosts: object[] }
+      const addresses = ['wss://127.0.0.1:24401/client', 'javascript:void(0)']
+      const hosts = view.hosts.map((host, at) => ({ ...host, address: addresses[at] }))
+      let views = 0
+      const failing = createServer(({ url = '' }, response) => {
+        if (url === '/api/cluster')
+          return void (views++ === 0
+            ? response.end(JSON.stringify({ ...view, hosts }))
+            : response.destroy())
+        ask(url).then(
+          ({ status, headers, body }) => response.writeHead(status, headers).end(body),
+          () => response.destroy(),
+        )
+      })
+      await once(failing.listen(0, '127.0.0.1'), 'listening')
+      onTestFinished(() => void failing.close())
+      const page = await dumpPage(`http://127.0.0.1:${(failing.address() as AddressInfo).port}`)
+      expect(page).toContain(
+        'Dashboards of other hosts: <a href="https://127.0.0.1:24401/">a</a></p>',
+      )
     },
   )
 })
