@@ -51,6 +51,9 @@ catalogs:
     axe-core:
       specifier: 4.14.1
       version: 4.14.1
+    buffer:
+      specifier: 6.0.3
+      version: 6.0.3
     cache-manager:
       specifier: 7.2.9
       version: 7.2.9
@@ -132,6 +135,9 @@ catalogs:
     oxlint-tsgolint:
       specifier: 7.0.2007
       version: 7.0.2007
+    pathe:
+      specifier: 2.0.3
+      version: 2.0.3
     playwright-core:
       specifier: 1.66.1
       version: 1.66.1
@@ -307,18 +313,36 @@ importers:
       '@quorate/ring':
         specifier: workspace:^
         version: link:../../packages/ring
+      '@quorate/runtime':
+        specifier: workspace:^
+        version: link:../../packages/runtime
       '@quorate/sim':
         specifier: workspace:^
         version: link:../../packages/sim
+      '@quorate/storage-fs':
+        specifier: workspace:^
+        version: link:../../packages/storage-fs
+      '@quorate/storage-memory':
+        specifier: workspace:^
+        version: link:../../packages/storage-memory
+      '@quorate/transport-ws':
+        specifier: workspace:^
+        version: link:../../packages/transport-ws
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
       axe-core:
         specifier: 'catalog:'
         version: 4.14.1
+      buffer:
+        specifier: 'catalog:'
+        version: 6.0.3
       esbuild:
         specifier: 'catalog:'
         version: 0.27.7
+      pathe:
+        specifier: 'catalog:'
+        version: 2.0.3
       playwright-core:
         specifier: 'catalog:'
         version: 1.66.1

@@ -4,6 +4,7 @@
 
 /** Paths from the root. */
 export const longTests = [
+  'apps/lab/test/endings.test.ts',
   'apps/lab/test/page.test.ts',
   'examples/test/output.test.ts',
   'packages/blobs/test/crashes.test.ts',

@@ -56,6 +56,14 @@ export function pages() {
   })
   return [
     ['index.html', head + read('index.html').replace('{lessons}', linksTo(english))],
+    ['scene.html', head + read('scene.html')],
     ...lessons,
   ]
+}
+
+/** The page of the live cluster, which is the only one that may send requests. */
+export function livePage() {
+  return (
+    read('head.html').replace('script-src', "connect-src 'self'; script-src") + read('live.html')
+  )
 }

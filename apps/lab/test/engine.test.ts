@@ -10,19 +10,7 @@ import type { Lab } from '../src/engine/lab.ts'
 import { createLab } from '../src/engine/lab.ts'
 import type { LabOptions } from '../src/engine/settings.ts'
 import { ALGORITHMS } from '../src/engine/settings.ts'
-
-const SMALL = { seed: 7, consensus: 'raft', hosts: 3, shards: 2, replicas: 3 } as const
-
-/** Lets time pass in small steps until something is true, for a simulated minute at most. */
-async function until(lab: Lab, isTrue: () => boolean): Promise<void> {
-  const lastMs = lab.nowMs + 60_000
-  while (!isTrue()) {
-    expect(lab.nowMs, 'a simulated minute has passed').toBeLessThan(lastMs)
-    await lab.advance(50)
-  }
-}
-
-const isLed = (lab: Lab): boolean => lab.state().shards.every(({ leader }) => leader !== undefined)
+import { SMALL, isLed, until } from './support.ts'
 
 describe.each(ALGORITHMS)('a store over %s', (consensus) => {
   it('replaces a leader that is killed, and takes it back as a follower', async () => {
@@ -177,7 +165,9 @@ describe('the checker', () => {
     const lab = await createLab({ ...SMALL, reads: 'local' }, readScript('0.network.slow'))
     while (lab.verdict().state !== 'violated') await lab.advance(1_000)
     const { why, picture } = lab.verdict()
-    expect(why).toMatch(/^client \d: a read of key-\d+-\d answered .*No order of the operations/)
+    expect(why).toMatch(
+      /^client \d: a read of \w\w\/load-\d+ answered .*No order of the operations/,
+    )
     expect(picture).toMatch(/^<svg/)
     lab.close()
   })

@@ -1,11 +1,11 @@
 // The page in a real browser: what a visitor sees and does, with a mouse or without. Time is moved by the
 // page's own buttons, so that nothing here depends on how fast the machine is.
-import { execFileSync, spawnSync } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
-import { createServer } from 'node:http'
-import type { AddressInfo } from 'node:net'
+import { execFileSync, spawn, spawnSync } from 'node:child_process'
+import type { ChildProcess } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, extname, join } from 'node:path'
+import { delimiter, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import axe from 'axe-core'
 import { build } from 'esbuild'
@@ -18,20 +18,8 @@ import { DEFAULTS } from '../src/engine/settings.ts'
 
 const here = fileURLToPath(new URL('..', import.meta.url))
 const site = mkdtempSync(join(tmpdir(), 'quorate-lab-'))
-const TYPES: Readonly<Record<string, string>> = {
-  '.html': 'text/html',
-  '.js': 'text/javascript',
-  '.css': 'text/css',
-}
 /** A store that is quickly simulated. */
 const SMALL = 'hosts=3&shards=2&replicas=3&clients=2&seed=5'
-
-const server = createServer(({ url = '/' }, response) => {
-  const file = join(site, url === '/' ? 'index.html' : url)
-  if (!existsSync(file)) return void response.writeHead(404).end()
-  response.setHeader('content-type', TYPES[extname(file)] ?? 'text/plain')
-  response.end(readFileSync(file))
-})
 
 function programPath(name: string): string | undefined {
   const folders = (process.env['PATH'] ?? '').split(delimiter)
@@ -47,15 +35,19 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
   () => {
     let browser: Browser
     let origin: string
+    let server: ChildProcess
     /** Every address that a page has asked for, and every error in it. */
     const asked: string[] = []
     const errors: string[] = []
 
     beforeAll(async () => {
       if (path === undefined) throw new Error('chromium is not installed')
-      execFileSync(process.execPath, ['build.mjs', site], { cwd: here })
-      await new Promise<void>((resolve) => void server.listen(0, '127.0.0.1', resolve))
-      origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}/`
+      server = spawn(process.execPath, ['build.mjs', site, '--live', '--port', '0'], {
+        cwd: here,
+        env: { ...process.env, TMPDIR: site },
+        stdio: ['ignore', 'pipe', 'inherit'],
+      })
+      origin = /http:\S+\//.exec(String(await once(server.stdout!, 'data')))![0]
       browser = await chromium.launch({
         executablePath: path,
         args: [
@@ -76,14 +68,17 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
     })
     afterAll(async () => {
       await browser.close()
-      server.close()
+      server.kill()
+      await once(server, 'exit')
+      const left = readdirSync(site).filter((name) => name.startsWith('quorate-live-'))
+      if (left.length > 0) throw new Error(`the server has left ${left.join(', ')}`)
     })
 
     /** Opens a scene; with reduced motion it waits to be moved. */
     async function open(
       scene: string,
       options: BrowserContextOptions = {},
-      lesson?: string,
+      name = 'index',
     ): Promise<Page> {
       const context = await browser.newContext({ reducedMotion: 'reduce', ...options })
       context.setDefaultTimeout(120_000)
@@ -91,8 +86,8 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       page.on('request', (request) => void asked.push(request.url()))
       page.on('pageerror', (error) => void errors.push(String(error)))
       page.on('console', (line) => void (line.type() === 'error' && errors.push(line.text())))
-      await page.goto(lesson === undefined ? `${origin}#${scene}` : `${origin}${lesson}.html`)
-      await page.waitForSelector(lesson === undefined ? 'main[data-ready=true]' : 'main.lesson')
+      await page.goto(`${origin}${name}.html#${scene}`)
+      await page.waitForSelector('main[data-ready=true], main.lesson, #scene .ring')
       return page
     }
 
@@ -138,16 +133,85 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
 
     it('swaps the algorithm, and runs both beside each other', async () => {
       const page = await open(SMALL)
-      await page.getByText('Multi-Paxos', { exact: true }).click()
+      await page.locator('.segments').getByText('Multi-Paxos').click()
       await page.waitForSelector('main[data-ready=true] [data-consensus=paxos]')
       await until(page, LED)
       expect(await page.locator('thead').textContent()).toContain('ballot')
       expect(await page.locator('pre').textContent()).toContain('consensus: paxos()')
-      await page.getByLabel('Raft beside it').check()
+      await page.getByLabel('Second store').selectOption('consensus')
       await page.waitForSelector('main[data-ready=true] [data-consensus=raft]')
       await page.getByRole('button', { name: 'Kill a' }).click()
       await until(page, '[data-consensus=raft] .host.down')
       expect(await page.locator('.host.down').count()).toBe(2)
+    })
+
+    it('runs the log on disk beside the one in memory, and finds keys in ranges', async () => {
+      const page = await open(`${SMALL}&partitioner=ranges&compare=storage&at=1000`, {
+        bypassCSP: true,
+      })
+      await until(page, `[aria-label="Raft · disk · key ranges"] ${LED}`)
+      await page.getByLabel('Expires').selectOption('60000')
+      await page.getByRole('button', { name: 'Write' }).click()
+      await until(page, '.events :text("greeting")')
+      await page.getByLabel('Prefix').fill('gree')
+      await page.getByRole('button', { name: 'Search' }).click()
+      await until(page, '.keys tbody')
+      expect(await page.locator('.keys tbody').innerText()).toMatch(
+        /^greeting\thello\t\d+\tin \d+ s\t0\t\w\ta b c/,
+      )
+      expect(await page.locator('[data-verdict=linearizable]').count()).toBe(2)
+      expect(await violationsOf(page)).toEqual([])
+    })
+
+    it('goes back in time, and scrolls back to the first election', async () => {
+      const page = await open(`${SMALL}&at=2000`)
+      const before = await page.locator('.stores').innerText()
+      await step(page)
+      await page.getByRole('button', { name: '−1 s' }).click()
+      await page.waitForFunction(
+        () => location.hash.includes('at=2000') && document.querySelector('main[data-ready=true]'),
+      )
+      expect(await page.locator('.stores').innerText()).toBe(before)
+      await page.getByText('Logs and space-time diagram').click()
+      await page.waitForSelector('.space-time [aria-label$="1.000 s to 2.000 s"]')
+      await page.getByLabel('Scroll back').press('Home')
+      await page.waitForSelector('.space-time [aria-label$="0.000 s to 1.000 s"]')
+      await page.getByText('These messages as text').click()
+      expect(await page.locator('.frames').innerText()).toContain(': voteReply')
+    })
+
+    it('breaks, grows and swaps a cluster of processes', async () => {
+      const page = await open(`${SMALL}&storage=disk`, { bypassCSP: true }, 'live')
+      await page.waitForFunction(() => document.querySelectorAll('.host.up').length === 3)
+      const leader = await page.locator(LED).getAttribute('data-leader')
+      await page.getByRole('button', { name: `Kill ${leader}` }).press('Enter')
+      await page.waitForSelector(`${LED}:not([data-leader="${leader}"])`)
+      await page.getByRole('button', { name: `Restart ${leader}` }).click()
+      await page.getByRole('button', { name: 'Add a host' }).click()
+      await page.waitForSelector('tr[data-shard] td:nth-child(6):is(.follower, .leads)')
+      await page.getByRole('button', { name: 'Write' }).click()
+      await page.waitForSelector('.events :text("greeting")')
+      expect(await page.locator('[data-verdict=linearizable]').count()).toBe(1)
+      await page.locator('.segments').getByText('Multi-Paxos').click()
+      await page.waitForSelector(`[data-consensus=paxos] ${LED}`)
+      await page.getByRole('button', { name: 'Pause the view' }).click()
+      expect(await violationsOf(page)).toEqual([])
+    })
+
+    it.each([
+      ['create/', 'http://other.example', 'UNAUTHORIZED'],
+      ['create/?hosts=99', undefined, 'INVALID_OPTIONS'],
+      ['update/gone', undefined, 'CLOSED'],
+    ])('has a server that refuses %s', async (request, from, code) => {
+      const headers = { origin: from ?? new URL(origin).origin }
+      const response = await fetch(`${origin}api/${request}`, { method: 'POST', headers })
+      expect(await response.json()).toMatchObject({ code })
+    })
+
+    it('has a small scene for the landing page', async () => {
+      const page = await open('', {}, 'scene')
+      await page.getByRole('button', { name: 'Kill a leader' }).click()
+      expect(await page.locator('.host.down').textContent()).toContain('down, leads 0')
     })
 
     it('restores a scene from its address', async () => {
@@ -230,36 +294,37 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.locator('.host').count()).toBe(5)
     })
 
-    it.each(['raft', 'paxos', 'shards', 'reads', 'reads.zh'])(
-      'teaches %s by questions, to the end',
-      async (name) => {
-        const page = await open(
-          '',
-          { viewport: { width: 360, height: 740 }, bypassCSP: true },
-          name,
+    it.each([
+      ['raft', 5],
+      ['synod', 4],
+      ['hashing.zh', 4],
+      ['shards', 4],
+      ['reads.zh', 5],
+    ])('teaches %s by questions, to the end', async (name, steps) => {
+      const page = await open('', { viewport: { width: 360, height: 740 }, bypassCSP: true }, name)
+      for (let step = 1; step <= steps; step++) {
+        await page.waitForSelector(`main[data-step="${step}"] .scene`)
+        await page.locator('.question button:enabled').first().click()
+        await page.waitForFunction(
+          (count) => document.querySelectorAll('section[data-over=true]').length === count,
+          step,
         )
-        for (let step = 1; step <= 5; step++) {
-          await page.waitForSelector(`main[data-step="${step}"] .scene`)
-          await page.locator('.question button:enabled').first().click()
-          await page.waitForFunction(
-            (count) => document.querySelectorAll('section[data-over=true]').length === count,
-            step,
-          )
-          await page.waitForFunction(() => {
-            const { top, bottom } = document.querySelector('.scene')!.getBoundingClientRect()
-            return top >= 0 && bottom <= innerHeight
-          })
-          if (step < 5) await page.locator('section button.main').click()
-        }
-        expect(await page.locator('.entries .committed, .shares td').count()).toBeGreaterThan(5)
-        expect(await violationsOf(page)).toEqual([])
-        expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(360)
-        await page.locator('section[aria-labelledby=end] a').first().click()
-        await page.waitForSelector('main[data-ready=true] .host')
-        const said = page.getByRole('status', { name: 'What was done' })
-        expect(await said.innerText()).toBe('')
-      },
-    )
+        await page.waitForFunction(() => {
+          const { top, bottom } = document.querySelector('.scene')!.getBoundingClientRect()
+          return top >= 0 && bottom <= innerHeight
+        })
+        if (step < steps) await page.locator('section button.main').click()
+      }
+      await page.locator('.experiment button').first().click()
+      await page.waitForSelector('.experiment [role=status] p')
+      await page.locator('[aria-labelledby=without] button').first().click()
+      await page.waitForSelector('.verdict.violated')
+      expect(await violationsOf(page)).toEqual([])
+      expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(360)
+      await page.locator('section[aria-labelledby=end] a').first().click()
+      await page.waitForSelector('main[data-ready=true] .host, main[data-step="1"]')
+      expect((await page.locator('.message').allInnerTexts()).join('')).toBe('')
+    })
 
     it.each(['light', 'dark'] as const)(
       'has no accessibility violations, and fits a telephone, in %s colours',
@@ -270,6 +335,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
           bypassCSP: true,
         })
         await until(page, LED)
+        await page.getByText('Logs and space-time diagram').click()
         await page.getByRole('button', { name: 'Kill a' }).click()
         const said = page.getByRole('status', { name: 'What was done' })
         expect((await said.boundingBox())?.y, 'seen from there').toBeGreaterThan(0)
@@ -291,11 +357,16 @@ it('has a command that explains itself, and names what is wrong without a stack'
 
 describe('an address', () => {
   it('keeps everything of a scene', () => {
-    const text = `seed=9&consensus=paxos&hosts=4&shards=3&replicas=2&clients=0&reads=local&managed=false&compare=true&at=70&do=5.kill.a~6.put.%2E%26.%7E`
+    const text = `seed=9&consensus=paxos&storage=disk&partitioner=ranges&hosts=4&shards=3&replicas=2&clients=0&reads=local&managed=false&compare=storage&at=70&do=5.kill.a~6.put.%2E%26.%7E`
     expect(writeScene(readScene(`#${text}`))).toBe(`#${text}`)
   })
 
+  it('reads the flag of earlier releases', () => {
+    expect(readScene('compare=true').compare).toBe('consensus')
+  })
+
   it.each([
+    ['compare=seed', /one of none, consensus/],
     ['shards=x', /shards is "x"/],
     ['toString=1', /"toString", which no scene has/],
     ['at=999999999', /at the latest/],
@@ -305,10 +376,10 @@ describe('an address', () => {
   })
 })
 
-it.each(['raft', 'paxos'] as const)(
-  'the program that is shown for %s creates a store',
-  async (consensus) => {
-    const settings = { ...DEFAULTS, consensus, hosts: 3, shards: 2 }
+it.each([{}, { consensus: 'paxos', storage: 'disk', partitioner: 'ranges' }] as const)(
+  'the program that is shown for %j creates a store',
+  async (choices) => {
+    const settings = { ...DEFAULTS, ...choices, hosts: 3, shards: 2 }
     const sources = new URL('../../../packages/', import.meta.url)
     const { outputFiles } = await build({
       stdin: { contents: programOf(settings), resolveDir: here, loader: 'ts' },
@@ -318,13 +389,23 @@ it.each(['raft', 'paxos'] as const)(
       platform: 'node',
       conditions: ['@quorate/source'],
       alias: Object.fromEntries(
-        ['kv', 'raft', 'paxos', 'ring', 'runtime', 'storage-memory', 'transport-memory'].map(
-          (name) => [`quorate/${name}`, fileURLToPath(new URL(`${name}/src/index.ts`, sources))],
-        ),
+        [
+          'kv',
+          'raft',
+          'paxos',
+          'ring',
+          'runtime',
+          'storage-fs',
+          'storage-memory',
+          'transport-memory',
+        ].map((name) => [
+          `quorate/${name}`,
+          fileURLToPath(new URL(`${name}/src/index.ts`, sources)),
+        ]),
       ),
     })
-    const program = `${outputFiles[0]?.text}\nprocess.exit(0)`
-    const input = { input: program, encoding: 'utf8' } as const
-    expect(execFileSync(process.execPath, ['--input-type=module'], input)).toBe('hello\n')
+    const file = join(site, 'program.mjs')
+    writeFileSync(file, `${outputFiles[0]?.text}\nprocess.exit(0)`)
+    expect(execFileSync(process.execPath, [file], { cwd: site, encoding: 'utf8' })).toBe('hello\n')
   },
 )

@@ -10,15 +10,45 @@ export const NETWORKS = {
   calm: {},
   slow: { delayMinMs: 40, delayMeanMs: 20 },
   lossy: { loss: 0.1, duplication: 0.05, delayMeanMs: 5 },
+  reordering: { delayMinMs: 5, delayMeanMs: 40, reorder: true },
 } as const
 /** A quality of the network. */
 export type NetworkName = keyof typeof NETWORKS
+
+/** How long a pause, a slow disk and a full disk last. */
+export const FAULT_MS = 5_000
+/** How far a date jumps ahead. */
+export const CLOCK_JUMP_MS = 3_600_000
+/** The rates of clocks, relative to real time. */
+export const CLOCK_RATES = { 'fast-clock': 4, 'slow-clock': 0.1, 'normal-clock': 1 } as const
+
+/** The faults of one host, in words. */
+export const FAULTS = {
+  pause: 'pause for 5 s',
+  'slow-disk': 'slow disk for 5 s',
+  'full-disk': 'full disk for 5 s',
+  'failed-sync': 'failed fsync',
+  'corrupt-disk': 'corrupt log entries',
+  'clock-jump': 'date jumps 1 h',
+  'fast-clock': 'clock rate × 4',
+  'slow-clock': 'clock rate ÷ 10',
+  'normal-clock': 'normal clock rate',
+} as const
+/** A fault of one host. */
+export type FaultName = keyof typeof FAULTS
+/** All faults. */
+export const FAULT_NAMES = Object.keys(FAULTS) as readonly FaultName[]
 
 /** One thing that is done to a lab. */
 export type Command =
   /** Ends a host's process without warning; what it had synced stays on its disk. */
   | { readonly kind: 'kill'; readonly host: NodeId }
   | { readonly kind: 'restart'; readonly host: NodeId }
+  /** Moves all replicas away from a host. */
+  | { readonly kind: 'drain'; readonly host: NodeId }
+  | { readonly kind: 'fault'; readonly host: NodeId; readonly name: FaultName }
+  /** Cuts one direction of a link. */
+  | { readonly kind: 'block'; readonly from: NodeId; readonly to: NodeId }
   /** Nothing passes between two hosts, in either direction. */
   | { readonly kind: 'cut'; readonly from: NodeId; readonly to: NodeId }
   | { readonly kind: 'heal'; readonly from: NodeId; readonly to: NodeId }
@@ -26,9 +56,27 @@ export type Command =
   | { readonly kind: 'add' }
   | { readonly kind: 'network'; readonly name: NetworkName }
   /** A client of its own writes one key. */
-  | { readonly kind: 'put'; readonly key: string; readonly value: string }
+  | { readonly kind: 'put'; readonly key: string; readonly value: string; readonly ttlMs?: number }
+  /** Searches for the key browser. */
+  | { readonly kind: 'scan'; readonly prefix: string }
   /** A program on a host reads one key. */
   | { readonly kind: 'get'; readonly host: NodeId; readonly key: string; readonly reads: Reads }
+
+/** The fields of each command, in the order of its text form. Only `ttlMs` is optional. */
+const FIELDS: { readonly [C in Command as C['kind']]: readonly (keyof C)[] } = {
+  kill: ['host'],
+  restart: ['host'],
+  drain: ['host'],
+  fault: ['host', 'name'],
+  block: ['from', 'to'],
+  cut: ['from', 'to'],
+  heal: ['from', 'to'],
+  add: [],
+  network: ['name'],
+  put: ['key', 'value', 'ttlMs'],
+  scan: ['prefix'],
+  get: ['host', 'key', 'reads'],
+}
 
 /** A command and when it is done, in whole simulated milliseconds. */
 export interface TimedCommand {
@@ -40,6 +88,10 @@ export interface TimedCommand {
 export const COMMANDS_MAX = 200
 /** A key or value that is written by hand has at most so many characters. */
 export const TEXT_MAX = 100
+/** Marks the keys of the load. The checker would report a write to them by hand as a violation. */
+export const JUDGED = '/load-'
+/** The longest lifetime of a key that is written by hand. */
+const TTL_MS_MAX = 3_600_000
 
 /**
  * Checks a command that came from outside.
@@ -56,9 +108,15 @@ export function checkCommand(command: Command): void {
     throw invalid(`there is no network "${command.name}"; there are ${names(NETWORKS)}`)
   if (command.kind === 'get' && !READS.includes(command.reads))
     throw invalid(`there is no read "${String(command.reads)}"; there are ${READS.join(', ')}`)
-  if (!('key' in command)) return
-  const texts = command.kind === 'put' ? [command.key, command.value] : [command.key]
-  if (command.key === '') throw invalid('a key has at least one character')
+  if (command.kind === 'fault' && !Object.hasOwn(FAULTS, command.name))
+    throw invalid(`there is no fault "${command.name}"; there are ${names(FAULTS)}`)
+  const ttlMs = (command.kind === 'put' ? command.ttlMs : undefined) ?? 1
+  if (!Number.isInteger(ttlMs) || ttlMs < 1 || ttlMs > TTL_MS_MAX)
+    throw invalid(`a lifetime is a whole number of milliseconds from 1 to ${TTL_MS_MAX}`)
+  if ('key' in command && command.key === '') throw invalid('a key has at least one character')
+  if (command.kind === 'put' && command.key.includes(JUDGED))
+    throw invalid(`keys with "${JUDGED}" belong to the checked clients; write another key`)
+  const texts = fieldsOf(command)
   if (!texts.every((text) => text.isWellFormed()))
     throw invalid('keys and values must not hold a lone surrogate')
   if (texts.some((text) => text.length > TEXT_MAX))
@@ -80,22 +138,8 @@ export function writeScript(script: readonly TimedCommand[]): string {
 }
 
 function fieldsOf(command: Command): readonly string[] {
-  switch (command.kind) {
-    case 'kill':
-    case 'restart':
-      return [command.host]
-    case 'cut':
-    case 'heal':
-      return [command.from, command.to]
-    case 'network':
-      return [command.name]
-    case 'put':
-      return [command.key, command.value]
-    case 'get':
-      return [command.host, command.key, command.reads]
-    case 'add':
-      return []
-  }
+  const values: Readonly<Record<string, string | number>> = command
+  return FIELDS[command.kind].flatMap((name) => values[name]?.toString() ?? [])
 }
 
 /**
@@ -124,19 +168,12 @@ export function readScript(text: string): readonly TimedCommand[] {
 }
 
 function commandOf(kind: string, fields: readonly string[]): Command | undefined {
-  const [first, second, third] = fields
-  if (kind === 'add' && fields.length === 0) return { kind }
-  if (first === undefined) return undefined
-  if (fields.length === 1) {
-    if (kind === 'kill' || kind === 'restart') return { kind, host: first }
-    if (kind === 'network') return { kind, name: first as NetworkName }
-  }
-  if (second === undefined) return undefined
-  if (kind === 'get' && third !== undefined && fields.length === 3)
-    return { kind, host: first, key: second, reads: third as Reads }
-  if (fields.length !== 2) return undefined
-  if (kind === 'cut' || kind === 'heal') return { kind, from: first, to: second }
-  return kind === 'put' ? { kind, key: first, value: second } : undefined
+  if (!Object.hasOwn(FIELDS, kind)) return undefined
+  const all: readonly string[] = FIELDS[kind as Command['kind']]
+  const required = all.filter((name) => name !== 'ttlMs')
+  if (fields.length < required.length || fields.length > all.length) return undefined
+  const values = fields.map((text, at) => [all[at], all[at] === 'ttlMs' ? Number(text) : text])
+  return { kind, ...Object.fromEntries(values) } as Command
 }
 
 /** Percent-encodes what separates fields, and leaves letters and digits as they are. */

@@ -2,6 +2,8 @@
 // so that every history is judged completely, and judging does not take longer as time goes by.
 import { check, kv, renderSvg } from '@quorate/linearizability'
 import type { CheckResult, KvInput, Operation, Value } from '@quorate/linearizability'
+import { JUDGED } from './commands.ts'
+import { lettersAt } from './store.ts'
 
 /** What a client did to one key. */
 export type KeyOperation = Operation<KvInput, Value>
@@ -113,7 +115,12 @@ export class Judge {
     const nowMs = this.#now()
     if (last !== undefined && last.endsMs > nowMs) return last
     const began = this.#began++
-    const keys = Array.from({ length: this.#keysPerPeriod }, (_, at) => `key-${began}-${at}`)
+    const length = this.#keysPerPeriod
+    // Spread over the alphabet, so that they are in different shards with key ranges too.
+    const keys = Array.from(
+      { length },
+      (_, at) => `${lettersAt((at + 0.5) / length)}${JUDGED}${began}`,
+    )
     const period = {
       keys,
       endsMs: nowMs + KEYS_USED_MS,

@@ -1,40 +1,25 @@
-// A lab: a whole store on simulated hosts, with clients and a checker, that is moved forward in steps
-// of any size. The same settings and commands give the same run, in a browser as in Node.
-import type { ConsensusFactory, GroupId, NodeId, Role } from '@quorate/core'
+// A lab: a whole store with clients and a checker, the commands that break it, and what can be seen of it.
+import type { NodeId, Role } from '@quorate/core'
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { Kv, KvClient } from '@quorate/kv'
-import { createKv, serveKv } from '@quorate/kv'
-import { paxos } from '@quorate/paxos'
-import { raft } from '@quorate/raft'
-import { hashRing } from '@quorate/ring'
-import type { Promises, SimCluster } from '@quorate/sim'
-import { simCluster } from '@quorate/sim'
-import type { Command, NetworkName, TimedCommand } from './commands.ts'
-import { COMMANDS_MAX, NETWORKS, checkCommand } from './commands.ts'
+import type { KvClient } from '@quorate/kv'
+import type { Cluster, ClusterFactory } from './cluster.ts'
+import type { Command, FaultName, NetworkName, TimedCommand } from './commands.ts'
+import { COMMANDS_MAX, FAULTS, checkCommand } from './commands.ts'
+import { Flights } from './flights.ts'
 import type { Happening } from './happenings.ts'
-import { Happenings, MAP_GROUP, groupOf } from './happenings.ts'
+import { Happenings, groupOf } from './happenings.ts'
 import type { Verdict } from './judge.ts'
 import { Judge } from './judge.ts'
+import type { KeySearch } from './keys.ts'
+import { searchKeys } from './keys.ts'
+import { Links } from './links.ts'
+import type { Cut } from './links.ts'
 import type { LoadState } from './load.ts'
 import { Load } from './load.ts'
 import type { LabOptions, LabSettings, Reads } from './settings.ts'
 import { HOST_NAMES, settingsOf } from './settings.ts'
+import { simulatedCluster } from './simulated.ts'
 import type { Flight } from './traffic.ts'
-import { Traffic } from './traffic.ts'
-
-/** The algorithms, and what the simulator may expect of each. */
-const CONSENSUS: Readonly<
-  Record<LabSettings['consensus'], { make(): ConsensusFactory; readonly promises?: Promises }>
-> = {
-  raft: { make: () => raft() },
-  paxos: { make: () => paxos(), promises: { leaderPerEpoch: false, epochsAgree: false } },
-}
-
-/** So long a host may be gone until its replicas are made anew elsewhere. */
-const REPLACE_AFTER_MS = 20_000
-
-/** A read by hand has an answer within so long, or none. */
-const READ_MS = 3_000
 
 /** A host as the page shows it. */
 export interface HostView {
@@ -72,8 +57,11 @@ export interface LabState {
   readonly nowMs: number
   readonly hosts: readonly HostView[]
   readonly shards: readonly ShardView[]
-  /** Links that are cut, the smaller name first. */
-  readonly cuts: readonly (readonly [NodeId, NodeId])[]
+  readonly cuts: readonly Cut[]
+  /** The faults that can be injected. */
+  readonly faults: readonly FaultName[]
+  /** The result of the last `scan`; `undefined` while it runs. */
+  readonly search: KeySearch | undefined
   readonly network: NetworkName
   /** The newest first. */
   readonly happenings: readonly Happening[]
@@ -85,7 +73,7 @@ export interface Lab {
   readonly settings: LabSettings
   /** What has been done to it, and what will be. */
   readonly script: readonly TimedCommand[]
-  /** Simulated milliseconds since the start. */
+  /** Milliseconds since the start. */
   readonly nowMs: number
   /** The hash of everything that happened: equal runs have equal ones. */
   readonly traceHash: string
@@ -98,8 +86,8 @@ export interface Lab {
    */
   command(command: Command): Promise<void>
   state(): LabState
-  /** Frames between hosts that have not arrived. */
-  flights(): readonly Flight[]
+  /** Frames between hosts that were in flight during an interval; by default, now. */
+  flights(fromMs?: number, toMs?: number): readonly Flight[]
   /** What the checker says about the clients' answers. It searches, so ask some times a second at most. */
   verdict(): Verdict
   close(): void
@@ -113,41 +101,24 @@ export interface Lab {
 export async function createLab(
   options: LabOptions,
   script: readonly TimedCommand[] = [],
+  createCluster: ClusterFactory = simulatedCluster,
 ): Promise<Lab> {
   const settings = settingsOf(options)
   const founders = HOST_NAMES.slice(0, settings.hosts)
-  const { consensus, shards, replicas, managed } = settings
-  const { make, promises } = CONSENSUS[consensus]
   const now = (): number => cluster.nowMs
-  const happenings = new Happenings(consensus, now)
-  const traffic = new Traffic((...event) => happenings.traced(...event))
-  const partitioner = hashRing({ members: founders, shards, replicas })
-  const groups: GroupId[] = Array.from({ length: shards }, (_, shard) => groupOf(shard))
-  const stores = new Map<NodeId, Kv>()
-  const cluster: SimCluster = await simCluster({
-    seed: settings.seed,
-    hosts: HOST_NAMES,
-    groups: managed ? [...groups, MAP_GROUP] : groups,
-    promises,
-    rightDates: true,
-    onFrame: (frame) => traffic.left(frame),
-    async program(host, { listener }) {
-      const kv = await createKv({
-        host,
-        consensus: traffic.follow(host.id, make()),
-        partitioner,
-        managed: managed ? { replaceAfterMs: REPLACE_AFTER_MS } : undefined,
-      })
-      stores.set(host.id, kv)
-      await serveKv({ kv, listener, advertise: host.id })
+  const happenings = new Happenings(settings.consensus, now)
+  const flights = new Flights()
+  const links = new Links()
+  const cluster: Cluster = await createCluster(settings, {
+    onEvent: (...event) => happenings.traced(...event),
+    onFlight(flight) {
+      const isLost = links.isCut(flight.from, flight.to) || cluster.stateOf(flight.to) === 'down'
+      flights.add(isLost ? { ...flight, arrivesMs: undefined } : flight)
     },
   })
-  const judge = new Judge(Math.max(4, Math.min(shards, 12)), now)
+  const judge = new Judge(Math.max(4, Math.min(settings.shards, 12)), now)
   const load = new Load(cluster, founders, judge, settings.reads)
-  const lab = new RunningLab(
-    { settings, cluster, stores, happenings, traffic, judge, load },
-    script,
-  )
+  const lab = new RunningLab({ settings, cluster, links, happenings, flights, judge, load }, script)
   for (const id of founders) cluster.start(id)
   load.start(settings.clients)
   return lab
@@ -155,11 +126,10 @@ export async function createLab(
 
 interface Parts {
   readonly settings: LabSettings
-  readonly cluster: SimCluster
-  /** The store on each host that has started, as the host's own programs use it. */
-  readonly stores: ReadonlyMap<NodeId, Kv>
+  readonly cluster: Cluster
+  readonly links: Links
   readonly happenings: Happenings
-  readonly traffic: Traffic
+  readonly flights: Flights
   readonly judge: Judge
   readonly load: Load
 }
@@ -167,14 +137,15 @@ interface Parts {
 class RunningLab implements Lab {
   readonly settings: LabSettings
   readonly #parts: Parts
-  readonly #cluster: SimCluster
+  readonly #cluster: Cluster
   #script: readonly TimedCommand[]
   /** How many commands of the script have been done. */
   #done = 0
   /** How many clients of its own it has had. */
   #asked = 0
   readonly #hosts: NodeId[]
-  readonly #cuts = new Map<string, readonly [NodeId, NodeId]>()
+  /** Each search has its own holder, so that a late result cannot replace a newer one. */
+  #search: { result?: KeySearch } = {}
   #network: NetworkName = 'calm'
 
   constructor(parts: Parts, script: readonly TimedCommand[]) {
@@ -235,19 +206,21 @@ class RunningLab implements Lab {
       nowMs: this.nowMs,
       hosts: this.#hosts.map((id) => ({
         id,
-        state: this.#cluster.host(id) ? 'up' : this.#cluster.isOn(id) ? 'starting' : 'down',
+        state: this.#cluster.stateOf(id),
         leads: shards.filter(({ leader }) => leader === id).length,
       })),
       shards,
-      cuts: [...this.#cuts.values()],
+      cuts: this.#parts.links.cuts(),
+      faults: this.#cluster.faults,
+      search: this.#search.result,
       network: this.#network,
       happenings: happenings.newest(30),
       load: load.state(),
     }
   }
 
-  flights(): readonly Flight[] {
-    return this.#parts.traffic.flights(this.nowMs)
+  flights(fromMs = this.nowMs, toMs = fromMs): readonly Flight[] {
+    return this.#parts.flights.between(fromMs, toMs)
   }
 
   verdict(): Verdict {
@@ -264,7 +237,7 @@ class RunningLab implements Lab {
   #shard(shard: number): ShardView {
     const group = groupOf(shard)
     const all = this.#hosts.flatMap((host) => {
-      const status = this.#cluster.host(host)?.replica(group)?.consensus()
+      const status = this.#cluster.statusOf(host, group)
       return status === undefined ? [] : [{ host, status }]
     })
     const newest = all.toSorted(
@@ -290,8 +263,7 @@ class RunningLab implements Lab {
 
   /** Does something as an event of its own, with all its immediate consequences. */
   async #perform(command: Command): Promise<void> {
-    this.#cluster.after(0, this.#actOf(command))
-    await this.#cluster.run(this.nowMs)
+    await this.#cluster.perform(this.#actOf(command))
   }
 
   #actOf(command: Command): () => void {
@@ -300,33 +272,44 @@ class RunningLab implements Lab {
     switch (command.kind) {
       case 'kill': {
         const { host } = command
-        if (!this.#member(host) || !cluster.isOn(host)) throw conflict(`${host} does not run`)
+        if (cluster.stateOf(host) === 'down') throw conflict(`${host} does not run`)
         happenings.add('order', `${host} is killed`)
-        return () => cluster.crash(host)
+        return () => cluster.kill(host)
       }
       case 'restart': {
         const { host } = command
-        if (!this.#member(host) || cluster.isOn(host)) throw conflict(`${host} is not down`)
+        if (!this.#member(host) || cluster.stateOf(host) !== 'down')
+          throw conflict(`${host} is not down`)
         happenings.add('order', `${host} is started again`)
         return () => cluster.start(host)
       }
+      case 'drain':
+        return this.#drain(command.host)
+      case 'fault': {
+        const { host, name } = command
+        this.#checkUp(host)
+        if (!cluster.faults.includes(name)) throw conflict(`these hosts do not support ${name}`)
+        happenings.add('order', `${host}: ${FAULTS[name]}`)
+        return () => cluster.inject(host, name)
+      }
+      case 'scan':
+        return () => this.#background(this.#scan(command.prefix))
+      case 'block':
       case 'cut':
       case 'heal':
-        return this.#link(command.from, command.to, command.kind === 'cut')
+        return this.#link(command.from, command.to, command.kind)
       case 'network':
         happenings.add('order', `the network is ${command.name}`)
         this.#network = command.name
-        return () => cluster.setNetwork(NETWORKS[command.name])
+        return () => cluster.setNetwork(command.name)
       case 'add':
         return this.#join()
       case 'put':
-        return () => this.#background(this.#put(command.key, command.value))
+        return () => this.#background(this.#put(command.key, command.value, command.ttlMs))
       case 'get': {
         const { host, key, reads } = command
-        const store = this.#parts.stores.get(host)
-        if (store === undefined || cluster.host(host) === undefined)
-          throw conflict(`${host} does not run`)
-        return () => this.#background(this.#get(host, store, key, reads))
+        this.#checkUp(host)
+        return () => this.#background(this.#get(host, key, reads))
       }
     }
   }
@@ -335,20 +318,37 @@ class RunningLab implements Lab {
     return this.#hosts.includes(host)
   }
 
-  #link(from: NodeId, to: NodeId, cut: boolean): () => void {
-    const pair = [from, to].toSorted() as [NodeId, NodeId]
-    const name = pair.join('–')
-    if (!pair.every((host) => this.#member(host)))
+  #checkUp(host: NodeId): void {
+    if (this.#cluster.stateOf(host) !== 'up') throw conflict(`${host} does not run`)
+  }
+
+  #link(from: NodeId, to: NodeId, change: 'block' | 'cut' | 'heal'): () => void {
+    const { links, happenings } = this.#parts
+    const name = change === 'block' ? `${from}→${to}` : [from, to].toSorted().join('–')
+    const cut = change !== 'heal'
+    if (!this.#member(from) || !this.#member(to))
       throw conflict(`${name} are not both in the store`)
-    if (this.#cuts.has(name) === cut)
-      throw conflict(`${name} is ${cut ? 'cut already' : 'not cut'}`)
-    this.#parts.happenings.add('order', `the link ${name} is ${cut ? 'cut' : 'healed'}`)
-    if (cut) this.#cuts.set(name, pair)
-    else this.#cuts.delete(name)
+    const changed = [links.set(from, to, cut), change !== 'block' && links.set(to, from, cut)]
+    if (!changed.includes(true)) throw conflict(`${name} is ${cut ? 'cut already' : 'not cut'}`)
+    happenings.add('order', `the link ${name} is ${cut ? 'cut' : 'healed'}`)
     return () => {
       this.#cluster.setCut(from, to, cut)
-      this.#cluster.setCut(to, from, cut)
+      if (change !== 'block') this.#cluster.setCut(to, from, cut)
     }
+  }
+
+  #drain(host: NodeId): () => void {
+    if (!this.settings.managed) throw conflict('hosts drain only where the store moves its shards')
+    if (!this.#member(host)) throw conflict(`${host} is not in the store`)
+    this.#parts.happenings.add('placement', `${host} is being drained`)
+    return () =>
+      this.#background(this.#ask((client) => client.admin.drain(host, { timeoutMs: 5_000 })))
+  }
+
+  async #scan(prefix: string): Promise<void> {
+    this.#search = {}
+    const search = this.#search
+    search.result = await this.#ask((client) => searchKeys(client, prefix))
   }
 
   #join(): () => void {
@@ -363,20 +363,16 @@ class RunningLab implements Lab {
     }
   }
 
-  async #put(key: string, value: string): Promise<void> {
-    const { version } = await this.#ask((client) => client.put(key, value, { timeoutMs: 5_000 }))
+  async #put(key: string, value: string, ttlMs: number | undefined): Promise<void> {
+    const { version } = await this.#ask((client) =>
+      client.put(key, value, { ttlMs, timeoutMs: 5_000 }),
+    )
     this.#parts.happenings.add('order', `"${key}" is "${value}", version ${version}`)
   }
 
-  async #get(host: NodeId, store: Kv, key: string, consistency: Reads): Promise<void> {
+  async #get(host: NodeId, key: string, consistency: Reads): Promise<void> {
     const what = consistency === 'local' ? `its own copy of "${key}"` : `the newest "${key}"`
-    const answer = await store.get(key, { consistency, timeoutMs: READ_MS }).then(
-      (entry) => (entry === undefined ? 'there is none' : `"${entry.text()}"`),
-      (error: unknown) => {
-        if (!isQuorateError(error)) throw error
-        return `no answer, ${error.code}`
-      },
-    )
+    const answer = await this.#cluster.read(host, key, consistency)
     this.#parts.happenings.add('order', `${host} reads ${what}: ${answer}`)
   }
 

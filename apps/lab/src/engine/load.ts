@@ -1,11 +1,11 @@
-// The clients of a lab: the production client over the simulated network, one operation after the
+// The clients of a lab: the production client, one operation after the
 // other, each recorded for the checker and timed for the page.
 import type { CallOptions, NodeId, Random } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import type { KvClient, ReadOptions } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import type { KvInput, Value } from '@quorate/linearizability'
-import type { SimClient, SimCluster } from '@quorate/sim'
+import type { ClientPlatform, Cluster } from './cluster.ts'
 import type { ServedSecond } from './history.ts'
 import { History, quantiles } from './history.ts'
 import type { Judge, KeyOperation } from './judge.ts'
@@ -36,7 +36,7 @@ export interface LoadState {
 
 /** The clients of a lab. */
 export class Load {
-  readonly #cluster: SimCluster
+  readonly #cluster: Cluster
   readonly #hosts: readonly NodeId[]
   readonly #judge: Judge
   readonly #reads: Reads
@@ -44,7 +44,7 @@ export class Load {
   readonly #history = new History()
   #recent: { readonly atMs: number; readonly tookMs: number }[] = []
 
-  constructor(cluster: SimCluster, hosts: readonly NodeId[], judge: Judge, reads: Reads) {
+  constructor(cluster: Cluster, hosts: readonly NodeId[], judge: Judge, reads: Reads) {
     this.#cluster = cluster
     this.#hosts = hosts
     this.#judge = judge
@@ -60,7 +60,7 @@ export class Load {
   }
 
   /** Connects, however long it takes. */
-  connect({ clock, random, dialer }: SimClient): Promise<KvClient> {
+  connect({ clock, random, dialer }: ClientPlatform): Promise<KvClient> {
     return connect({ addresses: this.#hosts, dialer, clock, random, timeoutMs: Infinity })
   }
 
@@ -76,7 +76,7 @@ export class Load {
     }
   }
 
-  async #live(client: SimClient): Promise<void> {
+  async #live(client: ClientPlatform): Promise<void> {
     const { clock, random, name } = client
     const kv = await this.connect(client)
     /** What this client last saw of a key, for comparisons that often succeed. */

@@ -13,11 +13,25 @@ export const READS = ['linearizable', 'local'] as const
 /** A kind of read. */
 export type Reads = (typeof READS)[number]
 
+/** The values of each setting that is a choice. */
+export const CHOICES = {
+  consensus: ALGORITHMS,
+  storage: ['memory', 'disk'],
+  partitioner: ['hash', 'ranges'],
+  reads: READS,
+} as const
+/** A setting that is a choice. */
+export type ChoiceSetting = keyof typeof CHOICES
+
 /** Everything that decides a run, except what is done to it. */
 export interface LabSettings {
   /** Decides delays, elections and the clients' choices: an integer from 0 to 2^32 − 1. */
   readonly seed: number
   readonly consensus: Algorithm
+  /** Default `memory`. */
+  readonly storage: (typeof CHOICES.storage)[number]
+  /** Whether a shard is a range of hashes or of keys. Default `hash`. */
+  readonly partitioner: (typeof CHOICES.partitioner)[number]
   /** How many hosts the store is founded with. */
   readonly hosts: number
   readonly shards: number
@@ -39,6 +53,8 @@ export type LabOptions = Pick<LabSettings, 'seed' | 'consensus' | 'hosts' | 'sha
 export const DEFAULTS: LabSettings = {
   seed: 1,
   consensus: 'raft',
+  storage: 'memory',
+  partitioner: 'hash',
   hosts: 5,
   shards: 8,
   replicas: 3,
@@ -76,11 +92,12 @@ export function settingsOf(options: LabOptions): LabSettings {
       `${name} is ${String(value)}; it has to be a whole number from ${least} to ${most}`,
     )
   }
-  const { consensus, reads, managed, replicas, hosts } = settings
-  if (!ALGORITHMS.includes(consensus))
-    throw invalid(`consensus is ${String(consensus)}; it has to be ${ALGORITHMS.join(' or ')}`)
-  if (!READS.includes(reads))
-    throw invalid(`reads is ${String(reads)}; it has to be ${READS.join(' or ')}`)
+  for (const [name, values] of Object.entries<readonly string[]>(CHOICES)) {
+    const value = settings[name as ChoiceSetting]
+    if (!values.includes(value))
+      throw invalid(`${name} is ${value}; it has to be ${values.join(' or ')}`)
+  }
+  const { managed, replicas, hosts } = settings
   if (typeof managed !== 'boolean') throw invalid('managed has to be true or false')
   if (replicas > hosts)
     throw invalid(`replicas is ${replicas}, with ${hosts} hosts; a host holds a shard once at most`)

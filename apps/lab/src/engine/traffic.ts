@@ -9,7 +9,6 @@ import type {
   LogFields,
   NodeId,
 } from '@quorate/core'
-import type { RecordedFrame } from '@quorate/sim'
 
 /** What a message is for, in both algorithms. */
 export type Purpose = 'election' | 'replication' | 'heartbeat' | 'other'
@@ -22,7 +21,7 @@ export interface Said {
   readonly purpose: Purpose
 }
 
-/** A frame between two hosts that has not arrived. */
+/** A frame between two hosts. */
 export interface Flight {
   readonly from: NodeId
   readonly to: NodeId
@@ -54,10 +53,12 @@ const PURPOSES: Readonly<Record<string, Purpose>> = {
   heartbeatReply: 'heartbeat',
 }
 
-/** A lost frame is shown for so long. */
-const LOST_SHOWN_MS = 10
-/** More frames than this are under way only where the network is clogged; the oldest are forgotten. */
-const FLIGHTS_MAX = 2_000
+const ORDER: readonly Purpose[] = ['election', 'replication', 'other', 'heartbeat']
+
+/** The purpose of the most significant message in a frame. */
+export function purposeOf({ messages }: Flight): Purpose {
+  return ORDER.find((purpose) => messages.some((said) => said.purpose === purpose)) ?? 'other'
+}
 
 /** Follows the messages of a run. */
 export class Traffic {
@@ -66,7 +67,6 @@ export class Traffic {
   readonly #addressed = new WeakMap<object, { readonly group: GroupId; readonly to: NodeId }[]>()
   /** What has been written into the next frame of each pair of hosts. */
   readonly #loading = new Map<string, Said[]>()
-  #flights: Flight[] = []
 
   constructor(onEvent: OnEvent) {
     this.#onEvent = onEvent
@@ -95,22 +95,12 @@ export class Traffic {
     }
   }
 
-  /** A frame has left. */
-  left({ from, to, sentMs, arrivedMs }: RecordedFrame): void {
+  /** The messages of the frame that is leaving now. */
+  take(from: NodeId, to: NodeId): readonly Said[] {
     const link = `${from}>${to}`
     const messages = this.#loading.get(link) ?? []
     this.#loading.delete(link)
-    if (this.#flights.length >= FLIGHTS_MAX && this.flights(sentMs).length >= FLIGHTS_MAX)
-      this.#flights.splice(0, FLIGHTS_MAX / 2)
-    this.#flights.push({ from, to, sentMs, arrivesMs: arrivedMs, messages })
-  }
-
-  /** What is under way. */
-  flights(nowMs: number): readonly Flight[] {
-    this.#flights = this.#flights.filter(
-      ({ sentMs, arrivesMs }) => (arrivesMs ?? sentMs + LOST_SHOWN_MS) > nowMs,
-    )
-    return this.#flights
+    return messages
   }
 
   #core(core: ConsensusCore, group: GroupId): ConsensusCore {

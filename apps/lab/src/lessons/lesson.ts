@@ -2,8 +2,12 @@
 // algorithm that decide its outcome.
 import type { NodeId } from '@quorate/core'
 import type { LabState, ShardView } from '../engine/lab.ts'
-import type { Command, NetworkName, TimedCommand } from '../engine/commands.ts'
+import type { Command, NetworkName } from '../engine/commands.ts'
 import type { LabSettings } from '../engine/settings.ts'
+import { DEFAULTS } from '../engine/settings.ts'
+import type { World } from '../engine/world.ts'
+import type { Engines } from './engines.ts'
+import type rules from './rules.json'
 
 /** One of the answers that a reader can choose. */
 export interface Answer {
@@ -21,19 +25,43 @@ export interface Excerpt {
   readonly meaning: string
 }
 
+/** What is done to a world with states `S` and commands `C`. */
+export interface Play<S = LabState, C = Command> {
+  commands(state: S): readonly C[]
+  /** Whether there is enough to see. */
+  isOver(state: S, start: S): boolean
+}
+
+/** A branch from a step. It runs on a replay, so the following steps are not affected. */
+export interface WhatIf<S = unknown, C = unknown> {
+  /** The number of the step, from 1. */
+  readonly afterStep: number
+  readonly question: string
+  readonly plays: readonly Play<S, C>[]
+  readonly answer: string
+}
+
+/** The scene that fails without the lesson's rule in `rules.json`. */
+export interface Ending<S = unknown, C = unknown> {
+  readonly before: string
+  readonly plays: readonly Play<S, C>[]
+  /** Whether it fails only with some seeds, so that one has to be searched for. */
+  readonly isRace?: boolean
+  /** A violation that the simulator does not check for; `start` is the state before the last play. */
+  check?(state: S, start: S): string | undefined
+  /** Explains the violation. */
+  readonly after: string
+}
+
 /** One step of a lesson. */
-export interface Step {
+export interface Step<S = unknown, C = unknown> extends Play<S, C> {
   readonly title: string
   /** What the reader has to know, a paragraph each. */
   readonly before: readonly string[]
   readonly question: string
   readonly answers: readonly Answer[]
-  /** What is done to the store. */
-  readonly commands: (state: LabState) => readonly Command[]
-  /** Whether there is enough to see. */
-  readonly isOver: (state: LabState, start: LabState) => boolean
   /** What has happened, a paragraph each. */
-  readonly after: (state: LabState, start: LabState) => readonly string[]
+  after(state: S, start: S): readonly string[]
   readonly code: Excerpt
 }
 
@@ -44,33 +72,49 @@ export interface Paper {
   readonly url: string
 }
 
-/** What the page shows of the store beside its ring. */
-export type View = 'logs' | 'shards'
+/** What the page shows of a world. */
+export type View = 'logs' | 'shards' | 'tokens' | 'acceptors'
 
 /** A lesson. */
-export interface Lesson {
+export interface Lesson<S = LabState, C = Command> {
+  /** The name of its page and of its rule. */
+  readonly name: keyof typeof rules
   readonly title: string
   /** The problem, in plain words, a paragraph each. */
   readonly problem: readonly string[]
-  readonly consensus: LabSettings['consensus']
-  /** Where the store is not one group of five hosts. */
-  readonly store?: Partial<LabSettings>
-  readonly network: NetworkName
-  /** What has happened when the reader arrives; by default, the hosts have just started. */
-  readonly opening?: { readonly script: readonly TimedCommand[]; readonly untilMs: number }
+  /** The world as it is when the reader arrives. */
+  open(engines: Engines, seed: number): Promise<World<S, C>>
   /** Simulated time in one unit of real time. */
   readonly speed: number
   readonly view: View
   /** The lesson to read next, by the name of its page. */
   readonly next: { readonly page: string; readonly text: string }
-  readonly steps: readonly Step[]
+  readonly steps: readonly Step<S, C>[]
+  readonly whatIfs: readonly WhatIf<S, C>[]
+  readonly ending: Ending<S, C>
   readonly papers: readonly Paper[]
 }
 
-/** The store of a lesson: one group of five hosts where it names nothing else, and no clients but the reader. */
-export function storeOf({ consensus, store }: Lesson): LabSettings {
-  const size = { hosts: 5, shards: 1, replicas: 5, clients: 0 }
-  return { seed: 4, consensus, ...size, reads: 'linearizable', managed: false, ...store }
+/** A lesson on any kind of world. */
+export type AnyLesson = Lesson<unknown, unknown>
+
+/** Opens a store, by default one group of five hosts without clients, and runs it until `untilMs`. */
+export function openStore(
+  settings: Partial<LabSettings>,
+  network: NetworkName,
+  untilMs = 1,
+  commands: readonly Command[] = [],
+): Lesson['open'] {
+  const size = { hosts: 5, shards: 1, replicas: 5, clients: 0, managed: false }
+  const script = [{ kind: 'network', name: network } as const, ...commands].map((command) => ({
+    atMs: 0,
+    command,
+  }))
+  return async ({ createLab }, seed) => {
+    const lab = await createLab({ ...DEFAULTS, ...size, ...settings, seed }, script)
+    await lab.advance(untilMs)
+    return lab
+  }
 }
 
 /** The group of a lesson. */

@@ -1,18 +1,25 @@
 // Multi-Paxos in five steps: a ballot is prepared, a write accepted, a leader lost and its log adopted, a
 // majority lost, and its return.
 import type { Lesson } from './lesson.ts'
-import { leaderIn } from './lesson.ts'
-import { firstElection, leaderLost, majorityBack, majorityLost, write } from './plays.ts'
+import { leaderIn, openStore } from './lesson.ts'
+import {
+  firstElection,
+  followersLost,
+  leaderLost,
+  majorityBack,
+  majorityLost,
+  write,
+} from './plays.ts'
 
 /** The lesson. */
 export const paxosLesson: Lesson = {
-  title: 'Paxos, step by step',
-  consensus: 'paxos',
-  network: 'slow',
+  name: 'paxos',
+  title: 'Multi-Paxos, step by step',
+  open: openStore({ consensus: 'paxos' }, 'slow'),
   // A message takes a fifth of a second.
   speed: 0.3,
   view: 'logs',
-  next: { page: 'shards', text: 'See how a store grows beyond five copies' },
+  next: { page: 'reads', text: 'See what a read may return, and what it costs' },
   problem: [
     'Five hosts hold copies of the same data. Messages arrive late or never, and any host may stop at any time. How can they choose one value, so that no host ever believes that another one was chosen?',
     'Paxos chooses in two phases. In the first, a host asks the others for a promise; in the second, it asks them to accept a value. Multi-Paxos does the first phase once, and then only the second for each entry of a log.',
@@ -132,6 +139,22 @@ export const paxosLesson: Lesson = {
       },
     },
   ],
+  whatIfs: [
+    {
+      afterStep: 1,
+      question: 'What if two acceptors fail now?',
+      plays: [followersLost, write],
+      answer:
+        'A write is still decided, under the same ballot: the three remaining hosts are a majority.',
+    },
+  ],
+  ending: {
+    before:
+      'Let the leader decide an entry as soon as one acceptor has it. Then the hosts start and elect a leader.',
+    plays: [firstElection, write],
+    after:
+      'The checker stops at the first entry: it was decided while it was on one disk only. The next leader could get its promises from three other hosts, find nothing, and decide another entry in its place.',
+  },
   papers: [
     {
       title: 'Paxos Made Simple',

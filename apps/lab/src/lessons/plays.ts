@@ -1,12 +1,9 @@
-// What happens to the store in the five steps of a lesson. It is the same for every algorithm, so that a
-// reader can compare them; the questions and explanations are the lesson's own.
+// What lessons do to a store. Raft and Multi-Paxos share their five steps, so that a reader can compare them.
+import type { NodeId } from '@quorate/core'
 import type { Command } from '../engine/commands.ts'
 import type { LabState, ReplicaView } from '../engine/lab.ts'
-import type { Step } from './lesson.ts'
+import type { Play } from './lesson.ts'
 import { groupIn, leaderIn } from './lesson.ts'
-
-/** What is done to the store, and when there is enough to see. */
-export type Play = Pick<Step, 'commands' | 'isOver'>
 
 /** Hosts that have just started find a leader. */
 export const firstElection: Play = {
@@ -39,8 +36,36 @@ export const majorityBack: Play = {
   isOver: (state) => isSettled(state) && isWritten(state, 'y'),
 }
 
+/** Two followers are killed. */
+export const followersLost: Play = {
+  commands: (state) => killFollowers(state, 2),
+  isOver: isSettled,
+}
+
+/** The hosts that were down return, while the leader and a follower are killed. */
+export const staleHostsBack: Play = {
+  ...leaderLost,
+  commands: (state) => [
+    ...leaderLost.commands(state),
+    ...killFollowers(state, 1),
+    ...majorityBack.commands(state),
+  ],
+}
+
+/** All links of the leader are cut, and the others elect a new one. */
+export const leaderIsolated: Play = {
+  commands: (state) => links(state, leaderIn(state)).map((link) => ({ kind: 'cut', ...link })),
+  isOver: (state, start) =>
+    groupIn(state).leader !== undefined && leaderIn(state) !== leaderIn(start),
+}
+
+/** Time passes. */
+export function wait(ms: number): Play {
+  return { commands: () => [], isOver: (state, start) => state.nowMs >= start.nowMs + ms }
+}
+
 /** Whether all replicas that are up follow one leader and have applied everything. */
-function isSettled(state: LabState): boolean {
+export function isSettled(state: LabState): boolean {
   const { leader, epoch, replicas } = groupIn(state)
   const up = state.hosts.filter((host) => host.state !== 'down').length
   const isLevel = (view: ReplicaView): boolean =>
@@ -63,6 +88,16 @@ function killFollowers(state: LabState, count: number): readonly Command[] {
 }
 
 /** Whether the reader's write of a key was answered. */
-function isWritten({ happenings }: LabState, key: string): boolean {
-  return happenings.some(({ text }) => text.startsWith(`"${key}" is `))
+export function isWritten(state: LabState, key: string): boolean {
+  return hasEvent(state, `"${key}" is `)
+}
+
+/** Whether a recent event contains a text. */
+export function hasEvent({ happenings }: LabState, part: string): boolean {
+  return happenings.some(({ text }) => text.includes(part))
+}
+
+/** The links of a host. */
+export function links({ hosts }: LabState, from: NodeId): readonly { from: NodeId; to: NodeId }[] {
+  return hosts.flatMap(({ id }) => (id === from ? [] : [{ from, to: id }]))
 }

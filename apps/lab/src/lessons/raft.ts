@@ -1,17 +1,26 @@
 // Raft in five steps: an election, a write, the death of a leader, a lost majority, and its return.
 import type { Lesson } from './lesson.ts'
-import { groupIn, leaderIn } from './lesson.ts'
-import { firstElection, leaderLost, majorityBack, majorityLost, write } from './plays.ts'
+import { groupIn, leaderIn, openStore } from './lesson.ts'
+import {
+  firstElection,
+  followersLost,
+  leaderIsolated,
+  staleHostsBack,
+  leaderLost,
+  majorityBack,
+  majorityLost,
+  write,
+} from './plays.ts'
 
 /** The lesson. */
 export const raftLesson: Lesson = {
+  name: 'raft',
   title: 'Raft, step by step',
-  consensus: 'raft',
-  network: 'slow',
+  open: openStore({ consensus: 'raft' }, 'slow'),
   // A message takes a fifth of a second.
   speed: 0.3,
   view: 'logs',
-  next: { page: 'paxos', text: 'See how Paxos solves the same problem' },
+  next: { page: 'synod', text: 'See how Paxos solves the same problem' },
   problem: [
     'You keep data on one machine, and the machine breaks. So you keep copies on five. But now two clients write at the same time, messages arrive late or never, and machines restart: how do five copies stay equal?',
     'Raft answers with a list, the log. Every host has one, and a host changes its data only by the entries of its log, in their order. If the logs are equal, the copies are equal. What remains is to agree on the next entry.',
@@ -134,6 +143,23 @@ export const raftLesson: Lesson = {
       },
     },
   ],
+  whatIfs: [
+    {
+      afterStep: 2,
+      question: 'What if the leader is cut off?',
+      plays: [leaderIsolated],
+      answer:
+        'The other four elect a leader in a later term. The old one reaches no majority, so it cannot commit anything.',
+    },
+  ],
+  ending: {
+    before:
+      'Let hosts vote without comparing logs. Two hosts are down while x = 1 is committed. They return just as the leader and another host fail.',
+    isRace: true,
+    plays: [firstElection, followersLost, write, staleHostsBack],
+    after:
+      'A host that never saw x = 1 won the election. Followers take the log of their leader, so a write that was confirmed to the client would be erased.',
+  },
   papers: [
     {
       title: 'In Search of an Understandable Consensus Algorithm',

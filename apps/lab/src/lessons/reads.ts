@@ -3,26 +3,20 @@ import type { NodeId } from '@quorate/core'
 import type { Command } from '../engine/commands.ts'
 import type { LabState } from '../engine/lab.ts'
 import type { Lesson } from './lesson.ts'
-import { groupIn, leaderIn } from './lesson.ts'
+import { groupIn, leaderIn, openStore } from './lesson.ts'
+import { hasEvent, isSettled, leaderIsolated, links, wait } from './plays.ts'
 
 /** What a host says about a read of x. */
 const READ = /^(\w) reads .*"x": (?:"(.*)"|.*)$/
 
 /** The lesson. */
 export const readsLesson: Lesson = {
+  name: 'reads',
   title: 'What may a read return?',
-  consensus: 'raft',
-  network: 'slow',
+  open: openStore({ consensus: 'raft' }, 'slow', 8_000, [{ kind: 'put', key: 'x', value: '1' }]),
   speed: 0.5,
   view: 'logs',
-  opening: {
-    script: [{ atMs: 0, command: { kind: 'put', key: 'x', value: '1' } }],
-    untilMs: 8_000,
-  },
-  next: {
-    page: './',
-    text: 'Choose local reads in the lab, and let the checker find what is wrong',
-  },
+  next: { page: 'hashing', text: 'See how keys are spread over many hosts' },
   problem: [
     'A value has copies on five hosts, and every host could answer a read at once. But copies are not equal at every moment. A read that returns an old value can sell the last seat twice.',
     'A store is linearizable if it behaves like a single copy: once a write has been answered, every later read returns it, or something newer. This lesson shows what that costs, and what you get if you do not pay.',
@@ -155,6 +149,49 @@ export const readsLesson: Lesson = {
       },
     },
   ],
+  whatIfs: [
+    {
+      afterStep: 3,
+      question: 'What if the links are healed?',
+      plays: [
+        {
+          commands: ({ cuts }) => cuts.map(({ from, to }) => ({ kind: 'heal', from, to })),
+          isOver: isSettled,
+        },
+      ],
+      answer:
+        'The host catches up, and its own copy is current again. This is eventual consistency: a local reader cannot tell when that has happened.',
+    },
+  ],
+  ending: {
+    before:
+      'Let a leader answer reads without the round of heartbeats. The leader is cut off, and its clock is slow, so it does not step down in time. The others elect a leader and write x = 2. Then the old leader is asked.',
+    plays: [
+      {
+        commands: (state) => [{ kind: 'fault', host: leaderIn(state), name: 'slow-clock' }],
+        isOver: () => true,
+      },
+      wait(500),
+      leaderIsolated,
+      {
+        commands: () => [{ kind: 'put', key: 'x', value: '2' }],
+        isOver: (state) => hasEvent(state, '"x" is "2"'),
+      },
+      {
+        commands: (state) => [
+          { kind: 'fault', host: cutOff(state), name: 'normal-clock' },
+          ask(cutOff(state), 'linearizable'),
+        ],
+        isOver: hasAnswer,
+      },
+    ],
+    check: (state, start) =>
+      answerIn(state, start)?.value === '1'
+        ? `linearizability: ${said(state, start)} after x = 2 was confirmed`
+        : undefined,
+    after:
+      'The old leader accepted a read of its own copy, where x is still 1, after x = 2 was confirmed. With the round, it gives no answer, however wrong its clock is.',
+  },
   papers: [
     {
       title: 'Linearizability: A Correctness Condition for Concurrent Objects',
@@ -189,12 +226,8 @@ function follower(state: LabState): NodeId {
 /** The host whose links are all cut. */
 export function cutOff({ hosts, cuts }: LabState): NodeId {
   const isCut = (host: NodeId): boolean =>
-    cuts.filter((pair) => pair.includes(host)).length === hosts.length - 1
+    cuts.filter(({ from, to }) => from === host || to === host).length === hosts.length - 1
   return hosts.find(({ id }) => isCut(id))?.id ?? '?'
-}
-
-function links({ hosts }: LabState, from: NodeId): readonly { from: NodeId; to: NodeId }[] {
-  return hosts.flatMap(({ id }) => (id === from ? [] : [{ from, to: id }]))
 }
 
 /** What a program on a host got when it read x in this step; without a value it had no answer. */

@@ -1,22 +1,38 @@
-// Shards in five steps: a key finds its host, the store grows, a host fails, is replaced, and returns.
-import type { NodeId } from '@quorate/core'
-import { hashRing } from '@quorate/ring'
-import type { HostView, LabState } from '../engine/lab.ts'
-import type { Lesson } from './lesson.ts'
+// Sharding and routing: how a key finds its shard and host, and what the hash is for.
+import type { Lesson, Play } from './lesson.ts'
+import {
+  SHARDS,
+  REPLICAS,
+  KEY,
+  shardOfKey,
+  areLed,
+  outsider,
+  holders,
+  fullest,
+} from './placement.ts'
+import { wait, hasEvent, isWritten } from './plays.ts'
+import { openStore } from './lesson.ts'
 
-const KEY = 'apple'
-const SHARDS = 12
-const REPLICAS = 3
+const USERS = Array.from({ length: 12 }, (_, at) => `user-${at}`)
+
+const writeUsers: Play = {
+  commands: () => USERS.map((key) => ({ kind: 'put', key, value: '1' })),
+  isOver: (state) => USERS.every((key) => isWritten(state, key)),
+}
+
+const scanUsers: Play = {
+  commands: () => [{ kind: 'scan', prefix: 'user-' }],
+  isOver: ({ search }) => search?.keys.length === USERS.length,
+}
 
 /** The lesson. */
 export const shardsLesson: Lesson = {
-  title: 'Shards, step by step',
-  consensus: 'raft',
-  store: { hosts: 4, shards: SHARDS, replicas: REPLICAS, managed: true },
-  network: 'calm',
+  name: 'shards',
+  title: 'Sharding and routing',
+  open: openStore({ hosts: 4, shards: SHARDS, replicas: REPLICAS, managed: true }, 'calm', 2_000),
   speed: 4,
   view: 'shards',
-  next: { page: 'reads', text: 'See what a read may return, and what it costs' },
+  next: { page: 'failover', text: 'See what happens when a host fails' },
   problem: [
     'Five hosts with a copy of everything survive the loss of two. But the store can hold no more than one host can, and one leader orders every write. More hosts make it safer, not larger.',
     'So the keys are divided into shards. Each shard has three copies, on three of the hosts, and a leader of its own. Now more hosts hold more. What remains is to know where a key is, and to move as little as possible when hosts come and go.',
@@ -51,120 +67,97 @@ export const shardsLesson: Lesson = {
       },
     },
     {
-      title: 'The store grows',
+      title: 'A host without the key',
       before: [
-        `The hosts hold ${SHARDS * REPLICAS} replicas, nine each. Now a fifth host joins.`,
-        'A simpler store would take the hash of a key modulo the number of hosts. It would have to move four keys of five, because nearly every remainder changes when 4 becomes 5.',
+        'One of the four hosts has no replica of this shard. A program on that host reads “apple”.',
       ],
-      question: `How many of the ${SHARDS * REPLICAS} replicas move here?`,
+      question: 'What does it get?',
       answers: [
-        { text: 'About seven: the share of the new host.', isRight: true },
-        { text: 'Nearly all.', isRight: false },
-        { text: 'None: only new keys go to the new host.', isRight: false },
+        { text: 'No value: the key is not there.', isRight: false },
+        { text: '“red”, from the leader of the shard.', isRight: true },
       ],
-      commands: () => [{ kind: 'add' }],
-      isOver: isBalanced,
-      after: (state, start) => {
-        const added = state.hosts.at(-1)?.id ?? '?'
-        const all = allMovedTo(added, state, start) ? 'all' : 'most'
-        return [
-          `${movedSince(state, start).length} replicas moved, ${all} of them to host ${added}. Keys keep their shards; only shards change their hosts.`,
-          'A shard is served while it moves: the new host first learns everything, and is counted in majorities only then.',
-        ]
-      },
-      code: {
-        file: 'packages/kv/src/placement/planner.ts',
-        text: `        if (this.#loadOf(from) - this.#loadOf(target) < 2) break`,
-        meaning:
-          'A replica moves from one host to another only if the first has at least two more. Otherwise the move would gain nothing.',
-      },
-    },
-    {
-      title: 'A host fails',
-      before: ['Now the host that leads the most shards is killed, without warning.'],
-      question: 'Which keys cannot be written for a moment?',
-      answers: [
-        { text: 'All of them.', isRight: false },
-        { text: 'Those of every shard that it held.', isRight: false },
-        { text: 'Those of the shards that it led.', isRight: true },
+      commands: (state) => [
+        { kind: 'get', host: outsider(state), key: KEY, reads: 'linearizable' },
       ],
-      commands: (state) => [{ kind: 'kill', host: busiest(state) }],
-      isOver: areLed,
-      after: (state, start) => [
-        `Host ${busiest(start)} led ${start.hosts.find(({ id }) => id === busiest(start))?.leads} shards of ${SHARDS}. The two hosts that were left of each elected a new leader within ${seconds(state, start)} seconds. The other shards had nothing to wait for.`,
-        'A client whose leader does not answer asks the next host of the shard, so programs notice a delay and no error.',
+      isOver: (state) => hasEvent(state, `"${KEY}": "red"`),
+      after: (state) => [
+        `Host ${outsider(state)} has the same map as a client, and sent the read to the leader. A program can use any host for any key.`,
       ],
       code: {
         file: 'packages/kv/src/routing/routed-call.ts',
-        text: `    if (!anyReplica && route.leader !== undefined) return route.leader
-    return route.members[this.#cursor % Math.max(1, route.members.length)]`,
+        text: `        route.leader = error.leader === target ? undefined : error.leader`,
         meaning:
-          'A request goes to the leader, if the client knows one. Otherwise it goes to one host of the shard after the other, until one of them leads or names the leader.',
+          'If the host that was asked no longer leads, its refusal names the leader, and the route is corrected.',
       },
     },
     {
-      title: 'It does not come back',
-      before: [
-        'Every shard of the lost host has two copies left. If one more host failed, some shards would have no majority.',
-      ],
-      question: 'When should the store make new copies elsewhere?',
+      title: 'Many writes at once',
+      before: ['Twelve clients write the keys “user-0” to “user-11” at the same time.'],
+      question: 'Which host puts these writes in order?',
       answers: [
-        { text: 'At once.', isRight: false },
-        { text: 'After a while, by itself.', isRight: true },
-        { text: 'When an operator says so.', isRight: false },
+        { text: 'The leader of the whole store.', isRight: false },
+        { text: 'None: each shard orders only its own.', isRight: true },
       ],
-      commands: () => [],
-      isOver: isBalanced,
-      after: (state, start) => [
-        `After ${seconds(state, start)} seconds every shard has three copies again, on the hosts that are left. The store waited 20 seconds here before it gave the host up; by default it waits five minutes, because most hosts that vanish only restart, and copying costs time and bandwidth.`,
-        'If many hosts vanish at once, it replaces none of them: the network is more likely to be broken than all of these hosts.',
+      ...writeUsers,
+      after: () => [
+        'Each write went directly to the leader of its shard. Shards do not wait for each other, which is why more hosts can take more writes. The price is that a transaction stays within one shard.',
       ],
       code: {
-        file: 'packages/kv/src/placement/planner.ts',
-        text: `  return ids.filter((id) => away.has(id)).length * 3 <= ids.length`,
-        meaning: 'Hosts are replaced only while at most a third of all hosts is away.',
+        file: 'packages/kv/src/routing/routed-call.ts',
+        text: `    if (!anyReplica && route.leader !== undefined) return route.leader`,
+        meaning: 'Each shard has its own `route`, with its own leader.',
       },
     },
     {
-      title: 'It comes back after all',
-      before: ['The lost host is started again. Its disk still has the old copies.'],
-      question: 'What happens to them?',
+      title: 'Keys with a common prefix',
+      before: ['A client lists all keys that begin with “user-”.'],
+      question: 'How many shards does it ask?',
       answers: [
-        { text: 'They count again, and the shards have four copies.', isRight: false },
-        {
-          text: 'They are removed, and the host gets a share like a new one.',
-          isRight: true,
-        },
-        { text: 'They replace the newer copies.', isRight: false },
+        { text: 'One: similar keys are close together.', isRight: false },
+        { text: 'All of them.', isRight: true },
       ],
-      commands: ({ hosts }) =>
-        hosts
-          .filter(({ state }) => state === 'down')
-          .map(({ id }) => ({ kind: 'restart', host: id })),
-      isOver: isBalanced,
-      after: (state, start) => {
-        const back = start.hosts.find((host) => host.state === 'down')?.id ?? '?'
-        return [
-          `Host ${back} had missed every write since its end. It asked the map, learned that its replicas had been replaced, and removed them. Then it was given ${held(state, back)} replicas.`,
-          'Leadership was spread as well. A leader hands it over without an election, so no client has to wait for one.',
-        ]
-      },
+      ...scanUsers,
+      after: (state) => [
+        `No shard has more than ${fullest(state)} of the twelve keys. That spreads the load, but a scan has to ask every shard and merge the results. The partitioner “key ranges” in the lab makes the opposite choice.`,
+      ],
       code: {
-        file: 'packages/kv/src/placement/planner.ts',
-        text: `      const difference = of(from) + leaving - of(to)
-      if (to === from || !wanted || difference <= gain) continue`,
+        file: 'packages/ring/src/table/table-parts.ts',
+        text: `    shardOf: (key, shards) => Math.floor(((of(key) >>> 0) * shards) / 4_294_967_296),`,
         meaning:
-          '`of` is how many shards a host leads. Leadership goes to the host where it makes the greatest difference, and stays where it makes none.',
+          'Keys that differ in one character have unrelated hashes, so a prefix says nothing about the shard.',
       },
     },
   ],
-  papers: [
+  whatIfs: [
     {
-      title: 'Consistent Hashing and Random Trees',
-      source:
-        'David Karger and others, STOC 1997: keys and hosts share one ring, so that few keys move when hosts change',
-      url: 'https://dl.acm.org/doi/10.1145/258533.258660',
+      afterStep: 1,
+      question: 'What if two hosts of this shard fail?',
+      plays: [
+        {
+          commands: (state) =>
+            holders(state)
+              .slice(0, 2)
+              .map((host) => ({ kind: 'kill', host })),
+          isOver: ({ shards }) => shards[shardOfKey()]?.leader === undefined,
+        },
+        wait(4_000),
+      ],
+      answer:
+        'The shards that were on both hosts have no majority, and show a question mark. All other shards still have a leader.',
     },
+  ],
+  ending: {
+    before:
+      'Choose the shard by the first letter of a key instead of its hash. Then the twelve users are written.',
+    plays: [writeUsers, scanUsers],
+    check: (state) =>
+      fullest(state) <= USERS.length / 2
+        ? undefined
+        : `balance: ${fullest(state)} of ${USERS.length} keys are in one shard`,
+    after:
+      'Real keys share prefixes. One leader takes every write while eleven shards are idle, and more hosts would not help. This is a hot spot.',
+  },
+  papers: [
     {
       title: 'Dynamo: Amazon’s Highly Available Key-value Store',
       source:
@@ -172,57 +165,4 @@ export const shardsLesson: Lesson = {
       url: 'https://www.allthingsdistributed.com/files/amazon-dynamo-sosp2007.pdf',
     },
   ],
-}
-
-/** The shard of the key that is written. */
-export function shardOfKey(): number {
-  return hashRing({ members: ['a'], shards: SHARDS, replicas: 1 }).shardOf(KEY)
-}
-
-/** Whether every shard has a leader that is up. */
-function areLed({ shards }: LabState): boolean {
-  return shards.every(({ leader }) => leader !== undefined)
-}
-
-/** Whether each shard has all its replicas, on hosts that are up, and these hold and lead about as many each. */
-function isBalanced(state: LabState): boolean {
-  const up = state.hosts.filter((host) => host.state !== 'down').map(({ id }) => id)
-  const isWhole = state.shards.every(
-    ({ members }) => members.length === REPLICAS && members.every((host) => up.includes(host)),
-  )
-  if (!isWhole || !areLed(state)) return false
-  const leads = state.hosts.flatMap((host) => (host.state === 'down' ? [] : [host.leads]))
-  return spread(up.map((host) => held(state, host))) < 2 && spread(leads) < 2
-}
-
-/** How many replicas a host has. */
-export function held({ shards }: LabState, host: NodeId): number {
-  return shards.filter(({ members }) => members.includes(host)).length
-}
-
-/** The hosts that got replicas, once for each. */
-export function movedSince(state: LabState, start: LabState): readonly NodeId[] {
-  return state.shards.flatMap(({ members }, shard) =>
-    members.filter((host) => start.shards[shard]?.members.includes(host) === false),
-  )
-}
-
-/** Whether no other host got replicas. */
-export function allMovedTo(added: NodeId, state: LabState, start: LabState): boolean {
-  return movedSince(state, start).every((host) => host === added)
-}
-
-/** The host that leads the most shards. */
-export function busiest({ hosts }: LabState): NodeId {
-  const most = (best: HostView, each: HostView): HostView => (each.leads > best.leads ? each : best)
-  return hosts.reduce(most).id
-}
-
-function spread(counts: readonly number[]): number {
-  return Math.max(...counts) - Math.min(...counts)
-}
-
-/** How long a step took, in simulated seconds. */
-export function seconds(state: LabState, start: LabState): string {
-  return ((state.nowMs - start.nowMs) / 1_000).toFixed(1)
 }

@@ -1,8 +1,9 @@
 // A lesson in another language: its texts, beside a store, steps and lines of code that stay the same.
-import type { Lesson, Step } from './lesson.ts'
+import type { LabState } from '../engine/lab.ts'
+import type { Ending, Lesson, Step, WhatIf } from './lesson.ts'
 
 /** The texts of one step. */
-export interface StepText extends Pick<Step, 'title' | 'before' | 'question' | 'after'> {
+export interface StepText<S> extends Pick<Step<S>, 'title' | 'before' | 'question' | 'after'> {
   /** In the order of the lesson's own answers. */
   readonly answers: readonly string[]
   /** What the lines of code say. */
@@ -10,17 +11,19 @@ export interface StepText extends Pick<Step, 'title' | 'before' | 'question' | '
 }
 
 /** The texts of a lesson. */
-export interface LessonText extends Pick<Lesson, 'title' | 'problem'> {
+export interface LessonText<S = LabState> extends Pick<Lesson, 'title' | 'problem'> {
   /** What the lesson to read next is about. */
   readonly next: string
-  readonly steps: readonly StepText[]
+  readonly steps: readonly StepText<S>[]
+  readonly whatIfs: readonly Pick<WhatIf, 'question' | 'answer'>[]
+  readonly ending: Pick<Ending, 'before' | 'after'>
 }
 
 /** The lesson with other texts. */
-export function translated(lesson: Lesson, text: LessonText): Lesson {
+export function translated<S, C>(lesson: Lesson<S, C>, text: LessonText<S>): Lesson<S, C> {
   const { title, problem, next } = text
   const steps = lesson.steps.map((step, at) => {
-    const { answers, meaning, ...texts } = text.steps[at] as StepText
+    const { answers, meaning, ...texts } = text.steps[at] as StepText<S>
     return {
       ...step,
       ...texts,
@@ -31,5 +34,7 @@ export function translated(lesson: Lesson, text: LessonText): Lesson {
       code: { ...step.code, meaning },
     }
   })
-  return { ...lesson, title, problem, steps, next: { ...lesson.next, text: next } }
+  const whatIfs = lesson.whatIfs.map((each, at) => ({ ...each, ...text.whatIfs[at] }))
+  const ending = { ...lesson.ending, ...text.ending }
+  return { ...lesson, title, problem, steps, whatIfs, ending, next: { ...lesson.next, text: next } }
 }

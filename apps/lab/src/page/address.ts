@@ -3,14 +3,14 @@
 import { QuorateError } from '@quorate/core'
 import type { TimedCommand } from '../engine/commands.ts'
 import { readScript, writeScript } from '../engine/commands.ts'
-import type { LabSettings } from '../engine/settings.ts'
-import { BOUNDS, DEFAULTS, settingsOf } from '../engine/settings.ts'
+import type { ChoiceSetting, LabSettings } from '../engine/settings.ts'
+import { BOUNDS, CHOICES, DEFAULTS, settingsOf } from '../engine/settings.ts'
 
 /** Everything that it takes to show the same again. */
 export interface Scene {
   readonly settings: LabSettings
-  /** Whether the other algorithm runs beside it, under the same load and faults. */
-  readonly compare: boolean
+  /** The setting in which a second store differs, which runs under the same load and faults. */
+  readonly compare: ChoiceSetting | 'none'
   readonly script: readonly TimedCommand[]
   /** The time to go to before anything is shown, in simulated milliseconds. */
   readonly atMs: number
@@ -22,7 +22,7 @@ const AT_MS_MAX = 300_000
 /** What an address without a scene shows. The network is slow, so that messages can be seen. */
 export const FIRST_SCENE: Scene = {
   settings: DEFAULTS,
-  compare: false,
+  compare: 'none',
   script: [{ atMs: 0, command: { kind: 'network', name: 'slow' } }],
   atMs: 0,
 }
@@ -52,13 +52,13 @@ export function readScene(hash: string): Scene {
     fields.set(field.slice(0, Math.max(0, at)), field.slice(at + 1))
   }
   const settings: Record<string, unknown> = {}
-  let compare = false
+  let compare: Scene['compare'] = 'none'
   let script: readonly TimedCommand[] = []
   let atMs = 0
   for (const [name, value] of fields) {
     if (name === 'do') script = readScript(value)
     else if (name === 'at') atMs = numberOf(name, value)
-    else if (name === 'compare') compare = flagOf(name, value)
+    else if (name === 'compare') compare = comparisonOf(value)
     else if (name === 'managed') settings[name] = flagOf(name, value)
     else if (Object.hasOwn(BOUNDS, name)) settings[name] = numberOf(name, value)
     else if (Object.hasOwn(DEFAULTS, name)) settings[name] = value
@@ -66,6 +66,23 @@ export function readScene(hash: string): Scene {
   }
   if (atMs > AT_MS_MAX) throw invalid(`at is ${atMs}; scenes begin by ${AT_MS_MAX} at the latest`)
   return { settings: settingsOf({ ...DEFAULTS, ...settings }), compare, script, atMs }
+}
+
+/** The settings of the one or two stores of a scene. */
+export function storesOf({ settings, compare }: Scene): readonly LabSettings[] {
+  if (compare === 'none') return [settings]
+  const other = CHOICES[compare].find((value) => value !== settings[compare])
+  return [settings, { ...settings, [compare]: other }]
+}
+
+function comparisonOf(value: string): Scene['compare'] {
+  // Addresses of earlier releases have a flag.
+  if (value === 'true') return 'consensus'
+  if (value === 'false' || value === 'none') return 'none'
+  if (Object.hasOwn(CHOICES, value)) return value as ChoiceSetting
+  throw invalid(
+    `compare is "${value}" in the address; it has to be one of none, ${Object.keys(CHOICES).join(', ')}`,
+  )
 }
 
 function numberOf(name: string, value: string): number {

@@ -10,11 +10,12 @@ import { FIRST_SCENE, readScene, writeScene } from './address.ts'
 import { Choices } from './choices.tsx'
 import { Faults } from './faults.tsx'
 import { programOf } from './program.ts'
-import { Session } from './session.ts'
-import { NAMES, StorePanel } from './store-panel.tsx'
+import type { Engine, Session } from './session.ts'
+import { KeyBrowser } from './key-browser.tsx'
+import { nameOf } from './names.ts'
+import { StorePanel } from './store-panel.tsx'
 import { TimeBar } from './time-bar.tsx'
-
-const isCalm = (): boolean => matchMedia('(prefers-reduced-motion: reduce)').matches
+import { prefersStill, useSession } from './use-session.ts'
 
 /** The scene of the address, or the first one and what is wrong with the address. */
 function sceneHere(): { readonly scene: Scene; readonly problem: string } {
@@ -27,16 +28,16 @@ function sceneHere(): { readonly scene: Scene; readonly problem: string } {
 }
 
 /** The page. */
-export function App(): JSX.Element {
-  const [, setDrawn] = useState(0)
-  const redraw = (): void => setDrawn((count) => count + 1)
+export function App({ engine }: { engine: Engine }): JSX.Element {
   const [message, say] = useState('')
-  const session = useMemo(() => new Session(FIRST_SCENE, redraw), [])
+  const session = useSession(engine)
 
   const settled = (): void => history.replaceState(null, '', writeScene(session.scene))
   const open = (scene: Scene): void => {
-    const play = scene.atMs === 0 && !isCalm()
-    session.open(scene, play).then(settled, (error: unknown) => say(String(error)))
+    const play = engine.isLive || (scene.atMs === 0 && !prefersStill())
+    session
+      .open(engine.isLive ? { ...scene, script: [], atMs: 0 } : scene, play)
+      .then(settled, (error: unknown) => say(String(error)))
   }
   useEffect(() => {
     const read = (): void => {
@@ -67,36 +68,45 @@ export function App(): JSX.Element {
   }
   const { shown, scene, preparing } = session
   const [first] = shown
+  // Not rendered in every frame, which would replace a number while it is being typed.
+  const choices = useMemo(
+    () => <Choices scene={scene} choose={choose} />,
+    [scene.settings, scene.compare],
+  )
+  const panels = useMemo(
+    () =>
+      first && (
+        <>
+          <div class="side">
+            <Faults state={first.state} isManaged={scene.settings.managed} act={act} />
+            <Events shown={shown} />
+          </div>
+          <KeyBrowser state={first.state} act={act} />
+        </>
+      ),
+    [shown],
+  )
   return (
     <>
       <div class="top">
         <TimeBar
           session={session}
           nowMs={first?.lab.nowMs ?? 0}
-          onSpeed={(speed) => {
-            session.speed = speed
-            redraw()
-          }}
           onSettled={settled}
-          restart={() => open({ ...scene, atMs: 0 })}
+          goTo={(atMs) => open({ ...scene, atMs })}
         />
         <p class="message" role="status" aria-label="What was done">
-          {preparing ? 'Preparing the scene …' : message}
+          {preparing && message === '' ? 'Preparing the scene …' : (session.problem ?? message)}
         </p>
       </div>
-      <Choices scene={scene} choose={choose} />
+      {choices}
       <main data-ready={!preparing} data-playing={session.playing}>
         <div class="stores">
-          {shown.map((each) => (
-            <StorePanel key={each.lab.settings.consensus} shown={each} />
+          {shown.map((each, at) => (
+            <StorePanel key={at} shown={each} />
           ))}
         </div>
-        {first !== undefined && (
-          <div class="side">
-            <Faults state={first.state} isManaged={scene.settings.managed} act={act} />
-            <Events shown={shown} />
-          </div>
-        )}
+        {panels}
         <Share settings={scene.settings} say={say} settled={settled} />
       </main>
     </>
@@ -107,7 +117,7 @@ function Events({ shown }: Pick<Session, 'shown'>): JSX.Element {
   const [first, second] = shown
   const { happenings = [] } = first?.state ?? {}
   // Beside each other, two stores have the same faults and other elections.
-  const whose = second && first ? ` of ${NAMES[first.lab.settings.consensus]}` : ''
+  const whose = second && first ? ` of ${nameOf(first.lab.settings)}` : ''
   return (
     <section aria-labelledby="events-title">
       <h2 id="events-title">Events{whose}</h2>

@@ -21,7 +21,7 @@ export function Charts({ seconds, script, nowMs }: ChartsProps): JSX.Element | n
   if (first === undefined) return null
   const x = (atMs: number): number => (atMs / 1_000 - first) * STEP
   const marks = script
-    .filter(({ atMs, command }) => !['put', 'get'].includes(command.kind) && atMs <= nowMs)
+    .filter(({ atMs, command }) => !['put', 'get', 'scan'].includes(command.kind) && atMs <= nowMs)
     .map(({ atMs }) => x(atMs))
     .filter((place) => place >= 0)
   const most = Math.max(1, ...seconds.map(({ answers }) => answers))

@@ -2,9 +2,10 @@
 // because none of these can change in a store that exists.
 import type { JSX } from 'preact'
 import type { Scene } from './address.ts'
-import { NAMES } from './store-panel.tsx'
-import type { Algorithm, LabSettings, NumberSetting, Reads } from '../engine/settings.ts'
-import { ALGORITHMS, BOUNDS, READS } from '../engine/settings.ts'
+import { Select } from './controls.tsx'
+import { NAMES } from './names.ts'
+import type { Algorithm, LabSettings, NumberSetting } from '../engine/settings.ts'
+import { ALGORITHMS, BOUNDS } from '../engine/settings.ts'
 
 const NUMBERS: Readonly<Record<NumberSetting, string>> = {
   hosts: 'Hosts',
@@ -14,20 +15,28 @@ const NUMBERS: Readonly<Record<NumberSetting, string>> = {
   seed: 'Seed',
 }
 
-const READS_TEXTS: Readonly<Record<Reads, string>> = {
-  linearizable: 'linearizable',
-  local: 'local (may be stale)',
+const LISTS = [
+  ['storage', 'Storage'],
+  ['partitioner', 'Partitioner'],
+  ['reads', 'Reads'],
+] as const
+
+const COMPARISONS: Readonly<Record<Scene['compare'], string>> = {
+  none: 'none',
+  consensus: 'other algorithm',
+  storage: 'other storage',
+  partitioner: 'other partitioner',
+  reads: 'other reads',
 }
 
 interface ChoicesProps {
   readonly scene: Scene
   /** Begins a new run with these settings. */
-  readonly choose: (settings: Partial<LabSettings>, compare?: boolean) => void
+  readonly choose: (settings: Partial<LabSettings>, compare?: Scene['compare']) => void
 }
 
 /** The form. */
 export function Choices({ scene: { settings, compare }, choose }: ChoicesProps): JSX.Element {
-  const other = NAMES[settings.consensus === 'raft' ? 'paxos' : 'raft']
   return (
     <form class="choices" aria-label="The store" onSubmit={(event) => event.preventDefault()}>
       <fieldset class="segments">
@@ -40,7 +49,7 @@ export function Choices({ scene: { settings, compare }, choose }: ChoicesProps):
               checked={settings.consensus === name}
               onChange={() => choose({ consensus: name })}
             />
-            <span>{NAMES[name]}</span>
+            <span>{NAMES.consensus[name]}</span>
           </label>
         ))}
       </fieldset>
@@ -64,23 +73,21 @@ export function Choices({ scene: { settings, compare }, choose }: ChoicesProps):
           </label>
         )
       })}
-      <label>
-        Reads
-        <select
-          value={settings.reads}
-          onChange={({ currentTarget }) => choose({ reads: currentTarget.value as Reads })}
-        >
-          {READS.map((name) => (
-            <option key={name} value={name}>
-              {READS_TEXTS[name]}
-            </option>
-          ))}
-        </select>
-      </label>
-      <label class="check">
-        <input type="checkbox" checked={compare} onChange={() => choose({}, !compare)} />
-        {other} beside it
-      </label>
+      {LISTS.map(([name, label]) => (
+        <Select
+          key={name}
+          label={label}
+          value={settings[name]}
+          options={NAMES[name]}
+          set={(value) => choose({ [name]: value })}
+        />
+      ))}
+      <Select
+        label="Second store"
+        value={compare}
+        options={COMPARISONS}
+        set={(value) => choose({}, value)}
+      />
     </form>
   )
 }

@@ -1,26 +1,21 @@
-// What can be done to the stores: hosts are killed, restarted and added, links cut and healed, the
-// network made worse, and a key written and read. Each is a plain button or field, so that a keyboard is enough.
+// The faults of hosts, disks, clocks, links and the network, as plain buttons and lists that a keyboard can use.
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
-import type { NodeId } from '@quorate/core'
-import type { Command, NetworkName } from '../engine/commands.ts'
-import { NETWORKS, TEXT_MAX } from '../engine/commands.ts'
-import type { LabState } from '../engine/lab.ts'
-import type { Reads } from '../engine/settings.ts'
-import { READS } from '../engine/settings.ts'
+import type { FaultName, NetworkName } from '../engine/commands.ts'
+import { FAULTS } from '../engine/commands.ts'
+import type { ActProps } from './controls.tsx'
+import { Form, HostSelect, Select } from './controls.tsx'
 import { colourOf } from './ring.tsx'
 
 const NETWORK_TEXTS: Readonly<Record<NetworkName, string>> = {
   calm: 'fast: 0.7 ms',
   slow: 'slow: 60 ms',
   lossy: 'bad: loses 10 %',
+  reordering: 'reordering: 45 ms',
 }
 
-interface FaultsProps {
-  readonly state: LabState
+interface FaultsProps extends ActProps {
   readonly isManaged: boolean
-  /** Does it, and says in words what has come of it. */
-  readonly act: (command: Command, done: string) => void
 }
 
 /** The buttons. */
@@ -52,152 +47,68 @@ export function Faults({ state, isManaged, act }: FaultsProps): JSX.Element {
           Add a host
         </button>
       )}
+      <HostFaults state={state} isManaged={isManaged} act={act} />
       <Links state={state} act={act} />
-      <label>
-        Network
-        <select
-          value={state.network}
-          onChange={({ currentTarget: { value } }) =>
-            act({ kind: 'network', name: value as NetworkName }, `The network is ${value}`)
-          }
-        >
-          {Object.keys(NETWORKS).map((name) => (
-            <option key={name} value={name}>
-              {NETWORK_TEXTS[name as NetworkName]}
-            </option>
-          ))}
-        </select>
-      </label>
-      <Write act={act} />
-      <Read state={state} act={act} />
+      <Select
+        label="Network"
+        value={state.network}
+        options={NETWORK_TEXTS}
+        set={(name) => act({ kind: 'network', name }, `The network is ${name}`)}
+      />
     </section>
   )
 }
 
-interface ChoiceProps {
-  readonly label: string
-  readonly state: LabState
-  readonly value: NodeId
-  readonly set: (value: NodeId) => void
-}
-
-/** Chooses a host. */
-function Choice({ label, state, value, set }: ChoiceProps): JSX.Element {
+function HostFaults({ state, isManaged, act }: FaultsProps): JSX.Element {
+  const [host, setHost] = useState('a')
+  const [name, setName] = useState<FaultName | 'drain'>('pause')
+  const options = Object.fromEntries<string>(state.faults.map((each) => [each, FAULTS[each]]))
+  if (isManaged) options.drain = 'drain its replicas'
+  const submit = (): void =>
+    act(
+      name === 'drain' ? { kind: name, host } : { kind: 'fault', host, name },
+      `${host}: ${options[name]}`,
+    )
   return (
-    <label>
-      {label}
-      <select value={value} onChange={({ currentTarget }) => set(currentTarget.value)}>
-        {state.hosts.map(({ id }) => (
-          <option key={id}>{id}</option>
-        ))}
-      </select>
-    </label>
+    <Form submit={submit}>
+      <HostSelect label="At host" state={state} value={host} set={setHost} />
+      <Select label="Fault" value={name} set={setName} options={options} />
+      <button type="submit">Apply</button>
+    </Form>
   )
 }
 
-function Links({ state, act }: Pick<FaultsProps, 'state' | 'act'>): JSX.Element {
+function Links({ state, act }: ActProps): JSX.Element {
   const [from, setFrom] = useState('a')
   const [to, setTo] = useState('b')
   return (
     <div class="links">
-      <form
-        onSubmit={(event) => {
-          event.preventDefault()
-          act({ kind: 'cut', from, to }, `The link between ${from} and ${to} is cut`)
-        }}
-      >
-        <Choice label="Link from" state={state} value={from} set={setFrom} />
-        <Choice label="to" state={state} value={to} set={setTo} />
+      <Form submit={() => act({ kind: 'cut', from, to }, `The link ${from}–${to} is cut`)}>
+        <HostSelect label="Link from" state={state} value={from} set={setFrom} />
+        <HostSelect label="to" state={state} value={to} set={setTo} />
         <button type="submit">Cut</button>
-      </form>
+        <button
+          type="button"
+          onClick={() => act({ kind: 'block', from, to }, `The link ${from}→${to} is cut`)}
+        >
+          Cut one way
+        </button>
+      </Form>
       <ul>
-        {state.cuts.map(([a, b]) => (
-          <li key={a + b}>
-            <button
-              type="button"
-              onClick={() => act({ kind: 'heal', from: a, to: b }, `The link ${a}–${b} is healed`)}
-            >
-              Heal {a}–{b}
-            </button>
-          </li>
-        ))}
+        {state.cuts.map(({ isOneWay, ...link }) => {
+          const name = `${link.from}${isOneWay ? '→' : '–'}${link.to}`
+          return (
+            <li key={name}>
+              <button
+                type="button"
+                onClick={() => act({ kind: 'heal', ...link }, `The link ${name} is healed`)}
+              >
+                Heal {name}
+              </button>
+            </li>
+          )
+        })}
       </ul>
     </div>
-  )
-}
-
-function Write({ act }: Pick<FaultsProps, 'act'>): JSX.Element {
-  const [key, setKey] = useState('greeting')
-  const [value, setValue] = useState('hello')
-  return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault()
-        act({ kind: 'put', key, value }, 'The write is on its way; the events say when it is done')
-      }}
-    >
-      <label>
-        Key
-        <input
-          value={key}
-          maxLength={TEXT_MAX}
-          required
-          onInput={({ currentTarget }) => setKey(currentTarget.value)}
-        />
-      </label>
-      <label>
-        Value
-        <input
-          value={value}
-          maxLength={TEXT_MAX}
-          onInput={({ currentTarget }) => setValue(currentTarget.value)}
-        />
-      </label>
-      <button type="submit">Write</button>
-    </form>
-  )
-}
-
-const READ_TEXTS: Readonly<Record<Reads, string>> = {
-  linearizable: 'the newest value',
-  local: 'its own copy',
-}
-
-function Read({ state, act }: Pick<FaultsProps, 'state' | 'act'>): JSX.Element {
-  const [key, setKey] = useState('greeting')
-  const [host, setHost] = useState('a')
-  const [reads, setReads] = useState<Reads>('linearizable')
-  return (
-    <form
-      onSubmit={(event) => {
-        event.preventDefault()
-        act({ kind: 'get', host, key, reads }, `${host} was asked; the events have its answer`)
-      }}
-    >
-      <label>
-        Read key
-        <input
-          value={key}
-          maxLength={TEXT_MAX}
-          required
-          onInput={({ currentTarget }) => setKey(currentTarget.value)}
-        />
-      </label>
-      <Choice label="on host" state={state} value={host} set={setHost} />
-      <label>
-        as
-        <select
-          value={reads}
-          onChange={({ currentTarget }) => setReads(currentTarget.value as Reads)}
-        >
-          {READS.map((each) => (
-            <option key={each} value={each}>
-              {READ_TEXTS[each]}
-            </option>
-          ))}
-        </select>
-      </label>
-      <button type="submit">Read</button>
-    </form>
   )
 }

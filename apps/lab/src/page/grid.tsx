@@ -42,7 +42,7 @@ function Replica({
 export function Grid({ state, consensus }: { state: LabState; consensus: Algorithm }): JSX.Element {
   const { hosts, shards } = state
   return (
-    <div class="scroll" tabIndex={0} role="region" aria-label="Shards and hosts">
+    <div class="scroll" tabIndex={0} role="group" aria-label="Shards and hosts">
       <table>
         <caption>
           L leads, F follows, C is a candidate, N learns, × is down. The number is the commit index.

@@ -2,24 +2,21 @@
 // next step comes when the reader asks for it.
 import type { JSX } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
-import type { Lab, LabState } from '../engine/lab.ts'
-import type { Answer, Lesson, Step } from '../lessons/lesson.ts'
+import type { World } from '../engine/world.ts'
+import { engines } from '../lessons/engines.ts'
+import type { Answer, AnyLesson, Step } from '../lessons/lesson.ts'
+import { SEED, play } from '../lessons/run.ts'
 import { writeScene } from './address.ts'
-import { inTime, openLesson, playStep } from './lesson-run.ts'
-import { Logs } from './logs.tsx'
-import { Ring } from './ring.tsx'
-import { Shares } from './shares.tsx'
+import { Branch, WithoutRule } from './experiments.tsx'
+import type { Moment } from './lesson-scene.tsx'
+import { LessonScene, momentOf } from './lesson-scene.tsx'
+import { paced } from './pace.ts'
+import { prefersStill } from './use-session.ts'
 import type { Language, Words } from './words.ts'
 import { WORDS } from './words.ts'
 
-/** The newest moment of the store. */
-interface Moment {
-  readonly lab: Lab
-  readonly state: LabState
-}
-
 interface PageProps {
-  readonly lesson: Lesson
+  readonly lesson: AnyLesson
   readonly language: Language
 }
 
@@ -32,8 +29,8 @@ export function LessonPage({ lesson, language }: PageProps): JSX.Element {
   const [count, setCount] = useState(1)
   const [isOver, setOver] = useState(false)
   useEffect(() => {
-    openLesson(lesson).then(
-      (lab) => setMoment({ lab, state: lab.state() }),
+    lesson.open(engines, SEED).then(
+      (world) => setMoment(momentOf(world)),
       (error: unknown) => setProblem(String(error)),
     )
   }, [])
@@ -55,13 +52,16 @@ export function LessonPage({ lesson, language }: PageProps): JSX.Element {
               number={at + 1}
               moment={moment}
               isCurrent={at === count - 1}
-              show={() => setMoment({ lab: moment.lab, state: moment.lab.state() })}
+              show={() => setMoment(momentOf(moment.world))}
               next={at + 1 < lesson.steps.length ? () => setCount(at + 2) : undefined}
               finish={() => setOver(at + 1 === lesson.steps.length)}
             />
           ))}
       {isOver && moment !== undefined && (
-        <End lesson={lesson} language={language} lab={moment.lab} />
+        <>
+          <WithoutRule lesson={lesson} words={words} />
+          <End lesson={lesson} language={language} world={moment.world} />
+        </>
       )}
       <section aria-labelledby="papers">
         <h2 id="papers">{words.papers}</h2>
@@ -78,7 +78,7 @@ export function LessonPage({ lesson, language }: PageProps): JSX.Element {
 }
 
 interface StepProps {
-  readonly lesson: Lesson
+  readonly lesson: AnyLesson
   readonly words: Words
   readonly step: Step
   readonly number: number
@@ -96,7 +96,7 @@ function StepView({
   words,
   step,
   number,
-  moment: { lab, state },
+  moment,
   isCurrent,
   show,
   next,
@@ -104,7 +104,7 @@ function StepView({
 }: StepProps): JSX.Element {
   const [chosen, setChosen] = useState<Answer>()
   const [after, setAfter] = useState<readonly string[]>()
-  const isHurried = useRef(matchMedia('(prefers-reduced-motion: reduce)').matches)
+  const isHurried = useRef(prefersStill())
   const heading = useRef<HTMLHeadingElement>(null)
   const scene = useRef<HTMLDivElement>(null)
   useEffect(() => {
@@ -118,15 +118,9 @@ function StepView({
       block: 'nearest',
       behavior: isHurried.current ? 'instant' : 'smooth',
     })
-    const begunAt = performance.now()
-    const pause = (sinceMs: number): Promise<void> | undefined => {
-      if (isHurried.current) return undefined
-      show()
-      return inTime(begunAt, sinceMs, lesson.speed)
-    }
-    playStep(lab, step, pause).then(
+    play(moment.world, [step], paced(lesson.speed, isHurried, show)).then(
       (start) => {
-        setAfter(step.after(lab.state(), start))
+        setAfter(step.after(moment.world.state(), start))
         show()
         finish()
       },
@@ -158,8 +152,7 @@ function StepView({
       </fieldset>
       {isCurrent && (
         <div class="scene" ref={scene}>
-          <Ring state={state} flights={lab.flights()} nowMs={lab.nowMs} />
-          {lesson.view === 'logs' ? <Logs state={state} /> : <Shares state={state} />}
+          <LessonScene view={lesson.view} moment={moment} words={words} />
         </div>
       )}
       {chosen !== undefined && after === undefined && (
@@ -188,6 +181,11 @@ function StepView({
                 .map((part, at) => (at % 2 === 1 ? <code key={at}>{part}</code> : part))}
             </p>
           </figure>
+          {lesson.whatIfs
+            .filter(({ afterStep }) => afterStep === number)
+            .map((whatIf) => (
+              <Branch key={whatIf.question} lesson={lesson} words={words} whatIf={whatIf} />
+            ))}
           {isCurrent && next !== undefined && (
             <button type="button" class="main" onClick={next}>
               {words.next}
@@ -206,18 +204,20 @@ function outdent(text: string): string {
   return lines.map((line) => line.slice(least)).join('\n')
 }
 
-function End({ lesson, language, lab }: PageProps & { lab: Lab }): JSX.Element {
+function End({ lesson, language, world }: PageProps & { world: World }): JSX.Element {
   const { end, open } = WORDS[language]
   const { page, text } = lesson.next
   const next = page === './' ? page : `${page}${language === 'en' ? '' : `.${language}`}.html`
-  const { settings, script, nowMs: atMs } = lab
+  const { settings, script = [], nowMs: atMs } = world
   return (
     <section aria-labelledby="end">
       <h2 id="end">{end}</h2>
-      <p>
-        <a href={`./${writeScene({ settings, script, atMs, compare: false })}`}>{open[0]}</a>
-        {open[1]}
-      </p>
+      {settings && (
+        <p>
+          <a href={`./${writeScene({ settings, script, atMs, compare: 'none' })}`}>{open[0]}</a>
+          {open[1]}
+        </p>
+      )}
       <p>
         <a href={next}>{text}</a>
       </p>

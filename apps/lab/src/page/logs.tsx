@@ -7,9 +7,9 @@ import { colourOf } from './ring.tsx'
 /** So many entries fit beside each other on a telephone. */
 const SHOWN_MAX = 8
 
-/** The logs of the first shard. */
-export function Logs({ state }: { state: LabState }): JSX.Element {
-  const { replicas = [], leader } = state.shards[0] ?? {}
+/** The logs of one shard. */
+export function Logs({ state, shard = 0 }: { state: LabState; shard?: number }): JSX.Element {
+  const { replicas = [], members = [] } = state.shards[shard] ?? {}
   const last = Math.max(0, ...replicas.map(({ lastIndex }) => lastIndex))
   const first = Math.max(1, last - SHOWN_MAX + 1)
   const places = Array.from({ length: last - first + 1 }, (_, at) => first + at)
@@ -17,11 +17,12 @@ export function Logs({ state }: { state: LabState }): JSX.Element {
     <ul class="logs">
       {state.hosts.map(({ id, state: how }) => {
         const view = replicas.find(({ host }) => host === id)
+        if (view === undefined && members.length > 0 && !members.includes(id)) return null
         const { lastIndex = 0, commitIndex = 0 } = view ?? {}
         return (
           <li key={id}>
             <b class={`chip ${colourOf(id)} ${how}`}>{id}</b>
-            <span class="role">{id === leader ? 'leader' : (view?.role ?? 'down')}</span>
+            <span class="role">{view?.role ?? 'down'}</span>
             <span class="unseen">
               {view && `${lastIndex} entries stored, ${commitIndex} committed`}
             </span>
@@ -31,7 +32,7 @@ export function Logs({ state }: { state: LabState }): JSX.Element {
                   key={index}
                   class={index <= commitIndex ? 'committed' : index <= lastIndex ? 'stored' : ''}
                 >
-                  {index <= lastIndex ? index : ''}
+                  {index <= lastIndex ? index % 100 : ''}
                 </i>
               ))}
             </span>

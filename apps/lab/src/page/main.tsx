@@ -1,8 +1,11 @@
 // The entry of the page: draws it into the document, where a browser without scripts shows a sentence.
 import { render } from 'preact'
+import { createLab } from '../engine/lab.ts'
 import { App } from './app.tsx'
+import { remoteLab } from './remote-lab.ts'
 
 const place = document.getElementById('lab')
 if (place === null) throw new Error('the document has no place for the lab')
 place.replaceChildren()
-render(<App />, place)
+const isLive = place.dataset.engine === 'live'
+render(<App engine={{ isLive, create: isLive ? remoteLab : createLab }} />, place)

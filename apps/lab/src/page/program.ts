@@ -1,24 +1,35 @@
 // The program that creates the store of a scene, ready to be copied; a test runs what it returns.
 import { HOST_NAMES } from '../engine/settings.ts'
 import type { LabSettings } from '../engine/settings.ts'
+import { splitsOf } from '../engine/store.ts'
 
 /** The text of a module in TypeScript that is also JavaScript. */
-export function programOf({ consensus, hosts, shards, replicas, managed }: LabSettings): string {
+export function programOf(settings: LabSettings): string {
+  const { consensus, hosts, shards, replicas, managed } = settings
+  const [storage, part, directory] =
+    settings.storage === 'disk'
+      ? ['fsStorage', 'fs', "'./data/' + id"]
+      : ['memoryStorage', 'memory', '']
+  const splits = splitsOf(shards).map((key) => `'${key}'`)
+  const [table, division] =
+    settings.partitioner === 'hash'
+      ? ['hashRing', `shards: ${shards}`]
+      : ['rangeTable', `splits: [${splits.join(', ')}]`]
   const members = HOST_NAMES.slice(0, hosts).map((id) => `'${id}'`)
   const extra = managed ? ', managed: {}' : ''
   return `import { createKv } from 'quorate/kv'
 import { ${consensus} } from 'quorate/${consensus}'
-import { hashRing } from 'quorate/ring'
+import { ${table} } from 'quorate/ring'
 import { createHost } from 'quorate/runtime'
-import { memoryStorage } from 'quorate/storage-memory' // or fsStorage('./data')
+import { ${storage} } from 'quorate/storage-${part}'
 import { memoryNetwork } from 'quorate/transport-memory' // or webSockets({ listen, peers })
 
 const members = [${members.join(', ')}]
 const network = memoryNetwork()
-const partitioner = hashRing({ members, shards: ${shards}, replicas: ${replicas} })
+const partitioner = ${table}({ members, ${division}, replicas: ${replicas} })
 const stores = await Promise.all(
   members.map(async (id) => {
-    const host = await createHost({ id, transport: network.transport(), storage: memoryStorage() })
+    const host = await createHost({ id, transport: network.transport(), storage: ${storage}(${directory}) })
     return createKv({ host, consensus: ${consensus}(), partitioner${extra} })
   }),
 )

@@ -5,7 +5,8 @@ import { useMemo } from 'preact/hooks'
 import type { NodeId } from '@quorate/core'
 import type { LabState, ShardView } from '../engine/lab.ts'
 import { HOST_NAMES } from '../engine/settings.ts'
-import type { Flight, Purpose } from '../engine/traffic.ts'
+import type { Flight } from '../engine/traffic.ts'
+import { purposeOf } from '../engine/traffic.ts'
 
 const SIZE = 400
 const MIDDLE = SIZE / 2
@@ -29,13 +30,13 @@ interface Point {
 }
 
 /** A place on a circle; `turn` is from 0 to 1, clockwise from the top. */
-function at(turn: number, radius: number): Point {
+export function at(turn: number, radius: number): Point {
   const angle = (turn - 0.25) * 2 * Math.PI
   return { x: MIDDLE + radius * Math.cos(angle), y: MIDDLE + radius * Math.sin(angle) }
 }
 
 /** A band of the ring as a path. */
-function band(from: number, to: number, outer: number, width: number): string {
+export function band(from: number, to: number, outer: number, width: number): string {
   // A whole circle has no beginning and end to draw an arc between.
   const end = Math.min(to, from + 0.9999)
   const large = end - from > 0.5 ? 1 : 0
@@ -47,10 +48,13 @@ function band(from: number, to: number, outer: number, width: number): string {
 }
 
 function Arc({ view, count }: { view: ShardView; count: number }): JSX.Element {
-  const { shard, leader, members } = view
+  const { shard, leader, members, replicas } = view
   const gap = count > 1 ? 0.12 / count : 0
   const [from, to] = [(shard + gap) / count, (shard + 1 - gap) / count]
   const others = members.filter((host) => host !== leader)
+  const arriving = replicas
+    .filter(({ host, role }) => role === 'learner' && !members.includes(host))
+    .map(({ host }) => host)
   const middle = at((from + to) / 2, RING - LEADER_BAND / 2)
   return (
     <g>
@@ -66,22 +70,15 @@ function Arc({ view, count }: { view: ShardView; count: number }): JSX.Element {
           {leader ?? '?'}
         </text>
       )}
-      {others.map((host, place) => (
+      {[...others, ...arriving].map((host, place) => (
         <path
           key={host}
-          class={`arc ${colourOf(host)}`}
+          class={`arc ${colourOf(host)}${place < others.length ? '' : ' arriving'}`}
           d={band(from, to, RING - LEADER_BAND - 2 - place * (BAND + 1), BAND)}
         />
       ))}
     </g>
   )
-}
-
-const ORDER: readonly Purpose[] = ['election', 'replication', 'other', 'heartbeat']
-
-/** What a frame is coloured by: the most telling of its messages. */
-function purposeOf({ messages }: Flight): Purpose {
-  return ORDER.find((purpose) => messages.some((said) => said.purpose === purpose)) ?? 'other'
 }
 
 function Dot({ flight, nowMs, places }: DotProps): JSX.Element | null {
@@ -118,16 +115,25 @@ export function Ring({ state, flights, nowMs }: RingProps): JSX.Element {
         {shards.map((view) => (
           <Arc key={view.shard} view={view} count={shards.length} />
         ))}
-        {cuts.map(([a, b]) => {
+        {cuts.map(({ from: a, to: b, isOneWay }) => {
           const [from, to] = [places.get(a), places.get(b)]
-          return <line key={a + b} class="cut" x1={from?.x} y1={from?.y} x2={to?.x} y2={to?.y} />
+          return (
+            <line
+              key={a + b}
+              class={isOneWay ? 'cut one-way' : 'cut'}
+              x1={from?.x}
+              y1={from?.y}
+              x2={to?.x}
+              y2={to?.y}
+            />
+          )
         })}
       </g>
     ),
     [state],
   )
   const down = hosts.filter((host) => host.state === 'down').map(({ id }) => id)
-  const label = `${hosts.length} hosts, ${shards.length} shards${down.length > 0 ? `; down: ${down.join(', ')}` : ''}. The table below has the same.`
+  const label = `${hosts.length} hosts, ${shards.length} shards${down.length > 0 ? `; down: ${down.join(', ')}` : ''}`
   return (
     <svg class="ring" viewBox={`0 0 ${SIZE} ${SIZE}`} role="img" aria-label={label}>
       {still}

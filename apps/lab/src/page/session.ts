@@ -1,11 +1,19 @@
 // One or two running stores and their time: plays, steps, and does the same to each of them. The page
 // is drawn from its snapshots, and it never blocks the page for longer than part of a frame.
 import { isQuorateError } from '@quorate/core'
-import type { Command } from '../engine/commands.ts'
+import type { Command, TimedCommand } from '../engine/commands.ts'
 import type { Verdict } from '../engine/judge.ts'
 import type { Lab, LabState } from '../engine/lab.ts'
-import { createLab } from '../engine/lab.ts'
+import type { LabSettings } from '../engine/settings.ts'
 import type { Scene } from './address.ts'
+import { storesOf } from './address.ts'
+
+/** Where the stores of a page run. */
+export interface Engine {
+  /** Whether hosts are processes: their time cannot be stopped, and a run cannot be repeated. */
+  readonly isLive: boolean
+  create(settings: LabSettings, script: readonly TimedCommand[]): Promise<Lab>
+}
 
 /** What is shown of one store. */
 export interface Shown {
@@ -33,6 +41,9 @@ export class Session {
   speed = 1
   /** Whether the scene is still being brought to its beginning. */
   preparing = true
+  /** Why playing has stopped, if an error stopped it. */
+  problem: string | undefined
+  readonly engine: Engine
   readonly #onChange: () => void
   #scene: Scene
   /** Counts scenes: what belongs to an earlier one stops. */
@@ -44,7 +55,8 @@ export class Session {
   /** Ends when time may go on: commands and steps come one after the other. */
   #queue: Promise<void> = Promise.resolve()
 
-  constructor(scene: Scene, onChange: () => void) {
+  constructor(engine: Engine, scene: Scene, onChange: () => void) {
+    this.engine = engine
     this.#scene = scene
     this.#onChange = onChange
   }
@@ -52,7 +64,7 @@ export class Session {
   /** The scene as it is now. */
   get scene(): Scene {
     const [first] = this.shown
-    if (first === undefined) return this.#scene
+    if (first === undefined || this.preparing || this.engine.isLive) return this.#scene
     return { ...this.#scene, script: first.lab.script, atMs: first.lab.nowMs }
   }
 
@@ -62,23 +74,26 @@ export class Session {
     this.#scene = scene
     this.playing = false
     this.preparing = true
+    this.problem = undefined
+    this.#onChange()
     return this.#next(async () => {
+      if (run !== this.#run) return
       for (const { lab } of this.shown) lab.close()
-      this.shown = []
-      const { settings, compare, script, atMs } = scene
-      const other = settings.consensus === 'raft' ? 'paxos' : 'raft'
-      const all = compare ? [settings, { ...settings, consensus: other } as const] : [settings]
-      const labs = await Promise.all(all.map((each) => createLab(each, script)))
+      const { script, atMs } = scene
+      const labs = await Promise.all(
+        storesOf(scene).map((each) => this.engine.create(each, script)),
+      )
       this.#show(labs)
-      while (run === this.#run && (labs[0]?.nowMs ?? atMs) < atMs) {
-        await this.#spend(Math.min(1_000, atMs - (labs[0]?.nowMs ?? 0)))
+      // Not by the time of a store, which stops at a broken invariant.
+      for (let left = atMs; run === this.#run && left > 0; left -= 1_000) {
+        await this.#spend(Math.min(1_000, left))
         await frame()
       }
       if (run !== this.#run) return
       this.preparing = false
       this.#owedMs = 0
-      this.#show(labs)
       this.playing = play
+      this.#show(labs)
       if (play) this.#play(run)
     })
   }
@@ -89,6 +104,11 @@ export class Session {
     this.playing = playing
     this.#refresh(true)
     if (playing) this.#play(this.#run)
+  }
+
+  setSpeed(speed: number): void {
+    this.speed = speed
+    this.#onChange()
   }
 
   /** Lets some time pass at once. */
@@ -130,6 +150,7 @@ export class Session {
   }
 
   #play(run: number): void {
+    this.problem = undefined
     let before = clock()
     const tick = (): void => {
       if (!this.playing || run !== this.#run) return
@@ -141,7 +162,8 @@ export class Session {
         () => requestAnimationFrame(tick),
         (error: unknown) => {
           this.playing = false
-          throw error
+          this.problem = String(error)
+          this.#onChange()
         },
       )
     }

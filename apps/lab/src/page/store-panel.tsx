@@ -1,15 +1,16 @@
 // One store of the page: the checker's verdict, the figures and charts of its clients, its ring and its table.
 import type { JSX } from 'preact'
-import { useMemo } from 'preact/hooks'
+import { useMemo, useState } from 'preact/hooks'
 import type { Verdict } from '../engine/judge.ts'
 import type { LoadState } from '../engine/load.ts'
 import { Charts } from './charts.tsx'
 import { Grid } from './grid.tsx'
+import { Foldable, Select } from './controls.tsx'
+import { Logs } from './logs.tsx'
+import { nameOf } from './names.ts'
+import { SpaceTime } from './space-time.tsx'
 import { Ring } from './ring.tsx'
 import type { Shown } from './session.ts'
-
-/** The names of the algorithms. */
-export const NAMES = { raft: 'Raft', paxos: 'Multi-Paxos' } as const
 
 const VERDICTS: Readonly<Record<Verdict['state'], string>> = {
   linearizable: 'Linearizable so far',
@@ -17,7 +18,8 @@ const VERDICTS: Readonly<Record<Verdict['state'], string>> = {
   undecided: 'Not decided',
 }
 
-function Checked({ verdict, name }: { verdict: Verdict; name: string }): JSX.Element {
+/** A verdict, with the operations that it rests on. */
+export function Checked({ verdict, name }: { verdict: Verdict; name: string }): JSX.Element {
   const { state, why, picture } = verdict
   return (
     <div class={`verdict ${state}`} data-verdict={state}>
@@ -60,24 +62,50 @@ function Figures({ load, operations }: { load: LoadState; operations: number }):
   )
 }
 
+/** The shard that has had the most writes. */
+function longestLog({ shards }: Shown['state']): number {
+  const lengths = shards.map(({ replicas }) => replicas[0]?.lastIndex ?? 0)
+  return lengths.indexOf(Math.max(...lengths))
+}
+
+function ShardDetails({ shown }: { shown: Shown }): JSX.Element {
+  const { state } = shown
+  const [chosen, choose] = useState(() => String(longestLog(state)))
+  const shard = Math.min(Number(chosen), state.shards.length - 1)
+  const options = Object.fromEntries(state.shards.map((_, at) => [at, String(at)]))
+  return (
+    <>
+      <div class="fields">
+        <Select label="Of shard" value={String(shard)} set={choose} options={options} />
+        <Logs state={state} shard={shard} />
+        <small>The last two digits of each index. Filled: committed. Outlined: only stored.</small>
+      </div>
+      <SpaceTime shown={shown} shard={shard} />
+    </>
+  )
+}
+
 /** A store. */
 export function StorePanel({ shown }: { shown: Shown }): JSX.Element {
   const { lab, state, verdict } = shown
   const { consensus } = lab.settings
-  const name = NAMES[consensus]
+  const name = nameOf(lab.settings)
   const still = useMemo(
     () => (
       <>
         <Figures load={state.load} operations={verdict.operations} />
         <Charts seconds={state.load.seconds} script={lab.script} nowMs={state.nowMs} />
         <Grid state={state} consensus={consensus} />
+        <Foldable title="Logs and space-time diagram">
+          <ShardDetails shown={shown} />
+        </Foldable>
       </>
     ),
     [shown],
   )
   return (
-    <section class="store" aria-labelledby={`title-${consensus}`} data-consensus={consensus}>
-      <h2 id={`title-${consensus}`}>{name}</h2>
+    <section class="store" aria-label={name} data-consensus={consensus}>
+      <h2>{name}</h2>
       <Checked verdict={verdict} name={name} />
       <figure>
         <Ring state={state} flights={lab.flights()} nowMs={lab.nowMs} />

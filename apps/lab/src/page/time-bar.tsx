@@ -20,32 +20,19 @@ const STEPS: readonly (readonly [number, string])[] = [
 interface TimeBarProps {
   readonly session: Session
   readonly nowMs: number
-  readonly onSpeed: (speed: number) => void
   readonly onSettled: () => void
-  readonly restart: () => void
+  /** Replays the run up to an earlier time. */
+  readonly goTo: (atMs: number) => void
 }
 
-/** The bar. */
-export function TimeBar({
-  session,
-  nowMs,
-  onSpeed,
-  onSettled,
-  restart,
-}: TimeBarProps): JSX.Element {
+/** What only simulated time allows. */
+function Stepping({ session, onSettled, goTo }: TimeBarProps): JSX.Element {
   const { playing, speed, preparing } = session
   return (
-    <div class="time" role="region" aria-label="Time">
-      <button
-        type="button"
-        class="main"
-        disabled={preparing}
-        onClick={() => {
-          session.setPlaying(!playing)
-          onSettled()
-        }}
-      >
-        {playing ? 'Pause' : 'Play'}
+    <>
+      {/* Never disabled, so that it keeps the focus while the run is replayed. */}
+      <button type="button" onClick={() => goTo(Math.max(1, session.scene.atMs - 1_000))}>
+        −1 s
       </button>
       {STEPS.map(([ms, label]) => (
         <button
@@ -61,7 +48,7 @@ export function TimeBar({
         <span class="unseen">Speed</span>
         <select
           value={String(speed)}
-          onChange={({ currentTarget }) => onSpeed(Number(currentTarget.value))}
+          onChange={({ currentTarget }) => session.setSpeed(Number(currentTarget.value))}
         >
           {SPEEDS.map(([value, label]) => (
             <option key={value} value={String(value)}>
@@ -70,10 +57,34 @@ export function TimeBar({
           ))}
         </select>
       </label>
-      <button type="button" disabled={preparing} onClick={restart}>
+    </>
+  )
+}
+
+/** The bar. */
+export function TimeBar(props: TimeBarProps): JSX.Element {
+  const { session, nowMs, onSettled, goTo } = props
+  const { playing, preparing } = session
+  const { isLive } = session.engine
+  return (
+    <div class="time" role="region" aria-label="Time">
+      <button
+        type="button"
+        class="main"
+        disabled={preparing}
+        onClick={() => {
+          session.setPlaying(!playing)
+          onSettled()
+        }}
+      >
+        {playing ? 'Pause' : 'Play'}
+        {isLive && ' the view'}
+      </button>
+      {!isLive && <Stepping {...props} />}
+      <button type="button" disabled={preparing} onClick={() => goTo(0)}>
         From the start
       </button>
-      <output aria-label="Simulated time" data-now={nowMs}>
+      <output aria-live="off" aria-label="Time since the start" data-now={nowMs}>
         {(nowMs / 1_000).toFixed(3)} s
       </output>
     </div>

@@ -11,6 +11,16 @@ export interface Words {
   readonly next: string
   readonly lines: string
   readonly papers: string
+  readonly without: string
+  readonly runWithout: string
+  readonly runWith: string
+  readonly violation: string
+  readonly noViolation: string
+  readonly keys: string
+  readonly moved: string
+  readonly promised: string
+  readonly accepted: string
+  readonly chosen: string
   readonly end: string
   /** The text of the link to the lab, and what follows it. */
   readonly open: readonly [string, string]
@@ -25,7 +35,17 @@ export const WORDS: Readonly<Record<Language, Words>> = {
     next: 'Next step',
     lines: 'The lines that decide, in',
     papers: 'The papers',
-    end: 'Now break it yourself',
+    without: 'Without the rule',
+    runWithout: 'Run without the rule',
+    runWith: 'Run with the rule',
+    violation: 'The checker found a violation:',
+    noViolation: 'The checker found no violation.',
+    keys: 'keys',
+    moved: 'moved',
+    promised: 'promised',
+    accepted: 'accepted',
+    chosen: 'chosen',
+    end: 'What next',
     open: ['Open this very store in the lab', ', and kill, cut and write as you like.'],
   },
   zh: {
@@ -35,7 +55,17 @@ export const WORDS: Readonly<Record<Language, Words>> = {
     next: '下一步',
     lines: '起决定作用的代码，在',
     papers: '论文',
-    end: '现在由你来破坏它',
+    without: '去掉规则之后',
+    runWithout: '去掉规则运行',
+    runWith: '保留规则运行',
+    violation: '检查器发现了违规：',
+    noViolation: '检查器没有发现违规。',
+    keys: '个键',
+    moved: '已搬动',
+    promised: '已承诺',
+    accepted: '已接受',
+    chosen: '已选定',
+    end: '接下来',
     open: ['在实验室中打开这个存储', '，随意终止主机、切断连接、写入数据。'],
   },
 }

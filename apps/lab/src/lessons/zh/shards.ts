@@ -1,11 +1,11 @@
-// The texts of the lesson on shards in Chinese, for readers who learn better in their own language.
-import { allMovedTo, busiest, held, movedSince, seconds, shardOfKey } from '../shards.ts'
+// The Chinese texts of the lesson “Sharding and routing”.
+import { shardOfKey, outsider, fullest } from '../placement.ts'
 import type { LessonText } from '../translation.ts'
 
 /** Its texts. */
 export const shardsZh: LessonText = {
-  title: '一步一步学分片',
-  next: '看看一次读取可能返回什么，代价又是什么',
+  title: '分片与路由',
+  next: '看看主机故障时会发生什么',
   problem: [
     '五台主机各存一份全部数据，坏掉两台也不会丢失。但是存储的容量不会超过一台主机，而且所有写入都由一个领导者排序。增加主机只会更安全，不会更大。',
     '所以我们把键分成多个分片（shard）。每个分片在其中三台主机上各有一份副本，并有自己的领导者。这样主机越多，容量越大。剩下的问题是：怎样知道一个键在哪里；主机加入或离开时，怎样尽量少搬动数据。',
@@ -33,68 +33,45 @@ export const shardsZh: LessonText = {
         '`of` 是哈希值，小于 2 的 32 次方，也就是 4,294,967,296。这个公式算出它落在第几段弧上。',
     },
     {
-      title: '存储扩容',
-      before: [
-        '主机共有 36 份副本，每台九份。现在第五台主机加入。',
-        '更简单的存储会用键的哈希值对主机数取余。主机从 4 台变成 5 台时，几乎所有余数都会改变，五个键中有四个必须搬走。',
+      title: '没有这个键的主机',
+      before: ['四台主机中有一台没有这个分片的副本。这台主机上的程序读取“apple”。'],
+      question: '它会得到什么？',
+      answers: ['没有值：键不在这里。', '“red”，来自分片的领导者。'],
+      after: (state) => [
+        `主机 ${outsider(state)} 和客户端有同样的映射表，它把读取发给了领导者。程序可以通过任何主机访问任何键。`,
       ],
-      question: '在这里，36 份副本中有多少份会搬动？',
-      answers: [
-        '大约七份：新主机应得的份额。',
-        '几乎全部。',
-        '一份也不动：只有新的键才放到新主机。',
-      ],
-      after: (state, start) => {
-        const added = state.hosts.at(-1)?.id ?? '?'
-        const all = allMovedTo(added, state, start) ? '全部' : '大部分'
-        return [
-          `搬动了 ${movedSince(state, start).length} 份副本，${all}搬到主机 ${added}。键所属的分片不变；变的只是分片所在的主机。`,
-          '分片在搬动期间照常服务：新主机先学到全部内容，然后才计入多数派。',
-        ]
-      },
-      meaning: '只有当一台主机比另一台至少多两份副本时，才搬动一份。否则搬动没有好处。',
+      meaning: '如果被询问的主机已不是领导者，它会在拒绝时说出领导者是谁，路由随即更正。',
     },
     {
-      title: '主机故障',
-      before: ['现在，领导分片最多的那台主机突然被终止。'],
-      question: '哪些键会暂时无法写入？',
-      answers: ['所有的键。', '它保存的所有分片中的键。', '由它领导的分片中的键。'],
-      after: (state, start) => [
-        `主机 ${busiest(start)} 领导着 12 个分片中的 ${start.hosts.find(({ id }) => id === busiest(start))?.leads} 个。每个分片剩下的两台主机在 ${seconds(state, start)} 秒内选出了新的领导者。其他分片不需要等待任何东西。`,
-        '如果领导者没有回应，客户端会询问这个分片的下一台主机，所以程序只会感到延迟，不会看到错误。',
+      title: '同时写入多个键',
+      before: ['十二个客户端同时写入键“user-0”到“user-11”。'],
+      question: '哪台主机为这些写入排序？',
+      answers: ['整个存储的领导者。', '没有这样的主机：每个分片只为自己的写入排序。'],
+      after: () => [
+        '每次写入都直接发给所在分片的领导者。分片之间互不等待，所以主机越多，能处理的写入越多。代价是一个事务只能涉及一个分片。',
       ],
-      meaning:
-        '客户端如果知道领导者，就把请求发给它。否则依次询问分片的各台主机，直到其中一台就是领导者，或者说出领导者是谁。',
+      meaning: '每个分片有自己的 `route`，也有自己的领导者。',
     },
     {
-      title: '它没有回来',
-      before: ['这台主机上的每个分片都只剩两份副本。如果再坏一台，有些分片就没有多数派了。'],
-      question: '存储应该什么时候在别处重建副本？',
-      answers: ['立刻。', '过一段时间，自动进行。', '等管理员下命令。'],
-      after: (state, start) => [
-        `${seconds(state, start)} 秒之后，每个分片在剩下的主机上又有了三份副本。这里等了 20 秒才放弃那台主机；默认是等五分钟，因为大多数消失的主机只是在重启，而复制数据需要时间和带宽。`,
-        '如果很多主机同时消失，就一台也不替换：更可能是网络断了，而不是这些主机全都坏了。',
+      title: '前缀相同的键',
+      before: ['客户端列出所有以“user-”开头的键。'],
+      question: '它要询问多少个分片？',
+      answers: ['一个：相似的键挨在一起。', '全部。'],
+      after: (state) => [
+        `十二个键中，同一个分片里最多只有 ${fullest(state)} 个。负载因此分散，但扫描必须询问每个分片再合并结果。实验室中的分区方式“key ranges”做了相反的取舍。`,
       ],
-      meaning: '只有当离线的主机不超过总数的三分之一时，才替换主机。',
-    },
-    {
-      title: '它终究还是回来了',
-      before: ['丢失的主机重新启动。它的磁盘上还有旧的副本。'],
-      question: '这些旧副本会怎样？',
-      answers: [
-        '它们重新生效，分片变成四份副本。',
-        '它们被删除，这台主机像新主机一样得到自己的份额。',
-        '它们取代较新的副本。',
-      ],
-      after: (state, start) => {
-        const back = start.hosts.find((host) => host.state === 'down')?.id ?? '?'
-        return [
-          `主机 ${back} 错过了停机之后的所有写入。它查询映射表，得知自己的副本已经被替换，于是删除了它们。随后它得到了 ${held(state, back)} 份副本。`,
-          '领导权也重新分散了。领导者不经过选举就移交领导权，所以没有客户端需要等待选举。',
-        ]
-      },
-      meaning:
-        '`of` 是一台主机领导的分片数。领导权移交给差别最大的主机；如果没有差别，就保持不变。',
+      meaning: '只差一个字符的键，哈希值也毫无关系，所以从前缀看不出分片。',
     },
   ],
+  whatIfs: [
+    {
+      question: '如果这个分片的两台主机都故障了呢？',
+      answer: '同时位于这两台主机上的分片失去了多数派，显示为问号。其他分片仍然有领导者。',
+    },
+  ],
+  ending: {
+    before: '不用哈希值，改用键的第一个字母来选择分片，然后写入十二个用户。',
+    after:
+      '真实的键往往有相同的前缀。一个领导者承担全部写入，其余十一个分片闲着，增加主机也无济于事。这就是热点。',
+  },
 }

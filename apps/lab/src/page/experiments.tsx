@@ -1,0 +1,136 @@
+// Scenes that run on a world of their own: the “what if” of a step, and the ending without the rule.
+import type { JSX } from 'preact'
+import { useRef, useState } from 'preact/hooks'
+import type { World } from '../engine/world.ts'
+import { engines, enginesWithout } from '../lessons/engines.ts'
+import type { AnyLesson, WhatIf } from '../lessons/lesson.ts'
+import rules from '../lessons/rules.json' with { type: 'json' }
+import type { Pause } from '../lessons/run.ts'
+import { branchOf, failingSeed, play, playEnding } from '../lessons/run.ts'
+import type { Moment } from './lesson-scene.tsx'
+import { LessonScene, momentOf } from './lesson-scene.tsx'
+import { paced } from './pace.ts'
+import { prefersStill } from './use-session.ts'
+import type { Words } from './words.ts'
+
+interface Props {
+  readonly lesson: AnyLesson
+  readonly words: Words
+}
+
+/** What one button runs. */
+interface Variant {
+  readonly label: string
+  open(): Promise<World>
+  /** Resolves to the outcome. */
+  run(world: World, pause: Pause): Promise<JSX.Element>
+}
+
+function Experiment({
+  lesson,
+  words,
+  variants,
+}: Props & { variants: readonly Variant[] }): JSX.Element {
+  const [moment, setMoment] = useState<Moment>()
+  const [outcome, setOutcome] = useState<JSX.Element | 'running'>()
+  const isHurried = useRef(false)
+  const isRunning = outcome === 'running'
+  const run = async (variant: Variant): Promise<JSX.Element> => {
+    const world = await variant.open()
+    const show = (): void => setMoment(momentOf(world))
+    try {
+      return await variant.run(world, paced(Math.max(1, lesson.speed), isHurried, show))
+    } finally {
+      show()
+      world.close()
+    }
+  }
+  const start = (variant: Variant): void => {
+    if (isRunning) return
+    isHurried.current = prefersStill()
+    setOutcome('running')
+    run(variant).then(setOutcome, (error: unknown) => setOutcome(<b>{String(error)}</b>))
+  }
+  return (
+    <div class="experiment">
+      <div class="buttons">
+        {variants.map((variant) => (
+          <button
+            key={variant.label}
+            type="button"
+            aria-disabled={isRunning}
+            onClick={() => start(variant)}
+          >
+            {variant.label}
+          </button>
+        ))}
+        {isRunning && (
+          <button type="button" onClick={() => (isHurried.current = true)}>
+            {words.skip}
+          </button>
+        )}
+      </div>
+      {moment && (
+        <div class="scene">
+          <LessonScene view={lesson.view} moment={moment} words={words} />
+        </div>
+      )}
+      <div role="status">{!isRunning && outcome}</div>
+    </div>
+  )
+}
+
+/** A “what if” button. */
+export function Branch({ whatIf, ...props }: Props & { whatIf: WhatIf }): JSX.Element {
+  const variant: Variant = {
+    label: whatIf.question,
+    open: () => branchOf(props.lesson, whatIf, engines),
+    run: (world, pause) => play(world, whatIf.plays, pause).then(() => <p>{whatIf.answer}</p>),
+  }
+  return <Experiment {...props} variants={[variant]} />
+}
+
+/** The ending: the same scene and seed, without and with the rule. */
+export function WithoutRule({ lesson, words }: Props): JSX.Element {
+  const { file, find, replace } = rules[lesson.name]
+  const variants = [false, true].map((hasRule): Variant => ({
+    label: hasRule ? words.runWith : words.runWithout,
+    async open() {
+      const without = await enginesWithout(new URL('without.js', location.href), lesson.name)
+      return lesson.open(hasRule ? engines : without, await failingSeed(lesson, without))
+    },
+    async run(world, pause) {
+      const violation = await playEnding(lesson, world, pause)
+      if (violation === undefined)
+        return (
+          <p class="verdict">
+            <b>{words.noViolation}</b>
+          </p>
+        )
+      return (
+        <>
+          <p class="verdict violated">
+            <b>{words.violation}</b> <span lang="en">{violation}</span>
+          </p>
+          <p>{lesson.ending.after}</p>
+        </>
+      )
+    },
+  }))
+  return (
+    <section aria-labelledby="without">
+      <h2 id="without">{words.without}</h2>
+      <p>{lesson.ending.before}</p>
+      <figure class="excerpt">
+        <figcaption>
+          <code>{file}</code>
+        </figcaption>
+        <pre tabIndex={0}>
+          <del>− {find}</del>
+          <ins>+ {replace}</ins>
+        </pre>
+      </figure>
+      <Experiment lesson={lesson} words={words} variants={variants} />
+    </section>
+  )
+}

@@ -1,0 +1,56 @@
+// The entry of the small scene on the landing page of the documentation: one store and one button.
+import type { JSX } from 'preact'
+import { render } from 'preact'
+import { useEffect, useState } from 'preact/hooks'
+import { createLab } from '../engine/lab.ts'
+import { FIRST_SCENE } from './address.ts'
+import { Ring } from './ring.tsx'
+import { Checked } from './store-panel.tsx'
+import { prefersStill, useSession } from './use-session.ts'
+
+/** While the scene is paused, it skips this far ahead to show the outcome of an election. */
+const SKIP_MS = 3_000
+
+function Scene(): JSX.Element {
+  const session = useSession({ isLive: false, create: createLab })
+  const [problem, setProblem] = useState<string>()
+  const fail = (error: unknown): void => setProblem(String(error))
+  useEffect(() => {
+    session
+      .open({ ...FIRST_SCENE, atMs: prefersStill() ? SKIP_MS : 0 }, !prefersStill())
+      .catch(fail)
+  }, [])
+  const [shown] = session.shown
+  if (shown === undefined) return <p>{problem}</p>
+  const { lab, state, verdict } = shown
+  const down = state.hosts.find((host) => host.state === 'down')?.id
+  const toggle = async (): Promise<void> => {
+    const host = down ?? state.shards.find(({ leader }) => leader)?.leader ?? 'a'
+    setProblem(await session.command({ kind: down === undefined ? 'kill' : 'restart', host }))
+    if (!session.playing) await session.step(SKIP_MS)
+  }
+  return (
+    <>
+      <Ring state={state} flights={lab.flights()} nowMs={lab.nowMs} />
+      <div>
+        <Checked verdict={verdict} name="the store" />
+        <p>{problem ?? `${verdict.operations} operations checked`}</p>
+        <div class="buttons">
+          <button
+            type="button"
+            class="main"
+            disabled={session.preparing}
+            onClick={() => void toggle().catch(fail)}
+          >
+            {down === undefined ? 'Kill a leader' : `Restart ${down}`}
+          </button>
+          <button type="button" onClick={() => session.setPlaying(!session.playing)}>
+            {session.playing ? 'Pause' : 'Play'}
+          </button>
+        </div>
+      </div>
+    </>
+  )
+}
+
+render(<Scene />, document.getElementById('scene') as HTMLElement)
