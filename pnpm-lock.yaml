@@ -579,6 +579,46 @@ importers:
 
   packages/linearizability: {}
 
+  packages/log:
+    dependencies:
+      '@quorate/core':
+        specifier: workspace:^
+        version: link:../core
+      '@quorate/ring':
+        specifier: workspace:^
+        version: link:../ring
+      '@quorate/runtime':
+        specifier: workspace:^
+        version: link:../runtime
+    devDependencies:
+      '@quorate/paxos':
+        specifier: workspace:^
+        version: link:../paxos
+      '@quorate/raft':
+        specifier: workspace:^
+        version: link:../raft
+      '@quorate/sim':
+        specifier: workspace:^
+        version: link:../sim
+      '@quorate/storage-fs':
+        specifier: workspace:^
+        version: link:../storage-fs
+      '@quorate/storage-memory':
+        specifier: workspace:^
+        version: link:../storage-memory
+      '@quorate/transport-memory':
+        specifier: workspace:^
+        version: link:../transport-memory
+      '@quorate/transport-ws':
+        specifier: workspace:^
+        version: link:../transport-ws
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      esbuild:
+        specifier: 'catalog:'
+        version: 0.27.7
+
   packages/paxos:
     dependencies:
       '@quorate/core':

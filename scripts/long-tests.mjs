@@ -14,6 +14,8 @@ export const longTests = [
   'packages/kv-etcd/test/members.test.ts',
   'packages/kv/test/conformance.test.ts',
   'packages/kv/test/machine/snapshot.test.ts',
+  'packages/log/test/crashes.test.ts',
+  'packages/log/test/processes.test.ts',
   'packages/paxos/test/explore-changes.test.ts',
   'packages/paxos/test/explore-duels.test.ts',
   'packages/quorate/test/open-store-grow.test.ts',

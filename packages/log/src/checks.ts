@@ -1,0 +1,83 @@
+// The limits of a log, and the checks of arguments that both clients and hosts make.
+import { isQuorateError, QuorateError, rejectUnknownOptions } from '@quorate/core'
+import type { TopicOptions, TopicSettings } from './log.ts'
+
+/** Most encoded bytes in one append, and in one command. */
+export const BATCH_BYTES_MAX = 1_000_000
+/** Most records in one append, and in one command. */
+export const BATCH_RECORDS_MAX = 10_000
+export const LEASE_MS_MIN = 100
+export const LEASE_MS_MAX = 600_000
+
+/** Whether a value is an integer within bounds. */
+export function isInteger(
+  value: unknown,
+  min = 0,
+  max: number = Number.MAX_SAFE_INTEGER,
+): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max
+}
+
+/** Returns an option that is an integer within bounds; throws `INVALID_OPTIONS` otherwise. */
+export function checkInteger(name: string, value: unknown, min: number, max?: number): number {
+  if (isInteger(value, min, max)) return value
+  const range = max === undefined ? `of at least ${min}` : `from ${min} to ${max}`
+  const got = typeof value === 'number' ? value : typeof value
+  throw new QuorateError('INVALID_OPTIONS', `${name} must be an integer ${range}, got ${got}`)
+}
+
+export function isTopicName(name: unknown): name is string {
+  return typeof name === 'string' && /^[\w.-]{1,200}$/.test(name)
+}
+
+export function checkTopicName(name: string): void {
+  if (isTopicName(name)) return
+  throw new QuorateError(
+    'INVALID_ARGUMENT',
+    'the name of a topic must be 1 to 200 characters of A-Z, a-z, 0-9, ".", "_" and "-"',
+  )
+}
+
+/** Checks the options of a topic in a log of so many hosts, and fills in the defaults. */
+export function topicSettings(options: TopicOptions, hosts: number): TopicSettings {
+  const known = ['partitions', 'replicas', 'retention', 'compact', 'tombstoneMs', 'segmentBytes']
+  rejectUnknownOptions(options, known, 'createTopic')
+  const { retention = {}, compact = false } = options
+  if (typeof compact !== 'boolean' || typeof retention !== 'object' || retention === null) {
+    throw new QuorateError(
+      'INVALID_OPTIONS',
+      'compact must be a boolean, and retention an object such as { ms: 60000 }',
+    )
+  }
+  rejectUnknownOptions(retention, ['bytes', 'ms'], 'retention')
+  const limit = (name: 'bytes' | 'ms'): number | undefined =>
+    retention[name] === undefined
+      ? undefined
+      : checkInteger(`retention.${name}`, retention[name], 1)
+  return {
+    partitions: checkInteger('partitions', options.partitions ?? 1, 1, 256),
+    replicas: checkInteger('replicas', options.replicas ?? Math.min(3, hosts), 1, hosts),
+    retention: { bytes: limit('bytes'), ms: limit('ms') },
+    compact,
+    tombstoneMs: checkInteger('tombstoneMs', options.tombstoneMs ?? 86_400_000, 0),
+    segmentBytes: checkInteger(
+      'segmentBytes',
+      options.segmentBytes ?? 16_777_216,
+      1_024,
+      268_435_456,
+    ),
+  }
+}
+
+/** The error for a topic that does not exist; without a name, for one that was deleted while in use. */
+export function missingTopic(name?: string): QuorateError {
+  const message =
+    name === undefined
+      ? 'the topic has been deleted'
+      : `there is no topic "${name}"; call createTopic first`
+  return new QuorateError('INVALID_ARGUMENT', message, { details: { missing: 'topic' } })
+}
+
+export function isMissingTopic(error: unknown): boolean {
+  return isQuorateError(error) && error.details['missing'] === 'topic'
+}

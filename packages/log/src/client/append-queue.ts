@@ -1,0 +1,120 @@
+// The appends of one client to one partition. One batch is in flight, and calls that arrive meanwhile form the next. Its
+// sequence number makes retries harmless, and keeps an abandoned batch from landing after a later one.
+import { isQuorateError, offAbort, onAbort } from '@quorate/core'
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX } from '../checks.ts'
+import type { ProducerSequence } from '../log.ts'
+import { ignore } from '../tasks.ts'
+import { concat } from '../wire/message.ts'
+import type { Address } from '../wire/requests.ts'
+import type { Requester } from './requester.ts'
+import { interruption, unknownOutcome } from './requester.ts'
+
+/** The records of one call for one partition. */
+export interface Part {
+  readonly records: Uint8Array
+  readonly count: number
+  readonly producer: ProducerSequence | undefined
+}
+
+interface Pending extends Part {
+  resolve(offset: number): void
+  reject(error: unknown): void
+}
+
+export class AppendQueue {
+  readonly #requester: Requester
+  readonly #address: Address
+  readonly #session: string
+  readonly #queued = new Set<Pending>()
+  /** The batch in flight, which is retried while any of its callers waits. */
+  #flight: { waiting: number; readonly abort: AbortController } | undefined
+  #sending = false
+  #sequence = 0
+  #since = 0
+
+  constructor(requester: Requester, address: Address) {
+    this.#requester = requester
+    this.#address = address
+    this.#session = requester.context.newId()
+  }
+
+  /** Resolves with the offset of the first record. */
+  add(part: Part, signal: AbortSignal): Promise<number> {
+    if (signal.aborted) return Promise.reject(interruption(signal))
+    return new Promise((resolve, reject) => {
+      const abort = (): void => {
+        if (this.#queued.delete(pending)) reject(interruption(signal))
+        else if (this.#flight !== undefined && --this.#flight.waiting === 0)
+          this.#flight.abort.abort(signal.reason)
+        else reject(unknownOutcome(interruption(signal)))
+      }
+      const settling =
+        <T>(settle: (value: T) => void) =>
+        (value: T): void => {
+          offAbort(signal, abort)
+          settle(value)
+        }
+      const pending: Pending = { ...part, resolve: settling(resolve), reject: settling(reject) }
+      onAbort(signal, abort)
+      this.#queued.add(pending)
+      if (!this.#sending) this.#sendAll().catch(ignore)
+    })
+  }
+
+  async #sendAll(): Promise<void> {
+    this.#sending = true
+    while (this.#queued.size > 0) {
+      const batch = this.#take()
+      this.#flight = { waiting: batch.length, abort: new AbortController() }
+      try {
+        let offset = await this.#send(batch, this.#flight.abort.signal)
+        for (const pending of batch) {
+          pending.resolve(offset)
+          offset += pending.count
+        }
+        this.#since = Math.max(this.#since, offset)
+      } catch (error) {
+        for (const pending of batch) pending.reject(error)
+      }
+    }
+    this.#sending = false
+  }
+
+  /** The next batch. The append of a named producer travels alone. */
+  #take(): readonly Pending[] {
+    const batch: Pending[] = []
+    let [bytes, count] = [0, 0]
+    for (const pending of this.#queued) {
+      bytes += pending.records.length
+      count += pending.count
+      const isNamed = (pending.producer ?? batch[0]?.producer) !== undefined
+      if (batch.length > 0 && (isNamed || bytes > BATCH_BYTES_MAX || count > BATCH_RECORDS_MAX))
+        break
+      batch.push(pending)
+      this.#queued.delete(pending)
+    }
+    return batch
+  }
+
+  async #send(batch: readonly Pending[], signal: AbortSignal): Promise<number> {
+    const named = batch[0]?.producer
+    const { id, sequence } = named ?? { id: this.#session, sequence: this.#sequence++ }
+    const body = concat(batch.map(({ records }) => records))
+    for (;;) {
+      const request = {
+        ...this.#address,
+        producer: id,
+        named: named !== undefined,
+        sequence,
+        since: this.#since,
+      }
+      try {
+        return (await this.#requester.ask('append', request, signal, body)).head.offset
+      } catch (error) {
+        // With this code, no attempt had an unknown outcome: the batch is certainly not in the partition.
+        if (!isQuorateError(error, 'SESSION_EXPIRED')) throw error
+        this.#since = error.details['next'] as number
+      }
+    }
+  }
+}

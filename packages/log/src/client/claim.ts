@@ -1,0 +1,154 @@
+// One member of a group in one partition: sends heartbeats, and runs the handler while it owns the partition.
+import { isQuorateError } from '@quorate/core'
+import type { BatchHandler } from '../log.ts'
+import type { Scope } from '../tasks.ts'
+import { ignore, sleep, until } from '../tasks.ts'
+import type { Grant, Member } from '../wire/requests.ts'
+import { fetchPage } from './reader.ts'
+import type { Requester } from './requester.ts'
+
+const HEARTBEATS_PER_LEASE = 4
+/** How long a member tries to leave. After that, its lease runs out instead. */
+const LEAVE_MS = 1_000
+
+/** What the claims of a consumer share. */
+export interface ClaimContext {
+  readonly requester: Requester
+  readonly handler: BatchHandler
+  readonly batch: number
+  readonly leaseMs: number
+  readonly handlerTimeoutMs: number
+  readonly fromNext: boolean
+  /** Ends the consumer after its current batches. */
+  readonly stopping: AbortSignal
+  /** Ends it at once. */
+  readonly killed: AbortSignal
+  /** Stops the consumer with an error. */
+  fail(error: unknown): void
+}
+
+/** A period of ownership. */
+interface Tenure {
+  readonly fence: number
+  /** Ends when the partition may be lost. */
+  readonly lease: Scope
+  /** Ends when no further batch is to start. */
+  readonly reading: Scope
+}
+
+export class Claim {
+  readonly #context: ClaimContext
+  readonly #member: Member
+  #tenure: Tenure | undefined
+  #working: Promise<void> = Promise.resolve()
+  /** Grants up to this fence are stale replies. */
+  #releasedFence = 0
+
+  constructor(context: ClaimContext, member: Member) {
+    this.#context = context
+    this.#member = member
+  }
+
+  get owns(): boolean {
+    return this.#tenure?.lease.signal.aborted === false
+  }
+
+  /** Resolves once the member has stopped and left. */
+  async run(): Promise<void> {
+    const { requester, stopping, killed } = this.#context
+    const alive = requester.scope(killed)
+    const beating = this.#beat(alive.signal).catch((error: unknown) => {
+      if (!alive.signal.aborted) this.#context.fail(error)
+    })
+    await until(stopping, beating).catch(ignore)
+    await this.#working
+    alive.end()
+    await beating
+    await requester
+      .call({ signal: killed, timeoutMs: LEAVE_MS }, (signal) =>
+        requester.ask('leave', this.#member, signal),
+      )
+      .catch(ignore)
+  }
+
+  async #beat(signal: AbortSignal): Promise<void> {
+    const { requester, leaseMs, fromNext, stopping } = this.#context
+    const { clock } = requester.context
+    while (!signal.aborted) {
+      // The leader counts the lease from a later moment.
+      const sentMs = clock.now()
+      const { grant } = (
+        await requester.ask('heartbeat', { ...this.#member, leaseMs, fromNext }, signal)
+      ).head
+      const leftMs = sentMs + leaseMs - clock.now()
+      if (this.#tenure?.fence !== grant?.fence) this.#tenure?.lease.end()
+      if (grant !== undefined && grant.fence > this.#releasedFence && leftMs > 0) {
+        if (this.#tenure === undefined && !stopping.aborted) this.#working = this.#own(grant)
+        this.#tenure?.lease.expire(leftMs, 'the lease of the partition')
+        if (grant.revoked) this.#tenure?.reading.end()
+      }
+      await sleep(clock, sentMs + leaseMs / HEARTBEATS_PER_LEASE - clock.now(), signal)
+    }
+  }
+
+  async #own({ fence, offset }: Grant): Promise<void> {
+    const { requester, stopping, killed } = this.#context
+    const lease = requester.scope(killed)
+    const reading = requester.scope(lease.signal, stopping)
+    this.#tenure = { fence, lease, reading }
+    try {
+      await this.#consume(this.#tenure, offset)
+    } catch (error) {
+      if (!reading.signal.aborted && !isQuorateError(error, 'CONFLICT')) this.#context.fail(error)
+    }
+    if (!stopping.aborted && !lease.signal.aborted) {
+      await requester
+        .ask('release', { ...this.#member, fence }, lease.signal)
+        .then(() => (this.#releasedFence = fence), ignore)
+    }
+    lease.end()
+    this.#tenure = undefined
+  }
+
+  async #consume(tenure: Tenure, from: number): Promise<void> {
+    const { requester, batch, handler } = this.#context
+    const { topic, partition, group } = this.#member
+    const { fence, lease, reading } = tenure
+    let skipped = 0
+    for (let offset = from; !reading.signal.aborted;) {
+      const page = await fetchPage(
+        requester,
+        { topic, partition, offset, wait: true },
+        true,
+        reading.signal,
+      )
+      skipped += page.start - offset
+      offset = page.start
+      for (let at = 0; offset < page.end && !reading.signal.aborted; at += batch) {
+        const records = page.records.slice(at, at + batch)
+        offset = page.records[at + batch]?.offset ?? page.end
+        if (records.length > 0) {
+          await this.#handle(lease, async () =>
+            handler(records, { partition, fence, skipped, signal: lease.signal }),
+          )
+          skipped = 0
+        }
+        await requester.ask('commit', { topic, partition, group, fence, offset }, lease.signal)
+      }
+    }
+  }
+
+  async #handle(lease: Scope, job: () => Promise<void>): Promise<void> {
+    const { requester, killed, handlerTimeoutMs } = this.#context
+    const limit = requester.scope(killed).expire(handlerTimeoutMs, 'the handler')
+    try {
+      await limit.run((signal) => until(signal, job()))
+    } catch (error) {
+      // A handler may throw because its signal was aborted.
+      if (!killed.aborted && (limit.signal.aborted || !lease.signal.aborted))
+        this.#context.fail(error)
+      lease.end(error)
+      throw error
+    }
+  }
+}

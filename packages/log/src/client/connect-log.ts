@@ -1,0 +1,80 @@
+// A log in a process that is not one of its hosts.
+import { randomUUID } from 'node:crypto'
+import type { CallOptions, ClientDialer, Logger } from '@quorate/core'
+import {
+  createRandom,
+  QuorateError,
+  randomSeed,
+  readableErrors,
+  rejectUnknownOptions,
+  requirePart,
+  silentLogger,
+  systemClock,
+} from '@quorate/core'
+import type { Log } from '../log.ts'
+import { bufferBytesOf, LogClient } from './log-client.ts'
+import { RemoteChannel } from './remote-channel.ts'
+import type { ClientContext } from './requester.ts'
+
+/** What a remote client is made of. `signal` and `timeoutMs` apply to connecting. */
+export interface ConnectLogOptions extends CallOptions {
+  /** The addresses of hosts that run `serveLog`. Each one serves all topics. */
+  readonly addresses: readonly string[]
+  /** Makes connections, such as `webSocketDialer()`. */
+  readonly dialer: ClientDialer
+  /** Most bytes of unacknowledged appends; at least 2,097,152. Default 33,554,432 (32 MiB). */
+  readonly bufferBytes?: number | undefined
+  /** Where failures of consumers are logged. Default: nowhere. */
+  readonly logger?: Logger | undefined
+}
+
+const OPTIONS: readonly (keyof ConnectLogOptions)[] = [
+  'addresses',
+  'dialer',
+  'bufferBytes',
+  'logger',
+  'signal',
+  'timeoutMs',
+]
+
+/**
+ * Connects to a log, and resolves once it has answered. The client reconnects by itself.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`, `UNAUTHORIZED`, `TIMEOUT`, `ABORTED`
+ */
+export function connectLog(options: ConnectLogOptions): Promise<Log> {
+  return connectLogOn(
+    { clock: systemClock(), random: createRandom(randomSeed()), newId: randomUUID },
+    options,
+  )
+}
+
+/** {@link connectLog} with any time and randomness. */
+export async function connectLogOn(
+  { clock, random, newId }: Omit<ClientContext, 'channel' | 'logger'>,
+  options: ConnectLogOptions,
+): Promise<Log> {
+  rejectUnknownOptions(options, OPTIONS, 'connectLog')
+  const { addresses, dialer, signal, timeoutMs } = options
+  requirePart('the dialer of connectLog', dialer, ['dial'], 'webSocketDialer()')
+  if (
+    !Array.isArray(addresses) ||
+    addresses.length === 0 ||
+    addresses.some((address) => typeof address !== 'string')
+  ) {
+    throw new QuorateError('INVALID_OPTIONS', 'addresses must list at least one host')
+  }
+  const channel = new RemoteChannel(dialer, [...addresses], clock, random.below(addresses.length))
+  const logger = readableErrors(options.logger ?? silentLogger)
+  const log = new LogClient(
+    { channel, clock, random, logger, newId },
+    bufferBytesOf(options.bufferBytes),
+  )
+  try {
+    await log.topics({ signal, timeoutMs })
+    return log
+  } catch (error) {
+    await log.close()
+    throw error
+  }
+}

@@ -1,0 +1,169 @@
+// The calls of a log over any channel: the broker of the same process, or connections to hosts.
+import type { AbortOptions, CallOptions } from '@quorate/core'
+import { checkId, QuorateError, rejectUnknownOptions } from '@quorate/core'
+import { checkInteger, checkTopicName, topicSettings } from '../checks.ts'
+import type {
+  AppendOptions,
+  BatchHandler,
+  ConsumeOptions,
+  Consumer,
+  Log,
+  NewRecord,
+  PartitionLag,
+  PartitionOffsets,
+  Position,
+  ReadOptions,
+  StoredRecord,
+  Topic,
+  TopicOptions,
+} from '../log.ts'
+import { Resource } from '../resource.ts'
+import type { Address } from '../wire/requests.ts'
+import { GroupConsumer } from './consumer.ts'
+import { Producer } from './producer.ts'
+import { readPartition } from './reader.ts'
+import type { ClientContext } from './requester.ts'
+import { Requester } from './requester.ts'
+
+const CALL = ['signal', 'timeoutMs']
+
+/** Checks the option `bufferBytes`, which has room for the largest append. */
+export function bufferBytesOf(given = 33_554_432): number {
+  return checkInteger('bufferBytes', given, 2_097_152)
+}
+
+export class LogClient extends Resource implements Log {
+  readonly #requester: Requester
+  readonly #producer: Producer
+  readonly #consumers = new Set<Consumer>()
+
+  constructor(context: ClientContext, bufferBytes: number) {
+    super()
+    this.#requester = new Requester(context)
+    this.#producer = new Producer(this.#requester, bufferBytes)
+  }
+
+  async createTopic(
+    name: string,
+    { signal, timeoutMs, ...options }: TopicOptions & CallOptions = {},
+  ): Promise<Topic> {
+    checkTopicName(name)
+    // JSON would turn NaN into a default. The host checks the number of replicas.
+    topicSettings(options, Number.MAX_SAFE_INTEGER)
+    const { head } = await this.#requester.call({ signal, timeoutMs }, (limit) =>
+      this.#requester.ask('createTopic', { name, options }, limit),
+    )
+    await this.#producer.forget(name, head.id)
+    return head
+  }
+
+  async deleteTopic(name: string, options: CallOptions = {}): Promise<void> {
+    await this.#withTopic('deleteTopic', name, options, ({ id }, signal) =>
+      this.#requester.ask('deleteTopic', { topic: id }, signal),
+    )
+    await this.#producer.forget(name)
+  }
+
+  async topics(options: CallOptions = {}): Promise<readonly Topic[]> {
+    rejectUnknownOptions(options, CALL, 'topics')
+    return (
+      await this.#requester.call(options, (signal) => this.#requester.ask('topics', {}, signal))
+    ).head.topics
+  }
+
+  async append(
+    topic: string,
+    records: readonly NewRecord[],
+    options: AppendOptions = {},
+  ): Promise<readonly Position[]> {
+    checkTopicName(topic)
+    rejectUnknownOptions(options, [...CALL, 'partition', 'producer'], 'append')
+    return this.#requester.call(options, (signal) =>
+      this.#producer.append(topic, records, options, signal),
+    )
+  }
+
+  read(topic: string, partition: number, options: ReadOptions = {}): AsyncIterable<StoredRecord> {
+    checkTopicName(topic)
+    rejectUnknownOptions(options, [...CALL, 'from', 'follow'], 'read')
+    return readPartition(this.#requester, topic, partition, options)
+  }
+
+  offsets(topic: string, options: CallOptions = {}): Promise<readonly PartitionOffsets[]> {
+    return this.#eachPartition('offsets', topic, options, async (address, signal) => {
+      const { head } = await this.#requester.ask('offsets', address, signal)
+      return { partition: address.partition, ...head }
+    })
+  }
+
+  consume(
+    topic: string,
+    group: string,
+    handler: BatchHandler,
+    options: ConsumeOptions = {},
+  ): Consumer {
+    checkTopicName(topic)
+    if (this.status !== 'open') throw new QuorateError('CLOSED', 'the log is closed')
+    const consumer = new GroupConsumer(this.#requester, topic, group, handler, options)
+    this.#consumers.add(consumer)
+    consumer.done
+      .finally(() => this.#consumers.delete(consumer))
+      .catch((error: unknown) =>
+        this.#requester.context.logger.error({ topic, group, error }, 'a consumer has stopped'),
+      )
+    return consumer
+  }
+
+  async lag(
+    topic: string,
+    group: string,
+    options: CallOptions = {},
+  ): Promise<readonly PartitionLag[]> {
+    checkId(group, 'the name of a group')
+    return this.#eachPartition('lag', topic, options, async (address, signal) => {
+      const { committed, behind } = (
+        await this.#requester.ask('lag', { ...address, group }, signal)
+      ).head
+      return { partition: address.partition, committed, behind }
+    })
+  }
+
+  async deleteGroup(topic: string, group: string, options: CallOptions = {}): Promise<void> {
+    checkId(group, 'the name of a group')
+    await this.#eachPartition('deleteGroup', topic, options, (address, signal) =>
+      this.#requester.ask('deleteGroup', { ...address, group }, signal),
+    )
+  }
+
+  protected async release(options: AbortOptions): Promise<void> {
+    await Promise.all([...this.#consumers].map((consumer) => consumer.close(options)))
+    await this.#requester.close()
+  }
+
+  async #withTopic<T>(
+    call: string,
+    name: string,
+    options: CallOptions,
+    job: (topic: Topic, signal: AbortSignal) => Promise<T>,
+  ): Promise<T> {
+    checkTopicName(name)
+    rejectUnknownOptions(options, CALL, call)
+    return this.#requester.call(options, async (signal) =>
+      job((await this.#requester.ask('topic', { name }, signal)).head, signal),
+    )
+  }
+
+  #eachPartition<T>(
+    call: string,
+    name: string,
+    options: CallOptions,
+    job: (address: Address, signal: AbortSignal) => Promise<T>,
+  ): Promise<T[]> {
+    return this.#withTopic(call, name, options, async ({ id, hosts }, signal) => {
+      const jobs = hosts.map((_, partition) => job({ topic: id, partition }, signal))
+      // No request may outlive the deadline of the call.
+      await Promise.allSettled(jobs)
+      return Promise.all(jobs)
+    })
+  }
+}

@@ -1,0 +1,92 @@
+// Reads a partition page by page. The next page is requested only when the last one is consumed.
+import { isQuorateError, QuorateError } from '@quorate/core'
+import { checkInteger, isInteger } from '../checks.ts'
+import type { ReadOptions, StoredRecord } from '../log.ts'
+import { blocksOf, readBatch, recordsOf } from '../wire/batch.ts'
+import type { Requests } from '../wire/requests.ts'
+import { POLL_MS } from '../wire/requests.ts'
+import type { Requester } from './requester.ts'
+import { interruption } from './requester.ts'
+
+export interface Page {
+  readonly records: readonly StoredRecord[]
+  /** Where the page begins: later than requested if retention has deleted records. */
+  readonly start: number
+  /** Where the next page begins. */
+  readonly end: number
+}
+
+/** @param skips - whether to skip deleted offsets, instead of failing with `COMPACTED` */
+export async function fetchPage(
+  requester: Requester,
+  request: Requests['fetch'],
+  skips: boolean,
+  signal: AbortSignal,
+): Promise<Page> {
+  try {
+    const { head, body } = await requester.ask('fetch', request, signal)
+    const records: StoredRecord[] = []
+    for await (const block of blocksOf([body], 'a page of records')) {
+      const batch = readBatch(block)
+      for (const { offset, key, value } of recordsOf(batch)) {
+        if (offset >= request.offset)
+          records.push({ partition: request.partition, offset, key, value, timeMs: batch.timeMs })
+      }
+    }
+    return { records, start: request.offset, end: head.end }
+  } catch (error) {
+    if (!skips || !isQuorateError(error, 'COMPACTED')) throw error
+    return fetchPage(
+      requester,
+      { ...request, offset: error.details['first'] as number },
+      skips,
+      signal,
+    )
+  }
+}
+
+export async function* readPartition(
+  requester: Requester,
+  name: string,
+  partition: number,
+  options: ReadOptions,
+): AsyncGenerator<StoredRecord> {
+  const { from = 'first' } = options
+  const wait = options.follow === true
+  if (!isInteger(partition))
+    throw new QuorateError(
+      'INVALID_ARGUMENT',
+      'the second argument of read is a partition, an integer from 0',
+    )
+  if (from !== 'first' && from !== 'next')
+    checkInteger('the offset or timeMs of from', typeof from === 'object' ? from?.timeMs : from, 0)
+  const { address, start, end } = await requester.call(options, async (signal) => {
+    const at = { topic: (await requester.ask('topic', { name }, signal)).head.id, partition }
+    const { head } = await requester.ask('offsets', at, signal)
+    const offset =
+      typeof from === 'object'
+        ? (await requester.ask('seek', { ...at, timeMs: from.timeMs }, signal)).head.offset
+        : from
+    return {
+      address: at,
+      start: typeof offset === 'string' ? head[offset] : offset,
+      end: wait ? Infinity : head.next,
+    }
+  })
+  let offset = start
+  // Retention may move the start before the first page arrives.
+  let skips = from === 'first' || typeof from === 'object'
+  do {
+    const page = await requester.call(
+      options,
+      (signal) => fetchPage(requester, { ...address, offset, wait }, skips, signal),
+      wait ? POLL_MS : 0,
+    )
+    for (const record of page.records) {
+      if (options.signal?.aborted) throw interruption(options.signal)
+      if (record.offset < end) yield record
+    }
+    offset = page.end
+    skips = false
+  } while (offset < end)
+}

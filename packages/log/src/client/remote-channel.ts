@@ -1,0 +1,109 @@
+// Carries the requests of a remote client to one host at a time, and changes to the next when that one fails.
+import type { ClientDialer, Clock, Connection } from '@quorate/core'
+import { isQuorateError, QuorateError } from '@quorate/core'
+import { ignore, Scope, until } from '../tasks.ts'
+import { numbered, unnumbered } from '../wire/message.ts'
+import { ATTEMPT_MS, POLL_MS } from '../wire/requests.ts'
+import type { Channel } from './requester.ts'
+import { unknownOutcome } from './requester.ts'
+
+/** The least time with one host, so that many failures at once cause one change. */
+const STAY_MS = 200
+/** A host answers within this time unless it has stalled. */
+const REPLY_MS = ATTEMPT_MS + POLL_MS + 1_000
+
+interface Link {
+  readonly connection: Promise<Connection>
+  /** Ends with the connection. */
+  readonly scope: Scope
+  readonly pending: Map<number, (reply: Uint8Array) => void>
+}
+
+export class RemoteChannel implements Channel {
+  readonly #dialer: ClientDialer
+  readonly #addresses: readonly string[]
+  readonly #clock: Clock
+  readonly #links = new Map<string, Link>()
+  readonly #closing = new AbortController()
+  #current: number
+  #changedMs = -Infinity
+  #lastCall = 0
+
+  constructor(dialer: ClientDialer, addresses: readonly string[], clock: Clock, first: number) {
+    this.#dialer = dialer
+    this.#addresses = addresses
+    this.#clock = clock
+    this.#current = first
+  }
+
+  async send(request: Uint8Array): Promise<Uint8Array> {
+    if (this.#closing.signal.aborted) throw new QuorateError('CLOSED', 'the log is closed')
+    const address = this.#addresses[this.#current] as string
+    let link = this.#links.get(address)
+    if (link === undefined || link.scope.signal.aborted)
+      this.#links.set(address, (link = this.#dial(address)))
+    const { pending, scope } = link
+    const connection = await link.connection
+    const call = ++this.#lastCall
+    if (connection.send(numbered(call, request)) === 'dropped') {
+      throw new QuorateError(
+        'UNAVAILABLE',
+        `the connection to ${address} is closed or its queue is full`,
+      )
+    }
+    const reply = new Promise<Uint8Array>((resolve) => pending.set(call, resolve))
+    try {
+      return await new Scope(this.#clock, scope.signal)
+        .expire(REPLY_MS, `a request to ${address}`)
+        .run((signal) => until(signal, reply))
+    } catch (error) {
+      // Its caller may have stopped waiting, and later calls must not go to a stalled host.
+      if (address === this.#addresses[this.#current]) this.suspect()
+      scope.end(error)
+      connection.close('no reply')
+      throw unknownOutcome(error)
+    } finally {
+      pending.delete(call)
+    }
+  }
+
+  suspect(): void {
+    const nowMs = this.#clock.now()
+    if (nowMs < this.#changedMs + STAY_MS) return
+    this.#changedMs = nowMs
+    this.#current = (this.#current + 1) % this.#addresses.length
+  }
+
+  async close(): Promise<void> {
+    this.#closing.abort()
+    await Promise.all(
+      [...this.#links.values()].map(({ connection }) =>
+        connection.then((open) => open.close(), ignore),
+      ),
+    )
+  }
+
+  #dial(address: string): Link {
+    const scope = new Scope(this.#clock, this.#closing.signal)
+    const pending: Link['pending'] = new Map()
+    const handlers = {
+      onFrame(frame: Uint8Array): void {
+        const reply = unnumbered(frame)
+        if (reply !== undefined) pending.get(reply.head)?.(reply.body)
+      },
+      onClose: (reason: string): void =>
+        scope.end(new QuorateError('UNAVAILABLE', `the connection to ${address} ended: ${reason}`)),
+    }
+    const connection = new Scope(this.#clock, scope.signal)
+      .expire(ATTEMPT_MS, 'connecting')
+      .run((signal) => this.#dialer.dial(address, handlers, { signal }))
+      .catch((cause: unknown) => {
+        scope.end(cause)
+        if (address === this.#addresses[this.#current]) this.suspect()
+        throw isQuorateError(cause, 'ABORTED')
+          ? new QuorateError('UNAVAILABLE', `${address} does not answer`, { cause })
+          : cause
+      })
+    return { connection, scope, pending }
+  }
+}

@@ -1,0 +1,175 @@
+// The replicated state of a partition besides its records: offsets, producers and consumer groups. Commands change it
+// deterministically, so its limits are part of the format.
+import { crc32c } from '@quorate/core'
+import type { Batch } from '../wire/batch.ts'
+import { makeBatch } from '../wire/batch.ts'
+import type { Message } from '../wire/message.ts'
+import { pack, refusal, unknownCommand } from '../wire/message.ts'
+import type { Request, Requests } from '../wire/requests.ts'
+
+const PRODUCERS_MAX = 4_096
+export const GROUPS_MAX = 1_024
+
+type Append = Request<'append'> & { readonly count: number; readonly timeMs: number }
+/** Takes effect if the group still has the fence `fence`; 0 for a new group. */
+type Acquire = Requests['heartbeat'] & { readonly op: 'acquire'; readonly fence: number }
+
+export type PartitionCommand =
+  | Append
+  | Acquire
+  | Request<'commit' | 'release' | 'deleteGroup'>
+  | { readonly op: 'trim'; readonly offset: number }
+
+/** The last append of a producer. */
+interface LastAppend {
+  readonly sequence: number
+  readonly offset: number
+  readonly checksum: number
+}
+
+export interface Group {
+  readonly offset: number
+  /** The log index of the last change of owner. */
+  readonly fence: number
+  readonly owner?: { readonly member: string; readonly leaseMs: number }
+}
+
+/** The state in a manifest or a snapshot. */
+export interface SavedState {
+  readonly index: number
+  readonly first: number
+  readonly next: number
+  readonly timeMs: number
+  readonly evicted: number
+  readonly sessions: readonly (readonly [string, LastAppend])[]
+  readonly producers: readonly (readonly [string, LastAppend])[]
+  readonly groups: readonly (readonly [string, Group])[]
+}
+
+export class PartitionState {
+  /** The log index of this state. */
+  index: number
+  first: number
+  next: number
+  readonly groups: Map<string, Group>
+  #timeMs: number
+  /** All appends of evicted sessions began before this offset. */
+  #evicted: number
+  /** Clients under their random ids, the least recently used first. */
+  readonly #sessions: Map<string, LastAppend>
+  /** Named producers, which are never evicted. */
+  readonly #producers: Map<string, LastAppend>
+
+  constructor(saved?: SavedState) {
+    this.index = saved?.index ?? 0
+    this.first = saved?.first ?? 0
+    this.next = saved?.next ?? 0
+    this.groups = new Map(saved?.groups)
+    this.#timeMs = saved?.timeMs ?? 0
+    this.#evicted = saved?.evicted ?? 0
+    this.#sessions = new Map(saved?.sessions)
+    this.#producers = new Map(saved?.producers)
+  }
+
+  save(): SavedState {
+    const { index, first, next } = this
+    return {
+      index,
+      first,
+      next,
+      timeMs: this.#timeMs,
+      evicted: this.#evicted,
+      sessions: [...this.#sessions],
+      producers: [...this.#producers],
+      groups: [...this.groups],
+    }
+  }
+
+  /** Applies a command and returns its reply. New records are added to `batches`. */
+  apply(index: number, { head, body }: Message<PartitionCommand>, batches: Batch[]): Uint8Array {
+    this.index = index
+    switch (head.op) {
+      case 'append':
+        return this.#append(head, body, batches)
+      case 'acquire':
+        return this.#acquire(head)
+      case 'commit':
+      case 'release':
+        return this.#asOwner(head)
+      case 'deleteGroup':
+        this.groups.delete(head.group)
+        return pack({})
+      case 'trim':
+        this.first = Math.max(this.first, Math.min(head.offset, this.next))
+        return pack({})
+      default:
+        throw unknownCommand()
+    }
+  }
+
+  #append(command: Append, records: Uint8Array, batches: Batch[]): Uint8Array {
+    const { producer, named, sequence } = command
+    const table = named ? this.#producers : this.#sessions
+    const last = table.get(producer)
+    const checksum = named ? crc32c(records) : 0
+    if (last !== undefined && sequence <= last.sequence) {
+      if (sequence === last.sequence && checksum === last.checksum)
+        return pack({ offset: last.offset })
+      const message = `producer "${producer}" has appended other records with sequence ${last.sequence}; use a greater one`
+      return refusal('CONFLICT', message, { sequence: last.sequence })
+    }
+    if (last === undefined && named && table.size >= PRODUCERS_MAX) {
+      return refusal(
+        'LIMIT_EXCEEDED',
+        `a partition has at most ${PRODUCERS_MAX} named producers; reuse their ids`,
+      )
+    }
+    if (last === undefined && !named && command.since < this.#evicted) {
+      return refusal(
+        'SESSION_EXPIRED',
+        'the partition no longer knows whether it has these records',
+        { next: this.next },
+      )
+    }
+    const offset = this.next
+    this.next += command.count
+    this.#timeMs = Math.max(this.#timeMs, command.timeMs)
+    batches.push(makeBatch({ base: offset, end: this.next, timeMs: this.#timeMs, records }))
+    table.delete(producer)
+    table.set(producer, { sequence, offset, checksum })
+    if (table.size > PRODUCERS_MAX) {
+      const [id, oldest] = table.entries().next().value as [string, LastAppend]
+      table.delete(id)
+      this.#evicted = oldest.offset + 1
+    }
+    return pack({ offset })
+  }
+
+  #acquire({ group: name, member, leaseMs, fromNext, fence }: Acquire): Uint8Array {
+    const group = this.groups.get(name)
+    if (group === undefined && this.groups.size >= GROUPS_MAX) {
+      return refusal(
+        'LIMIT_EXCEEDED',
+        `a topic has at most ${GROUPS_MAX} groups; call deleteGroup for unused ones`,
+      )
+    }
+    if ((group?.fence ?? 0) !== fence) return pack({})
+    const offset = group?.offset ?? (fromNext ? this.next : this.first)
+    this.groups.set(name, { offset, fence: this.index, owner: { member, leaseMs } })
+    return pack({ grant: { offset, fence: this.index, revoked: false } })
+  }
+
+  #asOwner(command: Request<'commit' | 'release'>): Uint8Array {
+    const group = this.groups.get(command.group)
+    if (group?.owner === undefined || group.fence !== command.fence) {
+      return refusal('CONFLICT', 'this member no longer owns the partition')
+    }
+    this.groups.set(
+      command.group,
+      command.op === 'release'
+        ? { offset: group.offset, fence: this.index }
+        : { ...group, offset: Math.max(group.offset, Math.min(command.offset, this.next)) },
+    )
+    return pack({})
+  }
+}

@@ -1,0 +1,61 @@
+// The live members of consumer groups, as the leader of one partition sees them in one epoch. Members send heartbeats to
+// every partition, so all leaders arrive at the same assignment without a coordinator. Only fences are replicated.
+import { QuorateError } from '@quorate/core'
+import type { Group } from '../disk/partition-state.ts'
+import { GROUPS_MAX } from '../disk/partition-state.ts'
+import type { Member, Requests } from '../wire/requests.ts'
+
+const MEMBERS_MAX = 256
+
+/** What a member is to do with a partition. */
+export type Verdict = 'keep' | 'release' | 'acquire' | 'wait'
+
+export class Roster {
+  readonly epoch: number
+  readonly #sinceMs: number
+  /** When the lease of each member of each group ends, in monotonic time. */
+  readonly #groups = new Map<string, Map<string, number>>()
+
+  constructor(epoch: number, nowMs: number) {
+    this.epoch = epoch
+    this.#sinceMs = nowMs
+  }
+
+  heartbeat(
+    { group, member, leaseMs, partition }: Requests['heartbeat'],
+    owner: Group['owner'],
+    nowMs: number,
+  ): Verdict {
+    for (const name of this.#groups.has(group) ? [group] : this.#groups.keys())
+      this.#expire(name, nowMs)
+    const members = this.#groups.get(group) ?? new Map<string, number>()
+    if (
+      members.size === 0
+        ? this.#groups.size >= GROUPS_MAX
+        : !members.has(member) && members.size >= MEMBERS_MAX
+    ) {
+      throw new QuorateError(
+        'LIMIT_EXCEEDED',
+        `a topic has at most ${GROUPS_MAX} groups of ${MEMBERS_MAX} members`,
+      )
+    }
+    this.#groups.set(group, members.set(member, nowMs + leaseMs))
+    const isAssigned = [...members.keys()].toSorted()[partition % members.size] === member
+    // A lease of an earlier leader may still run, and not every member has found this one yet.
+    const isEarly = nowMs < this.#sinceMs + (owner?.leaseMs ?? 0)
+    if (owner?.member === member) return isAssigned || isEarly ? 'keep' : 'release'
+    const isFree = owner === undefined || !(isEarly || members.has(owner.member))
+    return isAssigned && isFree ? 'acquire' : 'wait'
+  }
+
+  leave({ group, member }: Member): void {
+    this.#groups.get(group)?.delete(member)
+  }
+
+  #expire(group: string, nowMs: number): void {
+    const members = this.#groups.get(group)
+    if (members === undefined) return
+    for (const [member, untilMs] of members) if (untilMs <= nowMs) members.delete(member)
+    if (members.size === 0) this.#groups.delete(group)
+  }
+}

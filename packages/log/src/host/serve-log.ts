@@ -1,0 +1,72 @@
+// Accepts remote clients, and passes their requests to the broker within limits on pending ones.
+import type { ClientListener, Closeable, Connection, ConnectionHandlers } from '@quorate/core'
+import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
+import type { Log } from '../log.ts'
+import { numbered, packFailure, unnumbered } from '../wire/message.ts'
+import { brokers } from './create-log.ts'
+
+/** Most bytes of pending requests of one connection, and of all. */
+const CONNECTION_BYTES_MAX = 16_777_216
+const SERVER_BYTES_MAX = 134_217_728
+/** What a pending request counts besides its bytes. */
+const REQUEST_BYTES = 4_096
+
+/** What a server is made of. */
+export interface ServeLogOptions {
+  /** A log of `createLog`. */
+  readonly log: Log
+  /** Accepts clients, such as `webSocketListener()`. Every client that it admits may use every topic. */
+  readonly listener: ClientListener
+}
+
+/**
+ * Serves a log to clients of `connectLog`. Close the result before the log.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`, `PORT_IN_USE`
+ */
+export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
+  rejectUnknownOptions(options, ['log', 'listener'], 'serveLog')
+  const { log, listener } = options
+  requirePart('the listener of serveLog', listener, ['start'], 'webSocketListener({ … })')
+  const broker = brokers.get(log)
+  if (broker === undefined)
+    throw new QuorateError('INVALID_OPTIONS', 'the log of serveLog must be a result of createLog')
+  const busy = packFailure(
+    new QuorateError('LIMIT_EXCEEDED', 'the host has too many pending requests', {
+      retryable: true,
+    }),
+  )
+  const dropped = packFailure(
+    new QuorateError('OUTCOME_UNKNOWN', 'the client does not read its replies fast enough'),
+  )
+  let serverBytes = 0
+  const accept = (connection: Connection): ConnectionHandlers => {
+    let connectionBytes = 0
+    const answer = async (request: Uint8Array): Promise<Uint8Array> => {
+      const cost = request.length + REQUEST_BYTES
+      if (connectionBytes >= CONNECTION_BYTES_MAX || serverBytes >= SERVER_BYTES_MAX) return busy
+      connectionBytes += cost
+      serverBytes += cost
+      const reply = await broker.send(request).catch(packFailure)
+      connectionBytes -= cost
+      serverBytes -= cost
+      return reply
+    }
+    return {
+      onFrame(frame) {
+        const call = unnumbered(frame)
+        if (call === undefined) return connection.close('a malformed frame')
+        answer(call.body)
+          .then((reply) => {
+            if (connection.send(numbered(call.head, reply)) === 'dropped')
+              connection.send(numbered(call.head, dropped))
+          })
+          .catch(() => connection.close('a reply could not be sent'))
+      },
+      onClose() {},
+    }
+  }
+  const { clock, limits, logger, metrics } = broker.context.host
+  await listener.start({ clock, limits, logger, metrics }, accept)
+  return listener
+}

@@ -1,0 +1,219 @@
+// The calls of a log, which are the same on a host and in a remote client.
+import type { CallOptions, Closeable, Key, NodeId } from '@quorate/core'
+
+/** When the oldest records of a partition are deleted. Either limit suffices. */
+export interface Retention {
+  /** Whole segments are deleted as long as this many bytes remain in the partition. Default: no limit. */
+  readonly bytes?: number | undefined
+  /** Records older than this many milliseconds are deleted. Default: no limit. */
+  readonly ms?: number | undefined
+}
+
+/** The settings of a topic, fixed for its life. */
+export interface TopicOptions {
+  /** The number of partitions, 1 to 256. Default 1. */
+  readonly partitions?: number | undefined
+  /** The number of replicas of each partition. Default 3, or the number of hosts if there are fewer. */
+  readonly replicas?: number | undefined
+  /** When records are deleted. Default: never. */
+  readonly retention?: Retention | undefined
+  /** Whether records are removed once a later one has the same key. Every record then needs a key. Default `false`. */
+  readonly compact?: boolean | undefined
+  /** How long a tombstone stays after its first compaction, in milliseconds. Default 86,400,000 (a day). */
+  readonly tombstoneMs?: number | undefined
+  /** The size at which a segment file is closed, 1,024 to 268,435,456 bytes. Default 16,777,216 (16 MiB). */
+  readonly segmentBytes?: number | undefined
+}
+
+/** The settings of a topic with their defaults. */
+export interface TopicSettings {
+  /** The number of partitions. */
+  readonly partitions: number
+  /** The number of replicas of each partition. */
+  readonly replicas: number
+  /** When records are deleted. */
+  readonly retention: Retention
+  /** Whether it is compacted by key. */
+  readonly compact: boolean
+  /** How long a tombstone stays after its first compaction, in milliseconds. */
+  readonly tombstoneMs: number
+  /** The size at which a segment file is closed. */
+  readonly segmentBytes: number
+}
+
+/** An existing topic. */
+export interface Topic extends TopicSettings {
+  /** Its name. */
+  readonly name: string
+  /** Distinguishes it from earlier and later topics of the same name. */
+  readonly id: number
+  /** The hosts of each partition. */
+  readonly hosts: readonly (readonly NodeId[])[]
+}
+
+/** A record to append. Strings stand for their UTF-8 bytes. */
+export interface NewRecord {
+  /** Records with equal keys go to the same partition. Those of one call without a key share a partition. */
+  readonly key?: Key | undefined
+  /** The content; `null` is a tombstone, which deletes its key from a compacted topic. */
+  readonly value: Uint8Array | string | null
+}
+
+/** The place of a record in its topic. */
+export interface Position {
+  /** The partition, from 0. */
+  readonly partition: number
+  /** The number of records that were appended to the partition before it. */
+  readonly offset: number
+}
+
+/** A record that was read. */
+export interface StoredRecord extends Position {
+  /** Its key, if it has one. */
+  readonly key: Uint8Array | undefined
+  /** Its content; `null` for a tombstone. */
+  readonly value: Uint8Array | null
+  /** The leader's wall clock at the append, in milliseconds since 1970. It never decreases within a partition. */
+  readonly timeMs: number
+}
+
+/** Names an append, so that it can be repeated by another call or process. */
+export interface ProducerSequence {
+  /** A stable name of one writer, in the alphabet of ids. A partition keeps up to 4,096 of them for its life. */
+  readonly id: string
+  /** An integer from 0 that grows with each append of that writer. */
+  readonly sequence: number
+}
+
+/** Options of an append. */
+export interface AppendOptions extends CallOptions {
+  /** The partition of all records. Default: by key. */
+  readonly partition?: number | undefined
+  /** With it, repeating the producer's latest append adds nothing and returns the same positions. Default: none. */
+  readonly producer?: ProducerSequence | undefined
+}
+
+/** A point in time. */
+export interface AtTime {
+  /** Milliseconds since 1970. */
+  readonly timeMs: number
+}
+
+/** Options of a read; `timeoutMs` applies to each page. */
+export interface ReadOptions extends CallOptions {
+  /** An offset, the first retained record, the next one to be appended, or the first at or after a time. Default `'first'`. */
+  readonly from?: number | 'first' | 'next' | AtTime | undefined
+  /** Whether to wait for new records, instead of ending where the partition ended when the read began. Default `false`. */
+  readonly follow?: boolean | undefined
+}
+
+/** The extent of a partition. */
+export interface PartitionOffsets {
+  /** The partition. */
+  readonly partition: number
+  /** Retention has deleted the records before this offset. */
+  readonly first: number
+  /** The offset of the next record to be appended. */
+  readonly next: number
+  /** The size of its segments at the leader. */
+  readonly bytes: number
+}
+
+/** The progress of a consumer group in a partition. */
+export interface PartitionLag {
+  /** The partition. */
+  readonly partition: number
+  /** The offset at which the group continues; `undefined` if it never had the partition. */
+  readonly committed: number | undefined
+  /** The number of retained offsets from there on. */
+  readonly behind: number
+}
+
+/** What a handler knows about a batch. */
+export interface BatchContext {
+  /** The partition of all its records. */
+  readonly partition: number
+  /** A fencing token: greater than that of every earlier owner of this partition. */
+  readonly fence: number
+  /** Aborted when the consumer may have lost the partition. The batch is then delivered again. */
+  readonly signal: AbortSignal
+  /** The number of offsets before this batch that retention deleted before the group read them. */
+  readonly skipped: number
+}
+
+/** Processes records. Calls for one partition are in order; those for different partitions run concurrently. */
+export type BatchHandler = (
+  records: readonly StoredRecord[],
+  context: BatchContext,
+) => Promise<void> | void
+
+/** Options of a consumer. */
+export interface ConsumeOptions {
+  /** Where a new group starts. Default `'first'`. */
+  readonly from?: 'first' | 'next' | undefined
+  /** Most records in one call of the handler. Default 500. */
+  readonly batch?: number | undefined
+  /** A member without a heartbeat for this long loses its partitions; 100 to 600,000 ms. Default 10,000. */
+  readonly leaseMs?: number | undefined
+  /** A handler that takes longer ends the consumer with `TIMEOUT`, in milliseconds. Default 300,000. */
+  readonly handlerTimeoutMs?: number | undefined
+}
+
+/** A member of a consumer group. `close` waits for running handlers, commits their batches and leaves the group. */
+export interface Consumer extends Closeable {
+  /** The partitions that it owns now. */
+  readonly partitions: readonly number[]
+  /** Resolves after `close`. Rejects with the error that ended the consumer, such as one of its handler. */
+  readonly done: Promise<void>
+}
+
+/**
+ * Topics of replicated partitions. Calls are retried until their timeout. Every call with a topic that does not exist
+ * fails with `INVALID_ARGUMENT` and `details.missing` set to `'topic'`.
+ */
+export interface Log extends Closeable {
+  /**
+   * Creates a topic, or returns the existing one if its settings are equal.
+   *
+   * @param name - 1 to 200 characters of `A-Z a-z 0-9 . _ -`
+   * @throws QuorateError `CONFLICT` if it exists with other settings, `INVALID_OPTIONS`, `LIMIT_EXCEEDED`
+   */
+  createTopic(name: string, options?: TopicOptions & CallOptions): Promise<Topic>
+  /** Deletes a topic with its records and groups. Hosts stop its partitions as they learn of it. */
+  deleteTopic(name: string, options?: CallOptions): Promise<void>
+  /** All topics, in order of name. */
+  topics(options?: CallOptions): Promise<readonly Topic[]>
+  /**
+   * Appends records, atomically for each partition and in the order of calls. Resolves with their positions once a
+   * majority has them on disk.
+   *
+   * @throws QuorateError `OUTCOME_UNKNOWN` if some may have been appended; after any other error none was.
+   * `LIMIT_EXCEEDED` above 1,000,000 bytes or 10,000 records, and as a retryable error while the buffer is full;
+   * `CONFLICT` if the producer has used a later sequence, or this one for other records
+   */
+  append(
+    topic: string,
+    records: readonly NewRecord[],
+    options?: AppendOptions,
+  ): Promise<readonly Position[]>
+  /**
+   * The records of a partition in order, fetched page by page as they are consumed.
+   *
+   * @throws QuorateError `COMPACTED` if retention has deleted the next record (`details.first` is the first retained
+   * offset), `INVALID_ARGUMENT` for an offset beyond the end, `STORAGE_CORRUPT`
+   */
+  read(topic: string, partition: number, options?: ReadOptions): AsyncIterable<StoredRecord>
+  /** The extent of each partition. */
+  offsets(topic: string, options?: CallOptions): Promise<readonly PartitionOffsets[]>
+  /**
+   * Joins a consumer group, whose members share the partitions. The group's offset is committed after the handler has
+   * resolved, so each record is handled at least once.
+   *
+   * @param group - in the alphabet of ids
+   */
+  consume(topic: string, group: string, handler: BatchHandler, options?: ConsumeOptions): Consumer
+  /** The progress of a group in each partition. */
+  lag(topic: string, group: string, options?: CallOptions): Promise<readonly PartitionLag[]>
+  /** Deletes the offsets of a group. Members that still run start again as a new group. */
+  deleteGroup(topic: string, group: string, options?: CallOptions): Promise<void>
+}

@@ -1,0 +1,105 @@
+// Deadlines, pauses and mutual exclusion on an injected clock.
+import type { Clock, Timer } from '@quorate/core'
+import { offAbort, onAbort, QuorateError } from '@quorate/core'
+
+/** A signal that is aborted with any of its parents, or at a deadline. `end` releases its timer and listeners. */
+export class Scope {
+  readonly #controller = new AbortController()
+  readonly #clock: Clock
+  readonly #parents: readonly AbortSignal[]
+  #timer: Timer | undefined
+  readonly #inherit = (): void => this.end(this.#parents.find(({ aborted }) => aborted)?.reason)
+
+  constructor(clock: Clock, ...parents: readonly (AbortSignal | undefined)[]) {
+    this.#clock = clock
+    this.#parents = parents.filter((parent) => parent !== undefined)
+    if (this.#parents.some(({ aborted }) => aborted)) this.#inherit()
+    else for (const parent of this.#parents) onAbort(parent, this.#inherit)
+  }
+
+  get signal(): AbortSignal {
+    return this.#controller.signal
+  }
+
+  /** Sets or moves the deadline, at which `what` ends with `TIMEOUT`. */
+  expire(delayMs: number, what: string): this {
+    this.#timer?.cancel()
+    if (this.signal.aborted) return this
+    this.#timer = this.#clock.setTimer(delayMs, () =>
+      this.end(new QuorateError('TIMEOUT', `${what} timed out after ${Math.round(delayMs)} ms`)),
+    )
+    return this
+  }
+
+  /** Runs a job with the signal, and then ends. */
+  async run<T>(job: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    try {
+      return await job(this.signal)
+    } finally {
+      this.#release()
+    }
+  }
+
+  end(reason?: unknown): void {
+    this.#release()
+    this.#controller.abort(reason)
+  }
+
+  #release(): void {
+    this.#timer?.cancel()
+    for (const parent of this.#parents) offAbort(parent, this.#inherit)
+  }
+}
+
+/** Settles like `work`, or rejects with the reason of the signal once it is aborted. */
+export function until<T>(signal: AbortSignal, work: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const abort = (): void => reject(signal.reason)
+    if (signal.aborted) abort()
+    else onAbort(signal, abort)
+    work.finally(() => offAbort(signal, abort)).then(resolve, reject)
+  })
+}
+
+/** A condition variable. */
+export class Condition {
+  readonly #waiters = new Set<() => void>()
+
+  /** Resolves at the next `notify`, after `delayMs`, or once the signal is aborted. */
+  wait(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
+    if (signal.aborted) return Promise.resolve()
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.#waiters.delete(wake)
+        offAbort(signal, wake)
+        timer.cancel()
+        resolve()
+      }
+      const timer = clock.setTimer(delayMs, wake)
+      this.#waiters.add(wake)
+      onAbort(signal, wake)
+    })
+  }
+
+  notify(): void {
+    for (const wake of this.#waiters) wake()
+  }
+}
+
+/** Resolves after `delayMs`, or once the signal is aborted. */
+export function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
+  return new Condition().wait(clock, delayMs, signal)
+}
+
+/** Runs jobs one at a time, in order. */
+export class Mutex {
+  #tail: Promise<void> = Promise.resolve()
+
+  run<T>(job: () => Promise<T> | T): Promise<T> {
+    const result = this.#tail.then(job)
+    this.#tail = result.then(ignore, ignore)
+    return result
+  }
+}
+
+export function ignore(): void {}
