@@ -26,7 +26,7 @@ export interface CheckpointerContext extends SnapshotTakerContext {
 
 /** A full snapshot that other replicas are expected to fetch. */
 interface Hold {
-  readonly since: number
+  since: number
   until: number
   /** The highest offset that each peer has requested. */
   readonly offsets: Map<NodeId, number>
@@ -95,13 +95,13 @@ export class Checkpointer {
       throw new QuorateError('SNAPSHOT_UNAVAILABLE', 'a full snapshot is being prepared')
     }
     if (id !== this.#newest?.id) return
-    const hold = this.#hold !== undefined && this.#isHeld() ? this.#hold : this.#newHold()
-    this.#hold = hold
+    const hold = (this.#hold ??= this.#newHold())
     // A peer that starts again and again must not keep the log from being truncated.
     if (offset <= (hold.offsets.get(from) ?? -1)) return
     hold.offsets.set(from, offset)
     // The peer gets as long for the entries that were appended meanwhile as the transfer has taken.
     const now = this.#clock.now()
+    if (!this.#isHeld()) hold.since = now
     hold.until = now + HOLD_MS + (now - hold.since)
   }
 
