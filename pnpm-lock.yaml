@@ -229,6 +229,9 @@ importers:
       '@quorate/kv':
         specifier: workspace:^
         version: link:../../packages/kv
+      '@quorate/log':
+        specifier: workspace:^
+        version: link:../../packages/log
       '@quorate/paxos':
         specifier: workspace:^
         version: link:../../packages/paxos
