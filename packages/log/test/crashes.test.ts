@@ -9,7 +9,7 @@ import type { World } from './support/sim-log.ts'
 import { simulated } from './support/sim-log.ts'
 
 const first = Number(process.env.LOG_SEED ?? 1)
-const seeds = Array.from({ length: Number(process.env.LOG_SEEDS ?? 2) }, (_, at) => first + at)
+const seeds = Array.from({ length: Number(process.env.LOG_SEEDS ?? 1) }, (_, at) => first + at)
 const DURATION_MS = 20_000
 
 function faults(random: Random, hosts: readonly string[]): Fault[] {

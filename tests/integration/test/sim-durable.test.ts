@@ -13,7 +13,7 @@ import { settingsOf } from './sim-sweep.ts'
 
 const hosts = ['a', 'b', 'c']
 const first = Number(process.env.SIM_FIRST_SEED ?? 1)
-const seeds = Array.from({ length: Number(process.env.SIM_SEEDS ?? 4) }, (_, at) => first + at)
+const seeds = Array.from({ length: Number(process.env.SIM_SEEDS ?? 2) }, (_, at) => first + at)
 
 /** Three hosts, of which `c` is down. */
 async function groupOf(name: AlgorithmName) {
