@@ -49,6 +49,7 @@ export const RANGES: OptionNames<RangeOptions> = {
   splitRequestsPerSecond: true,
   mergeBytes: true,
   mergeAfterMs: true,
+  rowPrefixBytes: true,
 }
 
 /** A host's part in a managed placement. */

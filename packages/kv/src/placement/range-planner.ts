@@ -19,6 +19,11 @@ export interface RangeOptions {
   readonly mergeBytes?: number | undefined
   /** Ranges are not merged for this many milliseconds after a change. Default 3,600,000 (1 h). */
   readonly mergeAfterMs?: number | undefined
+  /**
+   * How many leading bytes of a key name its row, at least 1; automatic splits then fall only between rows. All keys
+   * that begin with those bytes must give the same number, on all hosts. Default: splits fall between any two keys.
+   */
+  readonly rowPrefixBytes?: ((key: Uint8Array) => number) | undefined
 }
 
 export interface RangeStats {

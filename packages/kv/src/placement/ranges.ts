@@ -12,6 +12,7 @@ import { encodeAdmin } from './admin.ts'
 import { isBusy } from './range-changes.ts'
 import { partingKey, planRanges } from './range-planner.ts'
 import type { PlannedRange, RangeOptions, RangeStats } from './range-planner.ts'
+import { rowBoundary } from './row-boundary.ts'
 import type { ShardMap } from './shard-map.ts'
 import type { ShardMapChange } from './shard-map-machine.ts'
 
@@ -110,8 +111,20 @@ export class Ranges {
     const { change } = this.#context
     if (type === 'merge') return change({ type, shard, epoch })
     const range = shards[shard]?.range as RangeJson
-    const at = by === 'bytes' ? await this.#middle(shard) : await this.#busiest(shard, range)
+    const key = by === 'bytes' ? await this.#middle(shard) : await this.#busiest(shard, range)
+    const at = key === undefined ? undefined : this.#betweenRows(shard, key, range)
     if (at !== undefined) await change({ type, shard, epoch, at })
+  }
+
+  #betweenRows(shard: ShardId, key: string, range: RangeJson): string | undefined {
+    const { store, options } = this.#context
+    if (options.rowPrefixBytes === undefined) return key
+    try {
+      return rowBoundary(key, range, options.rowPrefixBytes)
+    } catch (error) {
+      store.host.logger.warn({ shard, error }, 'rowPrefixBytes has failed; the range is not split')
+      return undefined
+    }
   }
 
   async #middle(shard: ShardId): Promise<string | undefined> {

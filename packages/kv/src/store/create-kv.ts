@@ -247,7 +247,11 @@ function checkNames(options: KvOptions): void {
   const { managed } = options
   if (!managed) return
   checkOptionNames('createKv.managed', managed, MANAGED)
-  if (managed.ranges) checkOptionNames('createKv.managed.ranges', managed.ranges, RANGES)
+  if (!managed.ranges) return
+  checkOptionNames('createKv.managed.ranges', managed.ranges, RANGES)
+  if (!['undefined', 'function'].includes(typeof managed.ranges.rowPrefixBytes)) {
+    throw new QuorateError('INVALID_OPTIONS', 'rowPrefixBytes must be a function, such as () => 8')
+  }
 }
 
 function checkHistory(history: Partial<HistoryLimits>): void {
