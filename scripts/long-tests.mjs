@@ -6,7 +6,10 @@
 export const longTests = [
   'apps/lab/test/endings.test.ts',
   'apps/lab/test/page.test.ts',
+  'examples/test/map-reduce.test.ts',
   'examples/test/output.test.ts',
+  'examples/test/webdav.test.ts',
+  'examples/test/wide-column.test.ts',
   'packages/blobs/test/crashes.test.ts',
   'packages/blobs/test/processes.test.ts',
   'packages/kv-etcd/test/conformance.test.ts',

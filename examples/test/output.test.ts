@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs'
 import { expect, it, vi } from 'vitest'
 
-it.each(['leaderless', 'sqlite', 'cache'])('%s', async (name) => {
+it.each(['leaderless', 'sqlite', 'cache', 'wide-column', 'map-reduce'])('%s', async (name) => {
   using log = vi.spyOn(console, 'log').mockImplementation(() => {})
   await import(`../${name}/main.ts`)
   const readme = readFileSync(new URL(`../${name}/README.md`, import.meta.url), 'utf8')
