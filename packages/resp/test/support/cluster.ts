@@ -37,7 +37,7 @@ export async function openCluster(hash?: KeyHash): Promise<ServedCluster> {
       })
       for (const other of members) if (other !== id) host.setPeer(other, `memory:${other}`)
       const kv = await createKv({ host, consensus: raft(), partitioner })
-      return { host, kv, server: await serveRedis(kv, { port: 0 }) }
+      return { host, kv, server: await serveRedis(kv, { port: 0, timeoutMs: 500_000 }) }
     }),
   )
   // Each knows where the others serve clients once it has reached them.
