@@ -369,7 +369,7 @@ class RunningHost implements Host {
       try {
         const left = Math.max(LAST_CHANCE_MS, until - clock.now())
         const onLate = (error: unknown): void =>
-          this.logger.warn({ error }, `${what} failed to close, too late to be told`)
+          this.logger.warn({ error }, `${what} failed to close after the deadline`)
         if ((await within(clock, work(), left, options, onLate)) === 'late') {
           failures.push(new Failure('TIMEOUT', `${what} did not close in time`))
         }

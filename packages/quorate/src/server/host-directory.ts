@@ -219,7 +219,7 @@ class Directory implements HostDirectory {
     const ends = await Promise.allSettled(differing.map(({ id }) => this.#exchange(id)))
     if (this.#closed || differing.every(({ id }) => this.#agreed.has(id))) return
     const error = ends.find((end) => end.status === 'rejected')?.reason as unknown
-    host.logger.debug({ error }, 'the table of hosts is not everywhere yet')
+    host.logger.debug({ error }, 'the table of hosts has not reached all hosts yet')
     this.#retry = host.clock.setTimer(RETRY_MS, () => this.#later(() => this.#agree()))
   }
 
@@ -241,7 +241,7 @@ class Directory implements HostDirectory {
   #later(job: () => Promise<void>): void {
     if (this.#closed) return
     this.#lane = this.#lane.then(job).catch((error: unknown) => {
-      this.#context.host.logger.warn({ error }, 'the table of hosts could not be kept')
+      this.#context.host.logger.warn({ error }, 'the table of hosts could not be saved')
     })
   }
 }
