@@ -192,7 +192,9 @@ function acceptable(r: RaftState, m: VoteRequest): boolean {
     return false
   }
   if (upToDate(m.lastIndex, m.lastTerm, r.lostIndex, r.lostTerm)) return true
-  if (r.lostUndecided && isOneOfTwo(r, m.candidate)) {
+  // An unreadable entry that the candidate has too may have added a third member, which committed the later ones.
+  const sharesNone = m.lastIndex <= log.lastIndex
+  if (sharesNone && r.lostUndecided && isOneOfTwo(r, m.candidate)) {
     r.mark('raft/election/lost-entry-undecided')
     return true
   }

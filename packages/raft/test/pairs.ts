@@ -43,6 +43,20 @@ function damaged({ tracer }: ScenarioContext, options: RaftOptions = {}): Damage
   return { group, rot: (...ranges) => (faulty = ranges) }
 }
 
+/** While a is down, b forms a group with d and e and loses its disk. Then a returns, and reaches only b. */
+function expectNoSecondGroup(group: Group): void {
+  for (const id of ['d', 'e']) group.join(id)
+  const grown = group.changeMembership('b', { voters: ['b', 'd', 'e'] })
+  live(group, 2_000)
+  expect(group.calls.get(grown).state).toBe('done')
+  put(group, 'b', 'y')
+  group.partition(['a', 'b'], ['d', 'e'])
+  forget(group, 'b')
+  group.restart('a')
+  live(group, 8_000)
+  expect(group.replica('a').running.status().role).not.toBe('leader')
+}
+
 export const pairs: Readonly<Record<string, Scenario>> = {
   'a group of two goes on without the member whose disk was replaced, and takes it back'(context) {
     const group = groupOf(context, { voters: ['a', 'b'] })
@@ -256,5 +270,85 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     group.restart('b')
     live(group, 10_000)
     expect(group.leader()).toBeUndefined()
+  },
+
+  'a candidate that lost its term is not the last leader after a restart'(context) {
+    const group = groupOf(context, abc, { preVote: false })
+    group.campaign('b')
+    group.persist('b')
+    group.campaign('a')
+    group.stabilize()
+    expect(group.leader()).toBe('b')
+    group.crash('c')
+    group.changeMembership('b', { voters: ['a', 'b'] })
+    live(group, 1_500)
+    // With this entry a stores its commit index.
+    put(group, 'b', 'x')
+    group.crash('a')
+    group.changeMembership('b', { voters: ['b'] })
+    live(group, 100)
+    expectNoSecondGroup(group)
+  },
+
+  'a leader of two stores its own removal before the other voter gets it'(context) {
+    for (const isStored of [false, true]) {
+      const group = groupOf(context, { voters: ['a', 'b'] })
+      elect(group, 'a')
+      group.changeMembership('a', { voters: ['b'] })
+      if (isStored) group.persist('a')
+      group.crash('a')
+      live(group, 3_000)
+      if (group.leader() === 'b') expectNoSecondGroup(group)
+      expect(group.ids.includes('d')).toBe(isStored)
+    }
+  },
+
+  'a new leader of two does not count a lost disk while a learner may have been promoted'(context) {
+    const members = { voters: ['a', 'b'], learners: ['c'] }
+    const group = groupOf(context, members, { preVote: false, checkQuorum: false })
+    elect(group, 'a')
+    // Only c stores its promotion.
+    group.cut('a', 'b')
+    group.changeMembership('a', abc)
+    group.crash('a')
+    group.stabilize()
+    group.restart('a')
+    group.partition(['a', 'b'], ['c'])
+    group.campaign('a')
+    group.persist('a')
+    group.cut('a', 'b')
+    group.stabilize()
+    expect(group.leader()).toBe('a')
+    group.partition(['a'], ['b', 'c'])
+    group.campaign('c')
+    group.stabilize()
+    elect(group, 'c')
+    put(group, 'c', 'y')
+    forget(group, 'b')
+    group.partition(['a', 'b'], ['c'])
+    const call = group.propose('a', encodeUtf8('z'))
+    live(group, 1_000)
+    expect(group.calls.get(call).state).toBe('open')
+  },
+
+  'a group is none of two where the entries that added a third voter cannot be read'(context) {
+    const { group, rot } = damaged(context)
+    group.restart('a')
+    group.join('c')
+    group.changeMembership('b', { voters: ['a', 'b'], learners: ['c'] })
+    live(group, 400)
+    group.crash('a')
+    group.changeMembership('b', abc)
+    put(group, 'b', 'y')
+    group.crash('b')
+    rot({ first: 3, last: 3 })
+    group.partition(['a', 'b'], ['c'])
+    group.restart('a')
+    group.restart('b')
+    live(group, 8_000)
+    expect(group.leader()).toBeUndefined()
+    group.heal()
+    live(group, 8_000)
+    put(group, 'c', 'z')
   },
 }

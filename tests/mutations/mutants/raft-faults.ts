@@ -18,6 +18,38 @@ const refills = (name: string): Mutant['killedBy'] => [{ file: `${tests}/refills
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'raft-faults-loser-led-last',
+    file: `${src}/follower/become-follower.ts`,
+    find: '    concede(r, leader)\n',
+    replace: '',
+    breaks: 'A candidate that lost never leads without a vote.',
+    killedBy: pairs('a candidate that lost its term'),
+  },
+  {
+    id: 'raft-faults-removal-sent-first',
+    file: `${src}/leader/replication.ts`,
+    find: 'if (isLeavingPair(r))',
+    replace: 'if (r.now < 0)',
+    breaks: 'A leader that left a group of two never leads it without a vote.',
+    killedBy: pairs('stores its own removal'),
+  },
+  {
+    id: 'raft-faults-pair-before-commit',
+    file: `${src}/state/state.ts`,
+    find: 'r.commitIndex >= r.termStart ?',
+    replace: 'r.now >= 0 ?',
+    breaks: 'A leader that was replaced commits nothing with a voter that lost its disk.',
+    killedBy: pairs('a learner may have been promoted'),
+  },
+  {
+    id: 'raft-faults-unreadable-third-voter',
+    file: `${src}/election.ts`,
+    find: 'm.lastIndex <= log.lastIndex',
+    replace: 'true',
+    breaks: 'An entry that a third voter has committed survives a damaged log.',
+    killedBy: pairs('added a third voter cannot be read'),
+  },
+  {
     id: 'raft-faults-slow-follower-given-up',
     file: 'packages/core/src/algorithm/transfer.ts',
     find: '(asks ? SLOW_TIMEOUTS : 1)',
@@ -373,7 +405,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-lost-disk-of-two',
     file: `${src}/state/state.ts`,
-    find: '  return amnesiac && !isIndispensable(r, r.id)',
+    find: '  return amnesiac && !countsAmnesiacs(r)',
     replace: '  return amnesiac',
     breaks: 'A group of two goes on with the member whose disk was replaced.',
     killedBy: pairs('a group of two goes on with the member whose disk was replaced'),
@@ -421,7 +453,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-damaged-of-two',
     file: `${src}/election.ts`,
-    find: 'if (r.lostUndecided && isOneOfTwo(r, m.candidate)) {',
+    find: 'if (sharesNone && r.lostUndecided && isOneOfTwo(r, m.candidate)) {',
     replace: 'if (r.now < 0) {',
     breaks: 'An entry that one of two never got, and the other cannot read, stops no election.',
     killedBy: pairs('a group of two outlives that an entry which only one of them had'),

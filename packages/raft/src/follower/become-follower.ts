@@ -26,11 +26,22 @@ export function becomeFollower(r: RaftState, term: Epoch, leader: NodeId | undef
   if (wasLeader) stopLeading(r)
   if (leader !== undefined) {
     r.ledLast = false
+    concede(r, leader)
     settleTransfer(r)
     leaderFound(r)
   }
   if (waits || r.electionDeadline === Number.POSITIVE_INFINITY) resetElectionDeadline(r)
   r.event('become-follower', { leader: leader ?? null })
+}
+
+/**
+ * A candidate that lost gives its vote to the winner, which changes no election. After a restart, its own vote beside
+ * entries of the same term would say that it was the leader.
+ */
+function concede(r: RaftState, leader: NodeId): void {
+  if (r.vote !== r.id) return
+  r.vote = leader
+  r.out.hardStateChanged = true
 }
 
 function stopLeading(r: RaftState): void {

@@ -117,7 +117,16 @@ function sendMessage(
   }
   const usable = Math.min(r.commitIndex, prevIndex + entries.length)
   if (usable > p.commitSent) p.commitSent = usable
-  r.out.send(p.id, message)
+  if (isLeavingPair(r)) r.out.sendAfterPersist(p.id, message)
+  else r.out.send(p.id, message)
+}
+
+/**
+ * Whether an entry that is not durable here makes another replica the only voter. That one needs no vote from then on,
+ * so this leader must not restart without the entry and take itself for the last leader of two.
+ */
+function isLeavingPair(r: RaftState): boolean {
+  return r.configs.lastIndex > r.log.stableIndex && r.membership.voters.length === 1 && !r.isVoter
 }
 
 /**

@@ -5,7 +5,7 @@ import { becomeFollower } from '../follower/become-follower.ts'
 import type { Progress } from '../state/progress.ts'
 import { committable, confirmed } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
-import { isIndispensable } from '../state/state.ts'
+import { countsAmnesiacs } from '../state/state.ts'
 import { restateMembers } from './membership.ts'
 import { reofferSnapshot } from './replication.ts'
 import { startRound } from './rounds.ts'
@@ -66,7 +66,5 @@ function canCommit(r: RaftState): boolean {
 
 /** Whether a peer that lost its state counts all the same, and has nearly all of the log again. */
 function isBack(r: RaftState, { match }: Progress): boolean {
-  return (
-    isIndispensable(r, r.id) && match > 0 && match + r.options.promoteLagEntries >= r.log.lastIndex
-  )
+  return countsAmnesiacs(r) && match > 0 && match + r.options.promoteLagEntries >= r.log.lastIndex
 }

@@ -319,14 +319,19 @@ export function roundsOf(r: RaftState): (id: NodeId) => number {
 
 /** Whether what a peer acknowledges counts for nothing. */
 function isIgnored(r: RaftState, { amnesiac }: Progress): boolean {
-  return amnesiac && !isIndispensable(r, r.id)
+  return amnesiac && !countsAmnesiacs(r)
 }
 
 /**
- * Whether no leader can be elected without a member, as it is one of two voters. If it leads itself, it knows all that
- * the other one has lost, whose acknowledgements since then count like any voter's.
+ * Whether this leader cannot have been replaced, and so has all that a peer has lost. Until it commits in its term, a
+ * third member may hold a later membership from an earlier leader, and be elected by that.
  */
-export function isIndispensable(r: RaftState, id: NodeId): boolean {
+export function countsAmnesiacs(r: RaftState): boolean {
+  return r.commitIndex >= r.termStart ? isIndispensable(r, r.id) : isOneOfTwo(r, r.id)
+}
+
+/** Whether no membership of this log elects a leader without a member, as it is one of two voters. */
+function isIndispensable(r: RaftState, id: NodeId): boolean {
   // Until a membership is committed, others may elect by the one before it.
   for (let config = r.configs.at(r.log.lastIndex); ; config = r.configs.at(config.index - 1)) {
     const { voters, outgoing } = config.membership
