@@ -343,7 +343,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-placement-founds-what-was-lost',
     file: `${placement}/loss.ts`,
-    find: ' || (shard < this.#begun && !this.#stores(shard))',
+    find: ' || (shard < this.#heldBelow(map) && !this.#stores(shard))',
     replace: '',
     breaks: 'A host founds no shard again that a repair of its disk has dropped.',
     killedBy: [repaired],
@@ -351,10 +351,26 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-placement-counts-shards-once',
     file: `${placement}/loss.ts`,
-    find: 'Math.max(initial.shards.length, ...HostMark.wholeCounts(store))',
-    replace: 'initial.shards.length',
+    find: 'Math.max(0, ...HostMark.wholeCounts(store))',
+    replace: '0',
     breaks: 'The same holds for a range that was split off since the last start.',
     killedBy: [{ file: repaired, name: 'split off since its start' }],
+  },
+  {
+    id: 'kv-placement-counts-shards-of-options',
+    file: `${placement}/reconciler.ts`,
+    find: 'mayHaveHeld(shard, this.#placement)',
+    replace: 'mayHaveHeld(shard, this.#context.initial)',
+    breaks: 'A split ends, also where the options name more ranges than the store has.',
+    killedBy: [{ file: founding, name: 'more splits than it has' }],
+  },
+  {
+    id: 'kv-placement-split-gets-range-of-options',
+    file: 'packages/kv/src/store/create-kv.ts',
+    find: 'isSplitOff ? undefined : first[shard]?.range',
+    replace: 'first[shard]?.range',
+    breaks: 'A shard that is split off begins without keys, whatever ranges the options name.',
+    killedBy: [{ file: founding, name: 'more splits than it has' }],
   },
   {
     id: 'kv-placement-founds-a-lost-map',

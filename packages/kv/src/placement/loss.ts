@@ -13,8 +13,6 @@ export interface LossContext {
   readonly lost: HostMark
   /** The record that this host has had all of its shards. */
   readonly whole: HostMark
-  /** The placement of a new store. */
-  readonly initial: ShardMap
 }
 
 /** The loss of one host's data: of all of it, or of some groups in a repair of the disk. */
@@ -22,24 +20,22 @@ export class Loss {
   readonly #context: LossContext
   /** The host may have had each shard below this number. */
   #before: number
-  /** The host has had each shard below this number that it is a founder of. */
+  /** How many shards the store had when this host last had all of its own after a split. */
   #begun: number
   /** Whether there is the record `whole`; the disk is not asked, as its storage may be closed by now. */
   #isWhole: boolean
 
   constructor(context: LossContext) {
     this.#context = context
-    const { store, lost, whole, initial } = context
+    const { store, lost, whole } = context
     this.#before = lost.isThere ? Number.POSITIVE_INFINITY : 0
     this.#isWhole = whole.isThere
-    this.#begun = this.#isWhole
-      ? Math.max(initial.shards.length, ...HostMark.wholeCounts(store))
-      : 0
+    this.#begun = Math.max(0, ...HostMark.wholeCounts(store))
   }
 
   /** Whether this host, a founder of a shard, may have had a replica of it that it has no more. */
-  mayHaveHeld(shard: ShardId): boolean {
-    return shard < this.#before || (shard < this.#begun && !this.#stores(shard))
+  mayHaveHeld(shard: ShardId, map: ShardMap): boolean {
+    return shard < this.#before || (shard < this.#heldBelow(map) && !this.#stores(shard))
   }
 
   /** A quorum has confirmed a map: shards that are not in it yet are new. */
@@ -62,21 +58,30 @@ export class Loss {
   }
 
   /** Whether the store has more shards than when this host had all of its own. */
-  hasGrown({ shards }: ShardMap): boolean {
-    return shards.length > this.#begun && this.#isWhole
+  hasGrown(map: ShardMap): boolean {
+    return map.shards.length > this.#heldBelow(map) && this.#isWhole
   }
 
   /** Records with how many shards this host has all of its own, once it does; those of a new store go without saying. */
   async record(wanted: readonly ShardId[], map: ShardMap): Promise<void> {
-    const { store, consensus, initial } = this.#context
+    const { store, consensus } = this.#context
     if (!this.hasGrown(map) || !wanted.every((shard) => this.#stores(shard))) return
     const { length } = map.shards
     // Where the disk has no room for it, the next start does it.
     this.#begun = length
     const before = HostMark.wholeCounts(store)
-    if (length <= Math.max(initial.shards.length, ...before)) return
     await HostMark.wholeOf(store, consensus, length).make(map)
     for (const count of before) await HostMark.wholeOf(store, consensus, count).remove()
+  }
+
+  /**
+   * The host has had each shard below this number that it is a founder of. The first shards are counted in the map, since
+   * the options may name others by now.
+   */
+  #heldBelow({ shards }: ShardMap): number {
+    if (!this.#isWhole) return 0
+    const firstSplit = shards.findIndex(({ founders }) => founders !== undefined)
+    return Math.max(this.#begun, firstSplit < 0 ? shards.length : firstSplit)
   }
 
   #stores(shard: ShardId): boolean {

@@ -1,7 +1,7 @@
 // Composes a managed placement on a host: the replica of the map's group where this host has one,
 // what follows the map, and what changes it.
 import { QuorateError, isId } from '@quorate/core'
-import type { AbortOptions, ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
+import type { AbortOptions, ConsensusFactory, NodeId, Replica } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import type { OptionNames } from '../options.ts'
 import type { Route } from '../routing/routes.ts'
@@ -9,6 +9,7 @@ import type { StartingAdministration } from '../store/administration.ts'
 import { hostsOf } from '../store/store.ts'
 import type { Store } from '../store/store.ts'
 import { Reconciler, initialShardMap } from './reconciler.ts'
+import type { ReconcilerContext } from './reconciler.ts'
 import { HostMark } from './host-mark.ts'
 import { Loss } from './loss.ts'
 import { Rebalancer } from './rebalancer.ts'
@@ -75,7 +76,7 @@ export async function managedPlacement(
   },
   options: ManagedOptions,
   administration: StartingAdministration,
-  startReplica: (shard: ShardId, members: readonly NodeId[] | undefined) => Promise<void>,
+  startReplica: ReconcilerContext['startReplica'],
 ): Promise<ManagedPlacement> {
   const { host, partitioner } = store
   const mapHostsAsked = options.mapHosts?.length ?? MAP_HOSTS
@@ -116,7 +117,7 @@ export async function managedPlacement(
     initial,
     usersMark,
     isFresh,
-    loss: new Loss({ store, consensus, lost, whole, initial }),
+    loss: new Loss({ store, consensus, lost, whole }),
     intervalMs,
     startReplica,
     map: () => held,

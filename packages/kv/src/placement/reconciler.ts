@@ -55,8 +55,8 @@ export interface ReconcilerContext {
   dropMap(): Promise<void>
   /** How often the map is looked at where nothing else calls for it, in milliseconds. */
   readonly intervalMs: number
-  /** Starts a replica: with its first members, or to join a group that exists. */
-  startReplica(shard: ShardId, members: readonly NodeId[] | undefined): Promise<void>
+  /** Starts a replica: with its first members, or to join a group that exists. `isSplitOff`: a split made the shard. */
+  startReplica(shard: ShardId, members?: readonly NodeId[], isSplitOff?: boolean): Promise<void>
 }
 
 /** The placement of a new store, as a partitioner has it. */
@@ -390,7 +390,8 @@ export class Reconciler implements Administration {
       return
     }
     const { loss, startReplica } = this.#context
-    await startReplica(shard, loss.mayHaveHeld(shard) ? undefined : founders)
+    const members = loss.mayHaveHeld(shard, this.#placement) ? undefined : founders
+    await startReplica(shard, members, this.#placement.shards[shard]?.founders !== undefined)
   }
 
   /**

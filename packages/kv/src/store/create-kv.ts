@@ -154,9 +154,14 @@ export async function createKv(options: KvOptions): Promise<Kv> {
   const administration = options.managed === undefined ? placedOnce : () => starting
   const store = new Store({ host, name, partitioner, suspectAfterMs, administration })
   const first = shardsOf(partitioner)
-  const start = async (shard: ShardId, members: readonly NodeId[] | undefined): Promise<void> => {
+  const start = async (
+    shard: ShardId,
+    members?: readonly NodeId[],
+    isSplitOff = false,
+  ): Promise<void> => {
     // A range that was not there at first begins with nothing, and gets its keys from another.
-    const range = isRanged(partitioner) ? (first[shard]?.range ?? 'none') : undefined
+    const founded = isSplitOff ? undefined : first[shard]?.range
+    const range = isRanged(partitioner) ? (founded ?? 'none') : undefined
     const now = (): number => store.timeMs()
     const { history } = options
     const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX

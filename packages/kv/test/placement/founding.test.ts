@@ -1,7 +1,10 @@
 // Options decide how a store is founded. Started again with others, it has the ranges and hosts that it has got since.
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
+import { storeOf } from '../../src/store/create-kv.ts'
 import { testCluster } from '../support/cluster.ts'
+import { eventually } from '../support/eventually.ts'
+import { recorded } from '../support/recorded.ts'
 
 test.each([
   { splits: ['g', 'm'] },
@@ -34,4 +37,28 @@ test.each([
   } finally {
     await cluster.close()
   }
+})
+
+test('a store that is started with more splits than it has founds the ranges that it splits off', async () => {
+  const managed = { intervalMs: 50, ranges: false } as const
+  const partitioner = rangeTable({ members: ['a'], splits: [], replicas: 1 })
+  const events: string[] = []
+  await using cluster = await testCluster({
+    hosts: ['a'],
+    kv: { partitioner, managed },
+    onReplica: (_, event) => events.push(event),
+  })
+  await cluster.kv('a').put('z', 'kept')
+  await recorded(cluster, 'a', 'whole')
+  await cluster.kill('a')
+  const other = rangeTable({ members: ['a'], splits: ['c', 'g'], replicas: 1 })
+  const { kv } = await cluster.start('a', { partitioner: other })
+  await kv.admin.split('p')
+  await eventually(() => events.some((event) => event.endsWith(' kv-1')))
+  expect(events).toContain('found kv-1')
+  const served = await eventually(() => storeOf(kv).replica(1))
+  expect(served?.machine.info().ownership.owned?.start).not.toBe('c')
+  await eventually(async () => (await kv.admin.placement()).shards[1]?.range !== undefined)
+  expect((await kv.get('z'))?.text()).toBe('kept')
+  await recorded(cluster, 'a', 'w2')
 })

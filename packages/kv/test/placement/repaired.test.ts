@@ -4,19 +4,13 @@ import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
+import { recorded } from '../support/recorded.ts'
 
 const members = ['a', 'b', 'c']
 const managed = { intervalMs: 50, balanceLeaders: false, ranges: false } as const
 /** Slow enough for hosts that share a busy machine. */
 const consensus = raft({ electionTimeoutMs: 500, heartbeatIntervalMs: 50 })
-
-/** Waits until a host has recorded that it has had all of its shards: `whole`, and `w2` where there are two of them. */
-async function recorded(cluster: TestCluster, id: string, record: string): Promise<void> {
-  const stored = (): readonly string[] => cluster.hosts.get(id)?.host.stored?.() ?? []
-  await eventually(() => stored().some((group) => group.startsWith(`kv-${record}-`)))
-}
 
 test.each([
   ['a shard of hash slots', hashRing({ members, shards: 1, replicas: 3 }), false],
