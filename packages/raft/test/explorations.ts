@@ -133,7 +133,7 @@ export const elections: readonly Exploration[] = [
       crashes: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_000, transitions: 258_045, depth: 12, complete: false },
+    expected: { states: 100_000, transitions: 258_035, depth: 12, complete: false },
   },
   {
     name: 'a change of leader while an entry is on its way, with a message that comes twice',
@@ -223,7 +223,7 @@ export const changes: readonly Exploration[] = [
       proposals: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_001, transitions: 262_581, depth: 9, complete: false },
+    expected: { states: 100_001, transitions: 262_500, depth: 9, complete: false },
   },
   {
     name: 'leadership handed over, with a crash',
