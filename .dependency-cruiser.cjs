@@ -175,6 +175,8 @@ module.exports = {
           '^packages/kv/test/contract/',
           '^packages/kv/test/support/(?:cluster|eventually)\\.ts$',
           '^packages/runtime/test/fixtures/manual-clock\\.ts$',
+          // The replay of the specifications compares stored votes and promises.
+          '^packages/(?:raft|paxos)/src/state/hard-state\\.ts$',
         ],
       },
     },

@@ -11,6 +11,7 @@ catalog:
   '@changesets/cli': 2.31.1
   '@fastify/cookie': 11.1.6
   '@fastify/session': 11.1.3
+  '@informalsystems/quint': 0.35.0
   '@keyv/test-suite': 2.1.2
   '@peculiar/x509': 2.2.0
   '@subspace/jump-consistent-hash': 1.1.1
@@ -81,6 +82,8 @@ linkWorkspacePackages: true
 overrides:
   '@keyv/test-suite>@vitest/coverage-v8': '-'
   '@keyv/test-suite>sqlite3': '-'
+  # The parser of Quint needs this version, and its range also matches others.
+  '@informalsystems/quint>antlr4ts': 0.5.0-alpha.4
 
 # The tools of scripts/package.json, for the whole repository. They are no dependencies of the root,
 # because npm installs those, too, for everyone who installs this repository from git.

@@ -62,4 +62,6 @@ export const longTests = [
   'tests/integration/test/sleeping-groups.test.ts',
   'tests/integration/test/users-command.test.ts',
   'tests/integration/test/watch-command.test.ts',
+  'tests/specification/test/recorded.test.ts',
+  'tests/specification/test/simulated.test.ts',
 ]
