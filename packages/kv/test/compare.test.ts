@@ -111,6 +111,15 @@ describe('comparing replicas', () => {
     expect(found?.replicas.map(({ result }) => result)).toEqual(['equal', 'equal', 'unknown'])
   })
 
+  it('counts what it finds on request', async () => {
+    const metrics = prometheusMetrics()
+    await open({ shards: 1, metrics: () => metrics })
+    await cluster.kv('a').admin.compareReplicas()
+    damage('b', 0, 'key/1', 'wrong')
+    await cluster.kv('a').admin.compareReplicas({ restore: false })
+    expect(metrics.text()).toMatch(/^kv_replicas_differing_total\{store="kv"\} 1$/m)
+  })
+
   it('happens by itself, and counts what it finds', async () => {
     const metrics = prometheusMetrics()
     await open({ shards: 1, metrics: () => metrics, kv: { compareEveryMs: 50 } })

@@ -7,6 +7,7 @@ import { decodeResult } from '../machine/result.ts'
 import { encodeAdmin } from '../placement/admin.ts'
 import type { ShardReplica } from '../store/shard-replica.ts'
 import type { Store } from '../store/store.ts'
+import { reportDifferences } from './differences.ts'
 import type { ComparedReplica, DigestRequest, ShardComparison } from './requests.ts'
 
 interface Answer {
@@ -69,7 +70,9 @@ export async function compareReplicas(
     // At once, as none of them leads from then on.
     for (const answer of await Promise.all(wrong.map(refill))) restored.set(answer.host, answer)
   }
-  return { shard, revision, replicas: answers.map(resultOf) }
+  const found = { shard, revision, replicas: answers.map(resultOf) }
+  reportDifferences(store, found)
+  return found
 
   function resultOf({ host, digest, error }: Answer): ComparedReplica {
     if (error !== undefined) return { host, result: 'unknown', error }

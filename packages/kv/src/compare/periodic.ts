@@ -5,6 +5,7 @@ import type { Timer, Unsubscribe } from '@quorate/core'
 import type { ShardReplica } from '../store/shard-replica.ts'
 import type { Store } from '../store/store.ts'
 import { compareReplicas } from './comparison.ts'
+import { differingReplicas } from './differences.ts'
 import type { ShardComparison } from './requests.ts'
 
 /** How long the comparison of one shard may take. */
@@ -12,12 +13,9 @@ const TIMEOUT_MS = 300_000
 
 /** Compares every `everyMs` milliseconds, until the returned function is called. */
 export function comparePeriodically(store: Store, everyMs: number): Unsubscribe {
-  const { clock, logger, metrics } = store.host
-  const differing = metrics.counter(
-    'kv_replicas_differing_total',
-    'replicas whose state was not that of most replicas of their shard',
-    { store: store.name },
-  )
+  const { clock, logger } = store.host
+  // An alert sees the first increase only of a counter that was at 0 before.
+  differingReplicas(store)
   /** Where each shard was equal: without a command since then it still is. */
   const equalAt = new WeakMap<ShardReplica, number>()
   let timer: Timer
@@ -27,15 +25,6 @@ export function comparePeriodically(store: Store, everyMs: number): Unsubscribe 
     if (replica.consensus().role !== 'leader' || equalAt.get(served) === machine.revision) return
     try {
       const found = await compareReplicas(store, served, true, TIMEOUT_MS)
-      const { shard, revision, replicas } = found
-      logger.debug({ store: store.name, shard, revision, replicas }, 'replicas are compared')
-      for (const { host, result, error } of replicas) {
-        if (result === 'equal' || result === 'unknown') continue
-        differing.add(1)
-        const fields = { store: store.name, shard, revision, host }
-        if (result === 'restored') logger.warn(fields, 'a replica differed and was restored')
-        else logger.error({ ...fields, reason: error }, 'a replica differs from the others')
-      }
       if (isEqual(found)) equalAt.set(served, found.revision)
     } catch (error) {
       // It leads no longer, or has no quorum: the next leader compares, or the next round.
