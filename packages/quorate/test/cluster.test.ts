@@ -11,8 +11,9 @@ import { foundingHost } from '../src/cluster/host-settings.ts'
 import { isClusterPlan, isHostEntry, mergeHosts } from '../src/cluster/host-table.ts'
 import { argumentsOf } from '../src/cluster/local-cluster.ts'
 import type { MemberOverview } from '../src/cluster/overview-types.ts'
+import { missingQuorums } from '../src/cluster/availability.ts'
 import { overviewOf } from '../src/cluster/overview.ts'
-import { missingLeaders } from '../src/commands/status.ts'
+import { missingLeaders, statusText } from '../src/commands/status.ts'
 import { planTransfers } from '../src/commands/leaders.ts'
 import type { ClusterOptions } from '../src/cluster/host-options.ts'
 import { withCluster } from '../src/commands/node.ts'
@@ -240,11 +241,11 @@ describe('an overview', () => {
     } as unknown as Placement
     expect(overviewOf(status, placement)).toMatchObject({
       hosts: [
-        { id: 'a', state: 'active', reachable: true, shards: [0], leads: [0] },
+        { id: 'a', state: 'active', reachable: true, shards: [0], leads: [] },
         { id: 'b', state: 'draining', reachable: false, shards: [0, 1], leads: [] },
       ],
       underReplicated: [1],
-      leaderless: [1],
+      leaderless: [0, 1],
       moves: [{ shard: 0, from: ['b'], to: ['c'], reason: 'why not' }],
       paused: true,
     })
@@ -277,6 +278,32 @@ describe('an overview', () => {
     const hosts = status.hosts.map((host) => ({ ...host, reachable: true }))
     expect(missingLeaders({ ...status, hosts })).toBe('2 of 3 shards have no leader')
     expect(missingLeaders({ ...status, shards: status.shards.slice(0, 1) })).toBe(undefined)
+  })
+
+  it('counts a leader only with a majority of its voters', () => {
+    expect(missingQuorums(status)).toBe('no quorum in shards 0, 1: b did not answer')
+    expect(statusText(status)).toMatch(/^0 +no quorum/m)
+    const three = { ...status, shards: [shard(0, ['a', 'b', 'c'], 'a')] } as unknown as KvStatus
+    expect(missingQuorums(three)).toBeUndefined()
+    expect(overviewOf(three, undefined).hosts[0]?.leads).toEqual([0])
+  })
+
+  it('shows a shard of which no replica answers on its hosts, and not as empty', () => {
+    const silent = {
+      ...status,
+      shards: [{ ...shard(0, []), owners: ['b'] }],
+    } as unknown as KvStatus
+    expect(overviewOf(silent, undefined).hosts[1]?.shards).toEqual([0])
+    expect(statusText(silent)).toMatch(/at least 0 keys.*^0 +no quorum +\? +b +\? +\?$/ms)
+  })
+
+  it.each([
+    [3_600_000, 'clock 3600.0 s ahead'],
+    [-1_500, 'clock 1.5 s behind'],
+    [900, undefined],
+  ])('shows a clock that is off by %i ms as %s', (clockOffsetMs, text) => {
+    const hosts = status.hosts.map((host) => ({ ...host, clockOffsetMs }))
+    expect(/clock.*/.exec(statusText({ ...status, hosts }))?.[0]).toBe(text)
   })
 
   it('stands without a map', () => {

@@ -2,6 +2,7 @@
 // the hosts that answer.
 import { isQuorateError } from '@quorate/core'
 import type { KvClient, KvStatus, ShardMap } from '@quorate/kv'
+import { lacksQuorum, votersOf } from './availability.ts'
 import type { ClusterOverview, MemberOverview, MoveOverview } from './overview-types.ts'
 
 /** Combines the map and the status; without a map the status alone. */
@@ -10,7 +11,13 @@ export function overviewOf(
   placement: ShardMap | undefined,
   mapError?: string,
 ): ClusterOverview {
-  const shards = status.shards.filter(({ voters, owners }) => voters.length + owners.length > 0)
+  const shards = status.shards
+    .map((shard) => ({
+      ...shard,
+      voters: votersOf(shard),
+      leader: lacksQuorum(status, shard) ? undefined : shard.leader,
+    }))
+    .filter(({ voters }) => voters.length > 0)
   const hosts = hostsOf(status, placement).map(({ id, reachable, suspect, address }) => ({
     id,
     state: stateOf(id, placement),
@@ -55,9 +62,14 @@ function stateOf(id: string, placement: ShardMap | undefined): MemberOverview['s
 
 /** How many shards a host has or is about to get. */
 export function replicasLeft(placement: ShardMap | undefined, host: string): number {
-  return (placement?.shards ?? []).filter(
-    ({ voters, move }) => voters.includes(host) || move?.to.includes(host) === true,
-  ).length
+  return shardsLeft(placement, host).length
+}
+
+/** The shards that a host has or is about to get. */
+export function shardsLeft(placement: ShardMap | undefined, host: string): readonly number[] {
+  return (placement?.shards ?? []).flatMap(({ voters, move }, shard) =>
+    voters.includes(host) || move?.to.includes(host) === true ? shard : [],
+  )
 }
 
 /** Requests both at once; if no quorum returns the map, the status remains. */

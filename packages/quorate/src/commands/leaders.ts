@@ -1,6 +1,7 @@
 // leaders: shows the leaders of shards, and transfers or balances leadership without an election.
 import type { Command } from 'commander'
 import type { KvClient } from '@quorate/kv'
+import { missingQuorums, votersOf } from '../cluster/availability.ts'
 import type { ClusterOverview } from '../cluster/overview-types.ts'
 import { readOverview } from '../cluster/overview.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
@@ -63,17 +64,22 @@ async function moveLeader(
 ): Promise<void> {
   const { to } = options
   await withConnection(options, async (client) => {
-    const { shards } = await client.status({ timeoutMs: options.timeout })
-    const held = shards[shard]
+    const status = await client.status({ timeoutMs: options.timeout })
+    // Ranges that were merged leave gaps in the numbers.
+    const held = status.shards.find((each) => each.shard === shard)
     if (held === undefined) {
-      throw new CommandEnd('usage', `there is no shard ${shard}; the last is ${shards.length - 1}`)
+      const last = Math.max(...status.shards.map((each) => each.shard))
+      throw new CommandEnd('usage', `there is no shard ${shard}; the last is ${last}`)
     }
-    if (!held.voters.includes(to)) {
+    const voters = votersOf(held)
+    if (!voters.includes(to)) {
       throw new CommandEnd(
         'usage',
-        `${to} is not a voter of shard ${shard}; ${held.voters.join(', ')} are`,
+        `${to} is not a voter of shard ${shard}; ${voters.join(', ')} are`,
       )
     }
+    const missing = missingQuorums(status, [held])
+    if (missing !== undefined) throw new CommandEnd('unavailable', missing)
     await client.admin.transferLeader(shard, to, { timeoutMs: options.timeout })
     printResult(options, { shard, from: held.leader, to }, () => `${to} leads shard ${shard}`)
   })

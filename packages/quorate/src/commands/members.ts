@@ -1,21 +1,17 @@
 // members and drain: which hosts there are, and how they come into service and out of it.
 import type { Command } from 'commander'
 import type { KvClient } from '@quorate/kv'
+import { shardList } from '../cluster/availability.ts'
 import { clientAddresses, removeFromClusterFile } from '../cluster/cluster-file.ts'
 import { answers, tellOfLeaving } from '../cluster/join.ts'
 import type { ClusterOverview } from '../cluster/overview-types.ts'
-import { readOverview, replicasLeft } from '../cluster/overview.ts'
+import { readOverview, shardsLeft } from '../cluster/overview.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
-import { createProgress } from '../output/progress.ts'
 import { counted, printResult, table } from '../output/report.ts'
 import type { ClientOptions } from './options.ts'
 import { credentialsOf, refuseUnknown, withClient, withConnection } from './options.ts'
-
-const LOOK_MS = 500
-
-interface WaitOptions extends ClientOptions {
-  readonly wait?: true
-}
+import type { Pending, WaitOptions } from './wait.ts'
+import { blockedMoves, untilMoved, withWait } from './wait.ts'
 
 /** Adds the commands. */
 export function addMembers(program: Command): void {
@@ -40,21 +36,18 @@ export function addMembers(program: Command): void {
     (host: string, options: ClientOptions) => activate(host, options, true),
   )
   change('leave', 'remove a host that has no replicas left').action(leave)
-  withClient(
+  const replacing = withClient(
     members
       .command('replace')
       .description('move all replicas of a host to another one, started with "node --join"'),
   )
     .argument('<host>', 'the old host')
     .requiredOption('--with <host>', 'the new host')
-    .option('--wait', 'wait until the old host has no replicas left')
-    .action(replace)
-  withClient(
+  withWait(replacing, 'the old host has no replicas left').action(replace)
+  const draining = withClient(
     program.command('drain').description('move all replicas and leaderships away from a host'),
-  )
-    .argument('<host>')
-    .option('--wait', 'wait until it has no replicas left')
-    .action(drain)
+  ).argument('<host>')
+  withWait(draining, 'it has no replicas left').action(drain)
 }
 
 async function list(options: ClientOptions): Promise<void> {
@@ -95,10 +88,6 @@ function textOf(overview: ClusterOverview): string {
 function answersOf({ reachable, suspect }: { reachable: boolean; suspect: boolean }): string {
   if (reachable) return 'yes'
   return suspect ? 'suspect' : 'no'
-}
-
-function shardList(shards: readonly number[]): string {
-  return `${shards.length === 1 ? 'shard' : 'shards'} ${shards.join(', ')}`
 }
 
 async function activate(host: string, options: ClientOptions, known: boolean): Promise<void> {
@@ -188,24 +177,19 @@ async function stuckShards(
 
 /** Prints the remaining replicas of a draining host, and waits for the end with `--wait`. */
 async function tellOfDrain(client: KvClient, host: string, options: WaitOptions): Promise<void> {
-  const progress = createProgress(options.json !== true && options.wait === true)
-  let left = await leftOn(client, host, options)
-  while (options.wait === true && left > 0) {
-    progress.update(() => `${host} has ${counted(left, 'replica')} left`)
-    await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
-    left = await leftOn(client, host, options)
+  const pending = async (): Promise<Pending> => {
+    const shards = shardsLeft(await client.admin.placement({ timeoutMs: options.timeout }), host)
+    return { shards, text: `${host} is being drained, ${counted(shards.length, 'replica')} left` }
   }
-  progress.end()
-  const state = left === 0 ? 'drained' : 'draining'
-  printResult(options, { host, state, replicas: left }, () =>
-    left === 0
-      ? `${host} has no replicas left: "members leave ${host}" removes it`
-      : `${host} is being drained, ${counted(left, 'replica')} left: "members" shows the progress`,
-  )
-}
-
-async function leftOn(client: KvClient, host: string, options: ClientOptions): Promise<number> {
-  return replicasLeft(await client.admin.placement({ timeoutMs: options.timeout }), host)
+  if (options.wait === true) await untilMoved(client, options, pending)
+  const { shards, text } = await pending()
+  const blocked = await blockedMoves(client, shards)
+  const state = shards.length === 0 ? 'drained' : 'draining'
+  printResult(options, { host, state, replicas: shards.length, blocked }, () => {
+    if (state === 'drained')
+      return `${host} has no replicas left: "members leave ${host}" removes it`
+    return blocked === undefined ? `${text}: "members" shows the progress` : `${text}; ${blocked}`
+  })
 }
 
 async function knownHost(client: KvClient, host: string, options: ClientOptions): Promise<void> {

@@ -3,27 +3,24 @@ import type { Command } from 'commander'
 import type { KvClient, ShardMap, PlannedMove, ShardPlacement } from '@quorate/kv'
 import { readOverview } from '../cluster/overview.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
-import { createProgress } from '../output/progress.ts'
 import { printResult, table } from '../output/report.ts'
 import type { ClientOptions } from './options.ts'
 import { integer, refuseUnknown, withClient, withConnection } from './options.ts'
+import type { Pending, WaitOptions } from './wait.ts'
+import { untilMoved, withWait } from './wait.ts'
 
-const LOOK_MS = 500
-
-interface MoveOptions extends ClientOptions {
+interface MoveOptions extends WaitOptions {
   readonly to: string
   readonly from?: string
-  readonly wait?: true
 }
 
 /** Adds the commands. */
 export function addMoves(program: Command): void {
-  withClient(program.command('move').description('move one replica of a shard'))
+  const moving = withClient(program.command('move').description('move one replica of a shard'))
     .argument('<shard>', "the shard's number", integer(0, 1_000_000))
     .requiredOption('--to <host>', 'the host that gets it')
     .option('--from <host>', 'the host that loses it (default: the one with the most replicas)')
-    .option('--wait', 'wait until the move is complete')
-    .action(move)
+  withWait(moving, 'the move is complete').action(move)
   const plan = withClient(
     program
       .command('plan')
@@ -48,7 +45,8 @@ async function move(shard: number, options: MoveOptions): Promise<void> {
     const placement = await client.admin.placement({ timeoutMs: options.timeout })
     const from = checkMove(placement, shard, options)
     await client.admin.move(shard, from, options.to, { timeoutMs: options.timeout })
-    const done = options.wait === true ? await untilMoved(client, shard, options) : false
+    const done = options.wait === true
+    if (done) await untilMoved(client, options, () => pendingMove(client, shard, options))
     printResult(options, { shard, from, to: options.to, done }, () =>
       done
         ? `shard ${shard} has moved from ${from} to ${options.to}`
@@ -106,22 +104,18 @@ function mostLoaded({ shards, hosts }: ShardMap, among: readonly string[]): stri
   return among.toSorted((a, b) => load(b) - load(a))[0] as string
 }
 
-async function untilMoved(client: KvClient, shard: number, options: MoveOptions): Promise<boolean> {
-  const progress = createProgress(options.json !== true)
-  try {
-    for (;;) {
-      const { shards } = await client.admin.placement({ timeoutMs: options.timeout })
-      const held = shards[shard]
-      if (held?.move === undefined) {
-        if (held?.voters.includes(options.to) === true) return true
-        throw new CommandEnd('conflict', `the move of shard ${shard} was abandoned`)
-      }
-      progress.update(() => `shard ${shard} is being moved`)
-      await new Promise((resolve) => setTimeout(resolve, LOOK_MS))
-    }
-  } finally {
-    progress.end()
+async function pendingMove(
+  client: KvClient,
+  shard: number,
+  options: MoveOptions,
+): Promise<Pending> {
+  const { shards } = await client.admin.placement({ timeoutMs: options.timeout })
+  const held = shards[shard]
+  const isMoving = held?.move !== undefined
+  if (!isMoving && held?.voters.includes(options.to) !== true) {
+    throw new CommandEnd('conflict', `the move of shard ${shard} was abandoned`)
   }
+  return { shards: isMoving ? [shard] : [], text: `shard ${shard} is being moved` }
 }
 
 async function show(options: ClientOptions): Promise<void> {

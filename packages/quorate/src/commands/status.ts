@@ -1,23 +1,27 @@
 // status: the state of the cluster, and an exit code for monitors.
 import type { Command } from 'commander'
 import type { KvStatus } from '@quorate/kv'
+import { lacksQuorum, missingQuorums, votersOf } from '../cluster/availability.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
 import { counted, printResult, table } from '../output/report.ts'
 import type { ClientOptions } from './options.ts'
 import { withClient, withConnection } from './options.ts'
+
+/** Hosts log a warning from the same offset on. */
+const CLOCK_OFFSET_MS = 1_000
 
 /** Adds the command. */
 export function addStatus(program: Command): void {
   withClient(
     program
       .command('status')
-      .description('show hosts and shards; exit code 6 if a shard has no leader'),
+      .description('show hosts and shards; exit code 6 if a shard has no leader or no quorum'),
   ).action(async (options: ClientOptions) => {
     const status = await withConnection(options, (client) =>
       client.status({ timeoutMs: options.timeout }),
     )
-    printResult(options, status, () => textOf(status))
-    const missing = missingLeaders(status)
+    printResult(options, status, () => statusText(status))
+    const missing = missingLeaders(status) ?? missingQuorums(status)
     if (missing !== undefined) throw new CommandEnd('unavailable', missing)
   })
 }
@@ -37,31 +41,43 @@ function standing({ reachable, suspect }: KvStatus['hosts'][number]): string {
   return suspect ? 'suspect: does not answer' : 'does not answer'
 }
 
-function textOf(status: KvStatus): string {
+function clockOf({ clockOffsetMs = 0 }: KvStatus['hosts'][number]): string {
+  if (Math.abs(clockOffsetMs) <= CLOCK_OFFSET_MS) return ''
+  const seconds = (Math.abs(clockOffsetMs) / 1_000).toFixed(1)
+  return `clock ${seconds} s ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
+}
+
+/** The status as tables of hosts and shards. */
+export function statusText(status: KvStatus): string {
   const hosts = status.hosts.map((host) => [
     host.id,
     standing(host),
-    `leads ${host.leads}`,
-    counted(host.replicas, 'replica'),
+    ...(host.reachable
+      ? [`leads ${host.leads}`, counted(host.replicas, 'replica'), clockOf(host)]
+      : []),
   ])
   const lacking = status.hosts.every(({ reachable }) => reachable) ? 'none' : 'unknown'
-  const shards = status.shards.map((shard) => [
-    String(shard.shard),
-    shard.leader ?? lacking,
-    String(shard.term),
-    shard.voters.join(' '),
-    String(shard.keys),
-    String(shard.bytes),
-    shard.replicas.map((replica) => `${replica.host}:${replica.appliedIndex}`).join(' '),
-  ])
+  const shards = status.shards.map((shard) => {
+    const known = (figure: number): string => (shard.replicas.length > 0 ? String(figure) : '?')
+    return [
+      String(shard.shard),
+      lacksQuorum(status, shard) ? 'no quorum' : (shard.leader ?? lacking),
+      known(shard.term),
+      votersOf(shard).join(' '),
+      known(shard.keys),
+      known(shard.bytes),
+      shard.replicas.map((replica) => `${replica.host}:${replica.appliedIndex}`).join(' '),
+    ]
+  })
   const short = status.shards.filter(({ underReplicated }) => underReplicated)
   const missing =
     short.length === 0
       ? 'every shard has all of its replicas'
       : `under-replicated: shards ${short.map(({ shard }) => shard).join(', ')}`
   const keys = status.shards.reduce((sum, shard) => sum + shard.keys, 0)
+  const bound = status.shards.some(({ replicas }) => replicas.length === 0) ? 'at least ' : ''
   return [
-    `cluster ${status.cluster}, ${counted(status.shards.length, 'shard')}, ${counted(keys, 'key')}`,
+    `cluster ${status.cluster}, ${counted(status.shards.length, 'shard')}, ${bound}${counted(keys, 'key')}`,
     '',
     table(hosts),
     '',

@@ -1,6 +1,7 @@
 // verify: compares the replicas of every shard, and restores those that differ.
 import type { Command } from 'commander'
-import type { ShardComparison } from '@quorate/kv'
+import type { KvClient, ShardComparison } from '@quorate/kv'
+import { missingQuorums, votersOf } from '../cluster/availability.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
 import { printResult, table } from '../output/report.ts'
 import type { ClientOptions } from './options.ts'
@@ -28,16 +29,38 @@ export function addVerify(program: Command): void {
 }
 
 async function verify(options: VerifyOptions): Promise<void> {
-  const { shard, restore, timeout: timeoutMs } = options
-  const shards = await withConnection(options, (client) =>
-    client.admin.compareReplicas({ shard, restore, timeoutMs }),
-  )
+  const shards = await withConnection(options, (client) => compare(client, options))
   printResult(options, { shards }, () => summary(shards))
   const left = shards.flatMap(({ replicas }) => replicas.map(({ result }) => result))
   if (left.includes('different')) throw new CommandEnd('corrupt', 'replicas differ')
   if (left.includes('unknown')) {
     throw new CommandEnd('unavailable', 'not every replica could be compared')
   }
+}
+
+/** A shard without a quorum would use up the timeout, and keep the shards after it from being compared. */
+async function compare(
+  client: KvClient,
+  options: VerifyOptions,
+): Promise<readonly ShardComparison[]> {
+  const { shard: only, restore, timeout: timeoutMs } = options
+  const status = await client.status({ timeoutMs })
+  const asked = status.shards.filter(({ shard }) => only === undefined || shard === only)
+  if (missingQuorums(status, asked) === undefined) {
+    return client.admin.compareReplicas({ shard: only, restore, timeoutMs })
+  }
+  const found: ShardComparison[] = []
+  for (const held of asked) {
+    const { shard } = held
+    const error = missingQuorums(status, [held])
+    if (error === undefined) {
+      found.push(...(await client.admin.compareReplicas({ shard, restore, timeoutMs })))
+    } else {
+      const replicas = votersOf(held).map((host) => ({ host, result: 'unknown', error }) as const)
+      found.push({ shard, revision: 0, replicas })
+    }
+  }
+  return found
 }
 
 /** Everything that is not as it should be; one line where all is. */
