@@ -73,10 +73,17 @@ describe('sources', () => {
     ['', { QUORATE_SHARDS: 'x' }, /QUORATE_SHARDS cannot be "x"\. It takes an integer from 1/],
     ['', { QUORATE_LEADER_BALANCE: 'no' }, /takes true or false/],
     ['', { QUORATE_CLIENT_PORT: 'tcp://10.0.0.1:7401' }, /enableServiceLinks: false/],
+    ['', { QUORATE_REJOIN: 'true' }, /use the flag --rejoin/],
+    ['rejoin: true', {}, /use the flag --rejoin/],
     ['shards: 0\nmoves: 0\n', {}, /quorate\.yaml:1: shards cannot be 0.*and 1 more/],
   ])('refuse %j and %j', (text, environment, message) =>
     expect(resolved(text, environment)).rejects.toThrow(message),
   )
+
+  it('refuse the name of a cluster that no host starts with', async () => {
+    const options = await resolved('cluster: my orders')
+    expect(() => servedHost(options)).toThrow(/cluster/)
+  })
 
   it('leave variables of others alone, such as those of a service in Kubernetes', async () => {
     const others = { QUORATE_SERVICE_HOST: '10.0.0.1', QUORATE_PORT_7401_TCP_PORT: '7401' }
@@ -133,7 +140,7 @@ describe('a file', () => {
 })
 
 describe('a host that is served', () => {
-  const options = { id: 'a', consensus: 'raft', storage: 'fs' } as NodeOptions
+  const options = { id: 'a', cluster: 'orders', consensus: 'raft', storage: 'fs' } as NodeOptions
 
   it('stands alone without others, and finds its own address among those of all', () => {
     expect(servedHost(options).peers).toEqual({})

@@ -56,6 +56,7 @@ does not name joins the cluster of the others.`,
  */
 export function servedHost(options: NodeOptions): NodeOptions {
   checkId(options.id, 'id')
+  checkId(options.cluster, 'cluster')
   choose(consensusChoices, options.consensus, 'consensus')
   choose(storageChoices, options.storage, 'storage')
   const { id, join, peers = {} } = options

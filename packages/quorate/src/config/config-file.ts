@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { nearestName, QuorateError } from '@quorate/core'
 import type { Document, YAMLMap } from 'yaml'
 import type { Setting } from './settings.ts'
-import { valueFromFile } from './settings.ts'
+import { REJOIN_HINT, valueFromFile } from './settings.ts'
 
 const FILE_BYTES_MAX = 1_048_576
 
@@ -87,6 +87,7 @@ export async function parseConfig(
 /** Why a name is refused, and which one was probably meant. */
 function unknownName(name: string, known: readonly string[]): string {
   const shown = JSON.stringify(name.slice(0, 100))
+  if (name === 'rejoin') return `${shown} ${REJOIN_HINT}`
   const nearest = nearestName(name, known)
   if (nearest !== undefined) return `${shown} is unknown; did you mean "${nearest}"?`
   return `${shown} is unknown; possible names are ${[...known].toSorted().join(', ')}`

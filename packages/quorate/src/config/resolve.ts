@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { nearestName, QuorateError } from '@quorate/core'
 import { problemText, readConfigFile } from './config-file.ts'
 import type { Setting } from './settings.ts'
-import { settingsOf, valueFromVariable, variableOf } from './settings.ts'
+import { REJOIN_HINT, settingsOf, valueFromVariable, variableOf } from './settings.ts'
 
 /** The variable that names the file. */
 const FILE_VARIABLE = 'QUORATE_CONFIG'
@@ -60,6 +60,7 @@ function checkVariables(settings: readonly Setting[], environment: Environment):
   for (const given of Object.keys(environment)) {
     const [, name = ''] = /^QUORATE_(.+)$/.exec(given) ?? []
     if (name.length < MISSPELT_LENGTH_MIN || known.includes(given)) continue
+    if (name === 'REJOIN') throw new QuorateError('INVALID_OPTIONS', `${given} ${REJOIN_HINT}`)
     const nearest = nearestName(
       name,
       known.map((variable) => variable.slice('QUORATE_'.length)),
