@@ -132,12 +132,13 @@ export function checkUserName(name: string): void {
 /**
  * The records that a change replaces.
  *
+ * @param nowMs - a new token replaces those of its user that have expired by then
  * @throws QuorateError `CONFLICT` where it does not apply, or would leave no admin who can sign in;
  * `LIMIT_EXCEEDED`
  */
-export function changeUsers(users: UserTable, change: KvUserChange): UserRecords {
+export function changeUsers(users: UserTable, change: KvUserChange, nowMs = 0): UserRecords {
   if (users.size === 0) checkFirst(change)
-  const records = recordsAfter(users, change)
+  const records = recordsAfter(users, change, nowMs)
   const after = new Map(users)
   for (const [name, record] of records) {
     if (record === null) after.delete(name)
@@ -168,7 +169,7 @@ function checkFirst(change: KvUserChange): void {
   )
 }
 
-function recordsAfter(users: UserTable, change: KvUserChange): UserRecords {
+function recordsAfter(users: UserTable, change: KvUserChange, nowMs: number): UserRecords {
   if (change.type === 'turn-off') return [...users.keys()].map((name) => [name, null])
   if (change.type === 'remove-token') {
     const found = [...users].find(([, { tokens }]) => tokens.some(({ id }) => id === change.token))
@@ -194,8 +195,10 @@ function recordsAfter(users: UserTable, change: KvUserChange): UserRecords {
     case 'grant':
     case 'revoke':
       return [[name, { ...record, grants: grantsAfter(record.grants, change) }]]
-    case 'add-token':
-      return [[name, { ...record, tokens: [...record.tokens, tokenOf(users, change.token)] }]]
+    case 'add-token': {
+      const valid = record.tokens.filter(({ expiresMs }) => expiresMs > nowMs)
+      return [[name, { ...record, tokens: [...valid, tokenOf(users, change.token)] }]]
+    }
   }
 }
 

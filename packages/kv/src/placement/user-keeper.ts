@@ -261,7 +261,7 @@ export class UserKeeper {
       const { replica, machine } = await this.#current(timeoutMs)
       const { version: base, users, orders } = machine.users
       if (orders.includes(operation)) return base
-      const records: UserRecords = changeUsers(new Map(users), change)
+      const records: UserRecords = changeUsers(new Map(users), change, this.#context.store.timeMs())
       if (users.length === 0) {
         const hosts = Object.keys(machine.placement.hosts)
         await Promise.all(hosts.map((host) => this.#askPromise(host)))

@@ -74,7 +74,7 @@ function addTokens(program: Command): void {
     .option('--days <count>', 'how long it is valid', integer(1, 3_650), 90)
     .action(createToken)
   withClient(token.command('revoke').description('end a token'))
-    .argument('<id>', 'as "token list" shows it')
+    .argument('<id>', 'as "token list" shows it; after "--" if it begins with a hyphen')
     .action((id: string, options: ClientOptions) =>
       change(options, { type: 'remove-token', token: id }, `${id} has ended`),
     )

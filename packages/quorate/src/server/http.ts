@@ -82,12 +82,15 @@ class HttpSide {
     if (reads && path === '/livez') return sendJson(response, 200, { alive: true })
     if (reads && path === '/readyz') return sendReadiness(response, monitor.obstacles())
     if (access.callerOf(request) === undefined) throw refused()
+    if (reads && path === '/metrics') {
+      const isAllowed = !signIn.isNeeded || (await signIn.monitorOf(request)) !== undefined
+      return isAllowed ? sendMetrics(response, monitor.metrics()) : sendSignIn(response)
+    }
     const { kv } = this.#context
     // Before a password is looked at: a page of another site must not try any.
-    if (path !== HOSTS_PATH && path !== '/metrics') checkOrigin(request, names)
+    if (path !== HOSTS_PATH) checkOrigin(request, names)
     const caller = signIn.isNeeded ? await signIn.callerOf(request) : undefined
     if (signIn.isNeeded && caller === undefined) return sendSignIn(response)
-    if (reads && path === '/metrics') return sendMetrics(response, monitor.metrics())
     if (path === HOSTS_PATH) {
       checkAdmin(kv.access, caller, 'hosts')
       const change = { directory, access: kv.access, caller }

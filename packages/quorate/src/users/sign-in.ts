@@ -5,12 +5,15 @@ import { readFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import type { TLSSocket } from 'node:tls'
+import { isQuorateError } from '@quorate/core'
 import type { KvAccess, KvCaller, KvSecret } from '@quorate/kv'
 import { PasswordChecks } from './passwords.ts'
 import { isSame, isTokenSecret, tokenParts } from './tokens.ts'
 
 /** Most passwords that are remembered as right, so that each request of HTTP does not cost a new hash. */
 const RIGHT_MAX = 1_000
+/** Most credentials that are remembered for having read the metrics. */
+const MONITORS_MAX = 100
 const RECOVERY_CHARACTERS_MIN = 32
 /** Who has signed in with the file of an operator: no user can have the name. */
 const RECOVERY = 'recovery token'
@@ -38,6 +41,8 @@ export class SignIn {
   readonly #right = new Set<string>()
   /** Checks under way, by the same digests: all connections of a program need one hash. */
   readonly #checking = new Map<string, Promise<boolean>>()
+  /** Who has read the metrics, by the digest of the credentials, the least recent first. */
+  readonly #monitors = new Map<string, KvCaller>()
 
   constructor(context: SignInContext) {
     this.#context = context
@@ -63,6 +68,28 @@ export class SignIn {
     const text = Buffer.from(value, 'base64').toString('utf8')
     const [, user = '', password = ''] = /^([^:]*):(.*)$/s.exec(text) ?? []
     return this.byPassword(user, password, address)
+  }
+
+  /**
+   * As {@link callerOf}, for the metrics. A host without a majority cannot confirm its users, and that is when alerts
+   * need its metrics: it then accepts credentials that have read them before, unless it knows that they have ended.
+   */
+  async monitorOf(request: IncomingMessage): Promise<KvCaller | undefined> {
+    const secure = request.socket as Partial<TLSSocket>
+    const certificate = secure.authorized === true ? secure.getPeerCertificate?.() : undefined
+    const shown = this.#digest(
+      JSON.stringify([request.headers.authorization, certificate?.fingerprint256]),
+    )
+    const caller = await this.callerOf(request).catch((error: unknown) => {
+      const before = this.#monitors.get(shown)
+      if (before === undefined || !isQuorateError(error, 'UNAVAILABLE')) throw error
+      return this.#context.access.isValid(before) ? before : undefined
+    })
+    this.#monitors.delete(shown)
+    if (caller !== undefined) this.#monitors.set(shown, caller)
+    const [oldest] = this.#monitors.keys()
+    if (this.#monitors.size > MONITORS_MAX) this.#monitors.delete(oldest as string)
+    return caller
   }
 
   /** Signs in with a password; a token in its place is one too. */

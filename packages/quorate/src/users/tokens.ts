@@ -10,7 +10,8 @@ const FORM = /^qt\.([A-Za-z0-9_-]{12})\.([A-Za-z0-9_-]{43})$/
 
 /** A new token: its text, which is shown once, and what is stored. */
 export function newToken(lifetimeMs: number): { readonly text: string; readonly token: KvToken } {
-  const id = randomBytes(ID_BYTES).toString('base64url')
+  // `token revoke` would take an id that begins with a hyphen for an option.
+  const id = randomBytes(ID_BYTES).toString('base64url').replace(/^-/, '_')
   const secret = randomBytes(SECRET_BYTES).toString('base64url')
   const createdMs = Date.now()
   const token = { id, hash: digest(secret), createdMs, expiresMs: createdMs + lifetimeMs }

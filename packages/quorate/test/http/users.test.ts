@@ -3,7 +3,8 @@
 import { once } from 'node:events'
 import { request } from 'node:http'
 import type { IncomingMessage } from 'node:http'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { QuorateError } from '@quorate/core'
 import type { KvRight } from '@quorate/kv'
 import { routes } from '../../src/http/api.ts'
 import { hashPassword } from '../../src/users/passwords.ts'
@@ -161,4 +162,39 @@ describe('a client', () => {
     expect(await statusOf('GET', '/livez', {})).toBe(200)
     expect(await statusOf('GET', '/readyz', {})).toBe(200)
   })
+})
+
+it('keeps serving metrics to their reader while the users cannot be confirmed, and nothing else', async () => {
+  const { access, admin } = rig.store.kv
+  const [reader, other] = [newToken(HOUR), newToken(HOUR)]
+  for (const { token } of [reader, other])
+    await admin.changeUsers({ type: 'add-token', name: 'read', token })
+  expect(await statusOf('GET', '/metrics', bearer(reader.text))).toBe(200)
+  const cutOff = vi.spyOn(access, 'tokenOf').mockImplementation(() => {
+    throw new QuorateError('UNAVAILABLE', 'no majority')
+  })
+  try {
+    expect(await statusOf('GET', '/metrics', bearer(reader.text))).toBe(200)
+    expect(await statusOf('GET', '/metrics', bearer(other.text))).toBe(503)
+    expect(await statusOf('GET', '/metrics', {})).toBe(401)
+    expect(await statusOf('GET', '/v1/kv/k/1', bearer(reader.text))).toBe(503)
+    await admin.changeUsers({ type: 'remove-token', token: reader.token.id })
+    expect(await statusOf('GET', '/metrics', bearer(reader.text))).toBe(401)
+  } finally {
+    cutOff.mockRestore()
+  }
+})
+
+it('drops the expired tokens of a user that gets a new one', async () => {
+  const { admin } = rig.store.kv
+  await admin.changeUsers({ type: 'add', name: 'daily' })
+  const made = [HOUR, -HOUR, HOUR].map((lifetimeMs) => newToken(lifetimeMs).token)
+  for (const token of made) await admin.changeUsers({ type: 'add-token', name: 'daily', token })
+  const daily = (await admin.users()).find(({ name }) => name === 'daily')
+  expect(daily?.tokens.map(({ id }) => id)).toEqual([made[0]?.id, made[2]?.id])
+})
+
+it('gives no token an id that looks like an option', () => {
+  const ids = Array.from({ length: 2_000 }, () => newToken(HOUR).token.id)
+  expect(ids.filter((id) => id.startsWith('-'))).toEqual([])
 })
