@@ -93,6 +93,14 @@ describe('output', () => {
       ]),
     ).toBe('a    bb  c\naaa  b')
   })
+  it('logs nothing that controls a terminal', () => {
+    const key = '\u009b2J\u007f\u202e\u2028'
+    let line = ''
+    createLogger('warn', {}, (written) => void (line = written)).warn({ key }, 'audit')
+    expect(line).toMatch(/^[ -~]+\n$/)
+    expect(JSON.parse(line)).toMatchObject({ key })
+  })
+
   it('logs one line of JSON, with errors by code and long texts cut', () => {
     const lines: string[] = []
     const logger = createLogger('info', { host: 'a' }, (line) => void lines.push(line))

@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { connect } from 'node:tls'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { eventually } from '../../../packages/kv/test/support/eventually.ts'
 import { runCommand } from './processes.ts'
 import type { ServedHost, ServedHosts } from './served-hosts.ts'
 import { servedHosts } from './served-hosts.ts'
@@ -118,6 +119,16 @@ describe('a host with certificates', () => {
     process.kill(a.pid, 'SIGHUP')
     while ((await serial()) === before);
     expect(await runCommand('get', 'k', ...asAda())).toMatchObject({ code: 0, out: 'v' })
+  })
+
+  it('does not take the certificate of another host', async () => {
+    const from = a.log().length
+    await bash('cp c.crt a.crt; cp c.key a.key')
+    process.kill(a.pid, 'SIGHUP')
+    const verdict = await eventually(
+      async () => /lacks the alternative name/.exec(a.log().slice(from))?.[0],
+    )
+    expect(verdict).toBe('lacks the alternative name')
   })
 })
 

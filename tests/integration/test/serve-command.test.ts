@@ -47,10 +47,11 @@ shards: 4
 })
 
 it('is a store of its own without other hosts', async () => {
-  const { clientAddress } = await hosts.serve()
+  const { clientAddress, log } = await hosts.serve()
   const connect = ['--connect', clientAddress]
   expect(await runCommand('put', 'k', 'v', ...connect)).toMatchObject({ code: 0 })
   expect(await runCommand('get', 'k', ...connect)).toMatchObject({ code: 0, out: 'v' })
+  expect(log()).not.toContain('rejected')
 })
 
 it('refuses a file with an unknown name, and says which was meant', async () => {

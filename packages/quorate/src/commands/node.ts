@@ -10,6 +10,7 @@ import { CommandEnd } from '../output/exit-codes.ts'
 import { createLogger, logLevels } from '../output/log.ts'
 import { printResult } from '../output/report.ts'
 import { isWebSocketUrl } from '../server/address.ts'
+import type { RunningHost } from '../server/run-host.ts'
 import { runHost } from '../server/run-host.ts'
 import { untilStopped } from '../server/until-stopped.ts'
 import { integer, withOutput } from './options.ts'
@@ -156,25 +157,34 @@ export function addNode(program: Command): void {
 export async function runNode(command: Command, options: NodeOptions): Promise<void> {
   const logger = createLogger(options.log, { host: options.id })
   const stopped = untilStopped()
-  const isGiven = (name: string): boolean =>
-    !['default', undefined].includes(command.getOptionValueSource(name))
-  const settings =
-    options.join === undefined ? await foundingHost(options) : await joiningHost(options, isGiven)
-  const host = await runHost({ ...settings, peerProxy: options.peerProxy }, logger)
-  const { clientAddress, dashboard, redis } = host
-  // A host in a terminal ends with it, unless it has something to read again.
+  // Other commands end with their output; a host outlives its log collector.
+  process.stdout.removeAllListeners('error').on('error', () => {})
+  let host: RunningHost | undefined
+  // A host in a terminal ends with it, unless it has something to read again. The signal can come during a long
+  // start, and systemd does not restart a service that it has ended.
   if (
     command.name() === 'serve' ||
     options.tlsCert !== undefined ||
     options.secretFile !== undefined
   )
-    process.on('SIGHUP', () => void host.reload())
+    process.on('SIGHUP', () => void host?.reload())
+  const isGiven = (name: string): boolean =>
+    !['default', undefined].includes(command.getOptionValueSource(name))
+  const settings =
+    options.join === undefined ? await foundingHost(options) : await joiningHost(options, isGiven)
+  host = await runHost({ ...settings, peerProxy: options.peerProxy }, logger)
+  const { clientAddress, dashboard, redis } = host
+  let hasJoined = options.join === undefined
   try {
-    if (options.join !== undefined) await takePart(host, options)
-  } catch (error) {
-    await host.close({ signal: AbortSignal.timeout(5_000) })
-    throw error
+    // Without a quorum of the shard map, joining takes a minute to fail.
+    hasJoined ||= await Promise.race([
+      takePart(host, options).then(() => true),
+      stopped.then(() => false),
+    ])
+  } finally {
+    if (!hasJoined) await host.close({ signal: AbortSignal.timeout(5_000) })
   }
+  if (!hasJoined) return
   printResult(
     options,
     { id: options.id, clientAddress, dashboard, redis, pid: process.pid },

@@ -2,6 +2,7 @@
 import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { InvalidArgumentError, Option } from 'commander'
+import type { ClientDialer } from '@quorate/core'
 import { isQuorateError, QuorateError } from '@quorate/core'
 import { webSocketDialer } from '@quorate/transport-ws'
 import type { KvClient } from '@quorate/kv'
@@ -92,8 +93,8 @@ export async function withConnection<T>(
   const { authorization, ...tls } = await credentialsOf(options)
   const headers = authorization === undefined ? undefined : { authorization }
   const client = await connect({
-    addresses: options.connect === undefined ? addresses : addresses.flatMap(withPlain),
-    dialer: webSocketDialer({ tls, headers }),
+    addresses,
+    dialer: withPlainPath(webSocketDialer({ tls, headers })),
     timeoutMs: options.timeout,
   }).catch((error: unknown) => {
     if (isQuorateError(error, 'UNAUTHORIZED')) throw notSignedIn(error, authorization)
@@ -121,9 +122,20 @@ function notSignedIn(cause: QuorateError, authorization: string | undefined): Qu
   return new QuorateError('UNAUTHORIZED', `${cause.message}: ${remedy}`, { cause })
 }
 
-/** A store that a program serves itself has its clients at the port, without the path of this command's hosts. */
-function withPlain(address: string): readonly string[] {
-  return address.endsWith('/client') ? [address, address.slice(0, -'client'.length)] : [address]
+/**
+ * A store that a program serves itself has its clients at the port, without the path of this command's hosts. That is
+ * tried second, as hosts log a warning for each request to a wrong path.
+ */
+function withPlainPath(dialer: ClientDialer): ClientDialer {
+  return {
+    dial: (address, ...rest) =>
+      dialer.dial(address, ...rest).catch((error: unknown) => {
+        if (!address.endsWith('/client') || !isQuorateError(error, 'UNAVAILABLE')) throw error
+        return dialer.dial(address.slice(0, -'client'.length), ...rest).catch((second: unknown) => {
+          throw isQuorateError(second, 'UNAVAILABLE') ? error : second
+        })
+      }),
+  }
 }
 
 /** Ends a command with subcommands that was given something else. */

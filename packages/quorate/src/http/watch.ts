@@ -39,10 +39,13 @@ export async function watchKeys({ kv, query, request, response }: Call): Promise
       signal: gone.signal,
       onStart(token) {
         response.writeHead(200, { ...HEADERS, 'content-type': 'text/event-stream' })
-        response.write(event('start', token, {}))
+        // Node sends the headers of an answer without a body only at its end.
+        if (request.method === 'HEAD') response.end()
+        else response.write(event('start', token, {}))
       },
     })
     for await (const change of changes) {
+      if (response.writableEnded) return
       if (!response.write(event(change.type, change.token, changeAsJson(change)))) {
         await drained(response, gone.signal)
       }

@@ -1,5 +1,6 @@
 // The app's log: a line of JSON each on standard error, so that a cluster's output can be searched.
 import type { LogFields, Logger } from '@quorate/core'
+import { jsonLine } from './report.ts'
 
 /** The levels for `--log`, from the quietest. */
 export const logLevels = ['silent', 'error', 'warn', 'info', 'debug'] as const
@@ -19,7 +20,7 @@ export function createLogger(
     (fields: LogFields, message: string): void => {
       if (logLevels.indexOf(name) > logLevels.indexOf(level)) return
       write(
-        `${JSON.stringify({ time: new Date().toISOString(), level: name, ...fixed, ...fields, message }, shorten)}\n`,
+        `${jsonLine({ time: new Date().toISOString(), level: name, ...fixed, ...fields, message }, shorten)}\n`,
       )
     }
   return { error: at('error'), warn: at('warn'), info: at('info'), debug: at('debug') }

@@ -51,8 +51,11 @@ export function shown(bytes: Uint8Array): string {
  * A JSON document on one line, with the same meaning for programs and no control characters for a
  * terminal.
  */
-export function jsonLine(value: unknown): string {
-  return JSON.stringify(value).replaceAll(CONTROLS, escaped)
+export function jsonLine(
+  value: unknown,
+  replacer?: (key: string, value: unknown) => unknown,
+): string {
+  return JSON.stringify(value, replacer).replaceAll(CONTROLS, escaped)
 }
 
 /** Text for a terminal: its lines and tabs as they are, everything else that could control it escaped. */

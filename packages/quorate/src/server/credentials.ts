@@ -111,19 +111,18 @@ export interface FollowedCredentials {
 export function followCredentials(
   files: CredentialFiles,
   first: Credentials,
-  use: (credentials: Credentials) => void,
+  use: (next: Credentials, current: Credentials) => void,
   logger: Logger,
 ): FollowedCredentials {
-  let current = JSON.stringify(first)
+  let current = first
   let reported = ''
   let lane: Promise<void> = Promise.resolve()
   const look = async (): Promise<void> => {
     try {
       const next = await readCredentials(files)
-      const text = JSON.stringify(next)
-      if (text === current) return
-      use(next)
-      current = text
+      if (JSON.stringify(next) === JSON.stringify(current)) return
+      use(next, current)
+      current = next
       reported = ''
       logger.info({}, 'certificates or secrets were replaced')
     } catch (error) {

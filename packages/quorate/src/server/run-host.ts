@@ -16,9 +16,11 @@ import { hostFilePath, presentHosts } from '../cluster/host-table.ts'
 import type { ClientAuth } from './access.ts'
 import { accessRule, clientTls, warnOfOpenHosts } from './access.ts'
 import { isLoopback, isWildcard, urlHost } from './address.ts'
+import { gracefulClose } from './close-http.ts'
 import { createClusterView } from './cluster-view.ts'
 import type { CredentialFiles, Credentials } from './credentials.ts'
 import { followCredentials, readCredentials } from './credentials.ts'
+import { certificateProblems, checkReplacement } from './host-certificate.ts'
 import { hostDirectory } from './host-directory.ts'
 import { createHttp } from './http.ts'
 import { hostMetrics, obstaclesOf } from './monitor.ts'
@@ -104,6 +106,9 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
   const first = await readCredentials(credentials)
   const { tls } = first
   warnIfOpen(settings, first, logger)
+  const named = { cluster: plan.cluster, id }
+  const problems = tls === undefined ? [] : certificateProblems(tls, named)
+  if (problems.length > 0) logger.warn({ problems }, 'other hosts will refuse this certificate')
   const directory = join(settings.data, id)
   if (lock === false) logger.warn({ directory }, UNLOCKED)
   const forRedis =
@@ -163,9 +168,7 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
       { kv, directory: hosts, access, signIn, names, monitor, view },
       tls && clientTls(tls, clientAuth),
     )
-    open.push({
-      close: () => new Promise((resolve) => http.close(() => resolve()).closeAllConnections()),
-    })
+    open.push(gracefulClose(http))
     const port = await listen(http, settings.clientPort, bind)
     const users = connectionUsers(signIn, (request) => access.callerOf(request) !== undefined)
     const { authenticate, callerOf } = users
@@ -184,7 +187,8 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
     const followed = followCredentials(
       credentials,
       first,
-      (next) => {
+      (next, current) => {
+        if (current.tls && next.tls) checkReplacement(current.tls, next.tls, named)
         transport.reload(next)
         if (next.tls !== undefined && 'setSecureContext' in http)
           http.setSecureContext(clientTls(next.tls, clientAuth))

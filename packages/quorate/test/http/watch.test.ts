@@ -74,3 +74,8 @@ it('shows changes under a prefix, and goes on after the last one that was seen',
     { event: 'put', data: { key: '{w}/2', value: { base64: '/w==' } } },
   ])
 })
+
+it('answers HEAD with the headers alone', async () => {
+  const { status, headers } = await rig.ask('HEAD', '/v1/watch')
+  expect([status, headers['content-type']]).toEqual([200, 'text/event-stream'])
+})
