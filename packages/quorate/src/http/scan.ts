@@ -50,10 +50,11 @@ function rangeOf(query: Query): Pick<ScanOptions, 'start' | 'end' | 'reverse'> {
   }
   const reverse = query.flag('reverse')
   const after = query.text('after')
-  if (after !== undefined) {
+  if (after !== undefined && after !== '') {
     const last = Uint8Array.from(Buffer.from(after, 'base64url'))
-    if (reverse) end = last
-    else start = Uint8Array.of(...last, 0)
+    // It narrows the range, and never widens it. An empty end is none.
+    if (reverse && last.length > 0 && (!end?.length || Buffer.compare(last, end) < 0)) end = last
+    if (!reverse && (!start || Buffer.compare(last, start) >= 0)) start = Uint8Array.of(...last, 0)
   }
   return {
     ...(start === undefined || start.length === 0 ? {} : { start }),

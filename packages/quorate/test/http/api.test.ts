@@ -195,3 +195,12 @@ it.each<[string, string, Record<string, string>, string, number, RegExp]>([
   })
   expect(answer.status).toBe(status)
 })
+
+it.each(['after=', 'after=&reverse', 'after=YQ', 'after=eg&reverse'])(
+  'stays within the prefix with %s',
+  async (query) => {
+    for (const key of ['page/a', 'page/b', 'page/c']) await rig.store.kv.put(key, 'v')
+    const answer = await rig.ask('GET', `/v1/kv?prefix=page/b&keysOnly&${query}`)
+    expect(answer.json()).toEqual({ entries: [{ key: 'page/b' }] })
+  },
+)
