@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile, writeFile } from 'node:fs/promises'
 import { request } from 'node:https'
+import { connect as connectTcp } from 'node:net'
 import { join } from 'node:path'
 import { connect as connectTls } from 'node:tls'
 import { promisify } from 'node:util'
@@ -181,4 +182,19 @@ it('fails no request while everything is replaced and restarted', async () => {
   const logs = running.map((host) => host.log()).join('')
   expect(logs).toMatch(/"clientAddress":"wss:.*"message":"this host accepts clients"/)
   expect(logs).toMatch(/"leader":"[abc]","term":\d+,.*"message":"a shard has a leader"/)
+})
+
+it('stops a host although connections to all of its ports never begin their handshake', async () => {
+  const idle = [0, 3, 6].map((at) => connectTcp(ports[at] as number, '127.0.0.1'))
+  await Promise.all(
+    idle.map((socket) =>
+      once(
+        socket.on('error', () => {}),
+        'connect',
+      ),
+    ),
+  )
+  expect(await statusOf('/livez', await tlsOf('ada'))).toBe(200)
+  await running[0]?.stop()
+  for (const socket of idle) socket.destroy()
 })

@@ -182,7 +182,7 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
       stopped.then(() => false),
     ])
   } finally {
-    if (!hasJoined) await host.close({ signal: AbortSignal.timeout(5_000) })
+    if (!hasJoined) await closeHost(host)
   }
   if (!hasJoined) return
   printResult(
@@ -193,11 +193,20 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
   )
   process.send?.({ type: 'ready', clientAddress, dashboard })
   const failure = await Promise.race([stopped, host.diskFailed])
-  const closing = host.close({ signal: AbortSignal.timeout(5_000) })
+  const closing = closeHost(host)
   if (failure === undefined) return closing
   // What fails now fails for the same reason.
   await closing.catch(() => undefined)
   throw failure
+}
+
+/** Once the storage is closed, a socket that is still open must not keep the process. */
+async function closeHost(host: RunningHost): Promise<void> {
+  try {
+    await host.close({ signal: AbortSignal.timeout(5_000) })
+  } finally {
+    setTimeout(() => process.exit(), 1_000).unref()
+  }
 }
 
 /** Parses `b=ws://…,c=ws://…`. */

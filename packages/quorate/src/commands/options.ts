@@ -98,6 +98,7 @@ export async function withConnection<T>(
     timeoutMs: options.timeout,
   }).catch((error: unknown) => {
     if (isQuorateError(error, 'UNAUTHORIZED')) throw notSignedIn(error, authorization)
+    if (isTurnedAway(error)) throw turnedAway(error as Error)
     if (options.connect !== undefined || exitOf(error) !== 'unavailable') throw error
     // The file outlives the cluster that has written it.
     throw new QuorateError(
@@ -111,6 +112,17 @@ export async function withConnection<T>(
   } finally {
     await client.close()
   }
+}
+
+/** Whether a host runs, but accepts no client at present. */
+function isTurnedAway(error: unknown): boolean {
+  return isQuorateError(error, 'UNAVAILABLE') && error.message.includes('status 503')
+}
+
+function turnedAway(cause: Error): QuorateError {
+  const why =
+    'the host has too many clients, or no quorum to confirm its users; see its /readyz and its log'
+  return new QuorateError('UNAVAILABLE', `${cause.message}: ${why}`, { cause })
 }
 
 /** The status alone does not say what to do. */
@@ -131,6 +143,7 @@ function withPlainPath(dialer: ClientDialer): ClientDialer {
     dial: (address, ...rest) =>
       dialer.dial(address, ...rest).catch((error: unknown) => {
         if (!address.endsWith('/client') || !isQuorateError(error, 'UNAVAILABLE')) throw error
+        if (isTurnedAway(error)) throw error
         return dialer.dial(address.slice(0, -'client'.length), ...rest).catch((second: unknown) => {
           throw isQuorateError(second, 'UNAVAILABLE') ? error : second
         })
