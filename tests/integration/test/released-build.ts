@@ -11,16 +11,21 @@ import { promisify } from 'node:util'
 import type { Plugin } from 'esbuild'
 import { build } from 'esbuild'
 
-/** The commit that counts as released. */
-export const RELEASED_COMMIT = 'a98b7fd4dbb20f1ca77a3f28c8e579413b2b3355'
+/** The commits that count as released, the oldest first. */
+export const RELEASED_COMMITS = [
+  'a98b7fd4dbb20f1ca77a3f28c8e579413b2b3355',
+  '7ee736471f99db6fe855dd928efbd443f5a2cba5',
+] as const
+/** Where releases have their command. */
+const COMMANDS = ['packages/quorate/src/cli.ts', 'apps/playground/src/cli.ts']
 
 const run = promisify(execFile)
 const root = fileURLToPath(new URL('../../../', import.meta.url))
 const cache = fileURLToPath(new URL('../node_modules/.cache/released/', import.meta.url))
 
-/** Whether this copy of the repository has the released commit; a shallow clone may not. */
+/** Whether this copy of the repository has the released commits; a shallow clone may not. */
 export async function hasRelease(): Promise<boolean> {
-  return run('git', ['cat-file', '-e', `${RELEASED_COMMIT}^{commit}`], { cwd: root }).then(
+  return run('git', ['cat-file', '-e', `${RELEASED_COMMITS[0]}^{commit}`], { cwd: root }).then(
     () => true,
     () => false,
   )
@@ -34,10 +39,10 @@ export interface Release {
   readonly client: string
 }
 
-/** Builds the release, once for each text of this file. */
-export async function buildRelease(): Promise<Release> {
+/** Builds a release, once for each text of this file. */
+export async function buildRelease(commit: string): Promise<Release> {
   const recipe = readFileSync(fileURLToPath(import.meta.url))
-  const key = createHash('sha256').update(recipe).digest('hex').slice(0, 12)
+  const key = createHash('sha256').update(recipe).update(commit).digest('hex').slice(0, 12)
   const folder = join(cache, key)
   const release = { cli: join(folder, 'cli.js'), client: join(folder, 'client.js') }
   if (existsSync(folder)) return release
@@ -45,7 +50,7 @@ export async function buildRelease(): Promise<Release> {
   const sources = await mkdtemp(join(cache, 'sources-'))
   try {
     const archive = join(sources, 'archive.tar')
-    await run('git', ['archive', '-o', archive, RELEASED_COMMIT, 'packages', 'apps'], { cwd: root })
+    await run('git', ['archive', '-o', archive, commit, 'packages', 'apps'], { cwd: root })
     await run('tar', ['-xf', archive, '-C', sources])
     const client = join(sources, 'client.ts')
     await writeFile(
@@ -53,8 +58,11 @@ export async function buildRelease(): Promise<Release> {
       "export { connect } from '@quorate/kv'\nexport { webSocketDialer } from '@quorate/transport-ws'\n",
     )
     const unfinished = join(sources, 'built')
+    const cli = COMMANDS.map((path) => join(sources, path)).find((path) =>
+      existsSync(path),
+    ) as string
     await build({
-      entryPoints: { cli: join(sources, 'apps/playground/src/cli.ts'), client },
+      entryPoints: { cli, client },
       outdir: unfinished,
       bundle: true,
       platform: 'node',

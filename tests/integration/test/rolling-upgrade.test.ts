@@ -5,16 +5,17 @@ import type { KvClient } from '@quorate/kv'
 import type { ProcessCluster } from './processes.ts'
 import { CLI, processCluster } from './processes.ts'
 import type { Release } from './released-build.ts'
-import { buildRelease, hasRelease, RELEASED_COMMIT } from './released-build.ts'
+import { buildRelease, hasRelease, RELEASED_COMMITS } from './released-build.ts'
 
 const IDS = ['a', 'b', 'c']
 /** Requests of each client that have to be answered in every mix of versions. */
 const PHASE_REQUESTS = 200
 const WORKERS = 4
+const [FIRST, SECOND] = RELEASED_COMMITS
 
 const released = await hasRelease()
 // Without the released commit there is nothing to upgrade from: a shallow clone has only the newest.
-if (!released) console.warn(`skipped: this clone lacks ${RELEASED_COMMIT}; git fetch --unshallow`)
+if (!released) console.warn(`skipped: this clone lacks ${FIRST}; git fetch --unshallow`)
 
 /** Writes keys and reads each back, in several loops, until it is told to stop. */
 class Load {
@@ -106,6 +107,7 @@ async function upgradeUnderLoad(consensus: string, release: Release): Promise<re
       await phase(`${id} upgraded`)
     }
     const acknowledged = await Promise.all(loads.map((load) => load.stop()))
+    counts['in all, with stops and starts'] = loads.map(({ answered }) => answered).join(' + ')
     console.log(`${consensus}, requests of a released and of a new client:`, counts)
     const client = await cluster.client()
     for (const [key, value] of acknowledged.flatMap((each) => [...each])) {
@@ -119,10 +121,14 @@ async function upgradeUnderLoad(consensus: string, release: Release): Promise<re
 }
 
 describe.skipIf(!released)('a cluster that is upgraded host by host', () => {
-  it.each(['raft', 'paxos'])(
-    'answers every request of clients of both versions (%s)',
-    async (consensus) => {
-      expect(await upgradeUnderLoad(consensus, await buildRelease())).toEqual([])
+  it.each([
+    ['raft', FIRST],
+    ['paxos', FIRST],
+    ['raft', SECOND],
+  ])(
+    'answers every request of clients of both versions (%s, from %s)',
+    async (consensus, commit) => {
+      expect(await upgradeUnderLoad(consensus, await buildRelease(commit))).toEqual([])
     },
   )
 })

@@ -17,7 +17,7 @@ const DURATION_MS = 10_000
 /** No lifetime is wrong by more, whatever one clock says. */
 const BOUND_MS = 1_000
 const YEAR_MS = 365 * 24 * 3_600_000
-const LEVELS: readonly Consistency[] = ['linearizable', 'linearizable', 'follower', 'local']
+const LEVELS: readonly Consistency[] = ['linearizable', 'lease', 'follower', 'local']
 
 /** What came of a schedule. */
 export interface LifetimesResult {

@@ -18,6 +18,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: unit, name: 'clocks that are right' }],
   },
   {
+    id: 'kv-time-wall-clock-followed',
+    file: `${time}/cluster-time.ts`,
+    find: 'this.#context.host.clock.now() + (this.#offset as number)',
+    replace: 'this.#context.host.clock.wallNow()',
+    breaks: 'A wall clock that is wrong or steps ends no key and no session.',
+    killedBy: ['tests/integration/test/sim-kv-clocks.test.ts'],
+  },
+  {
     id: 'kv-time-suspended-unnoticed',
     file: `${time}/cluster-time.ts`,
     find: 'if (this.#hasParted(this.#wallOffset) && this.#hasParted(this.#wallOffset)) {',

@@ -15,6 +15,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/quorate/test/host-directory.test.ts'],
   },
   {
+    id: 'quorate-half-is-a-quorum',
+    file: `${src}/cluster/availability.ts`,
+    find: 'length * 2 >= votersOf',
+    replace: 'length * 2 > votersOf',
+    breaks: 'A shard of which half the voters answer is reported as unavailable.',
+    killedBy: [{ file: 'packages/quorate/test/cluster.test.ts', name: 'majority of its voters' }],
+  },
+  {
     id: 'quorate-file-over-environment',
     file: `${src}/config/resolve.ts`,
     find: "if (text !== undefined && text !== '') {",

@@ -55,7 +55,10 @@ export const mutants: readonly Mutant[] = [
     find: '(asks ? SLOW_TIMEOUTS : 1)',
     replace: '1',
     breaks: 'A follower behind a slow line gets its entries from one leader, and catches up.',
-    killedBy: [{ file: `${tests}/scenarios.test.ts`, name: 'entries take long' }],
+    killedBy: [
+      { file: `${tests}/scenarios.test.ts`, name: 'entries take long' },
+      'tests/integration/test/sim-slow-links.test.ts',
+    ],
   },
   {
     id: 'raft-faults-witness-forgotten',
