@@ -159,7 +159,7 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
   const stopped = untilStopped()
   // Other commands end with their output; a host outlives its log collector.
   process.stdout.removeAllListeners('error').on('error', () => {})
-  let host: RunningHost | undefined
+  let reload = (): void => {}
   // A host in a terminal ends with it, unless it has something to read again. The signal can come during a long
   // start, and systemd does not restart a service that it has ended.
   if (
@@ -167,12 +167,13 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
     options.tlsCert !== undefined ||
     options.secretFile !== undefined
   )
-    process.on('SIGHUP', () => void host?.reload())
+    process.on('SIGHUP', () => reload())
   const isGiven = (name: string): boolean =>
     !['default', undefined].includes(command.getOptionValueSource(name))
   const settings =
     options.join === undefined ? await foundingHost(options) : await joiningHost(options, isGiven)
-  host = await runHost({ ...settings, peerProxy: options.peerProxy }, logger)
+  const host = await runHost({ ...settings, peerProxy: options.peerProxy }, logger)
+  reload = () => void host.reload()
   const { clientAddress, dashboard, redis } = host
   let hasJoined = options.join === undefined
   try {
