@@ -71,7 +71,7 @@ async function pidOf(id: string): Promise<number> {
 beforeAll(async () => {
   data = await mkdtemp(join(tmpdir(), 'quorate-demo-'))
   // Three hosts take two ports each.
-  port = await freePort([1, 2, 100, 101, 102])
+  port = await freePort([1, 2, 99, 100, 101, 102])
 })
 afterEach(async () => {
   await running?.stop()
@@ -103,6 +103,27 @@ describe('the demo', () => {
     expect(await demo.stop()).toBe(0)
   })
 
+  it('keeps its dashboard at one address, whichever host is paused or killed', async () => {
+    const demo = await startDemo()
+    const [, origin = ''] = await demo.until(/dashboard +(\S+)/)
+    const put = async (from: string): Promise<number> => {
+      const sent = { method: 'PUT', body: 'v', headers: { origin: from } }
+      return (await fetch(`${origin}/v1/kv/k?timeoutMs=60000`, sent)).status
+    }
+    expect([await put(origin), await put('http://other.example')]).toEqual([200, 403])
+    const page = async (): Promise<string> => (await fetch(origin)).text()
+    const pids = await Promise.all(['a', 'b', 'c'].map(pidOf))
+    for (const pid of pids) {
+      process.kill(pid, 'SIGSTOP')
+      expect(await page()).toContain('<title>Quorate</title>')
+      process.kill(pid, 'SIGCONT')
+    }
+    // One of these two has served the last page.
+    for (const pid of pids.slice(0, 2)) process.kill(pid, 'SIGKILL')
+    expect(await page()).toContain('<title>Quorate</title>')
+    expect(await demo.stop()).toBe(0)
+  })
+
   it('begins anew where nothing was kept, and says so', async () => {
     const demo = await startDemo('--shards', '3')
     expect(demo.output()).toMatch(/--shards 2 .*--storage memory kept no data: this is a new one/)
@@ -119,10 +140,10 @@ describe('the demo', () => {
     async (bind, host) => {
       const demo = await startDemo('--bind', bind as string)
       await demo.until(
-        new RegExp(`dashboard +http://${host?.replaceAll(/[[\]]/g, '\\$&')}:${port}`),
+        new RegExp(`dashboard +http://${host?.replaceAll(/[[\]]/g, '\\$&')}:${port + 99}`),
       )
       expect(await runCommand('put', 'x', 'y', '--data', data)).toMatchObject({ code: 0 })
-      expect((await fetch(`http://${host}:${port}/api/cluster`)).status).toBe(200)
+      expect((await fetch(`http://${host}:${port + 99}/api/cluster`)).status).toBe(200)
       expect(await demo.stop()).toBe(0)
     },
   )

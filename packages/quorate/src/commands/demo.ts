@@ -7,6 +7,8 @@ import { choose, consensusChoices, storageChoices } from '../choices.ts'
 import type { ClusterFile } from '../cluster/cluster-file.ts'
 import { DEFAULT_DATA, readClusterFile, writeClusterFile } from '../cluster/cluster-file.ts'
 import type { ClusterOptions } from '../cluster/host-options.ts'
+import type { DashboardProxy } from '../cluster/dashboard-proxy.ts'
+import { dashboardProxy } from '../cluster/dashboard-proxy.ts'
 import { serveDemo } from '../cluster/demo-control.ts'
 import { checkPorts, planHosts, startLocalCluster } from '../cluster/local-cluster.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
@@ -14,6 +16,9 @@ import { counted, printResult } from '../output/report.ts'
 import { untilStopped } from '../server/until-stopped.ts'
 import { withCluster } from './node.ts'
 import { integer } from './options.ts'
+
+/** Between the ports for clients and those for hosts. */
+const DASHBOARD_OFFSET = 99
 
 interface DemoOptions extends ClusterOptions {
   readonly nodes: number
@@ -28,7 +33,7 @@ export function addDemo(program: Command): void {
     .option('--nodes <count>', 'hosts', integer(1, 26), 3)
     .option(
       '--port <port>',
-      'the first client port; connections between hosts use ports 100 above',
+      'the first client port; the dashboard is 99 above, and ports for hosts 100 above',
       integer(1_024, 65_000),
       7_401,
     )
@@ -53,6 +58,7 @@ export function addDemo(program: Command): void {
         report,
       )
       let control: Awaited<ReturnType<typeof serveDemo>> | undefined
+      let proxy: DashboardProxy | undefined
       try {
         await writeClusterFile(options.data, {
           cluster: options.cluster,
@@ -66,12 +72,15 @@ export function addDemo(program: Command): void {
           report(`quorate kill, restart, pause and resume cannot be used: ${String(error)}`)
           return undefined
         })
-        const dashboard = cluster.ready[0]?.dashboard ?? ''
+        const origins = cluster.ready.map((host) => host.dashboard)
+        proxy = await dashboardProxy(origins, options.port + DASHBOARD_OFFSET, options.bind)
+        const dashboard = proxy.origin
         printResult(options, { dashboard, data: options.data, hosts: cluster.ready }, () =>
           introduction(options, dashboard),
         )
         await stopped
       } finally {
+        await proxy?.close()
         await control?.close()
         await cluster.stop()
       }
