@@ -1,45 +1,49 @@
 // Certificates that an operator can put in place by mistake.
-import { beforeAll, expect, it } from 'vitest'
-import type { Authority, Claims } from '../../transport-ws/test/certificates.ts'
-import { authority } from '../../transport-ws/test/certificates.ts'
+import { execFileSync } from 'node:child_process'
+import { afterEach, expect, it, vi } from 'vitest'
 import type { Certificates } from '../src/server/credentials.ts'
 import { certificateProblems, checkReplacement } from '../src/server/host-certificate.ts'
 
 const HOST = { cluster: 'orders', id: 'a' }
-const uri = 'quorate://orders/a'
-let ours: Authority
-let good: Certificates
+const OWN = 'URI:quorate://orders/a'
+const DAY_MS = 86_400_000
 
-const issued = async (claims: Claims): Promise<Certificates> => ({
-  ...(await ours.issue(claims)),
-  ca: ours.cert,
+/** A certificate for one day that is its own authority. */
+function issued(names: string, usages = 'serverAuth,clientAuth'): Certificates {
+  const request = 'req -x509 -newkey ed25519 -nodes -days 1 -subj /CN=host -keyout -'
+  const args = `${request} -addext subjectAltName=${names} -addext extendedKeyUsage=${usages}`
+  const cert = execFileSync('openssl', args.split(' '), { encoding: 'utf8', stdio: 'pipe' })
+  return { cert, key: cert, ca: cert }
+}
+
+afterEach(() => void vi.restoreAllMocks())
+
+it.each([
+  ['URI:quorate://orders/b,DNS:a', undefined, `lacks the alternative name ${OWN}`],
+  [OWN, 'serverAuth', 'both key usages'],
+])('one for %s with usage %s replaces no good one', (names, usages, message) => {
+  expect(() => checkReplacement(issued(OWN), issued(names, usages), HOST)).toThrow(message)
 })
 
-beforeAll(async () => {
-  ours = await authority('ours')
-  good = await issued({ uri })
+it.each([
+  [2, 'expired on'],
+  [-1, 'not valid before'],
+])('is not valid on day %i', (days, message) => {
+  const tls = issued(OWN)
+  const thenMs = Date.now() + days * DAY_MS
+  vi.spyOn(Date, 'now').mockReturnValue(thenMs)
+  expect(certificateProblems(tls, HOST)).toEqual([expect.stringContaining(message)])
 })
 
-it.each<[Claims, RegExp]>([
-  [{ uri: 'quorate://orders/b', dns: 'a' }, /lacks the alternative name URI:quorate:\/\/orders\/a/],
-  [{ uri, fromDays: -2, toDays: -1 }, /expired on/],
-  [{ uri, fromDays: 1 }, /not valid before/],
-  [{ uri, usage: 'server' }, /both key usages/],
-])('%j replaces no good one', async (claims, message) => {
-  const next = await issued(claims)
-  expect(() => checkReplacement(good, next, HOST)).toThrow(message)
-})
-
-it('needs its authority, complete, among any others', async () => {
-  const { cert: other } = await authority('ours')
-  for (const ca of [other, ours.cert.slice(0, 200)]) {
+it('needs its authority, complete, among any others', () => {
+  const [good, other] = [issued(OWN), issued(OWN)]
+  for (const ca of [other.ca, good.ca.slice(0, -100)]) {
     expect(() => checkReplacement(good, { ...good, ca }, HOST)).toThrow(/tls-ca lacks/)
   }
-  expect(certificateProblems({ ...good, ca: `${other}\n${ours.cert}` }, HOST)).toEqual([])
+  expect(certificateProblems({ ...good, ca: other.ca + good.ca }, HOST)).toEqual([])
 })
 
-it('may name its host by DNS, and keep a problem that the current one has', async () => {
-  expect(certificateProblems(await issued({ dns: 'a' }), HOST)).toEqual([])
-  const [current, next] = [await issued({ dns: 'shop' }), await issued({ dns: 'shop' })]
-  expect(() => checkReplacement(current, next, HOST)).not.toThrow()
+it('may name its host by DNS, and keep a problem that the current one has', () => {
+  expect(certificateProblems(issued('DNS:a'), HOST)).toEqual([])
+  expect(() => checkReplacement(issued('DNS:shop'), issued('DNS:shop'), HOST)).not.toThrow()
 })

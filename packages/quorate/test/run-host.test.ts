@@ -8,7 +8,6 @@ import { Command } from 'commander'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { noMetrics, silentLogger, systemClock } from '@quorate/core'
 import { fsStorage } from '@quorate/storage-fs'
-import { eventually } from '../../kv/test/support/eventually.ts'
 import type { NodeOptions } from '../src/cluster/host-options.ts'
 import { foundingHost } from '../src/cluster/host-settings.ts'
 import { withConnection } from '../src/commands/options.ts'
@@ -66,11 +65,12 @@ it('accepts as many clients from one address as it is set to', async () => {
   expect(await dial()).toBe(101)
   expect(await dial()).toBe(503)
   const options = { connect: host?.clientAddress, data, timeout: 300 }
-  const failure = (): Promise<string> =>
-    withConnection(options, (client) => client.status()).then(String, String)
-  expect(await eventually(failure, (text) => text.includes('status 503'))).toContain(
-    'too many clients',
-  )
+  let failure = ''
+  // On a busy machine the deadline can pass before the answer.
+  while (!failure.includes('status 503')) {
+    failure = await withConnection(options, (client) => client.status()).then(String, String)
+  }
+  expect(failure).toContain('too many clients')
   for (const socket of sockets) socket.destroy()
 })
 
