@@ -11,7 +11,7 @@ export function differingReplicas(store: Store): Counter {
     counters.get(store) ??
     store.host.metrics.counter(
       'kv_replicas_differing_total',
-      'replicas whose state was not that of most replicas of their shard',
+      'replicas whose state differed from the majority of their shard',
       { store: store.name },
     )
   counters.set(store, counter)

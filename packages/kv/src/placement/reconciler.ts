@@ -177,7 +177,10 @@ export class Reconciler implements Administration {
           const members = new Set([...this.mapRoute.members, ...found.filter(isId)])
           this.mapRoute.members = [...members].sort(compareIds)
         } catch (error) {
-          store.host.logger.debug({ host, error }, 'a host does not say where the map is')
+          store.host.logger.debug(
+            { host, error },
+            'a host did not report the hosts of the shard map',
+          )
         }
       }),
     )
@@ -192,7 +195,10 @@ export class Reconciler implements Administration {
         if (!this.#closed && !stays) await this.#context.holdMap(hold)
       } catch (error) {
         this.#clearing = false
-        this.#context.store.host.logger.warn({ error }, 'the map is not held as it should be yet')
+        this.#context.store.host.logger.warn(
+          { error },
+          'the replica of the shard map is not reconciled yet',
+        )
       }
     })
   }
@@ -375,7 +381,7 @@ export class Reconciler implements Administration {
       } catch (error) {
         const isWanted = this.#wants(shard)
         ;(isWanted ? this.#unopened : this.#undropped).add(shard)
-        store.host.logger.warn({ shard, error }, 'a replica is not as the map wants it yet')
+        store.host.logger.warn({ shard, error }, 'a replica does not match the shard map yet')
       }
     }
   }
@@ -450,7 +456,7 @@ export class Reconciler implements Administration {
       }
     } catch (error) {
       this.#clearing = false
-      store.host.logger.debug({ error }, 'what is left of replicas elsewhere is not dropped yet')
+      store.host.logger.debug({ error }, 'orphaned replicas are not dropped yet')
     }
   }
 
@@ -459,7 +465,10 @@ export class Reconciler implements Administration {
       if (!this.#closed && !this.#isMapHost(this.#placement)) await this.#context.dropMap()
     } catch (error) {
       this.#clearing = false
-      this.#context.store.host.logger.debug({ error }, 'what is left of the map is not dropped yet')
+      this.#context.store.host.logger.debug(
+        { error },
+        'the orphaned replica of the shard map is not dropped yet',
+      )
     }
   }
 

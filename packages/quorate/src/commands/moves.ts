@@ -18,8 +18,8 @@ interface MoveOptions extends WaitOptions {
 export function addMoves(program: Command): void {
   const moving = withClient(program.command('move').description('move one replica of a shard'))
     .argument('<shard>', "the shard's number", integer(0, 1_000_000))
-    .requiredOption('--to <host>', 'the host that gets it')
-    .option('--from <host>', 'the host that loses it (default: the one with the most replicas)')
+    .requiredOption('--to <host>', 'the target host')
+    .option('--from <host>', 'the source host (default: the one with the most replicas)')
   withWait(moving, 'the move is complete').action(move)
   const plan = withClient(
     program

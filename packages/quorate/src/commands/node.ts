@@ -25,7 +25,12 @@ export function withCluster(command: Command): Command {
       'raft',
     )
     .option('--storage <name>', `the storage: ${Object.keys(storageChoices).join(', ')}`, 'fs')
-    .option('--shards <count>', 'shards of the store; fixed for its life', integer(1, 4_096), 16)
+    .option(
+      '--shards <count>',
+      'number of shards; fixed when the store is created',
+      integer(1, 4_096),
+      16,
+    )
     .option('--replicas <count>', 'replicas of each shard', integer(1, 31), 3)
     .option('--data <directory>', 'the data directory', DEFAULT_DATA)
     .option('--bind <address>', 'the address that ports are bound to', '127.0.0.1')
@@ -47,13 +52,13 @@ export function withCluster(command: Command): Command {
       integer(0, 2 ** 31 - 1),
       300_000,
     )
-    .option('--moves <count>', 'most replicas that move at a time', integer(1, 64), 4)
+    .option('--moves <count>', 'maximum number of concurrent replica moves', integer(1, 64), 4)
     .option(
       '--move-rate <bytes>',
-      'most bytes per second that all moves copy together (default: no limit)',
+      'maximum bytes per second of all moves together (default: no limit)',
       integer(1, Number.MAX_SAFE_INTEGER),
     )
-    .option('--no-leader-balance', 'leave leaders where elections have put them')
+    .option('--no-leader-balance', 'do not balance leaders across hosts')
     .addOption(
       new Option(
         '--on-damage <policy>',
@@ -61,7 +66,7 @@ export function withCluster(command: Command): Command {
       ).choices(['halt', 'repair']),
     )
     .addOption(
-      new Option('--log <level>', 'the least level that is logged to standard error')
+      new Option('--log <level>', 'the minimum level that is logged to standard error')
         .choices([...logLevels])
         .default('warn'),
     )
@@ -86,11 +91,11 @@ export function withHost(command: Command): Command {
     .option('--rejoin', 'this host has lost its data: do not vote until a leader has readmitted it')
     .option('--tls-cert <file>', "this host's certificate, for hosts and clients")
     .option('--tls-key <file>', 'its private key')
-    .option('--tls-ca <file>', 'the authority that certificates of hosts and clients come from')
+    .option('--tls-ca <file>', 'the certificate authority (CA) of hosts and clients')
     .addOption(
       new Option(
         '--client-auth <what>',
-        'what clients have to show if the host has a certificate: one of their own, or nothing',
+        'whether clients must present a certificate when TLS is on',
       )
         .choices(['certificate', 'none'])
         .default('certificate'),
@@ -107,17 +112,17 @@ export function withHost(command: Command): Command {
     .option('--token-file <file>', 'a token of an admin, for --join where the cluster has users')
     .option(
       '--connections-per-address <count>',
-      'most clients at a time from one address: raise it where they come through one proxy',
+      'maximum client connections from one IP address; raise it behind a proxy',
       integer(1, 10_000),
       1_000,
     )
     .option(
       '--no-lock',
-      'do not lock the data: only where nothing else can use it, as two processes destroy it',
+      'do not lock the data directory; a second process that opens it corrupts it',
     )
     .option(
       '--watch-history <bytes>',
-      'most bytes of changes that each replica keeps in memory for watches (default: 4194304)',
+      'maximum bytes of watch history that each replica keeps in memory (default: 4194304)',
       integer(0, Number.MAX_SAFE_INTEGER),
     )
     .option('--redis <port>', 'a port for Redis clients; 0: a free one', integer(0, 65_535))
@@ -133,7 +138,7 @@ export function withHost(command: Command): Command {
 
 /** Adds the command. */
 export function addNode(program: Command): void {
-  const description = 'run one host of a cluster, by its flags alone'
+  const description = 'run one host of a cluster, configured by flags only'
   const command = withHost(
     withCluster(program.command('node').description(description))
       .requiredOption('--id <name>', "this host's name")

@@ -43,16 +43,14 @@ export function withClient(command: Command, timeoutMs = 10_000): Command {
     .option('--data <directory>', 'the data directory of the cluster', DEFAULT_DATA)
     .option('--timeout <ms>', 'the deadline in milliseconds', integer(1, 3_600_000), timeoutMs)
     .addOption(
-      new Option('--tls-ca <file>', 'the authority of the hosts, for addresses with wss://').env(
+      new Option('--tls-ca <file>', 'the CA certificate of the hosts, for wss:// addresses').env(
         'QUORATE_TLS_CA',
       ),
     )
-    .addOption(
-      new Option('--tls-cert <file>', 'the certificate that hosts ask for').env('QUORATE_TLS_CERT'),
-    )
+    .addOption(new Option('--tls-cert <file>', 'the client certificate').env('QUORATE_TLS_CERT'))
     .addOption(new Option('--tls-key <file>', 'its private key').env('QUORATE_TLS_KEY'))
     .addOption(
-      new Option('--user <name>', 'the user to sign in as, where the cluster has users').env(
+      new Option('--user <name>', 'the user to sign in as, if the cluster has users').env(
         'QUORATE_USER',
       ),
     )
@@ -129,8 +127,8 @@ function turnedAway(cause: Error): QuorateError {
 function notSignedIn(cause: QuorateError, authorization: string | undefined): QuorateError {
   const remedy =
     authorization === undefined
-      ? 'sign in with --user or --token-file, or show a certificate'
-      : 'the name, password or token is wrong, or has ended'
+      ? 'sign in with --user or --token-file, or present a client certificate'
+      : 'the name, password or token is wrong, expired or revoked'
   return new QuorateError('UNAUTHORIZED', `${cause.message}: ${remedy}`, { cause })
 }
 

@@ -31,12 +31,12 @@ export function withServe(command: Command): Command {
 /** Adds the command. */
 export function addServe(program: Command): void {
   const command = withServe(
-    program.command('serve').description('run a host, by flags, environment and a file'),
+    program.command('serve').description('run a host, configured by flags, environment and a file'),
   ).addHelpText(
     'after',
     `
 Each option is also a variable and a line of the file: --client-port is QUORATE_CLIENT_PORT and client-port.
-A flag counts more than a variable, and a variable more than the file. QUORATE_CONFIG names the file too.
+A flag overrides a variable, and a variable overrides the file. QUORATE_CONFIG names the file too.
 "quorate config check FILE" checks one, and "quorate config schema" prints its schema for editors.
 
 Without --peers and --join it is a store on one host, which others can join. With both, a host that --peers

@@ -25,10 +25,10 @@ export function addUsers(program: Command): void {
     return listUsers(options)
   })
   withClient(user.command('list').description('print users and their rights')).action(listUsers)
-  withNewPassword(user.command('add').description('add a user, who may do nothing yet'))
+  withNewPassword(user.command('add').description('add a user, initially without rights'))
     .argument('<name>')
     .option('--admin', 'with every right; from the first user on, every client has to sign in')
-    .option('--no-password', 'without one: it signs in by a token or certificate alone')
+    .option('--no-password', 'no password: the user signs in with a token or certificate')
     .action(addUser)
   withClient(user.command('remove').description('remove a user with its tokens'))
     .argument('<name>')
@@ -39,14 +39,14 @@ export function addUsers(program: Command): void {
     .argument('[name]', 'the user (default: that of --user)')
     .action(changePassword)
   for (const type of ['grant', 'revoke'] as const) {
-    const text = type === 'grant' ? 'give a user rights' : 'take rights away from a user'
+    const text = type === 'grant' ? 'give a user rights' : 'revoke rights of a user'
     withClient(user.command(type).description(text))
       .argument('<name>')
       .argument(
         '<rights>',
-        'read, write, or admin, which is both and to say who else may; or read,write',
+        'read, write, or admin, which includes both and granting rights; or read,write',
       )
-      .argument('[prefix]', 'for keys that begin with it')
+      .argument('[prefix]', 'for keys with this prefix')
       .option('--all', 'for all keys; admin for all keys manages the cluster too')
       .action((name: string, rights: string, prefix: string | undefined, options) =>
         changeRights(type, name, rights, prefix, options as ClientOptions & { all?: true }),
@@ -61,7 +61,7 @@ export function addUsers(program: Command): void {
 }
 
 function addTokens(program: Command): void {
-  const token = group(program, 'token', 'list tokens, with which machines sign in')
+  const token = group(program, 'token', 'list access tokens')
   token.action((options: ClientOptions, command: Command) => {
     refuseUnknown(command)
     return listTokens(options)
@@ -69,7 +69,7 @@ function addTokens(program: Command): void {
   withClient(token.command('list').description('print all tokens, without their secrets')).action(
     listTokens,
   )
-  withClient(token.command('create').description('make a token, and print it this once'))
+  withClient(token.command('create').description('create a token; it is printed only once'))
     .argument('<user>', 'the user whose rights it has')
     .option('--days <count>', 'how long it is valid', integer(1, 3_650), 90)
     .action(createToken)

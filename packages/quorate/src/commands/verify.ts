@@ -20,7 +20,9 @@ export function addVerify(program: Command): void {
   withClient(
     program
       .command('verify')
-      .description('compare the replicas of each shard, and restore those that differ from most'),
+      .description(
+        'compare the replicas of each shard, and restore those that differ from the majority',
+      ),
     TIMEOUT_MS,
   )
     .option('--shard <shard>', 'only the replicas of this shard', integer(0, 1_000_000))

@@ -38,7 +38,7 @@ export async function readConfigFile(
   if (text.length > FILE_BYTES_MAX)
     throw new QuorateError(
       'INVALID_OPTIONS',
-      `${path} has more than ${FILE_BYTES_MAX} characters: it is no configuration file`,
+      `${path} has more than ${FILE_BYTES_MAX} characters: it is not a configuration file`,
     )
   return parseConfig(text, path, settings)
 }
