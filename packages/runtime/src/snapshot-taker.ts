@@ -58,10 +58,11 @@ export function isSnapshotDue(policy: SnapshotPolicy, entries: number, bytes: nu
 
 /** The last entry that a policy drops after a snapshot at `index`. */
 export function compactionIndex(
-  { keepEntries = 1_000 }: SnapshotPolicy,
+  { keepEntries = 1_000, initial = false }: SnapshotPolicy,
   index: LogIndex,
 ): LogIndex {
-  return Math.max(0, index - keepEntries)
+  // Without the first entry a new replica needs the snapshot, instead of the state from its own options.
+  return Math.max(initial ? 1 : 0, index - keepEntries)
 }
 
 /** Takes the snapshots of one replica. */

@@ -16,6 +16,14 @@ const repaired = 'packages/kv/test/placement/repaired.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'kv-placement-replayed-on-own-range',
+    file: 'packages/runtime/src/snapshot-taker.ts',
+    find: 'initial ? 1 : 0',
+    replace: 'initial ? 0 : 0',
+    breaks: 'A new replica on a host with other splits lacks acknowledged keys.',
+    killedBy: ['packages/kv/test/placement/refounded.test.ts'],
+  },
+  {
     id: 'kv-placement-yield-names-no-epoch',
     file: `${placement}/range-transfer.ts`,
     find: '(await this.#context.refusesOutdated()) ? giverEpoch : undefined',
