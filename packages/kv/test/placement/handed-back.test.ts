@@ -63,22 +63,24 @@ async function askAt(
 
 test('a late copy of the step that gave them away gives them to no shard again', async () => {
   const kv = cluster.kv('b')
-  // Whoever leads the map does not lead the shard, so that the step goes over the network.
+  // The leader of the map must not lead the shard, so that the step goes over the network.
   const mapLeader = async (): Promise<string> =>
     (await eventually(
       () => cluster.hosts.get('b')?.host.replica('kv-map')?.consensus().leader,
     )) as string
-  const first = await mapLeader()
-  const other = ['a', 'b', 'c'].find((id) => id !== first) as string
-  if ((await cluster.leader(0)) === first) await kv.admin.transferLeader(0, other)
-  await kv.put('z', 'v')
-  await kv.admin.split('m')
-  await settled(kv.admin, 2)
-  await kv.admin.merge('a')
-  await settled(kv.admin, 1)
+  // An election on a busy machine can bring them together again.
+  do {
+    const first = await mapLeader()
+    const other = ['a', 'b', 'c'].find((id) => id !== first) as string
+    if ((await cluster.leader(0)) === first) await kv.admin.transferLeader(0, other)
+    await kv.put('z', 'v')
+    await kv.admin.split('m')
+    await settled(kv.admin, 2)
+    await kv.admin.merge('a')
+    await settled(kv.admin, 1)
+  } while (yields.length === 0)
   expect((await kv.get('z'))?.text()).toBe('v')
-  const [late] = yields
-  if (late === undefined) throw new Error('no shard was told to give keys away')
+  const late = yields[0] as Uint8Array
   const leader = await cluster.leader(0)
   const from = cluster.hosts.get(leader === 'a' ? 'b' : 'a')?.host
   const reply = await from?.call(leader, 'kv-kv', late)
