@@ -159,6 +159,8 @@ class Listening implements RedisServer {
   readonly #server: Server | SecureServer
   readonly #state: ServerState
   readonly #clients = new Map<Client, Socket>()
+  /** All connections, including those without a finished TLS handshake. */
+  readonly #sockets = new Set<Socket>()
   #lifecycle: Lifecycle = 'opening'
   #closing: Promise<void> | undefined
   #port = 0
@@ -174,6 +176,10 @@ class Listening implements RedisServer {
       options.tls === undefined
         ? createServer(sockets, accept)
         : createSecureServer({ ...options.tls, ...sockets }, accept)
+    this.#server.on('connection', (socket: Socket) => {
+      this.#sockets.add(socket)
+      socket.once('close', () => this.#sockets.delete(socket))
+    })
     const secret = password === undefined ? undefined : digest(password)
     const clients = this.#clients
     const random = createRandom(randomSeed())
@@ -248,7 +254,7 @@ class Listening implements RedisServer {
     const closed = new Promise<void>((resolve) => void this.#server.close(() => resolve()))
     for (const client of this.#clients.keys()) client.end()
     const destroy = (): void => {
-      for (const socket of this.#clients.values()) socket.destroy()
+      for (const socket of [...this.#clients.values(), ...this.#sockets]) socket.destroy()
     }
     const graceMs = this.#state.lanes.context.timeoutMs + GRACE_MS
     const timer = this.#clock.setTimer(graceMs, destroy)

@@ -3,7 +3,6 @@
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import type { Closeable, Logger } from '@quorate/core'
 import { closeAll, QuorateError } from '@quorate/core'
 import type { Kv, ManagedOptions } from '@quorate/kv'
@@ -30,8 +29,6 @@ import { redisOptions, redisTls } from './redis.ts'
 import { connectionUsers } from '../users/connections.ts'
 import { SignIn, recoveryFileOf } from '../users/sign-in.ts'
 
-/** Commands of Redis clients have their answers by then; an unfinished TLS handshake would be awaited for longer. */
-const REDIS_CLOSE_MS = 3_000
 const UNLOCKED =
   'the data is not locked, as "lock" is false: if a second process uses it, such as another container, acknowledged writes are lost'
 
@@ -186,10 +183,7 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
     const redis =
       forRedis &&
       (await serveRedis(kv, { ...forRedis, signIn: (...given) => signIn.byPassword(...given) }))
-    if (redis !== undefined) {
-      const late = (): Promise<void> => sleep(REDIS_CLOSE_MS, undefined, { ref: false })
-      open.push({ close: (options) => Promise.race([redis.close(options), late()]) })
-    }
+    if (redis !== undefined) open.push(redis)
     const followed = followCredentials(
       credentials,
       first,
