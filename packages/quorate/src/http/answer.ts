@@ -24,6 +24,7 @@ const STATUSES: Readonly<Partial<Record<string, number>>> = {
   PRECONDITION_FAILED: 412,
   LIMIT_EXCEEDED: 413,
   OUTCOME_UNKNOWN: 504,
+  SESSION_EXPIRED: 504,
   FAILED: 500,
 }
 
