@@ -161,3 +161,15 @@ describe('a simulated file system', () => {
     expect(fs.rot('bits', 1, createRandom(1))).toBeUndefined()
   })
 })
+
+describe('a file that grew and was truncated', () => {
+  it('is synced at its last size', () => {
+    const fs = crashFs()
+    const file = fs.open('/file', 'wx+')
+    file.writev([new Uint8Array(2_000).fill(1)], 0)
+    file.truncate(10)
+    file.sync()
+    fs.syncDir('/')
+    expect(fs.afterCrash([]).open('/file', 'r').size()).toBe(10)
+  })
+})

@@ -61,7 +61,8 @@ export function settleFile(inode: Inode, effects: readonly InodeEffect[]): void 
       size = effect.size
     } else if (effect.kind === 'data') {
       const at = effect.sector * SECTOR
-      bytes.set(effect.bytes.subarray(0, Math.max(0, bytes.length - at)), at)
+      // The file may have been truncated since.
+      if (at < bytes.length) bytes.set(effect.bytes.subarray(0, bytes.length - at), at)
     }
   }
   inode.durable = bytes
