@@ -48,7 +48,7 @@ const GUIDES = [
 
 function guideOrder({ link = '' }: DefaultTheme.SidebarItem): string {
   const at = GUIDES.indexOf(link.replace('/guides/', ''))
-  return at < 0 ? `z${link}` : String(at)
+  return at < 0 ? `z${link}` : String(at).padStart(2, '0')
 }
 
 const packages = readdirSync(new URL('../../packages/', import.meta.url)).map((name) => ({
@@ -75,9 +75,21 @@ export default defineConfig({
   lastUpdated: false,
   srcExclude: ['adr/template.md'],
   themeConfig: {
-    search: { provider: 'local' },
+    search: {
+      provider: 'local',
+      options: {
+        miniSearch: {
+          searchOptions: {
+            // Hundreds of API pages would otherwise bury the guides. The browser gets this function as text.
+            boostDocument: (id: string) =>
+              id.includes('/api/') ? 0.1 : id.includes('/guides/') ? 2 : 1,
+          },
+        },
+      },
+    },
     nav: [
       { text: 'Guides', link: '/guides/embed-a-store' },
+      { text: 'Lab', link: '/lab/', target: '_self' },
       { text: 'Packages', link: '/packages/kv' },
       { text: 'Guarantees', link: '/concepts/guarantees' },
       { text: 'API', link: '/api/' },
