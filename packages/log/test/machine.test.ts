@@ -225,6 +225,17 @@ describe('the state of a partition', () => {
     expect(apply({ ...append, producer: '0', sequence: 1, since: 1 })).toEqual({ offset: 4_097 })
   })
 
+  it('does not renew a lease while the change to another owner is pending', () => {
+    const roster = new Roster(1, 0)
+    const owner = { member: 'n', leaseMs: 100 }
+    const beat = (member: string, nowMs: number): string =>
+      roster.heartbeat({ ...heartbeat, member }, owner, nowMs)
+    expect([beat('n', 0), beat('o', 100)]).toEqual(['keep', 'acquire'])
+    // Both propose a change from the same fence, so only one gets a grant.
+    expect(beat('n', 101)).toBe('acquire')
+    expect([beat('m', 102), beat('n', 103)]).toEqual(['acquire', 'wait'])
+  })
+
   it('honours the lease that an earlier leader granted', () => {
     const roster = new Roster(2, 1_000)
     const owner = { member: 'other', leaseMs: 500 }

@@ -31,6 +31,7 @@ export interface Group {
   readonly offset: number
   /** The log index of the last change of owner. */
   readonly fence: number
+  /** The same object until the owner changes: the roster identifies an ownership by it. */
   readonly owner?: { readonly member: string; readonly leaseMs: number }
 }
 

@@ -15,6 +15,8 @@ export class Roster {
   readonly #sinceMs: number
   /** When the lease of each member of each group ends, in monotonic time. */
   readonly #groups = new Map<string, Map<string, number>>()
+  /** Owners whose replacement was proposed. It may commit at any time, so their lease is never renewed. */
+  readonly #replaced = new WeakSet<NonNullable<Group['owner']>>()
 
   constructor(epoch: number, nowMs: number) {
     this.epoch = epoch
@@ -41,11 +43,13 @@ export class Roster {
     }
     this.#groups.set(group, members.set(member, nowMs + leaseMs))
     const isAssigned = [...members.keys()].toSorted()[partition % members.size] === member
+    if (owner === undefined || this.#replaced.has(owner)) return isAssigned ? 'acquire' : 'wait'
     // A lease of an earlier leader may still run, and not every member has found this one yet.
-    const isEarly = nowMs < this.#sinceMs + (owner?.leaseMs ?? 0)
-    if (owner?.member === member) return isAssigned || isEarly ? 'keep' : 'release'
-    const isFree = owner === undefined || !(isEarly || members.has(owner.member))
-    return isAssigned && isFree ? 'acquire' : 'wait'
+    const isEarly = nowMs < this.#sinceMs + owner.leaseMs
+    if (owner.member === member) return isAssigned || isEarly ? 'keep' : 'release'
+    if (!isAssigned || isEarly || members.has(owner.member)) return 'wait'
+    this.#replaced.add(owner)
+    return 'acquire'
   }
 
   leave({ group, member }: Member): void {
