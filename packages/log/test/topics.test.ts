@@ -155,7 +155,7 @@ describe('a topic', () => {
     }))
 
   it('continues after its disk was full, and reports a damaged segment', () =>
-    simulated(one, async ({ log, disks, pass }) => {
+    simulated({ ...one, staysUp: true }, async ({ log, disks, pass }) => {
       const { id } = await log.createTopic('t')
       await log.append('t', [{ value: 'one' }])
       const fs = disks.get('a') as CrashFs

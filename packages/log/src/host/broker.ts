@@ -6,6 +6,7 @@ import { pack } from '../wire/message.ts'
 import type { PartitionRequest, Request } from '../wire/requests.ts'
 import { ATTEMPT_MS, POLL_MS, readRequest } from '../wire/requests.ts'
 import type { CatalogCommand } from './catalog.ts'
+import { retryableIfLocal } from './local-failure.ts'
 import type { HostContext } from './partitions.ts'
 import { Partitions } from './partitions.ts'
 
@@ -32,9 +33,9 @@ export class Broker {
 
   async send(bytes: Uint8Array): Promise<Uint8Array> {
     const { head, body } = readRequest(bytes)
-    if (!('partition' in head)) return this.#answerCatalog(head)
+    if (!('partition' in head)) return this.#fromCatalog(this.#answerCatalog(head))
     const { host, catalog } = this.context
-    if (!catalog.topics.has(head.topic)) await this.#refresh()
+    if (!catalog.topics.has(head.topic)) await this.#fromCatalog(this.#refresh())
     const topic = catalog.topics.get(head.topic)
     if (topic === undefined) throw missingTopic()
     const hosts = topic.hosts[head.partition]
@@ -77,7 +78,16 @@ export class Broker {
   #answerHere(request: PartitionRequest, body: Uint8Array): Promise<Uint8Array> {
     const partition = this.#partitions.find(request)
     if (partition === undefined) throw this.#partitions.unavailable(request)
-    return partition.answer(request, body)
+    return partition.answer(request, body).catch((error: unknown) => {
+      const { replica, machine } = partition
+      throw retryableIfLocal(error, replica.status !== 'open' || machine.error !== undefined)
+    })
+  }
+
+  #fromCatalog<T>(answer: Promise<T>): Promise<T> {
+    return answer.catch((error: unknown) => {
+      throw retryableIfLocal(error, this.context.catalogReplica.status !== 'open')
+    })
   }
 
   #refresh(): Promise<unknown> {

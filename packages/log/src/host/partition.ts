@@ -43,6 +43,9 @@ export class Partition {
       return this.#propose(request)
     await this.replica.readBarrier('quorum', this.#call)
     const { machine } = this
+    // The replica does not notice a failure in retention or compaction until it applies a command. It then stops, and
+    // another one leads.
+    if (machine.error !== undefined) await this.#propose({ op: 'trim', offset: 0 })
     switch (request.op) {
       case 'fetch':
         if (request.wait && request.offset === machine.state.next) {

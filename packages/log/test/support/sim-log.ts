@@ -24,12 +24,21 @@ export interface World {
 
 export interface Setup {
   readonly seed?: number
+  /** Keeps hosts running: the simulator otherwise restarts one whose replica has failed. */
+  readonly staysUp?: boolean
+  readonly maintenanceMs?: number
   readonly algorithm?: 'raft' | 'paxos'
   readonly hosts?: readonly string[]
 }
 
 export async function simulated(
-  { seed = 1, algorithm = 'raft', hosts = ['a', 'b', 'c'] }: Setup,
+  {
+    seed = 1,
+    algorithm = 'raft',
+    hosts = ['a', 'b', 'c'],
+    maintenanceMs = 500,
+    staysUp = false,
+  }: Setup,
   scenario: (world: World) => Promise<void>,
 ): Promise<void> {
   const disks = new Map<string, CrashFs>()
@@ -63,12 +72,13 @@ export async function simulated(
         members: hosts,
         directory: '/records',
         rejoin: rejoining.has(host.id),
-        maintenanceMs: 500,
+        maintenanceMs,
         snapshots: { everyEntries: 10, keepEntries: 5 },
       })
       await serveLog({ log, listener })
     },
   })
+  if (staysUp) cluster.crash = () => {}
   const pass = (ms: number): Promise<void> => new Promise((resolve) => cluster.after(ms, resolve))
   const connect: World['connect'] = async (name) => {
     const client = cluster.client(name)
