@@ -8,7 +8,7 @@ export type BlobBody = string | Uint8Array | Iterable<Uint8Array> | AsyncIterabl
 export interface BlobInfo {
   /** Its name. */
   readonly name: string
-  /** Greater than that of every earlier blob of this name; never 0. */
+  /** Greater than that of every earlier blob of this name, unless `kv` was restored since; never 0. */
   readonly version: number
   /** The size of the whole content. */
   readonly sizeBytes: number
@@ -69,7 +69,7 @@ export interface BlobHostHealth {
   readonly weight: number
   /** Whether it answered every request of this check. */
   readonly reachable: boolean
-  /** The blocks of current blobs that it reported. */
+  /** The blocks of current blobs and unfinished uploads that it reported; incomplete unless it is `reachable`. */
   readonly blocks: number
 }
 

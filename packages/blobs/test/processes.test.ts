@@ -103,10 +103,16 @@ it('survives kill -9 during uploads, and the loss of all data of each host in tu
     await kill(id)
     rmSync(join(root, id), { recursive: true })
     await start(id, 'rejoin')
-    await vi.waitUntil(() => ask(id, 'isWhole'), { ...patiently, interval: 200 })
+    await vi.waitFor(async () => expect(await ask(id, 'isWhole')).toBe(true), {
+      ...patiently,
+      interval: 200,
+    })
   }
   for (const id of ids) {
-    await vi.waitUntil(() => ask(id, 'maintain').then(() => countFiles(id) === 8), patiently)
+    await vi.waitFor(
+      () => ask(id, 'maintain').then(() => expect(countFiles(id)).toBe(8)),
+      patiently,
+    )
     expect(await ask(id, 'read', 'f')).toBe(digest)
   }
 })

@@ -6,6 +6,7 @@ import type { Chunks, Files } from './files.ts'
 import { except, hasCode } from './files.ts'
 
 const IDENTITY = 'IDENTITY'
+const CLAIM = 'CLAIM.'
 export const TEMPORARY = '.tmp'
 
 /** The subdirectories that hold blocks, in order; each is named by the first byte of their hashes. */
@@ -60,15 +61,36 @@ export async function readIdentity(
   return store
 }
 
-/** Claims a new directory. */
-export function writeIdentity(
+/**
+ * Claims a new directory. Each claimant writes its own file and then looks for others, so one at most succeeds.
+ */
+export async function writeIdentity(
   files: Files,
   directory: string,
   host: string,
   store: string,
 ): Promise<void> {
   const text = `quorate-blobs 1\nstore ${store}\nhost ${host}\n`
-  return replaceFile(files, join(directory, IDENTITY), [encodeUtf8(text)])
+  const own = `${CLAIM}${store}.${host}`
+  const [claim, identity] = [join(directory, own), join(directory, IDENTITY)]
+  try {
+    await files.write(claim, [encodeUtf8(text)])
+    const rival = (await files.list(directory)).find(
+      (name) => name.startsWith(CLAIM) && name !== own,
+    )
+    // Read after the listing, which can miss both names of a file that is being renamed.
+    if (rival !== undefined || (await except(files.read(identity, 0, 0), 'ENOENT')) !== undefined) {
+      throw new QuorateError(
+        'CLUSTER_MISMATCH',
+        `another host or blob store has written ${rival ?? IDENTITY} in ${directory}; give each its own empty directory`,
+      )
+    }
+    await files.rename(claim, identity)
+  } catch (error) {
+    await files.remove(claim).catch(() => {})
+    throw error
+  }
+  await files.syncDirectory(directory)
 }
 
 /** Gives an error of the file system a code of Quorate. */

@@ -68,7 +68,7 @@ export class Exchange {
     failures: Failures,
     signal: AbortSignal,
   ): Promise<Uint8Array[] | undefined> {
-    const stalled = (id: NodeId): number => Number(failures.get(id)?.code === 'OUTCOME_UNKNOWN')
+    const stalled = (id: NodeId): number => Number(hasStalled(failures, id))
     for (const from of hosts.toSorted((a, b) => stalled(a) - stalled(b))) {
       try {
         const chunks: Uint8Array[] = []
@@ -78,15 +78,26 @@ export class Exchange {
         const failure = hostFailure(error, signal)
         failures.set(from, failure)
         // The host verifies its replica, and schedules the repair.
-        if (failure.code.startsWith('STORAGE_')) await this.confirm(from, hash, signal)
+        if (failure.code.startsWith('STORAGE_')) await this.confirm(from, hash, failures, signal)
       }
     }
     return undefined
   }
 
-  /** Whether a host has an intact, durable replica. */
-  async confirm(to: NodeId, hash: string, signal: AbortSignal): Promise<boolean> {
-    return (await this.#ask(to, { kind: 'confirm', hash }, signal))?.[0] === 1
+  /** Whether a host has an intact, durable replica. A host that has timed out before is not asked again. */
+  async confirm(
+    to: NodeId,
+    hash: string,
+    failures: Failures,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    if (hasStalled(failures, to)) return false
+    try {
+      return (await this.#call(to, { kind: 'confirm', hash }, signal))[0] === 1
+    } catch (error) {
+      failures.set(to, hostFailure(error, signal))
+      return false
+    }
   }
 
   /** Which of the blocks a host has; `undefined` if it does not answer. */
@@ -113,6 +124,8 @@ export class Exchange {
         )
       }
       case 'store':
+        // The sender's layout is out of date, and this host may be stopped as soon as it is empty.
+        if (this.#settings.weight === 0) throw new QuorateError('UNAVAILABLE', 'it has weight 0')
         await this.#local.store(request.hash, this.#pull(from, request.hash, signal))
         return new Uint8Array(0)
       case 'confirm':
@@ -146,6 +159,10 @@ export class Exchange {
     const timeoutMs = request.kind === 'read' ? Math.ceil(stepTimeoutMs / 4) : stepTimeoutMs
     return host.call(to, this.#service, encode(requestCodec, request), { signal, timeoutMs })
   }
+}
+
+function hasStalled(failures: Failures, id: NodeId): boolean {
+  return failures.get(id)?.code === 'OUTCOME_UNKNOWN'
 }
 
 /** Returns the failure of a host; throws for an abort and for a bug. */

@@ -1,5 +1,6 @@
 // Counts the replicas of the blocks of all current blobs, by asking every host about a page of blocks at a time.
 import type { BlobsHealth } from '../blobs.ts'
+import type { Reference } from '../catalog/catalog.ts'
 import { pagesOf } from '../catalog/table.ts'
 import type { BlobsContext } from '../context.ts'
 
@@ -20,6 +21,7 @@ export async function checkHealth(
   )
   const counts = { blocks: 0, underReplicated: 0, unavailable: 0 }
   const unavailableNames = new Set<string>()
+  let previousLive: string | undefined
   let previous: string | undefined
   for await (const page of pagesOf(catalog.references.scan({ signal }))) {
     const references = page.map(({ value }) => value)
@@ -27,10 +29,13 @@ export async function checkHealth(
       references.map(({ name }) => name),
       signal,
     )
-    const current = references.filter(
-      ({ name, upload }) => names.get(name)?.blob?.upload === upload,
+    const isCurrent = ({ name, upload }: Reference): boolean =>
+      names.get(name)?.blob?.upload === upload
+    const live = references.filter(
+      (reference) =>
+        isCurrent(reference) || names.get(reference.name)?.pending.includes(reference.upload),
     )
-    const hashes = [...new Set(current.map(({ hash }) => hash))]
+    const hashes = [...new Set(live.map(({ hash }) => hash))]
     const held = await Promise.all(
       hosts.map(async (host) => {
         const answer = host.reachable ? await exchange.has(host.id, hashes, signal) : undefined
@@ -38,13 +43,17 @@ export async function checkHealth(
         return answer
       }),
     )
-    for (const { hash, name } of current) {
+    for (const reference of live) {
+      const { hash, name } = reference
       const holders = hosts.filter((_, at) => held[at]?.has(hash))
+      // A host is not drained while an unfinished upload relies on it.
+      if (hash !== previousLive) for (const holder of holders) holder.blocks++
+      previousLive = hash
+      if (!isCurrent(reference)) continue
       if (holders.length === 0 && unavailableNames.size < NAMES_MAX) unavailableNames.add(name)
       if (hash === previous) continue
       previous = hash
       counts.blocks++
-      for (const holder of holders) holder.blocks++
       if (!layout.suffices(holders.map(({ id }) => id))) counts.underReplicated++
       if (holders.length === 0) counts.unavailable++
     }

@@ -37,9 +37,9 @@ export async function reconcile(
 
   async function isSurplus(hash: string, owners: readonly NodeId[]): Promise<boolean> {
     if (!layout.suffices(owners)) return false
-    return (await Promise.all(owners.map((id) => exchange.confirm(id, hash, signal)))).every(
-      Boolean,
-    )
+    return (
+      await Promise.all(owners.map((id) => exchange.confirm(id, hash, failures, signal)))
+    ).every(Boolean)
   }
 
   /** Deletes the garbage before a referenced hash, or all the rest; returns whether that hash is stored. */
