@@ -204,8 +204,8 @@ export interface Host extends Closeable, EventSource<HostEvents> {
   drain(options?: AbortOptions): Promise<void>
   /** Whether there is a connection to a peer; `true` for the host itself. */
   reachable(peer: NodeId): boolean
-  /** The other hosts to which there is a connection. */
-  reachablePeers(): readonly NodeId[]
+  /** The other hosts to which there is a connection. A host of `createHost` always has this method. */
+  reachablePeers?(): readonly NodeId[]
   /** Adds a peer, changes its address, or removes it; see {@link Transport.setPeer}. */
   setPeer(peer: NodeId, address: string | undefined): void
   /**

@@ -166,7 +166,7 @@ export class Reconciler implements Administration {
     const { store, initial, known } = this.#context
     const placed = [...Object.keys(initial.hosts), ...Object.keys(this.#placement.hosts)]
     // A host without data knows only the founding hosts, and all of them may have left.
-    const peers = store.host.reachablePeers()
+    const peers = store.host.reachablePeers?.() ?? store.callers
     const hosts = new Set([...this.mapRoute.members, ...known, ...placed, ...peers])
     await Promise.all(
       [...hosts].map(async (host) => {

@@ -81,6 +81,8 @@ export class Store {
   readonly commandBytesMax: number
   /** Where this host serves clients in other ways, by name. */
   readonly services: Map<string, string> = new Map()
+  /** Hosts of the store that have sent requests here: they may know more of it than this host was given. */
+  readonly callers: Set<NodeId> = new Set()
   readonly #shards = new Map<ShardId, ShardReplica>()
   /** The shards whose replica here has stopped permanently, until it is removed. */
   readonly #failed = new Map<ShardId, Replica>()
@@ -470,6 +472,7 @@ export class Store {
       try {
         const reader = new ByteReader(bytes)
         this.checkFingerprint(reader.uint32())
+        this.callers.add(from)
         const request = readRequest(bytes.subarray(4))
         if (this.#guard.isOpen(from, request)) return this.handle(request, respond)
         this.#guard.refusal(from).then(
