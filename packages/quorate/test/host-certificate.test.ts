@@ -1,12 +1,14 @@
 // Certificates that an operator can put in place by mistake.
-import { execFileSync } from 'node:child_process'
-import { afterEach, expect, it, vi } from 'vitest'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { Certificates } from '../src/server/credentials.ts'
 import { certificateProblems, checkReplacement } from '../src/server/host-certificate.ts'
 
 const HOST = { cluster: 'orders', id: 'a' }
 const OWN = 'URI:quorate://orders/a'
 const DAY_MS = 86_400_000
+const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
+const present = spawnSync('openssl', ['version']).status === 0
 
 /** A certificate for one day that is its own authority. */
 function issued(names: string, usages = 'serverAuth,clientAuth'): Certificates {
@@ -16,6 +18,7 @@ function issued(names: string, usages = 'serverAuth,clientAuth'): Certificates {
   return { cert, key: cert, ca: cert }
 }
 
+beforeEach(({ skip }) => skip(!present && !required, 'needs the Debian package openssl'))
 afterEach(() => void vi.restoreAllMocks())
 
 it.each([
