@@ -176,7 +176,10 @@ class Space implements Keyspace {
       return { type: 'put' }
     }
     const stored = staged.has(key) ? staged.get(key) : this.entries.get(key)
-    if (op.type === 'get') return { type: 'get', found: stored }
+    if (op.type === 'get') {
+      // A plain object, since engines copy results by a spread.
+      return { type: 'get', found: stored && { version: stored.version, value: stored.value } }
+    }
     if (op.type === 'delete') {
       if (stored !== undefined) staged.set(key, undefined)
       return { type: 'delete', existed: stored !== undefined }
