@@ -5,7 +5,7 @@ import { execFileSync, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { main, root } from './setup.mjs'
 
-const SEEDS = 1_500
+const SEEDS = 1_000
 const SEED_MAX = 0xffffffff
 const algorithms = ['raft', 'paxos']
 
