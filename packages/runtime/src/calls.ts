@@ -1,6 +1,15 @@
 // Calls between hosts: a request, one answer, a deadline. The error of a call always shows whether
 // it may have run, because a caller needs this for a retry.
-import type { CallOptions, Clock, Lane, Limits, Logger, NodeId, Unsubscribe } from '@quorate/core'
+import type {
+  CallOptions,
+  Clock,
+  Lane,
+  Limits,
+  Logger,
+  NodeId,
+  Random,
+  Unsubscribe,
+} from '@quorate/core'
 import { abortError, checkId, QuorateError } from '@quorate/core'
 import { Arrivals } from './arrivals.ts'
 import type { FrameRecord } from './frame.ts'
@@ -36,12 +45,15 @@ export class Calls {
   readonly #pending = new Map<number, PendingCall>()
   readonly #arrivals = new Map<NodeId, Arrivals>()
   readonly #closing = new AbortController()
-  #lastId = 0
+  #lastId: number
   #serving = 0
   /** The number of current calls of each host. */
   readonly #shares = new Map<NodeId, number>()
 
-  constructor(host: CallsContext, outbox: Outbox) {
+  /** @param random - different at each start of the host */
+  constructor(host: CallsContext, outbox: Outbox, random: Random) {
+    // A peer may still answer calls of an earlier start, so each start uses other numbers.
+    this.#lastId = random.uint32() * 2 ** 16
     this.#host = host
     this.#outbox = outbox
   }
@@ -136,8 +148,13 @@ export class Calls {
     // Of several copies of a call the first is answered.
     if (!this.#isNew(from, id)) return
     const served = this.#services.get(service)
-    const fail = (error: unknown): void =>
-      void this.#outbox.append(from, 'fast', (w) => writeFailure(w, id, error))
+    const connection = this.#arrivals.get(from)
+    // On a later connection the number may belong to another call: older releases count from 1 at
+    // each start.
+    const isAwaited = (): boolean => this.#arrivals.get(from) === connection
+    const fail = (error: unknown): void => {
+      if (isAwaited()) this.#outbox.append(from, 'fast', (w) => writeFailure(w, id, error))
+    }
     if (served === undefined) return fail(this.#noService(service))
     const { pendingCallsMax } = this.#host.limits
     const share = this.#shares.get(from) ?? 0
@@ -156,7 +173,7 @@ export class Calls {
     runHandler(served.handler, body, { from, signal: this.#closing.signal }).then(
       (result) => {
         this.#release(from)
-        reply(result)
+        if (isAwaited()) reply(result)
       },
       (error: unknown) => {
         this.#release(from)

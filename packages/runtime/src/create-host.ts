@@ -156,7 +156,11 @@ class RunningHost implements Host {
     this.#meters = createMeters(this.metrics, id)
     this.#events = createEmitter<HostEvents>(logger)
     this.#outbox = createOutbox(turns, limits, options.transport, this.#meters)
-    this.#calls = new Calls({ id, clock, limits, logger, meters: this.#meters }, this.#outbox)
+    this.#calls = new Calls(
+      { id, clock, limits, logger, meters: this.#meters },
+      this.#outbox,
+      start.fork('calls'),
+    )
     this.#ticker = createTicker(clock, TICK_GRID_MS, this.#meters.stallSeconds)
     this.#snapshots = createSnapshotServer(
       clock,
@@ -434,9 +438,11 @@ class RunningHost implements Host {
 
   #onPeer(peer: NodeId, state: 'reachable' | 'unreachable'): void {
     if (!this.#listening) return
+    // A new connection also ends the one that it replaces.
+    const lost = state === 'unreachable' || this.#reachable.has(peer)
     if (state === 'reachable') this.#reachable.add(peer)
     else this.#reachable.delete(peer)
-    if (state === 'unreachable') this.#calls.peerLost(peer)
+    if (lost) this.#calls.peerLost(peer)
     for (const replica of this.#replicas.values()) replica.peer(peer, state)
     this.#events.emit('peer', { peer, state })
   }

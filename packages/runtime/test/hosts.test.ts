@@ -2,6 +2,7 @@
 import { describe, expect, it } from 'vitest'
 import type { SnapshotMeta } from '@quorate/core'
 import {
+  ByteReader,
   ByteWriter,
   crc32c,
   decodeUtf8,
@@ -10,7 +11,7 @@ import {
   QuorateError,
 } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
-import { writeResult } from '../src/frame.ts'
+import { readRecord, writeResult } from '../src/frame.ts'
 import type { HostedReplica } from '../src/hosted-replica.ts'
 import { createTicker } from '../src/ticker.ts'
 import { listMachine } from './fixtures/list-machine.ts'
@@ -128,7 +129,9 @@ describe('calls', () => {
     await clock.settle()
     const writer = new ByteWriter()
     writer.uint8(1)
-    writeResult(writer, 1, encodeUtf8('forged'))
+    const sent = readRecord(new ByteReader(wires.sent[0]?.frame.subarray(1) as Uint8Array))
+    if (sent.type !== 'call') expect.unreachable('the first frame is the call')
+    writeResult(writer, sent.id, encodeUtf8('forged'))
     wires.inject('c', 'a', writer.finish())
     await clock.settle()
     expect(settled).toBe(false)

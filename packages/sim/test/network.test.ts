@@ -47,6 +47,20 @@ async function setting(faults: Partial<NetworkFaults> = {}): Promise<Setting> {
 }
 
 describe('the simulated network', () => {
+  it('ends the connection of a host that restarts at once', async () => {
+    const { timeline, network, got, peers, send } = await setting({ delayMinMs: 50 })
+    peers.length = 0
+    send('a', 'b', 1)
+    network.drop('a', open)
+    await network.transport('a', open).start({} as TransportContext, { onFrame() {}, onPeer() {} })
+    await timeline.run(1_000)
+    expect(peers.filter((line) => line.startsWith('b'))).toEqual([
+      'b: a unreachable',
+      'b: a reachable',
+    ])
+    expect(got).toEqual([])
+  })
+
   it('carries frames to whom they are for, with the sender they come from', async () => {
     const { timeline, got, peers, send } = await setting()
     expect(send('a', 'b', 1)).toBe('queued')

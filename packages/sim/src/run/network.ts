@@ -173,6 +173,12 @@ export class SimNetwork {
     this.#endpoints.set(id, endpoint)
     for (const peer of this.#ids) {
       if (peer === id) continue
+      // However fast the restart was, the connection of the earlier start has ended.
+      const link = this.#links.get(`${id}>${peer}`)
+      if (link !== undefined) link.connection++
+      if (this.#endpoints.get(peer)?.reachable.delete(id) === true) {
+        this.#timeline.after(0, () => this.#notice(peer, id, 'unreachable'))
+      }
       this.#tell(id, peer, 'reachable', 1)
       this.#tell(peer, id, 'reachable', 1)
     }

@@ -1,0 +1,32 @@
+// Calls that are confused with those of an earlier start of their host.
+import type { Mutant } from '../src/mutant.ts'
+
+const calls = 'packages/runtime/src/calls.ts'
+const killedBy = ['packages/runtime/test/restarts.test.ts']
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'runtime-restarts-same-numbers',
+    file: calls,
+    find: 'random.uint32() * 2 ** 16',
+    replace: 'random.uint32() * 0',
+    breaks: 'The answer to a call of an earlier start answers no later call.',
+    killedBy,
+  },
+  {
+    id: 'runtime-restarts-answer-on-next-connection',
+    file: calls,
+    find: 'this.#arrivals.get(from) === connection',
+    replace: 'connection !== undefined',
+    breaks: 'A call is answered only on the connection that brought it.',
+    killedBy,
+  },
+  {
+    id: 'runtime-restarts-replaced-connection-kept',
+    file: 'packages/runtime/src/create-host.ts',
+    find: "state === 'unreachable' || this.#reachable.has(peer)",
+    replace: "state === 'unreachable'",
+    breaks: 'A new connection ends the calls of the one that it replaces.',
+    killedBy,
+  },
+]
