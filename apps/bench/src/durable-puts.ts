@@ -2,6 +2,7 @@
 // of a bare pipeline, in turn in one run.
 //
 //   bench durable-puts [--seconds 8] [--rounds 3] [--clients 64,256,1] [--consensus raft] [--shards 16] [--dir DIRECTORY]
+//                      [--warm-up 6]
 import { parseArgs } from 'node:util'
 import { compare, comparisonOptions, quorateAndEtcd } from './durable-puts/compare.ts'
 import type { PipelineMember } from './durable-puts/pipeline.ts'

@@ -25,7 +25,9 @@ const heartbeatIntervalMs = 100
 /** A put is begun this often: one that went to the dead leader must not hide the first that is taken. */
 const PROBE_MS = 10
 const GIVE_UP_MS = 30_000
-/** Where in the heartbeat's period the kill falls is left to chance; that the cluster rests before is not. */
+/** Its multiples spread the kills evenly over the heartbeat interval. */
+const GOLDEN_RATIO = 1.618034
+/** The cluster is idle for this long before each kill. */
 const REST_MS = 500
 
 const passing = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
@@ -33,7 +35,7 @@ const passing = (ms: number): Promise<void> => new Promise((resolve) => setTimeo
 /** Kills the leader and measures until the first put that was begun afterwards is acknowledged. */
 async function failOver(cluster: FailingCluster, kill: number): Promise<number> {
   const leader = await cluster.leader()
-  await passing(REST_MS + Math.random() * heartbeatIntervalMs)
+  await passing(REST_MS + ((kill * GOLDEN_RATIO) % 1) * heartbeatIntervalMs)
   const session = await cluster.session(leader)
   try {
     await session.put(`failover/${kill}/before`)

@@ -2,11 +2,13 @@
 // thread and of all others, and the write system calls and wake-ups a second. Linux only.
 //
 //   bench where-time-goes [--seconds 6] [--clients 1,64,256] [--shards 16] [--consensus raft] [--dir DIRECTORY]
+//                         [--profile FUNCTIONS]
 import { mkdtemp, readFile, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { closedLoop } from './durable-puts/load.ts'
+import { hottest } from './durable-puts/profile.ts'
 import { quorateHosts, startQuorate } from './durable-puts/quorate.ts'
 import { round } from './record.ts'
 
@@ -17,6 +19,7 @@ const { values } = parseArgs({
     shards: { type: 'string', default: '16' },
     consensus: { type: 'string', default: 'raft' },
     dir: { type: 'string', default: tmpdir() },
+    profile: { type: 'string' },
     port: { type: 'string', default: '17400' },
   },
 })
@@ -61,6 +64,7 @@ const shards = Number(values.shards)
 const store = await startQuorate(directory, Number(values.port), {
   consensus: values.consensus,
   shards,
+  execArgv: values.profile === undefined ? [] : ['--cpu-prof', `--cpu-prof-dir=${directory}`],
 })
 const processes = new Map([
   ...quorateHosts.map((host, at) => [host, store.pids[at] as number] as const),
@@ -98,6 +102,11 @@ try {
   }
 } finally {
   await store.stop()
+  // Node names a profile after its process and thread; the main thread is 0.
+  const profile = (await readdir(directory)).find((name) => name.includes(`.${store.pids[0]}.0.`))
+  if (profile !== undefined) {
+    console.table(await hottest(join(directory, profile), Number(values.profile)))
+  }
   await rm(directory, { recursive: true, force: true })
 }
 console.table(rows)

@@ -15,6 +15,7 @@ export const VALUE_BYTES = 256
 /** The options of a comparison, for `parseArgs`. */
 export const comparisonOptions = {
   seconds: { type: 'string', default: '8' },
+  'warm-up': { type: 'string', default: '6' },
   rounds: { type: 'string', default: '3' },
   clients: { type: 'string', default: '64,256,1' },
   consensus: { type: 'string', default: 'raft' },
@@ -47,6 +48,7 @@ export async function compare<Store extends MeasuredStore>(
   prepare: (store: Store) => Put | Promise<Put>,
 ): Promise<void> {
   const [rounds, seconds] = [Number(values.rounds), Number(values.seconds)]
+  const warmUp = Number(values['warm-up'])
   const counts = values.clients.split(',').map(Number)
   const runs: Run[] = []
   for (const start of Array.from({ length: rounds }, () => starts).flat()) {
@@ -55,6 +57,13 @@ export async function compare<Store extends MeasuredStore>(
     try {
       store = await start(directory)
       const operation = await prepare(store)
+      // Otherwise the first row measures the compiler, which shares the cores with the hosts.
+      await closedLoop(operation, {
+        clients: 64,
+        seconds: warmUp,
+        valueBytes: VALUE_BYTES,
+        label: '64',
+      })
       for (const clients of counts) {
         const options = { clients, seconds, valueBytes: VALUE_BYTES, label: String(clients) }
         runs.push({ store: store.name, ...(await closedLoop(operation, options)) })
@@ -66,7 +75,7 @@ export async function compare<Store extends MeasuredStore>(
   }
   const rows = runs.slice(0, starts.length * counts.length).map((run) => summarise(run, runs))
   console.table(rows)
-  record(suite, { valueBytes: VALUE_BYTES, rounds, seconds, rows })
+  record(suite, { valueBytes: VALUE_BYTES, rounds, seconds, warmUp, rows })
 }
 
 /** The medians of a store, and those of the first store's ratio to it within a round. */

@@ -186,12 +186,15 @@ function varint(value: number): readonly number[] {
 }
 
 /** Ends processes; resolves when all have ended. */
-export async function stopChildren(children: readonly ChildProcess[]): Promise<void> {
+export async function stopChildren(
+  children: readonly ChildProcess[],
+  signal: NodeJS.Signals = 'SIGKILL',
+): Promise<void> {
   await Promise.all(
     children.map(async (child) => {
       if (child.exitCode !== null || child.signalCode !== null) return
       const exited = once(child, 'exit')
-      child.kill('SIGKILL')
+      child.kill(signal)
       await exited
     }),
   )

@@ -17,6 +17,8 @@ export interface QuorateSetup {
   readonly consensus: string
   /** How many shards. */
   readonly shards: number
+  /** Options for Node in each host. */
+  readonly execArgv?: readonly string[]
 }
 
 /** The hosts' names, in order of their ports. */
@@ -32,7 +34,7 @@ export function forkQuorate(
   directory: string,
   port: number,
   at: number,
-  { consensus, shards }: QuorateSetup,
+  { consensus, shards, execArgv = [] }: QuorateSetup,
 ): ChildProcess {
   const cli = fileURLToPath(new URL('bin/quorate.mjs', import.meta.resolve('quorate/package.json')))
   const peers = HOSTS.map((host, of) => `${host}=ws://127.0.0.1:${port + 10 + of}`)
@@ -49,7 +51,7 @@ export function forkQuorate(
   const set = Object.entries(options).flatMap(([name, value]) => [`--${name}`, value])
   return fork(cli, ['node', ...set], {
     stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-    execArgv: [],
+    execArgv: [...execArgv],
   })
 }
 
@@ -77,7 +79,8 @@ export async function startQuorate(
       get: async (key) => (await client.get(key))?.value,
       async stop() {
         await client.close()
-        await stopChildren(children)
+        // A killed process writes no profile.
+        await stopChildren(children, 'SIGTERM')
       },
     }
   } catch (error) {
