@@ -155,6 +155,18 @@ async function report(run: ChaosRun, options: ChaosOptions): Promise<void> {
   const command = `quorate chaos ${REPEATED.map((name) => `--${name} ${String(options[name])}`).join(' ')}`
   const page = join(out, 'report.html')
   const { faults, operations } = run
+  if (verdict !== 'violated') await rm(join(out, 'data'), { recursive: true, force: true })
+  await writeFile(page, reportPage(run, { headline, command, findings }))
+  await writeFile(join(out, 'linearizability.html'), renderHtml(kv(), search))
+  await writeFile(
+    join(out, 'history.ndjson'),
+    writeNdjson(linearizablePart(operations), { model: 'kv' }),
+  )
+  await writeFile(
+    join(out, 'calls.ndjson'),
+    operations.map((one) => `${JSON.stringify(one)}\n`).join(''),
+  )
+  // After the files, because a closed pipe ends the process.
   printResult(
     options,
     { verdict, seed, calls: operations.length, findings, faults, report: page },
@@ -169,17 +181,6 @@ async function report(run: ChaosRun, options: ChaosOptions): Promise<void> {
         `${headline}: ${counted(operations.length, 'call')}, ${counted(faults.length, 'fault')}, seed ${seed}`,
         `report: ${printable(page)}`,
       ].join('\n'),
-  )
-  if (verdict !== 'violated') await rm(join(out, 'data'), { recursive: true, force: true })
-  await writeFile(page, reportPage(run, { headline, command, findings }))
-  await writeFile(join(out, 'linearizability.html'), renderHtml(kv(), search))
-  await writeFile(
-    join(out, 'history.ndjson'),
-    writeNdjson(linearizablePart(operations), { model: 'kv' }),
-  )
-  await writeFile(
-    join(out, 'calls.ndjson'),
-    operations.map((one) => `${JSON.stringify(one)}\n`).join(''),
   )
   if (exit !== 'ok') throw new CommandEnd(exit)
 }
