@@ -18,6 +18,7 @@ import { memoryNetwork } from '@quorate/transport-memory'
 import { webSocketDialer, webSocketListener } from '@quorate/transport-ws'
 import type { Store, StoreOptions } from '../src/index.ts'
 import { openStore } from '../src/index.ts'
+import { freePorts } from './free-port.ts'
 
 const cleanups: (() => Promise<unknown>)[] = []
 
@@ -44,14 +45,6 @@ async function expectRefusal(
 ): Promise<void> {
   const message = expect.stringContaining(why) as string
   await expect(openStore(options)).rejects.toMatchObject({ code, message })
-}
-
-async function freePorts(count: number): Promise<readonly number[]> {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
-  return ports
 }
 
 describe('openStore', () => {

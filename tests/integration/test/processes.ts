@@ -5,7 +5,6 @@ import { execFile, fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
-import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Readable } from 'node:stream'
@@ -14,6 +13,9 @@ import { promisify } from 'node:util'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import { webSocketDialer } from '@quorate/transport-ws'
+import { freePort, freePorts } from '../../../packages/quorate/test/free-port.ts'
+
+export { freePort, freePorts }
 
 /** The built command; `QUORATE_CLI` names another build of it. */
 export const CLI: string =
@@ -72,39 +74,6 @@ export interface CommandResult {
   readonly out: string
   /** Standard error. */
   readonly err: string
-}
-
-/** Below the ports that systems give to whoever asks for any; each process begins elsewhere. */
-let nextPort = 10_000 + ((process.pid * 131) % 20_000)
-
-async function isFree(port: number): Promise<boolean> {
-  const server = createServer()
-  server.listen(port, '127.0.0.1')
-  const free = await once(server, 'listening').then(
-    () => true,
-    () => false,
-  )
-  await new Promise((resolve) => server.close(resolve))
-  return free
-}
-
-/** A port on which nobody listens, nor on those that are so much above it; none is given twice. */
-export async function freePort(above: readonly number[] = []): Promise<number> {
-  for (;;) {
-    const port = nextPort++
-    if (nextPort > 32_000) nextPort = 10_000
-    const all = await Promise.all([0, ...above].map((more) => isFree(port + more)))
-    if (!all.every(Boolean)) continue
-    nextPort = port + Math.max(0, ...above) + 1
-    return port
-  }
-}
-
-/** `count` ports on which nobody listens. */
-export async function freePorts(count: number): Promise<readonly number[]> {
-  const ports: number[] = []
-  while (ports.length < count) ports.push(await freePort())
-  return ports
 }
 
 /** Runs the built command to its end. */

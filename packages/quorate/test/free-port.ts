@@ -1,0 +1,43 @@
+// Ports for the hosts of tests. Each worker has its own range: the port of a killed host is free until its restart,
+// and another worker must not take it meanwhile.
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import { availableParallelism } from 'node:os'
+
+const RANGES = Math.min(Math.max(availableParallelism(), 2), 16)
+/** All ranges are below the ephemeral ports. */
+const SIZE = Math.floor(22_000 / RANGES)
+const FIRST = 10_000 + (Number(process.env['VITEST_POOL_ID'] ?? 0) % RANGES) * SIZE
+
+/** Test runs at the same time begin at different ports. */
+let nextPort = FIRST + ((process.pid * 131) % SIZE)
+
+async function isFree(port: number): Promise<boolean> {
+  const server = createServer()
+  server.listen(port, '127.0.0.1')
+  const free = await once(server, 'listening').then(
+    () => true,
+    () => false,
+  )
+  await new Promise((resolve) => server.close(resolve))
+  return free
+}
+
+/** A free port, such that the ports at the offsets `above` are free too. */
+export async function freePort(above: readonly number[] = []): Promise<number> {
+  const width = Math.max(0, ...above) + 1
+  for (;;) {
+    if (nextPort + width > FIRST + SIZE) nextPort = FIRST
+    const port = nextPort
+    nextPort += width
+    const all = await Promise.all([0, ...above].map((more) => isFree(port + more)))
+    if (all.every(Boolean)) return port
+  }
+}
+
+/** `count` free ports. */
+export async function freePorts(count: number): Promise<readonly number[]> {
+  const ports: number[] = []
+  while (ports.length < count) ports.push(await freePort())
+  return ports
+}
