@@ -21,6 +21,7 @@ export const longTests = [
   'packages/log/test/processes.test.ts',
   'packages/paxos/test/explore-changes.test.ts',
   'packages/paxos/test/explore-duels.test.ts',
+  'packages/quorate/test/chaos/hosts.test.ts',
   'packages/quorate/test/open-store-grow.test.ts',
   'packages/raft/test/explore-changes.test.ts',
   'packages/raft/test/explore-elections.test.ts',

@@ -29,4 +29,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A write that was applied after TIMEOUT is not reported.',
     killedBy: [`${tests}/checks.test.ts`],
   },
+  {
+    id: 'chaos-proxy-bypassed',
+    file: 'packages/quorate/src/chaos/hosts.ts',
+    find: "      'peer-proxy': this.#proxy,\n",
+    replace: '',
+    breaks: 'The faults of links reach the hosts.',
+    killedBy: ['packages/quorate/test/chaos/hosts.test.ts'],
+  },
 ]
