@@ -130,7 +130,7 @@ describe('calls', () => {
     const writer = new ByteWriter()
     writer.uint8(1)
     const sent = readRecord(new ByteReader(wires.sent[0]?.frame.subarray(1) as Uint8Array))
-    if (sent.type !== 'call') expect.unreachable('the first frame is the call')
+    if (sent.type !== 'call') throw new Error('the first frame is not the call')
     writeResult(writer, sent.id, encodeUtf8('forged'))
     wires.inject('c', 'a', writer.finish())
     await clock.settle()
