@@ -175,6 +175,8 @@ module.exports = {
           '^packages/kv/test/contract/',
           '^packages/kv/test/support/(?:cluster|eventually)\\.ts$',
           '^packages/runtime/test/fixtures/manual-clock\\.ts$',
+          // All tests of a worker take their ports from one range.
+          '^packages/quorate/test/free-port\\.ts$',
           // The replay of the specifications compares stored votes and promises.
           '^packages/(?:raft|paxos)/src/state/hard-state\\.ts$',
         ],
