@@ -114,7 +114,10 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
       put(group, 'a', 'x')
       group.crash('a')
       group.heal()
-      live(group, 15_000)
+      // The first request of b shows that c is needed. As a last resort it would campaign after 8 s at the earliest.
+      live(group, 7_000)
+      expect(group.leader()).toBeDefined()
+      live(group, 8_000)
       expect(group.leader()).toBe('b')
       put(group, 'b', 'y')
     }
