@@ -121,6 +121,8 @@ export const returning: Readonly<Record<string, Scenario>> = {
     forget(group, 'b')
     live(group, 2_000)
     expect(group.leader()).toBe('a')
+    // No entry could commit, so the members are not repeated for b.
+    expect(group.replica('a').durable.entries.at(-1)?.kind).toBe('command')
     const call = group.changeMembership('a', abc)
     live(group, 11_000)
     expect(group.rejection(call)).toBe('NO_QUORUM')

@@ -1,11 +1,11 @@
 // Witnesses hold a log without commands. What that means for them, and for the group, when they come,
 // go, come back and are given another role.
-import type { CallId, NodeId } from '@quorate/core'
+import type { CallId, Effects, NodeId } from '@quorate/core'
 import { decodeUtf8, encode, encodeUtf8, membershipCodec, membershipOf } from '@quorate/core'
-import { expect } from 'vitest'
+import { expect, vi } from 'vitest'
 import { hardStateCodec, noHardState } from '../src/state/hard-state.ts'
 import { liveWithout } from './refills.ts'
-import type { Group, Scenario } from './scenarios.ts'
+import type { Group, Scenario, ScenarioContext } from './scenarios.ts'
 import { elect, groupOf, live, put } from './scenarios.ts'
 
 const withWitness = { voters: ['a', 'b', 'c', 'w'], witnesses: ['w'] }
@@ -26,6 +26,25 @@ function fill(group: Group): void {
     const [flight] = group.messages
     if (flight !== undefined) group.deliver(flight)
   }
+}
+
+/** An earlier version has let the witness w become a voter like any other, without the state that it lacked. */
+function upgraded(context: ScenarioContext, voters: readonly NodeId[]): Group {
+  const group = groupOf(context, { voters })
+  const memberships = [membershipOf({ voters, witnesses: ['w'] }, 2), membershipOf({ voters }, 3)]
+  for (const id of group.ids) {
+    group.crash(id)
+    const replica = group.replica(id)
+    const entries = memberships.map((membership, at) => {
+      const payload = encode(membershipCodec, membership)
+      return { index: at + 1, epoch: 1, kind: 'membership' as const, payload }
+    })
+    const initial = membershipOf({ voters })
+    const hardState = encode(hardStateCodec, { ...noHardState, term: 1, commit: 2, initial })
+    Object.assign(replica, { durable: { ...replica.durable, hardState, entries } })
+  }
+  for (const id of group.ids) group.restart(id)
+  return group
 }
 
 export const witnesses: Readonly<Record<string, Scenario>> = {
@@ -210,25 +229,32 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  'a voter that was a witness in an earlier version counts before it is restored'(context) {
+    const group = upgraded(context, ['a', 'b', 'w'])
+    group.crash('b')
+    live(group, 5_000)
+    put(group, 'a', 'x')
+  },
+
+  'the state machine of a witness gets no command, also where its log has one'(context) {
+    const group = groupOf(context, withWitness)
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    const step = vi.spyOn(group.replica('w').running, 'step')
+    // Until a change is committed, its leader sends commands to all.
+    group.changeMembership('a', { ...withWitness, voters: ['a', 'b', 'w'] })
+    group.propose('a', encodeUtf8('y'))
+    live(group, 1_000)
+    const { durable, appliedIndex } = group.replica('w')
+    const commands = durable.entries.filter(({ kind }) => kind === 'command')
+    expect(commands.map(({ payload }) => decodeUtf8(payload))).toEqual(['y'])
+    expect(appliedIndex).toBe(group.replica('a').appliedIndex)
+    const applied = step.mock.results.flatMap(({ value }) => (value as Effects).apply)
+    expect(applied.filter(({ kind }) => kind === 'command')).toEqual([])
+  },
+
   'a group of two goes on whose second voter was a witness in an earlier version'(context) {
-    const group = groupOf(context, { voters: ['a', 'w'] })
-    const memberships = [
-      membershipOf({ voters: ['a', 'w'], witnesses: ['w'] }, 2),
-      membershipOf({ voters: ['a', 'w'] }, 3),
-    ]
-    // That version let a witness become a voter like any other, without the state that it lacked.
-    for (const id of group.ids) {
-      group.crash(id)
-      const replica = group.replica(id)
-      const entries = memberships.map((membership, at) => {
-        const payload = encode(membershipCodec, membership)
-        return { index: at + 1, epoch: 1, kind: 'membership' as const, payload }
-      })
-      const initial = membershipOf({ voters: ['a', 'w'] })
-      const hardState = encode(hardStateCodec, { ...noHardState, term: 1, commit: 2, initial })
-      Object.assign(replica, { durable: { ...replica.durable, hardState, entries } })
-    }
-    for (const id of group.ids) group.restart(id)
+    const group = upgraded(context, ['a', 'w'])
     live(group, 5_000)
     expect(group.leader()).toBe('a')
     put(group, 'a', 'x')

@@ -71,7 +71,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-witness-compacted',
     file: `${src}/state/witness.ts`,
-    find: 'if (r.lacksCommands || !r.configs.hasWitness(r.id)) return',
+    find: 'if (r.lacksCommands || r.configs.firstAsWitness(r.id) > r.applied) return',
     replace: 'if (r.now >= 0) return',
     breaks: 'A replica remembers that it was a witness when its log forgets it.',
     killedBy: witnesses('a witness refuses reads, also once its log has forgotten'),
@@ -141,7 +141,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/leader/tick.ts`,
     find: 'if (canCommit(r)) restateMembers(r)',
     replace: 'restateMembers(r)',
-    breaks: 'An entry that cannot commit does not stand in the way of a change of members.',
+    breaks: 'A leader repeats the members only where that entry can commit.',
     killedBy: returning('a change to the present members that no quorum confirms'),
   },
   {
@@ -273,10 +273,18 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-witness-too-early',
     file: `${src}/leader/replication.ts`,
-    find: "entry.kind === 'command' && entry.index > p.witnessFrom",
-    replace: "entry.kind === 'command'",
+    find: 'withoutCommands(entries, p.witnessFrom)',
+    replace: 'withoutCommands(entries, 0)',
     breaks: 'A learner that becomes a witness gets every command from before.',
     killedBy: witnesses('a learner that is to be a witness'),
+  },
+  {
+    id: 'raft-faults-witness-applies-commands',
+    file: `${src}/core.ts`,
+    find: 'apply: applicable(r, effects.apply)',
+    replace: 'apply: effects.apply',
+    breaks: 'A state machine applies no command without all earlier ones.',
+    killedBy: witnesses('the state machine of a witness gets no command'),
   },
   {
     id: 'raft-faults-witness-reads-early',
@@ -300,7 +308,7 @@ export const mutants: readonly Mutant[] = [
     find: '(!r.isVoter && mustRestore(r))',
     replace: 'mustRestore(r)',
     breaks: 'A voter that an earlier version made of a witness counts for as much as a witness.',
-    killedBy: witnesses('a group of two goes on whose second voter was a witness'),
+    killedBy: witnesses('a voter that was a witness in an earlier version counts'),
   },
   {
     id: 'raft-faults-reads-while-refilled',

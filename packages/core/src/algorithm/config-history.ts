@@ -73,6 +73,12 @@ export class ConfigHistory {
     return this.#configs.some(({ membership }) => membership.witnesses.includes(id))
   }
 
+  /** The first entry that names a replica as a witness; infinity where none does. */
+  firstAsWitness(id: NodeId): LogIndex {
+    const first = this.#configs.find(({ membership }) => membership.witnesses.includes(id))
+    return first?.index ?? Number.POSITIVE_INFINITY
+  }
+
   /**
    * The entry from which on every membership names a replica as a witness; infinity where the last one does
    * not.

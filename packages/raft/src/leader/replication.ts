@@ -3,6 +3,7 @@
 import type { Entry, LogIndex, NodeId, SnapshotMeta } from '@quorate/core'
 import type { Progress } from '../state/progress.ts'
 import type { RaftState } from '../state/state.ts'
+import { withoutCommands } from '../state/witness.ts'
 import type { AppendRequest } from '../wire/messages.ts'
 
 // Old entries are read for several messages at once.
@@ -75,7 +76,7 @@ function sendEntries(r: RaftState, p: Progress, entries: readonly Entry[]): void
   if (p.inflight.count === 0) p.movedAt = r.now
   p.next += entries.length
   p.inflight.add(p.next - 1, bytes)
-  sendMessage(r, p, prevIndex, prevTerm, p.witness ? withoutCommands(p, entries) : entries)
+  sendMessage(r, p, prevIndex, prevTerm, entriesFor(p, entries))
 }
 
 /** Sends one message that finds out whether the logs meet right before `next`, with entries where they are at hand. */
@@ -91,7 +92,7 @@ export function sendProbe(r: RaftState, p: Progress): void {
   if (p.state === 'probe' && p.next >= r.log.windowFirst && p.next <= r.log.lastIndex) {
     p.probing = true
     const entries = r.log.slice(p.next, r.log.lastIndex, r.limits.messageBytesMax)
-    sendMessage(r, p, prevIndex, prevTerm, p.witness ? withoutCommands(p, entries) : entries)
+    sendMessage(r, p, prevIndex, prevTerm, entriesFor(p, entries))
     return
   }
   if (p.state === 'probe') p.probing = true
@@ -133,12 +134,8 @@ function isLeavingPair(r: RaftState): boolean {
  * A witness keeps no state: it gets an empty no-op in place of each command. Not of those before the entry
  * that made it one, since until it holds that it passes reads.
  */
-function withoutCommands(p: Progress, entries: readonly Entry[]): readonly Entry[] {
-  return entries.map((entry) =>
-    entry.kind === 'command' && entry.index > p.witnessFrom
-      ? { ...entry, kind: 'noop', payload: NO_PAYLOAD }
-      : entry,
-  )
+function entriesFor(p: Progress, entries: readonly Entry[]): readonly Entry[] {
+  return p.witness ? withoutCommands(entries, p.witnessFrom) : entries
 }
 
 function readEntries(r: RaftState, p: Progress): void {

@@ -1,8 +1,10 @@
 // A witness receives entries without their commands, so neither its log nor its state is that of the
 // group. That outlives the role: it is true until the replica's data are replaced.
-import type { Membership } from '@quorate/core'
+import type { Entry, LogIndex, Membership } from '@quorate/core'
 import { isMember } from '@quorate/core'
 import type { RaftState } from './state.ts'
+
+const NO_PAYLOAD = new Uint8Array(0)
 
 /**
  * Whether commands may be missing from this replica's log and state. Such a replica votes and
@@ -22,7 +24,7 @@ export function lacksCommands(r: RaftState): boolean {
  * the newest snapshot are unknown, even if the log has earlier entries.
  */
 export function rememberWitness(r: RaftState): void {
-  if (r.lacksCommands || !r.configs.hasWitness(r.id)) return
+  if (r.lacksCommands || r.configs.firstAsWitness(r.id) > r.applied) return
   r.lacksCommands = true
   r.out.hardStateChanged = true
 }
@@ -34,6 +36,23 @@ export function rememberWitness(r: RaftState): void {
 export function compactConfigs(r: RaftState, index: number): void {
   rememberWitness(r)
   r.configs.compactTo(index)
+}
+
+/** The entries with an empty no-op in the place of each command after an index. */
+export function withoutCommands(entries: readonly Entry[], after: LogIndex): readonly Entry[] {
+  return entries.map((entry) =>
+    entry.kind === 'command' && entry.index > after
+      ? { ...entry, kind: 'noop', payload: NO_PAYLOAD }
+      : entry,
+  )
+}
+
+/**
+ * What the state machine gets of committed entries. The log of a witness has some commands, such as those sent during a
+ * membership change, and a state machine must not apply a command without all earlier ones.
+ */
+export function applicable(r: RaftState, entries: readonly Entry[]): readonly Entry[] {
+  return withoutCommands(entries, r.lacksCommands ? 0 : r.configs.firstAsWitness(r.id))
 }
 
 /**
