@@ -64,6 +64,7 @@ export const longTests = [
   'tests/integration/test/sim-kv-ranges-paxos.test.ts',
   'tests/integration/test/sim-kv-ranges-raft.test.ts',
   'tests/integration/test/sim-kv-silence.test.ts',
+  'tests/integration/test/sim-options.test.ts',
   'tests/integration/test/sim-paxos.test.ts',
   'tests/integration/test/sim-raft.test.ts',
   'tests/integration/test/sleeping-groups.test.ts',

@@ -96,6 +96,20 @@ describe('the oracle', () => {
     await judge([record({}), { ...stale, invokedMs: 9 }])
   })
 
+  it('refuses a read that is older than it allows, by a clock that may be slow', async () => {
+    const mode = { maxStalenessMs: 90 }
+    const stale = query({
+      mode,
+      invokedMs: 101,
+      returnedMs: 102,
+      index: 0,
+      result: Uint8Array.of(0),
+    })
+    await expect(judge([record({}), stale])).rejects.toThrow('read-freshness')
+    await judge([record({}), { ...stale, invokedMs: 100 }])
+    await judgeGroup([record({}), stale], log(first), registerMap(), 0.1)
+  })
+
   it('refuses a write placed before one that had finished', async () => {
     const later = record({
       sequence: 2,

@@ -1,14 +1,22 @@
 // What the sweeps of all algorithms have in common: how many seeds, which faults, how each history is
 // judged, what is printed, and what is left behind where a seed fails.
-import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { ConsensusFactory, Random } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
-import type { SimulateOptions, SweepResult } from '@quorate/sim'
-import { diagram, faultKinds, registerMap, registerWorkload, simulate, sweep } from '@quorate/sim'
+import type { SimulateOptions, SweepOptions, SweepResult, Variation } from '@quorate/sim'
+import {
+  diagram,
+  faultKinds,
+  guidedSweep,
+  registerMap,
+  registerWorkload,
+  simulate,
+  sweep,
+} from '@quorate/sim'
 import type { KeptSeed } from './kept-seeds.ts'
 import { keptSeeds } from './kept-seeds.ts'
 import type { Verdicts } from './sim-judge.ts'
@@ -83,23 +91,24 @@ export type JudgedSweep = SweepResult & { readonly verdicts: Verdicts }
 /** Runs the seeds that the environment asks for. */
 export async function sweepOf(
   name: AlgorithmName,
-  change: Partial<SimulateOptions> = {},
+  change: Partial<SweepOptions> = {},
   seeds = Number(process.env.SIM_SEEDS ?? 25),
+  test = change.storage === undefined ? `sim-${name}.test.ts` : `sim-files.test.ts -t ${name}`,
 ): Promise<JudgedSweep> {
   const firstSeed = Number(process.env.SIM_FIRST_SEED ?? 1)
   const verdicts: Verdicts = { ok: 0, unknown: 0 }
-  const test = change.storage === undefined ? `sim-${name}.test.ts` : `sim-files.test.ts -t ${name}`
   const started = performance.now()
-  const result = await sweep({
+  const result = await (process.env.SIM_GUIDED === '1' ? guided : sweep)({
     ...settingsOf(name),
+    variations: JSON.parse(process.env.SIM_VARIATIONS ?? '[]') as Variation[],
     judge: registerJudge(verdicts),
     ...change,
     firstSeed,
     seeds,
     recheck: seeds < 100 ? 0.1 : 0.05,
     minimiseRuns: Number(process.env.SIM_MINIMISE ?? 100),
-    replay: (seed) =>
-      `SIM_FIRST_SEED=${seed} SIM_SEEDS=1 npx vitest run tests/integration/test/${test}`,
+    replay: (seed, variations) =>
+      `${variations === undefined ? '' : `SIM_VARIATIONS='${JSON.stringify(variations)}' `}SIM_FIRST_SEED=${seed} SIM_SEEDS=1 npx vitest run tests/integration/test/${test}`,
     async onFailure({ minimised }) {
       const { recording } = await simulate({ ...minimised.options, record: true })
       if (recording === undefined) return undefined
@@ -118,6 +127,18 @@ export async function sweepOf(
   )
   for (const failure of result.failures) console.error(failure)
   return { ...result, failures: result.failures.map(headline), verdicts }
+}
+
+/** A guided sweep, whose missed pairs are left in a file. */
+async function guided(options: SweepOptions): Promise<SweepResult> {
+  const result = await guidedSweep(options)
+  const file = join(mkdtempSync(join(tmpdir(), 'quorate-pairs-')), 'missed.txt')
+  writeFileSync(file, result.missedPairs.map((pair) => `${pair}\n`).join(''))
+  console.log(
+    `guided: ${result.varied} runs varied, ${result.kept} kept, ${result.marks.size} marks, ${result.pairs.size} pairs; ` +
+      `${result.missedPairs.length} pairs were not reached: ${file}`,
+  )
+  return result
 }
 
 /** What an assertion shows of a failure that was printed: what broke, and how to see it again. */

@@ -39,7 +39,7 @@ export const defaultPromises: FullPromises = Object.freeze({
 })
 
 /** Where one membership begins to be in force in the committed log. */
-interface MembershipAt {
+export interface MembershipAt {
   readonly index: LogIndex
   readonly membership: Membership
 }
@@ -95,6 +95,11 @@ export class History {
     return index === 0 ? emptyHash : (this.#content[index - 1] ?? emptyHash)
   }
 
+  /** The first membership and all committed ones, in order. */
+  get memberships(): readonly MembershipAt[] {
+    return this.#memberships
+  }
+
   /** The committed membership in force at an index. */
   membershipAt(index: LogIndex): Membership | undefined {
     return this.#memberships.findLast((each) => each.index <= index)?.membership
@@ -131,7 +136,8 @@ export class History {
    */
   isNew(entry: Entry, id?: NodeId): boolean {
     if (entry.index <= this.#ledger.length) return false
-    return id === undefined || !this.#witnesses.has(id) || entry.kind !== 'noop'
+    if (id === undefined || !this.#witnesses.has(id)) return true
+    return entry.kind !== 'noop' && entry.index === this.#ledger.length + 1
   }
 
   /** Whether a leadership is known already. */
@@ -178,7 +184,11 @@ export class History {
       () =>
         `${id} installs a snapshot at ${snapshot.index} that is not what was applied up to there`,
     )
-    const { voters, learners, witnesses } = snapshot.membership
+    this.restored(id, snapshot.membership)
+  }
+
+  /** A replica has the state of a snapshot: if it keeps state under its membership, it is no witness any more. */
+  restored(id: NodeId, { voters, learners, witnesses }: Membership): void {
     const keepsState = [...voters, ...learners].includes(id) && !witnesses.includes(id)
     if (keepsState) this.#witnesses.delete(id)
   }

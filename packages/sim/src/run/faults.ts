@@ -1,6 +1,7 @@
 // The faults of a run, as plain data: a plan can be printed, replayed, and reduced to the necessary
 // faults.
 import type { GroupId, NodeId, Random } from '@quorate/core'
+import { createRandom } from '@quorate/core'
 import type { RotMode } from '../fs/rot.ts'
 
 /** A host by name, or `'leader'`: the leader of the first group at that time. */
@@ -65,6 +66,7 @@ export type Fault = { readonly atMs: number } & (
       readonly group: GroupId
       readonly voters: readonly NodeId[]
       readonly learners: readonly NodeId[]
+      readonly witnesses?: readonly NodeId[]
     }
   | { readonly kind: 'snapshot'; readonly group: GroupId; readonly host: FaultTarget }
 )
@@ -94,6 +96,16 @@ export const faultKinds: readonly FaultKind[] = Object.freeze([
   'snapshot',
 ])
 
+/** Other faults for the rest of a run, which stays the same until then. */
+export interface Variation {
+  /** From when on, in simulated milliseconds. */
+  readonly atMs: number
+  /** The host that most of the first faults hit. */
+  readonly host: NodeId
+  /** Decides the faults. */
+  readonly seed: number
+}
+
 /** What a plan is drawn for. */
 export interface PlanContext {
   /** All hosts, spares included. */
@@ -107,6 +119,8 @@ export interface PlanContext {
   readonly rotting: readonly NodeId[]
   /** How many voters a membership has at least. */
   readonly votersMin: number
+  /** Whether a membership may have witnesses. */
+  readonly witnesses: boolean
   /** By how much a clock's rate may differ from 1. */
   readonly driftMax: number
 }
@@ -131,16 +145,40 @@ export function drawPlan(
   return faults.sort((a, b) => a.atMs - b.atMs)
 }
 
+/** A plan that goes on with up to three faults in quick succession, and then with newly drawn ones. */
+export function varyPlan(
+  plan: readonly Fault[],
+  { atMs, host, seed }: Variation,
+  kinds: readonly FaultKind[],
+  context: PlanContext,
+): readonly Fault[] {
+  const random = createRandom(seed)
+  const faults = [
+    ...plan.filter((fault) => fault.atMs < atMs),
+    ...drawPlan(random.fork('rest'), kinds, context).filter((fault) => fault.atMs >= atMs),
+  ]
+  let nextMs = atMs
+  for (let left = kinds.length === 0 ? 0 : 1 + random.below(3); left > 0; left--) {
+    // From within a write to the disk to within an election.
+    nextMs += random.below(4 ** random.below(6))
+    const aim = random.fraction() < 0.7 ? host : undefined
+    const fault = drawFault(random, pick(random, kinds), nextMs, context, aim)
+    if (fault !== undefined && nextMs < context.durationMs) faults.push(fault)
+  }
+  return faults.sort((a, b) => a.atMs - b.atMs)
+}
+
 function drawFault(
   random: Random,
   kind: FaultKind,
   at: number,
   context: PlanContext,
+  aim?: NodeId,
 ): Fault | undefined {
   const { hosts, groups, rotting } = context
   const atMs = Math.floor(at)
-  const host = pick(random, hosts)
-  const target: FaultTarget = random.fraction() < 0.4 ? 'leader' : host
+  const host = aim ?? pick(random, hosts)
+  const target: FaultTarget = aim ?? (random.fraction() < 0.4 ? 'leader' : host)
   const group = pick(random, groups)
   const span = (min: number, max: number): number => min + random.below(max - min + 1)
   switch (kind) {
@@ -208,7 +246,11 @@ function drawFault(
       const count = span(Math.min(context.votersMin, hosts.length), hosts.length)
       const rest = order.slice(count)
       const learners = rest.slice(0, random.below(rest.length + 1))
-      return { atMs, kind, group, voters: order.slice(0, count), learners }
+      const voters = order.slice(0, count)
+      if (!context.witnesses) return { atMs, kind, group, voters, learners }
+      // Every majority has a voter that keeps state.
+      const witnesses = voters.slice(0, span(0, Math.floor((count - 1) / 2)))
+      return { atMs, kind, group, voters, learners, witnesses }
     }
     case 'snapshot':
       return { atMs, kind, group, host: target }

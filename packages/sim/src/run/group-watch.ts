@@ -11,6 +11,7 @@ import type {
   Input,
   LogIndex,
   Membership,
+  MembershipTarget,
   NodeId,
   WriteBatch,
 } from '@quorate/core'
@@ -20,6 +21,7 @@ import { History } from '../model/history.ts'
 import type { LogImage } from '../model/log-image.ts'
 import { lastIndexOf } from '../model/log-image.ts'
 import { hold } from '../model/violation.ts'
+import type { ChangeRecord } from './changes.ts'
 import type { SimDisk } from './disk.ts'
 import type { DiskImage } from './disk-image.ts'
 import type { CoreWatcher } from './watched-core.ts'
@@ -53,6 +55,7 @@ interface Seen {
 }
 
 interface Matched {
+  readonly id: NodeId
   readonly entry: Entry
   readonly previousEpoch: number
 }
@@ -60,6 +63,8 @@ interface Matched {
 export class GroupWatch {
   /** What the group has committed so far. */
   readonly history: History
+  /** The membership changes that were asked for. */
+  readonly changes: ChangeRecord[] = []
   readonly #context: GroupWatchContext
   readonly #cores = new Map<NodeId, ConsensusCore>()
   readonly #results = new Map<LogIndex, Uint8Array>()
@@ -92,6 +97,13 @@ export class GroupWatch {
       stepped: (core, input, effects) => this.#stepped(core, input, effects, seen),
       threw: (_core, error) => this.#context.fail(error),
     }
+  }
+
+  /** Records a membership change that begins now. */
+  changing(target: MembershipTarget): ChangeRecord {
+    const record = { target, invokedIndex: this.history.length }
+    this.changes.push(record)
+    return record
   }
 
   /** A host is down: its core counts no more. */
@@ -206,6 +218,7 @@ export class GroupWatch {
       () => `${id} installs a snapshot that its batch does not name`,
     )
     seen.handedIndex = install.index
+    this.history.restored(id, install.membership)
   }
 
   #handedOut(id: NodeId, entry: Entry, status: ConsensusStatus, seen: Seen): void {
@@ -250,16 +263,25 @@ export class GroupWatch {
     const key = `${entry.index}/${entry.epoch}`
     const first = this.#matched.get(key)
     if (first === undefined) {
-      this.#matched.set(key, { entry, previousEpoch })
+      this.#matched.set(key, { id, entry, previousEpoch })
       return
     }
+    // A witness stores a no-op in the place of each command, and may do so before the leader has stored it.
+    const isLeftOut = (held: Entry, holder: NodeId, other: Entry): boolean =>
+      held.kind === 'noop' && other.kind === 'command' && this.#mayBeWitness(holder)
+    if (isLeftOut(first.entry, first.id, entry)) this.#matched.set(key, { ...first, entry, id })
     hold(
       first.previousEpoch === previousEpoch &&
-        first.entry.kind === entry.kind &&
-        equalBytes(first.entry.payload, entry.payload),
+        (isLeftOut(entry, id, first.entry) ||
+          isLeftOut(first.entry, first.id, entry) ||
+          (first.entry.kind === entry.kind && equalBytes(first.entry.payload, entry.payload))),
       'log-matching',
       () => `${id} holds another entry at ${key} than the first to have it`,
     )
+  }
+
+  #mayBeWitness(id: NodeId): boolean {
+    return this.changes.some(({ target }) => target.witnesses?.includes(id) === true)
   }
 
   /** What each disk holds or, where it does not reach an index, what the one before it held. */

@@ -1,7 +1,8 @@
 // Carries out a plan: makes each fault happen when its time comes and ends it again. It never decides
 // anything by chance, so that a plan with an item less is the same run with a fault less.
-import type { NodeId } from '@quorate/core'
+import type { MembershipTarget, NodeId, Replica } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
+import type { ChangeRecord } from './changes.ts'
 import type { Fault, FaultKind, FaultTarget } from './faults.ts'
 import type { DiskFaults } from './disk.ts'
 import type { SimNetwork } from './network.ts'
@@ -10,6 +11,8 @@ import type { Timeline } from './timeline.ts'
 
 /** A host that is silent for so long is taken for lost. */
 const SILENT_MS = 1_000
+/** How long an operator waits for a command. */
+const ORDER = { timeoutMs: 5_000 }
 
 /** What a nemesis works on. */
 export interface NemesisContext {
@@ -25,6 +28,8 @@ export interface NemesisContext {
   crash(host: SimHost, power: boolean): void
   /** Deletes all data on a host's disk. */
   wipe(host: SimHost): void
+  /** Records a membership change that begins now, where its outcome is judged. */
+  changing?(group: string, target: MembershipTarget): ChangeRecord
   /** Called for each fault that took effect. */
   happened(fault: Fault, host: NodeId | undefined): void
 }
@@ -233,12 +238,11 @@ export class Nemesis {
     const replica = host?.replica(fault.group)
     if (host === undefined || replica === undefined) return false
     host.enter(() => {
-      const options = { timeoutMs: 5_000 }
       const done =
         fault.kind === 'transfer'
-          ? replica.transferLeadership(fault.to, options)
+          ? replica.transferLeadership(fault.to, ORDER)
           : fault.kind === 'membership'
-            ? replica.changeMembership({ voters: fault.voters, learners: fault.learners }, options)
+            ? this.#change(replica, fault)
             : replica.takeSnapshot()
       done.then(
         () => {},
@@ -249,6 +253,19 @@ export class Nemesis {
       )
     })
     return true
+  }
+
+  async #change(replica: Replica, fault: Fault & { readonly kind: 'membership' }): Promise<void> {
+    const { group, voters, learners, witnesses } = fault
+    const target = { voters, learners, witnesses }
+    const record: Partial<ChangeRecord> = this.#context.changing?.(group, target) ?? {}
+    try {
+      const membership = await replica.changeMembership(target, ORDER)
+      record.result = { membership, commitIndex: replica.consensus().commitIndex }
+    } catch (error) {
+      if (isQuorateError(error)) record.code = error.code
+      throw error
+    }
   }
 
   #target(target: FaultTarget): SimHost | undefined {

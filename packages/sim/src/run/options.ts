@@ -13,8 +13,8 @@ import type {
 import { createRandom } from '@quorate/core'
 import type { Promises } from '../model/history.ts'
 import type { DiskFaults } from './disk.ts'
-import type { Fault, FaultKind } from './faults.ts'
-import { drawPlan, faultKinds } from './faults.ts'
+import type { Fault, FaultKind, PlanContext, Variation } from './faults.ts'
+import { drawPlan, faultKinds, varyPlan } from './faults.ts'
 import type { MachineFiles } from './machine-files.ts'
 import type { StorageFactory } from './machine-storage.ts'
 import type { NetworkFaults } from './network.ts'
@@ -71,6 +71,15 @@ export interface SimulateOptions {
   readonly everything?: boolean | undefined
   /** The faults themselves, instead of drawing them. */
   readonly plan?: readonly Fault[] | undefined
+  /** Changes of the drawn faults, in order, as the report of a guided sweep names them. Default none. */
+  readonly variations?: readonly Variation[] | undefined
+  /** Whether membership changes make some voters witnesses. Default false. */
+  readonly witnesses?: boolean | undefined
+  /**
+   * Whether a host may stay down while the groups recover, if a majority of voters remains. Turn it off for quorums that
+   * need more. Default true.
+   */
+  readonly permanentFailure?: boolean | undefined
   /** Whether the network itself loses, doubles and delays frames. Default: drawn. */
   readonly network?: Partial<NetworkFaults> | undefined
   /** Which barriers reads use. Default `quorum`; a `lease` read must be within the drift allowed. */
@@ -132,9 +141,14 @@ export interface RunSetup {
   readonly limits: Partial<Limits>
   /** The faults that the run will have, in order of time. */
   readonly plan: readonly Fault[]
+  /** The variations that led to the plan, if there are any. */
+  readonly variations?: readonly Variation[]
   /** Which read barriers there are. */
   readonly reads: readonly ReadMode[]
 }
+
+/** The default of `driftMax`. */
+export const DRIFT_MAX = 0.1
 
 /** A network without faults. */
 export const calmNetwork: NetworkFaults = Object.freeze({
@@ -178,17 +192,23 @@ export function drawSetup(options: SimulateOptions): RunSetup {
   )
   const kinds = chooseKinds(options, source('kinds'))
   const snapshots = source('snapshots')
+  const { variations = [] } = options
+  const context: PlanContext = {
+    hosts,
+    groups,
+    durationMs,
+    meanMs: everything ? 4_000 : 1_500 + source('rate').below(8_000),
+    rotting: beyondModel ? hosts : rottingHosts(source('rotting'), hosts.slice(0, count), kinds),
+    votersMin: Math.min(3, count),
+    witnesses: options.witnesses === true,
+    driftMax: options.driftMax ?? DRIFT_MAX,
+  }
   const planned =
     options.plan ??
-    drawPlan(root.fork('plan'), kinds, {
-      hosts,
-      groups,
-      durationMs,
-      meanMs: everything ? 4_000 : 1_500 + source('rate').below(8_000),
-      rotting: beyondModel ? hosts : rottingHosts(source('rotting'), hosts.slice(0, count), kinds),
-      votersMin: Math.min(3, count),
-      driftMax: options.driftMax ?? 0.1,
-    })
+    variations.reduce(
+      (plan, variation) => varyPlan(plan, variation, kinds, context),
+      drawPlan(root.fork('plan'), kinds, context),
+    )
   return {
     consensus:
       typeof options.consensus === 'function'
@@ -206,6 +226,7 @@ export function drawSetup(options: SimulateOptions): RunSetup {
     snapshotKeep: snapshots.below(20),
     limits: options.limits ?? drawLimits(root.fork('setup/limits')),
     plan: planned,
+    ...(variations.length > 0 ? { variations } : {}),
     reads: options.reads ?? ['quorum'],
   }
 }

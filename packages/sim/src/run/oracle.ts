@@ -48,6 +48,7 @@ export type AppliedLog = ReadonlyMap<LogIndex, AppliedCommand>
 /**
  * Holds the records of one group against its log.
  *
+ * @param driftMax - by how much the clock that measures `maxStalenessMs` may be slow
  * @throws InvariantViolation `call-outcome` for a result, failure or repetition that the log does not
  * bear out, `read-freshness` for an operation that does not see what had finished before it began,
  * `state-machine-safety` for a result that the reference does not give
@@ -56,9 +57,11 @@ export async function judgeGroup(
   records: readonly OperationRecord[],
   log: AppliedLog,
   reference: StateMachine,
+  driftMax = 0,
 ): Promise<void> {
   checkOutcomes(records, log)
   checkOrder(records, log)
+  checkStaleness(records, driftMax)
   await checkResults(records, log, reference)
 }
 
@@ -138,6 +141,32 @@ function checkOrder(records: readonly OperationRecord[], log: AppliedLog): void 
       'read-freshness',
       () =>
         `${record.kind} ${nameOf(record)}, begun at ${record.invokedMs} ms on ${record.host}, is placed at ${index} though ${behind.kind} ${nameOf(behind)} had finished at ${floor}`,
+    )
+  }
+}
+
+/** A read with `maxStalenessMs` must see every operation that had ended so long before it began. */
+function checkStaleness(records: readonly OperationRecord[], driftMax: number): void {
+  const finished = records
+    .filter(({ outcome }) => outcome === 'ok')
+    .sort((a, b) => (a.returnedMs as number) - (b.returnedMs as number))
+  const reads = finished
+    .flatMap((record) =>
+      typeof record.mode === 'object'
+        ? [{ record, sinceMs: record.invokedMs - record.mode.maxStalenessMs / (1 - driftMax) }]
+        : [],
+    )
+    .sort((a, b) => a.sinceMs - b.sinceMs)
+  let [at, floor] = [0, 0]
+  for (const { record, sinceMs } of reads) {
+    while (at < finished.length && (finished[at]?.returnedMs as number) < sinceMs) {
+      floor = Math.max(floor, finished[at++]?.index as number)
+    }
+    hold(
+      (record.index as number) >= floor,
+      'read-freshness',
+      () =>
+        `query ${nameOf(record)} with ${JSON.stringify(record.mode)}, begun at ${record.invokedMs} ms on ${record.host}, is placed at ${record.index ?? 0} though ${floor} was seen before ${sinceMs} ms`,
     )
   }
 }

@@ -1,12 +1,13 @@
 // The report of a failed run: the seed, the options drawn from it, the command that repeats it, and
 // the smallest set of faults that still causes the failure.
+import type { Variation } from './faults.ts'
 import type { MinimisedRun } from './minimise.ts'
 import type { SimulationResult } from './simulate.ts'
 
 /** What a report is made with. */
 export interface ReportOptions {
-  /** The command that runs one seed again. */
-  readonly replay?: ((seed: number) => string) | undefined
+  /** The command that runs one seed again; only runs of a guided sweep have variations. */
+  readonly replay?: ((seed: number, variations?: readonly Variation[]) => string) | undefined
   /** What remained of the run. */
   readonly minimised?: MinimisedRun | undefined
 }
@@ -14,14 +15,14 @@ export interface ReportOptions {
 /** A failure in words, for a terminal. */
 export function failureReport(result: SimulationResult, options: ReportOptions = {}): string {
   const { failure, setup, seed } = result
-  if (failure === undefined) return `seed ${seed}: nothing failed`
+  if (failure === undefined) return `${nameOfRun(result)}: nothing failed`
   const lines = [
-    `seed ${seed} failed in the ${failure.phase} phase at ${failure.atMs.toFixed(3)} simulated ms:`,
+    `${nameOfRun(result)} failed in the ${failure.phase} phase at ${failure.atMs.toFixed(3)} simulated ms:`,
     `  ${String(failure.error)}`,
     `trace hash ${result.traceHash} after ${result.events} events`,
     `setup ${JSON.stringify(describe(setup))}`,
   ]
-  if (options.replay !== undefined) lines.push(`replay: ${options.replay(seed)}`)
+  if (options.replay !== undefined) lines.push(`replay: ${options.replay(seed, setup.variations)}`)
   const { minimised } = options
   if (minimised === undefined) return lines.join('\n')
   const { plan = [], members, spares, groups, network, clients, durationMs } = minimised.options
@@ -33,7 +34,12 @@ export function failureReport(result: SimulationResult, options: ReportOptions =
   return lines.join('\n')
 }
 
+/** What repeats a run, in words. */
+export function nameOfRun({ seed, setup: { variations } }: SimulationResult): string {
+  return `seed ${seed}${variations === undefined ? '' : ` with variations ${JSON.stringify(variations)}`}`
+}
+
 function describe(setup: SimulationResult['setup']): unknown {
-  const { consensus, plan, ...rest } = setup
+  const { consensus, plan, variations: _named, ...rest } = setup
   return { ...rest, consensus: consensus.name, faults: plan.length }
 }

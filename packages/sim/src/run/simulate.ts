@@ -12,6 +12,7 @@ import {
 } from '@quorate/core'
 import { defaultPromises } from '../model/history.ts'
 import { InvariantViolation } from '../model/violation.ts'
+import { judgeChanges } from './changes.ts'
 import { Clients, PROBE } from './clients.ts'
 import type { DiskWatcher } from './disk.ts'
 import { SimDisk } from './disk.ts'
@@ -26,7 +27,7 @@ import type { NetworkCounts } from './network.ts'
 import { SimNetwork } from './network.ts'
 import { Nemesis } from './nemesis.ts'
 import type { RunSetup, SimulateOptions } from './options.ts'
-import { calmDisk, calmNetwork, drawSetup } from './options.ts'
+import { calmDisk, calmNetwork, drawSetup, DRIFT_MAX } from './options.ts'
 import type { AppliedCommand, OperationRecord } from './oracle.ts'
 import { judgeGroup } from './oracle.ts'
 import type { Recording } from './recording.ts'
@@ -86,8 +87,19 @@ export interface SimulationResult {
 
 /** Runs one simulation. It never rejects because of faults in the code under test. */
 export async function simulate(options: SimulateOptions): Promise<SimulationResult> {
+  return simulateWith(options, undefined)
+}
+
+/** Called when a host hits a coverage mark. */
+export type MarkListener = (mark: string, host: NodeId, atMs: number) => void
+
+/** Runs one simulation, and reports each coverage mark. */
+export async function simulateWith(
+  options: SimulateOptions,
+  onMark: MarkListener | undefined,
+): Promise<SimulationResult> {
   const turn = await createTurn()
-  return new Simulation(options, new Timeline(turn)).run()
+  return new Simulation(options, new Timeline(turn), onMark).run()
 }
 
 class Simulation {
@@ -104,12 +116,14 @@ class Simulation {
   readonly #clients: Clients
   readonly #nemesis: Nemesis
   readonly #recorder: Recorder | undefined
+  readonly #onMark: MarkListener | undefined
   #phase: Phase = 'safety'
   #dead: ReadonlySet<NodeId> = new Set()
   readonly #wiped = new Set<NodeId>()
 
-  constructor(options: SimulateOptions, timeline: Timeline) {
+  constructor(options: SimulateOptions, timeline: Timeline, onMark: MarkListener | undefined) {
     this.#options = options
+    this.#onMark = onMark
     this.#timeline = timeline
     const setup = drawSetup(options)
     this.#setup = setup
@@ -138,6 +152,7 @@ class Simulation {
       leaderOf: (group) => this.#leaderOf(group),
       crash: (host, power) => this.#crash(host, power),
       wipe: (host) => this.#wipe(host),
+      changing: (group, target) => this.#watch(group).changing(target),
       happened: (fault, host) => this.#recorder?.fault(fault, host),
     })
   }
@@ -266,8 +281,13 @@ class Simulation {
     return {
       enabled: this.#recorder !== undefined,
       event: (name, fields) => this.#recorder?.event(id, name, fields),
-      mark: (name) => void this.#marks.set(name, (this.#marks.get(name) ?? 0) + 1),
+      mark: (name) => this.#mark(name, id),
     }
+  }
+
+  #mark(name: string, id: NodeId): void {
+    this.#marks.set(name, (this.#marks.get(name) ?? 0) + 1)
+    this.#onMark?.(name, id, this.#timeline.nowMs)
   }
 
   #crash(host: SimHost, power: boolean): void {
@@ -314,7 +334,7 @@ class Simulation {
   #replaceDisk(host: SimHost): void {
     if (host.on || !host.disk.rotten || this.#dead.has(host.id)) return
     this.#wipe(host)
-    this.#marks.set(DISK_REPLACED, (this.#marks.get(DISK_REPLACED) ?? 0) + 1)
+    this.#mark(DISK_REPLACED, host.id)
     host.start()
   }
 
@@ -349,7 +369,7 @@ class Simulation {
   /** Sometimes a minority stays down for good: as many as every membership in sight can spare. */
   #chooseDead(): ReadonlySet<NodeId> {
     const random = createRandom(this.#options.seed).fork('dead')
-    if (random.fraction() < 0.5) return new Set()
+    if (this.#options.permanentFailure === false || random.fraction() < 0.5) return new Set()
     const rotten = this.#setup.plan.flatMap((fault) => (fault.kind === 'rot' ? [fault.host] : []))
     // What is down for good and what has lost data must be the same minority.
     const candidates = this.#hosts.filter(({ id }) => rotten.length === 0 || rotten.includes(id))
@@ -443,10 +463,12 @@ class Simulation {
   }
 
   async #judge(): Promise<void> {
-    const { stateMachine, judge, canonicalSnapshots } = this.#options
+    const { stateMachine, judge, canonicalSnapshots, driftMax = DRIFT_MAX } = this.#options
     for (const group of this.#setup.groups) {
       const records = this.#clients.records.filter((record) => record.group === group)
-      await judgeGroup(records, this.#applied.get(group) ?? new Map(), stateMachine())
+      await judgeGroup(records, this.#applied.get(group) ?? new Map(), stateMachine(), driftMax)
+      const { changes, history } = this.#watch(group)
+      judgeChanges(changes, history.memberships, history.length)
       if (canonicalSnapshots === true) await this.#compareStates(group)
     }
     const wrong = await judge?.(this.#clients.records)

@@ -3,9 +3,10 @@ import { createRandom } from '@quorate/core'
 import type { MinimisedRun } from './minimise.ts'
 import { minimise } from './minimise.ts'
 import type { SimulateOptions } from './options.ts'
-import type { SimulationResult } from './simulate.ts'
-import { simulate } from './simulate.ts'
-import { failureReport } from './report.ts'
+import type { MarkListener, SimulationResult } from './simulate.ts'
+import { simulate, simulateWith } from './simulate.ts'
+import type { ReportOptions } from './report.ts'
+import { failureReport, nameOfRun } from './report.ts'
 
 /** Which seeds are run, and how. */
 export interface SweepOptions extends Omit<SimulateOptions, 'seed' | 'plan'> {
@@ -20,7 +21,7 @@ export interface SweepOptions extends Omit<SimulateOptions, 'seed' | 'plan'> {
   /** How many runs may be spent to make a failure smaller. Default 100. */
   readonly minimiseRuns?: number | undefined
   /** The command that runs one seed again. */
-  readonly replay?: ((seed: number) => string) | undefined
+  readonly replay?: ReportOptions['replay']
   /** Called after each seed. */
   readonly onSeed?: ((result: SimulationResult) => void) | undefined
   /** Called for each failure; returns a line to add to its report, such as where a picture is. */
@@ -59,35 +60,80 @@ export interface SweepResult {
 
 /** Runs seeds one after the other. */
 export async function sweep(options: SweepOptions): Promise<SweepResult> {
-  const { firstSeed, seeds, recheck = 0.05, failuresMax = 1, minimiseRuns = 100 } = options
-  const total = { seeds: 0, rechecked: 0, simulatedMs: 0, events: 0, committed: 0, operations: 0 }
-  const faults: Record<string, number> = {}
-  const marks = new Map<string, number>()
-  const failures: string[] = []
-  for (let at = 0; at < seeds && failures.length < failuresMax; at++) {
-    const seed = (firstSeed + at) >>> 0
-    const run: SimulateOptions = { ...options, seed }
-    const result = await simulate(run)
+  const runs = new Sweep(options)
+  for (let at = 0; !runs.isOver; at++) await runs.run({ seed: (options.firstSeed + at) >>> 0 })
+  return runs.result()
+}
+
+/** The runs of one sweep, and their totals. */
+export class Sweep {
+  readonly #options: SweepOptions
+  readonly #total = {
+    seeds: 0,
+    rechecked: 0,
+    simulatedMs: 0,
+    events: 0,
+    committed: 0,
+    operations: 0,
+  }
+  readonly #faults: Record<string, number> = {}
+  readonly #marks = new Map<string, number>()
+  readonly #failures: string[] = []
+
+  constructor(options: SweepOptions) {
+    this.#options = options
+  }
+
+  /** Whether all runs are made, or enough have failed. */
+  get isOver(): boolean {
+    const { seeds, failuresMax = 1 } = this.#options
+    return !(this.#total.seeds < seeds && this.#failures.length < failuresMax)
+  }
+
+  /** Makes a run. `onMark` sees it once, also if it is repeated or minimised. */
+  async run(
+    which: Pick<SimulateOptions, 'seed' | 'variations'>,
+    onMark?: MarkListener,
+  ): Promise<SimulationResult> {
+    const { recheck = 0.05, onSeed } = this.#options
+    const run: SimulateOptions = { ...this.#options, ...which }
+    const result = await simulateWith(run, onMark)
+    this.#count(result)
+    onSeed?.(result)
+    const last = which.variations?.at(-1) ?? which
+    if (result.failure !== undefined) await this.#explain(run, result)
+    else if (createRandom(last.seed).fork('recheck').fraction() < recheck) {
+      const { traceHash } = await simulate(run)
+      if (traceHash === result.traceHash) this.#total.rechecked++
+      else this.#failures.push(`${nameOfRun(result)} gave ${result.traceHash}, then ${traceHash}`)
+    }
+    return result
+  }
+
+  result(): SweepResult {
+    return { ...this.#total, faults: this.#faults, marks: this.#marks, failures: this.#failures }
+  }
+
+  #count(result: SimulationResult): void {
+    const total = this.#total
     total.seeds++
     total.simulatedMs += result.simulatedMs
     total.events += result.events
     total.committed += result.committed
     total.operations += result.history.length
     for (const [kind, count] of Object.entries(result.faults)) {
-      faults[kind] = (faults[kind] ?? 0) + count
+      this.#faults[kind] = (this.#faults[kind] ?? 0) + count
     }
-    for (const [mark, count] of result.marks) marks.set(mark, (marks.get(mark) ?? 0) + count)
-    options.onSeed?.(result)
-    if (result.failure !== undefined) {
-      const minimised = await minimise(run, result, minimiseRuns)
-      const report = failureReport(result, { replay: options.replay, minimised })
-      const more = await options.onFailure?.({ result, minimised })
-      failures.push(more === undefined ? report : `${report}\n${more}`)
-    } else if (createRandom(seed).fork('recheck').fraction() < recheck) {
-      const again = await simulate(run)
-      if (again.traceHash === result.traceHash) total.rechecked++
-      else failures.push(`seed ${seed} gave ${result.traceHash}, then ${again.traceHash}`)
+    for (const [mark, count] of result.marks) {
+      this.#marks.set(mark, (this.#marks.get(mark) ?? 0) + count)
     }
   }
-  return { ...total, faults, marks, failures }
+
+  async #explain(run: SimulateOptions, result: SimulationResult): Promise<void> {
+    const { minimiseRuns = 100, replay, onFailure } = this.#options
+    const minimised = await minimise(run, result, minimiseRuns)
+    const report = failureReport(result, { replay, minimised })
+    const more = await onFailure?.({ result, minimised })
+    this.#failures.push(more === undefined ? report : `${report}\n${more}`)
+  }
 }
