@@ -5,6 +5,7 @@ import type {
   CallOptions,
   Clock,
   Input,
+  Membership,
   MembershipTarget,
   NodeId,
   QuorateError,
@@ -18,7 +19,7 @@ export class CoreCalls {
   readonly #clock: Clock
   readonly #nextId: () => CallId
   readonly #drive: (input: Input) => void
-  readonly #pending = new Map<CallId, Waiter<void>>()
+  readonly #pending = new Map<CallId, Waiter<Membership>>()
 
   constructor(clock: Clock, nextId: () => CallId, drive: (input: Input) => void) {
     this.#clock = clock
@@ -26,11 +27,11 @@ export class CoreCalls {
     this.#drive = drive
   }
 
-  /** Resolves once the membership is `target`. */
+  /** Resolves with the membership once it is `target`. */
   changeMembership(
     target: MembershipTarget,
     options: CallOptions & { readonly expectedVersion?: number | undefined },
-  ): Promise<void> {
+  ): Promise<Membership> {
     const { expectedVersion } = options
     return this.#add(
       'the change of membership',
@@ -41,19 +42,23 @@ export class CoreCalls {
   }
 
   /** Resolves once another voter leads: `to`, or the one that has most of the log. */
-  transferLeadership(to: NodeId | undefined, options: CallOptions): Promise<void> {
+  async transferLeadership(to: NodeId | undefined, options: CallOptions): Promise<void> {
     const input = (id: CallId): Input => ({ type: 'transferLeadership', id, to })
-    return this.#add('the transfer of leadership', input, options, 'TIMEOUT')
+    await this.#add('the transfer of leadership', input, options, 'TIMEOUT')
   }
 
   /** Resolves once the replica's state has been replaced by another member's snapshot. */
-  refill(options: CallOptions): Promise<void> {
-    return this.#add('the refill', (id) => ({ type: 'requestSnapshot', id }), options, 'TIMEOUT')
+  async refill(options: CallOptions): Promise<void> {
+    await this.#add('the refill', (id) => ({ type: 'requestSnapshot', id }), options, 'TIMEOUT')
   }
 
-  /** The core has completed a call. */
-  complete(id: CallId): void {
-    this.#pending.get(id)?.resolve()
+  /**
+   * The core has completed a call.
+   *
+   * @param membership - as of that step: by the time the caller runs, another change may have begun
+   */
+  complete(id: CallId, membership: Membership): void {
+    this.#pending.get(id)?.resolve(membership)
   }
 
   /** The core refused a call, or gave it up. */
@@ -72,10 +77,10 @@ export class CoreCalls {
     input: (id: CallId) => Input,
     options: CallOptions,
     late: 'OUTCOME_UNKNOWN' | 'TIMEOUT',
-  ): Promise<void> {
+  ): Promise<Membership> {
     if (options.signal?.aborted) throw abortError(options.signal, what)
     const id = this.#nextId()
-    return answered<void>(
+    return answered<Membership>(
       this.#clock,
       options,
       {

@@ -1,8 +1,8 @@
 // The ordering law, from the driver's side: what leaves when, what is applied after what, and what
 // a failed write, a full disk or a throwing state machine ends.
 import { describe, expect, it } from 'vitest'
-import type { Entry, WriteBatch } from '@quorate/core'
-import { decodeUtf8, encodeUtf8, QuorateError } from '@quorate/core'
+import type { Entry, Input, WriteBatch } from '@quorate/core'
+import { decodeUtf8, encodeUtf8, membershipOf, QuorateError } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
 import type { HostedReplica } from '../src/hosted-replica.ts'
 import { listMachine } from './fixtures/list-machine.ts'
@@ -125,6 +125,7 @@ describe('messages', () => {
     replica.receive('b', '2')
     storage.writes[0]?.reject(new Error('EIO'))
     await clock.settle()
+    expect(failures).toHaveLength(1)
     await outcome
     replica.receive('b', '3')
     await clock.advance(60_000)
@@ -350,8 +351,8 @@ describe('the state machine', () => {
     const proposal = replica.propose(encodeUtf8('throw'))
     const check = expectRejection(proposal, { code: 'OUTCOME_UNKNOWN' })
     await clock.settle()
-    await check
     expect(failed).toMatchObject([{ group: 'g', error: { code: 'STATE_MACHINE_FAILED' } }])
+    await check
     expect(host.status).toBe('open')
     await host.close()
   })
@@ -477,6 +478,26 @@ describe('entries that left memory', () => {
       { type: 'entriesRead', id: 5, entries: old },
       { type: 'entriesRead', id: 5, entries: undefined },
     ])
+  })
+})
+
+describe('a change of membership', () => {
+  it('resolves with its own members, also where the next change begins in the same turn', async () => {
+    const { replica, core } = await setUp()
+    core.on('changeMembership', ({ id, target }: Input & { type: 'changeMembership' }) => {
+      core.state = { ...core.state, membership: membershipOf(target) }
+      return { completed: [{ id }] }
+    })
+    const targets = [{ voters: ['a'] }, { voters: ['a', 'c'] }]
+    const results = await Promise.all(targets.map((target) => replica.changeMembership(target)))
+    expect(results).toMatchObject(targets)
+  })
+
+  it('resolves with the members that the core names, also where it knows later ones', async () => {
+    const { replica, core } = await setUp()
+    const membership = membershipOf({ voters: ['a'] }, 2)
+    core.on('changeMembership', ({ id }: { id: number }) => ({ completed: [{ id, membership }] }))
+    expect(await replica.changeMembership({ voters: ['a'] })).toEqual(membership)
   })
 })
 

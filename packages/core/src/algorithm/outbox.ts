@@ -13,6 +13,7 @@ import { noEffects } from '../consensus.ts'
 import type { Entry } from '../entry.ts'
 import type { ErrorCode } from '../errors.ts'
 import type { LogIndex, NodeId } from '../ids.ts'
+import type { Membership } from '../membership.ts'
 import type { SnapshotMeta } from '../snapshot.ts'
 import type { WriteBatch } from '../storage.ts'
 
@@ -80,9 +81,9 @@ export class Outbox<M> {
   }
 
   /** Completes a call. */
-  complete(id: number): void {
+  complete(id: number, membership?: Membership): void {
     this.#used = true
-    this.#completed = added(this.#completed, { id })
+    this.#completed = added(this.#completed, membership ? { id, membership } : { id })
   }
 
   /** Rejects a call. */

@@ -53,7 +53,8 @@ export function configurationStarted(r: PaxosState): void {
   const { change } = r
   if (change === undefined || change.stage !== 'start') return
   r.change = undefined
-  if (change.id !== undefined) r.out.complete(change.id)
+  // This replica may have learned of later configurations meanwhile.
+  if (change.id !== undefined) r.out.complete(change.id, change.target)
 }
 
 /** A former leader does not know the outcome of an undecided stop-sign. */
