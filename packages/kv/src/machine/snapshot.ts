@@ -24,6 +24,8 @@ const END = 4
 const HISTORY = 5
 /** The changes of one command stay together. */
 const HISTORY_BLOCK_MAX = 4_194_304
+/** An answer stays together, and one to a transaction with a `rewrite` can exceed `resultBytesMax`. */
+const SESSIONS_BLOCK_MAX = BLOCK_MAX + kvLimits.sessionsBytesMax
 
 /** Everything that a snapshot holds, besides entries and sessions. */
 export interface SnapshotHeader {
@@ -171,8 +173,7 @@ class SnapshotReading {
       const reader = new ByteReader(bytes.subarray(at))
       const type = reader.uint8()
       const length = reader.uint32()
-      if (length > (type === HISTORY ? HISTORY_BLOCK_MAX : BLOCK_MAX))
-        throw malformed('a block that is too long')
+      if (length > blockBytesMax(type)) throw malformed('a block that is too long')
       if (reader.remaining < length + 4) break
       const content = reader.raw(length)
       if (reader.uint32() !== crc32c(bytes, 0, at, at + 5 + length))
@@ -292,6 +293,11 @@ class SnapshotReading {
     }
     this.#ended = true
   }
+}
+
+function blockBytesMax(type: number): number {
+  if (type === SESSIONS) return SESSIONS_BLOCK_MAX
+  return type === HISTORY ? HISTORY_BLOCK_MAX : BLOCK_MAX
 }
 
 function join(head: Uint8Array, tail: Uint8Array): Uint8Array<ArrayBuffer> {
