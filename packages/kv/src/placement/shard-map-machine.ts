@@ -188,13 +188,13 @@ class Machine implements ShardMapMachine {
     return encodeShardMap(this.#placement)
   }
 
-  *snapshot(): Iterable<Uint8Array> {
+  snapshot(): Iterable<Uint8Array> {
     const operations = [...this.#operations]
     const hasUsers = this.#users.version > 0
     const kept = hasUsers ? { userTable: this.#users } : {}
     const bytes = encodeUtf8(JSON.stringify({ ...this.#placement, operations, ...kept }))
-    yield encodeUtf8(`${checksumOf(bytes, hasUsers)}\n`)
-    yield bytes
+    // Not a generator, which would read the state only when its first chunk is asked for.
+    return [encodeUtf8(`${checksumOf(bytes, hasUsers)}\n`), bytes]
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
