@@ -88,6 +88,31 @@ describe('a long history', () => {
     expect(held.length * 1_000).toBeGreaterThan(limits.bytesMax * 0.9)
   })
 
+  test.each([
+    { command: 'removes', hasValue: false, compacted: 0 },
+    { command: 'touches', hasValue: true, compacted: 2_001 },
+  ])('copies no values where one command $command more than it holds', (expected) => {
+    const history = changeHistory({ changesMax: Infinity, bytesMax: 4 * MIB })
+    const small = { version: 1, value: new Uint8Array(10) }
+    const change = { key: 'k', value: small.value, before: small }
+    for (let revision = 1; revision <= 2_000; revision++) history.add([{ ...change, revision }])
+    const huge = {
+      length: MIB,
+      get 0() {
+        return expect.unreachable('a value is copied')
+      },
+    } as unknown as Uint8Array
+    const value = expected.hasValue ? huge : undefined
+    const before = { version: 1, value: huge }
+    history.add(
+      Array.from({ length: 4_096 }, (_, n) => ({ revision: 2_001, key: `${n}`, value, before })),
+    )
+    history.add([{ ...change, revision: 2_002 }])
+    expect([history.compacted, history.bare]).toEqual([expected.compacted, 2_001])
+    expect(after(history, history.compacted).length).toBe(expected.hasValue ? 1 : 6_097)
+    expect(after(history, history.bare)).toEqual([{ ...change, revision: 2_002 }])
+  })
+
   test('is in the snapshots that have it, and refused there where it is out of order', async () => {
     const log = new Log(shardMachine({ shard: 0, savesHistory: () => true }))
     const session = log.open()

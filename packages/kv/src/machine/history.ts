@@ -87,11 +87,16 @@ export function changeHistory(limits: HistoryLimits, revision = 0): History {
     const after = compacted
     const packed: (readonly Change[])[] = []
     const enough = Math.max(0, bytes - PAGE_BYTES)
+    const [bytesBefore, oldBytesBefore] = [bytes, oldBytes]
     do {
       packed.push(groups[first] as readonly Change[])
       drop()
     } while (bytes > enough && first < groups.length)
-    older.add(pageOf(after, packed, true))
+    // One command can remove or touch gigabytes of values: what exceeds the limit is not copied first.
+    if (bytesBefore - bytes > limits.bytesMax) older.restore([])
+    else if (oldBytesBefore - oldBytes > limits.bytesMax) {
+      older.restore([...older.pages.map(withoutBefore), pageOf(after, packed, false)])
+    } else older.add(pageOf(after, packed, true))
   }
 
   return {
