@@ -16,7 +16,9 @@ import type { KvCaller } from '../access/access.ts'
 import { storeOf } from '../store/create-kv.ts'
 import type { Kv } from '../store/create-kv.ts'
 import type { KvOperations } from '../kv.ts'
+import { kvLimits } from '../limits.ts'
 import type { Store } from '../store/store.ts'
+import { sendable } from '../store/watch-page.ts'
 import { checkOptionNames } from '../options.ts'
 import type { OptionNames } from '../options.ts'
 import { errorReply } from '../routing/wire.ts'
@@ -269,13 +271,15 @@ class ClientConnection implements ConnectionHandlers {
     const respond = (reply: KvReply): void => {
       this.inFlight--
       this.#inFlightBytes -= bytes
-      this.#answer(id, reply)
+      this.#answer(id, sendable(request, reply, store.host.limits.frameBytesMax))
       if (this.#isLeaving) this.leave()
     }
     handleFor(store, this.caller, target, request, respond)
   }
 
   #answer(id: number, reply: KvReply): void {
+    // With earlier answers a long one might exceed a frame.
+    if (reply.ok && reply.body.length > kvLimits.resultBytesMax) this.#flush()
     if (this.#closed) return
     this.#out.reply(id, reply)
     if (this.#out.length >= FRAME_TARGET_BYTES) return this.#flush()
