@@ -299,7 +299,10 @@ export class Reconciler implements Administration {
   }
 
   #install(placement: ShardMap): void {
-    if (this.#closed || placement.version < this.#placement.version) return
+    const { initial, store } = this.#context
+    // The options may have changed since the store was founded: their version says nothing about its map.
+    const isOlder = placement === initial || placement.version < this.#placement.version
+    if (this.#closed || (isOlder && this.#placement !== initial)) return
     this.#placement = placement
     this.#users.installed(placement)
     const { map: where } = placement
@@ -314,9 +317,8 @@ export class Reconciler implements Administration {
       members: [...new Set([...voters, ...(move?.to ?? [])])],
       range: range && rangeFromJson(range),
     }))
-    const { version, hosts } = placement
-    const map = { version, shards, addresses: new Map() }
-    this.#context.store.install(map, Object.keys(hosts))
+    const version = placement === initial ? store.routes.version : placement.version
+    store.install({ version, shards, addresses: new Map() }, Object.keys(placement.hosts))
     this.#reconcileSoon()
   }
 

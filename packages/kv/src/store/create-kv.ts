@@ -152,7 +152,9 @@ export async function createKv(options: KvOptions): Promise<Kv> {
   const { suspectAfterMs } = options.managed ?? {}
   const starting = new StartingAdministration(host.id)
   const administration = options.managed === undefined ? placedOnce : () => starting
-  const store = new Store({ host, name, partitioner, suspectAfterMs, administration })
+  // Any map of a managed store replaces the routes from the options.
+  const version = options.managed && Math.min(1, partitioner.version)
+  const store = new Store({ host, name, partitioner, version, suspectAfterMs, administration })
   const first = shardsOf(partitioner)
   const start = async (
     shard: ShardId,

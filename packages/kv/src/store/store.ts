@@ -44,6 +44,7 @@ import { watchRedundancy } from './redundancy.ts'
 import { RequestTimes } from './request-times.ts'
 import { ShardReplica } from './shard-replica.ts'
 import { Suspicion } from './suspicion.ts'
+import { sendable } from './watch-page.ts'
 
 /** Bytes that a command's wrapping may need on its way through the layers below. */
 const COMMAND_OVERHEAD_BYTES = 1_024
@@ -56,6 +57,8 @@ export interface StoreContext {
   readonly name: string
   /** Keys to shards, and shards to hosts at the start. */
   readonly partitioner: Partitioner
+  /** The version of the first routes. Default: that of the partitioner. */
+  readonly version?: number | undefined
   /** A host that was not reached for this many milliseconds is suspect. */
   readonly suspectAfterMs?: number | undefined
   /** Makes what answers for its placement; called before the store can be reached. */
@@ -96,7 +99,7 @@ export class Store {
   readonly #cleanup: Unsubscribe[] = []
   #learning: Promise<void> | undefined
 
-  constructor({ host, name, partitioner, suspectAfterMs, administration }: StoreContext) {
+  constructor({ host, name, partitioner, version, suspectAfterMs, administration }: StoreContext) {
     this.host = host
     this.name = name
     this.partitioner = partitioner
@@ -119,7 +122,7 @@ export class Store {
     const shards = shardsOf(partitioner)
     this.#hosts = hostsOf(partitioner)
     this.routes = routeTable({
-      version: partitioner.version,
+      version: version ?? partitioner.version,
       ranged: isRanged(partitioner),
       shards: shards.map(({ owners, range }) => ({
         epoch: 1,
@@ -474,10 +477,13 @@ export class Store {
         this.checkFingerprint(reader.uint32())
         this.callers.add(from)
         const request = readRequest(bytes.subarray(4))
-        if (this.#guard.isOpen(from, request)) return this.handle(request, respond)
+        const { frameBytesMax } = this.host.limits
+        const handle = (): void =>
+          this.handle(request, (reply) => respond(sendable(request, reply, frameBytesMax)))
+        if (this.#guard.isOpen(from, request)) return handle()
         this.#guard.refusal(from).then(
           (refusal) => {
-            if (refusal === undefined) this.handle(request, respond)
+            if (refusal === undefined) handle()
             else respond(errorReply(this.routes.version, refusal))
           },
           (error: unknown) => respond(errorReply(this.routes.version, error)),

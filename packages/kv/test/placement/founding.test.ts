@@ -10,6 +10,7 @@ test.each([
   { splits: ['g', 'm'] },
   { splits: ['c'] },
   { splits: [] },
+  { splits: ['g', 'm'], version: 9 },
   { splits: ['c', 'g', 'm', 'x'], members: ['a', 'b', 'c'] },
 ])('a store with a split at m keeps its keys when it is started with %j', async (changed) => {
   const managed = { intervalMs: 50, ranges: false } as const

@@ -16,8 +16,9 @@ test('a host that rejoins with other splits has all keys', async () => {
   const written = cluster.kv('a').replica(0)?.consensus().appliedIndex ?? 1
   await cluster.kill('c')
   cluster.replaceDisk('c')
-  const other = rangeTable({ members, splits: ['c'], replicas: 3 })
+  const other = rangeTable({ members, splits: ['c'], replicas: 3, version: 9 })
   const { kv } = await cluster.start('c', { partitioner: other, rejoin: true })
   await eventually(() => (kv.replica(0)?.consensus().appliedIndex ?? 0) >= written)
   expect(storeOf(kv).replica(0)?.machine.info()).toMatchObject({ keys: 1 })
+  expect((await kv.get('h'))?.text()).toBe('kept')
 })
