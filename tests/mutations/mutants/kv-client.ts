@@ -212,7 +212,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-states-numbered-anew',
     file: 'packages/kv/src/backup/captures.ts',
-    find: "host.random.fork('kv/captures').uint32() * 2 ** 20",
+    find: 'host.random.fork(label).uint32() * 2 ** 20',
     replace: '0',
     breaks: 'A backup reads no other state than that which it began with.',
     killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'held before a restart' }],

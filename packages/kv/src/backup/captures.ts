@@ -128,7 +128,9 @@ type CaptureHost = Pick<Host, 'id' | 'clock' | 'random'>
 
 /** A number that no other state has, neither here nor, but for chance, before a restart. */
 function nextId(host: CaptureHost): number {
-  const last = lastIds.get(host) ?? host.random.fork('kv/captures').uint32() * 2 ** 20
+  // The seed may be the same at each start.
+  const label = `kv/captures/${host.clock.wallNow()}`
+  const last = lastIds.get(host) ?? host.random.fork(label).uint32() * 2 ** 20
   lastIds.set(host, last + 1)
   return last + 1
 }

@@ -1,0 +1,19 @@
+// A backup asks for its pages by the number of a held state, also after a restart of the host that held it.
+import { createRandom } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { heldPage, holdState } from '../../src/backup/captures.ts'
+import { shardMachine } from '../../src/machine/shard-machine.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+
+test('a host that restarts with the same seed gives no backup the state of another', () => {
+  const clock = new ManualClock()
+  const start = () => {
+    clock.advance(1_000)
+    const machine = shardMachine({ shard: 0 })
+    const { capture } = holdState(machine, { id: 'a', clock, random: createRandom(1) }, 0)
+    return { machine, capture }
+  }
+  const [{ capture }, { machine }] = [start(), start()]
+  const request = { op: 'captured', shard: 0, capture, range: { start: '' } } as const
+  expect(() => heldPage(machine, request)).toThrow(expect.objectContaining({ code: 'COMPACTED' }))
+})
