@@ -44,6 +44,6 @@ export const mutants: readonly Mutant[] = [
     replace:
       'this.#states.set(revision, { [Symbol.iterator]: () => snapshot()[Symbol.iterator]() })',
     breaks: 'Replicas are compared at the same position, while writes go on.',
-    killedBy: [{ file: compare, name: 'finds all equal while there are writes' }],
+    killedBy: ['packages/kv/test/machine/marks.test.ts'],
   },
 ]

@@ -74,6 +74,8 @@ function vitest(id, { file, name, env = {} }, folder, secondsMax) {
     ...(name === undefined ? [] : ['-t', name]),
     '--bail=1',
     '--maxWorkers=1',
+    // With a mutant a test may wait for an answer that never comes: it has to fail before the trial is stopped.
+    `--testTimeout=${Math.ceil((secondsMax * 1_000) / 3)}`,
     '--reporter=default',
     '--reporter=json',
     `--outputFile.json=${join(folder, 'report.json')}`,
