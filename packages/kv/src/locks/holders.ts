@@ -31,6 +31,8 @@ export interface Awaited {
   readonly prefix?: string | undefined
   /** The keys that are known, with their owners. */
   readonly held: readonly Pick<Held, 'key' | 'owner'>[]
+  /** After so many polls without a change, each of some seconds, the wait ends in any case. Default 1. */
+  readonly idlePollsMax?: number | undefined
 }
 
 /** The first of some keys that is in a shard; with sorted ranges, where names decide the place, the first one. */
@@ -47,28 +49,36 @@ export function keyInShard(
   return key
 }
 
-/** What a shard has from one key to another, and its revision. */
+/** What a shard has from one key to another, and the revision of the first page. */
 export async function readHeld(
   router: Router,
   shard: ShardId,
   bounds: Pick<RangeQuery, 'start' | 'end'>,
   options: CallOptions,
 ): Promise<{ readonly held: readonly Held[]; readonly revision: number }> {
-  const range = { ...bounds, reverse: false, keysOnly: false }
+  const range = { end: bounds.end, reverse: false, keysOnly: false }
   const { pageEntriesMax: limit, pageBytesMax: bytesMax } = kvLimits
-  const query = { type: 'range', ...range, limit, bytesMax } as const
-  const { entries, revision } = await router.query(shard, query, options, 'the read of a lock')
-  const held = entries.map((entry) => ({ ...readRecord(entry), key: decodeUtf8(entry.key) }))
-  return { held, revision }
+  const held: Held[] = []
+  let revision: number | undefined
+  for (let { start } = bounds; ;) {
+    const query = { type: 'range', ...range, start, limit, bytesMax } as const
+    const page = await router.query(shard, query, options, 'the read of a lock')
+    revision ??= page.revision
+    for (const entry of page.entries)
+      held.push({ ...readRecord(entry), key: decodeUtf8(entry.key) })
+    const last = page.entries.at(-1)
+    if (!page.more || last === undefined) return { held, revision }
+    start = Uint8Array.of(...last.key, 0)
+  }
 }
 
 /**
- * Resolves once a key may have another owner than the known one, and after some seconds in any case. The
+ * Resolves once a key may have another owner than the known one, and after `idlePollsMax` in any case. The
  * caller looks then.
  */
 export async function untilChanged(
   { router, clock }: { readonly router: Router; readonly clock: Clock },
-  { key: first, prefix, held: known }: Awaited,
+  { key: first, prefix, held: known, idlePollsMax = 1 }: Awaited,
   signal: AbortSignal,
 ): Promise<void> {
   const start = encodeUtf8(prefix ?? first)
@@ -76,27 +86,30 @@ export async function untilChanged(
   const end = prefix === undefined ? encodeUtf8(`${first}\0`) : prefixEnd(start)
   const owners = new Map(known.map(({ key, owner }) => [key, owner]))
   const isOther = (key: string, owner: string | undefined): boolean => owners.get(key) !== owner
+  /** Reads the keys at the leader and watches them; `false`: a poll has ended without any change. */
+  const hasChanged = async (options: CallOptions): Promise<boolean> => {
+    const shard = shardOf(router, encodeUtf8(first))
+    const { held, revision } = await readHeld(router, shard, { start, end }, options)
+    if (held.length !== owners.size || held.some((one) => isOther(one.key, one.owner))) return true
+    for (let after = revision; ;) {
+      const poll = { signal, timeoutMs: POLL_MS }
+      const page = decodeWatchPage(await router.watch(shard, after, start, poll))
+      if (page.changes.length === 0) return false
+      const isChanged = page.changes.some(
+        ({ handover, key, value }) =>
+          handover !== undefined ||
+          isOther(decodeUtf8(key), value && readRecord({ value, version: 0 }).owner),
+      )
+      if (isChanged) return true
+      after = page.revision
+    }
+  }
   try {
-    await following(router, { signal }, 'the wait for a lock', async (options) => {
-      const shard = shardOf(router, encodeUtf8(first))
-      const { held, revision } = await readHeld(router, shard, { start, end }, options)
-      let isSame = held.length === owners.size && !held.some((one) => isOther(one.key, one.owner))
-      for (let after = revision; isSame;) {
-        const poll = { signal, timeoutMs: POLL_MS }
-        const page = decodeWatchPage(await router.watch(shard, after, start, poll))
-        // Without any change the leader is asked again.
-        isSame =
-          page.changes.length > 0 &&
-          !page.changes.some(
-            ({ handover, key, value }) =>
-              handover !== undefined ||
-              isOther(decodeUtf8(key), value && readRecord({ value, version: 0 }).owner),
-          )
-        after = page.revision
-      }
-    })
+    for (let polls = 0; polls < idlePollsMax; polls++) {
+      if (await following(router, { signal }, 'the wait for a lock', hasChanged)) return
+    }
   } catch {
     // Also where a range ends between the keys. The next look returns an error that persists.
-    await pause(clock, RETRY_MS, signal)
+    if (!router.closed.aborted) await pause(clock, RETRY_MS, signal)
   }
 }
