@@ -9,3 +9,8 @@ export function mayPass(error: unknown): boolean {
     ['TIMEOUT', 'OUTCOME_UNKNOWN', 'SESSION_EXPIRED', 'ABORTED'].includes(error.code)
   )
 }
+
+/** Whether a write that has failed may have been applied. */
+export function isUncertain(error: unknown): boolean {
+  return isQuorateError(error, 'OUTCOME_UNKNOWN') || isQuorateError(error, 'SESSION_EXPIRED')
+}

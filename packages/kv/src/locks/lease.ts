@@ -8,6 +8,7 @@ import type { KvValue, WriteResult } from '../kv.ts'
 import type { KvStore, TransactionStep } from '../kv-store.ts'
 import type { Router } from '../routing/router.ts'
 import type { Lease } from './api.ts'
+import { isUncertain } from './failures.ts'
 import { earlier, momentOf, remainingMs } from './lifetime.ts'
 import type { Moment } from './lifetime.ts'
 
@@ -95,7 +96,8 @@ export class KeptKeys implements Lease {
       const { version } = result
       // The answer to a later put may have overtaken this one.
       if ((this.#keys.get(raw)?.putAt ?? 0) < version) {
-        this.#keys.set(raw, { ...leased, putAt: version, version })
+        const last = lastVersion(this.#keys.get(raw), version)
+        this.#keys.set(raw, { ...leased, putAt: version, version: last })
         this.#oldest = earlier(this.#oldest, leased.sent)
         this.#watchExpiry()
       }
@@ -254,7 +256,7 @@ export class KeptKeys implements Lease {
       }
     } catch (error) {
       if (group.length === 1 || !needsSmallerGroups(error)) {
-        for (const leased of group) leased.version = undefined
+        if (isUncertain(error)) for (const leased of group) leased.version = undefined
         throw error
       }
     }
@@ -276,6 +278,15 @@ export class KeptKeys implements Lease {
       this.#write(group.slice(middle), type, options),
     ])
   }
+}
+
+/**
+ * The version of a key after a put. A renewal that had no version to compare compares the value, so it
+ * can succeed after a put of the same value.
+ */
+function lastVersion(before: Leased | undefined, putAt: number): number | undefined {
+  if (before === undefined) return putAt
+  return before.version === undefined ? undefined : Math.max(before.version, putAt)
 }
 
 /** Whether nothing was written because a range was split between the keys, or the command was too large. */

@@ -23,6 +23,8 @@ class Shards {
   readonly logs = [new Log(), new Log()]
   readonly sessions = this.logs.map((log) => log.open())
   readonly isDown = [false, false]
+  /** What calls of a shard fail with while it is down. */
+  failure: 'TIMEOUT' | 'OUTCOME_UNKNOWN' = 'TIMEOUT'
   commands = 0
   #seq = 0
   readonly store: Operations<Uint8Array | string, Uint8Array>
@@ -46,7 +48,7 @@ class Shards {
   }
 
   async #transact(shard: number, body: TransactionBody): Promise<DoneResult> {
-    if (this.isDown[shard] === true) throw new QuorateError('TIMEOUT', 'no leader')
+    if (this.isDown[shard] === true) throw new QuorateError(this.failure, 'no leader')
     const log = this.logs[shard] as Log
     log.timeMs = START_MS + Math.floor(this.clock.time)
     this.commands++
@@ -192,6 +194,34 @@ it.each(['delete', 'release'])(
     expect(result).not.toBe(false)
   },
 )
+
+it('keeps a key that is put again while a renewal without an answer is repeated', async () => {
+  const shards = new Shards()
+  const lease = new KeptKeys(shards.context, TTL_MS)
+  await lease.put('k', 'v')
+  shards.failure = 'OUTCOME_UNKNOWN'
+  shards.isDown.fill(true)
+  await shards.pass(TTL_MS / 2)
+  shards.isDown.fill(false)
+  const again = lease.put('k', 'v')
+  shards.clock.advance(STEP_MS)
+  await again
+  await shards.pass(2 * TTL_MS)
+  expect(lease.signal.aborted).toBe(false)
+  expect(shards.held()).toEqual(new Map([['k', 'v']]))
+})
+
+it('leaves a key to another owner of the same value after a renewal that was not applied', async () => {
+  const shards = new Shards()
+  const old = new KeptKeys(shards.context, TTL_MS)
+  await old.put('k', 'v')
+  shards.isDown.fill(true)
+  await shards.pass(TTL_MS / 2)
+  shards.isDown.fill(false)
+  await new KeptKeys(shards.context, TTL_MS).put('k', 'v')
+  await old.release()
+  expect(shards.held()).toEqual(new Map([['k', 'v']]))
+})
 
 it('renews its keys in a store with a low limit on commands', async () => {
   const shards = new Shards(4_096)
