@@ -161,6 +161,17 @@ describe('a pipeline', () => {
     expect(replies).toEqual([...pairs.map(() => ':1'), ...pairs.map(() => ':2')])
   })
 
+  it('may have a key that the store refuses, which fails no other command of its slot', async () => {
+    await using store = await openServer()
+    using client = await rawClient(store.port)
+    expect(redisSlot('k596')).toBe(redisSlot(''))
+    const keys = ['k596', 'k596', '', 'k596']
+    const commands = [...keys.map((key) => ['INCR', key]), ...keys.map((key) => ['STRLEN', key])]
+    const refused = '-ERR a key must not be empty'
+    const replies = await pipeline(client, commands)
+    expect(replies).toEqual([':1', ':2', refused, ':3', ':1', ':1', refused, ':1'])
+  })
+
   it('may have more in one slot than fits into a transaction', async () => {
     // So many bytes take a busy machine longer than a command may last by default.
     await using store = await openServer({ timeoutMs: 60_000 })

@@ -199,10 +199,11 @@ interface Work {
 }
 
 /**
- * Whether calls may be possible one by one: together they were too much, or their keys, which share a slot
- * and no tag, are in several shards. Nothing was applied.
+ * Whether calls may be possible one by one: together they were too much, one of them has a key that the store
+ * refuses, or their keys, which share a slot and no tag, are in several shards. Nothing was applied.
  */
 function isApart(error: unknown): boolean {
+  if (isQuorateError(error, 'INVALID_ARGUMENT')) return true
   return isQuorateError(error, 'LIMIT_EXCEEDED') || isQuorateError(error, 'CROSS_SHARD')
 }
 
