@@ -53,7 +53,12 @@ export function runCoordinator(
 ): RunCoordinator {
   requirePart('the store of runCoordinator', kv, ['lock', 'get'], '(await openStore()).kv')
   rejectUnknownOptions(options, ['prefix'], 'runCoordinator')
-  return new Coordinator(kv, options.prefix ?? 'cron/')
+  const prefix = options.prefix ?? 'cron/'
+  if (typeof prefix !== 'string') {
+    const message = `the prefix of runCoordinator must be a string, such as 'cron/', not ${typeof prefix}`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  return new Coordinator(kv, prefix)
 }
 
 /** A job that this process runs. */
@@ -67,6 +72,8 @@ class Coordinator implements RunCoordinator {
   readonly #prefix: string
   readonly #runs = new Map<string, Run>()
   readonly #closing = new AbortController()
+  /** Calls of `shouldRun` that have no answer yet: each may have a key in the queue of a lock. */
+  readonly #asking = new Set<Promise<boolean>>()
   /** Called once no job runs any more. */
   readonly #whenIdle: (() => void)[] = []
 
@@ -75,7 +82,13 @@ class Coordinator implements RunCoordinator {
     this.#prefix = prefix
   }
 
-  async shouldRun(key: string, given: number): Promise<boolean> {
+  shouldRun(key: string, ttlMs: number): Promise<boolean> {
+    const asking = this.#acquire(key, ttlMs).finally(() => this.#asking.delete(asking))
+    this.#asking.add(asking)
+    return asking
+  }
+
+  async #acquire(key: string, given: number): Promise<boolean> {
     const record = this.#prefix + key
     const ttlMs = Math.max(TTL_MIN_MS, given)
     const { signal } = this.#closing
@@ -116,6 +129,19 @@ class Coordinator implements RunCoordinator {
 
   async close({ signal }: AbortOptions = {}): Promise<void> {
     this.#closing.abort()
+    await this.#untilAnswered(signal)
+    await this.#untilIdle(signal)
+  }
+
+  async #untilAnswered(signal: AbortSignal | undefined): Promise<void> {
+    if (signal?.aborted === true) return
+    await new Promise<unknown>((resolve) => {
+      Promise.allSettled(this.#asking).then(resolve, resolve)
+      if (signal !== undefined) onAbort(signal, () => resolve(undefined))
+    })
+  }
+
+  async #untilIdle(signal: AbortSignal | undefined): Promise<void> {
     if (this.#runs.size === 0 || signal?.aborted === true) return
     await new Promise<void>((resolve) => {
       this.#whenIdle.push(resolve)

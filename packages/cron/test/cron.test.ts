@@ -63,6 +63,18 @@ describe('a run', () => {
     expect(await closed).toBeDefined()
   })
 
+  it('has no place in its queue for a coordinator that has closed', async () => {
+    await runCoordinator(kv).shouldRun('left', TTL_MS)
+    const second = runCoordinator(kv)
+    let answer: boolean | undefined
+    const next = second.shouldRun('left', TTL_MS).then((given) => (answer = given))
+    await waiting('left', 1)
+    await second.close()
+    // A store that is closed now would leave the key of a caller that has not yet left the queue.
+    expect(answer).toBe(false)
+    await next
+  })
+
   it('that does not end keeps no coordinator open after the signal', async () => {
     const coordinator = runCoordinator(kv)
     expect(await coordinator.shouldRun('endless', TTL_MS)).toBe(true)
@@ -108,4 +120,8 @@ it('lets node-cron run each job once for all schedules', async () => {
 
 it('refuses unknown options', () => {
   expect(() => runCoordinator(kv, { prefx: 'x' } as object)).toThrow('is "prefix" meant?')
+})
+
+it.each([7, {}])('refuses the prefix %j', (prefix) => {
+  expect(() => runCoordinator(kv, { prefix } as object)).toThrow(/prefix of runCoordinator/)
 })
