@@ -116,6 +116,14 @@ describe('commands of many connections', () => {
   })
 })
 
+it('takes the last of two lifetimes in the same unit, as Redis does', async () => {
+  await using store = await openServer()
+  using client = await rawClient(store.port)
+  expect(await client.send('SET', 'k', 'v', 'EX', '10', 'EX', '100000')).toBe('+OK')
+  expect(number(await client.send('TTL', 'k'))).toBeGreaterThan(10)
+  expect(await client.send('SET', 'k', 'v', 'EX', '10', 'PX', '10')).toBe('-ERR syntax error')
+})
+
 describe('slots', () => {
   it('keep a transaction, WATCH and MSET to one of them', async () => {
     await using store = await openServer()

@@ -100,7 +100,7 @@ export function valueOptions(
   for (let at = from; at < args.length; at++) {
     const word = wordIn(args[at])
     const given = args[at + 1]
-    if (UNITS.has(word) && given !== undefined && expiry === undefined) {
+    if (UNITS.has(word) && given !== undefined && (expiry?.unit ?? word) === word) {
       expiry = { unit: word as TimeUnit, given }
       at++
     } else if (allowed.includes(word)) words.add(word)
