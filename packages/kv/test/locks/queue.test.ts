@@ -2,7 +2,7 @@
 import { decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { connect } from '../../src/index.ts'
-import type { Kv, Lock } from '../../src/index.ts'
+import type { Kv } from '../../src/index.ts'
 import { contend } from '../../src/locks/contender.ts'
 import type { ContenderContext } from '../../src/locks/contender.ts'
 import type { RangeQuery } from '../../src/machine/query.ts'
