@@ -1,7 +1,7 @@
 // A lock taken and released by one program after the other, through three processes on loopback: ours and etcd's in
-// turn in one run.
+// turn in one run. Each is measured right after its start, and again after a load, once Node has compiled hot code.
 //
-//   bench locks [--seconds 4] [--rounds 3] [--consensus raft] [--port 17600] [--dir DIRECTORY]
+//   bench locks [--seconds 4] [--warm-up 8] [--rounds 3] [--consensus raft] [--port 17600] [--dir DIRECTORY]
 import { mkdtemp, rm } from 'node:fs/promises'
 import { connect as connectHttp } from 'node:http2'
 import { tmpdir } from 'node:os'
@@ -19,6 +19,7 @@ import { median, record, round } from './record.ts'
 const { values } = parseArgs({
   options: {
     seconds: { type: 'string', default: '4' },
+    'warm-up': { type: 'string', default: '8' },
     rounds: { type: 'string', default: '3' },
     consensus: { type: 'string', default: 'raft' },
     port: { type: 'string', default: '17600' },
@@ -26,16 +27,28 @@ const { values } = parseArgs({
   },
 })
 const PORT = Number(values.port)
+const WARM_UP_CLIENTS = 16
 
 /** Takes and releases a free lock of its own. */
 type LockOnce = (name: string) => Promise<void>
 
-async function loop(once: LockOnce): Promise<LoopResult> {
-  const seconds = Number(values.seconds)
-  return closedLoop((name) => once(name), { clients: 1, seconds, valueBytes: 0, label: 'lock' })
+/** What one client has seen of a store. */
+interface Measured {
+  /** In the first seconds of the processes. */
+  readonly cold: LoopResult
+  /** After the warm-up. */
+  readonly warm: LoopResult
 }
 
-async function ours(directory: string): Promise<LoopResult> {
+async function loop(once: LockOnce): Promise<Measured> {
+  const run = (clients: number, seconds: string): Promise<LoopResult> =>
+    closedLoop(once, { clients, seconds: Number(seconds), valueBytes: 0, label: 'lock' })
+  const cold = await run(1, values.seconds)
+  await run(WARM_UP_CLIENTS, values['warm-up'])
+  return { cold, warm: await run(1, values.seconds) }
+}
+
+async function ours(directory: string): Promise<Measured> {
   const store = await startQuorate(directory, PORT, { consensus: values.consensus, shards: 16 })
   try {
     const dialer = webSocketDialer()
@@ -51,7 +64,7 @@ async function ours(directory: string): Promise<LoopResult> {
   }
 }
 
-async function theirs(directory: string): Promise<LoopResult> {
+async function theirs(directory: string): Promise<Measured> {
   const store = await startEtcd(directory, PORT + 50)
   const session = connectHttp(store.leader)
   try {
@@ -62,7 +75,7 @@ async function theirs(directory: string): Promise<LoopResult> {
   }
 }
 
-async function measure(run: (directory: string) => Promise<LoopResult>): Promise<LoopResult> {
+async function measure(run: (directory: string) => Promise<Measured>): Promise<Measured> {
   const directory = await mkdtemp(join(values.dir, 'quorate-bench-'))
   try {
     return await run(directory)
@@ -77,18 +90,21 @@ if (!withEtcd) {
     'etcd is not installed (Debian packages etcd-server and etcd-client): measured without it',
   )
 }
-const quorate: LoopResult[] = []
-const etcd: LoopResult[] = []
+const quorate: Measured[] = []
+const etcd: Measured[] = []
 for (let turn = 0; turn < Number(values.rounds); turn++) {
   quorate.push(await measure(ours))
   if (withEtcd) etcd.push(await measure(theirs))
 }
 const rows = Object.entries({ quorate, etcd })
   .filter(([, runs]) => runs.length > 0)
-  .map(([store, runs]) => ({
-    store,
-    p50Ms: round(median(runs.map(({ p50Ms }) => p50Ms))),
-    p99Ms: round(median(runs.map(({ p99Ms }) => p99Ms))),
-  }))
+  .flatMap(([store, runs]) =>
+    (['warm', 'cold'] as const).map((state) => ({
+      store,
+      state,
+      p50Ms: round(median(runs.map((run) => run[state].p50Ms))),
+      p99Ms: round(median(runs.map((run) => run[state].p99Ms))),
+    })),
+  )
 console.table(rows)
 record('locks', { consensus: values.consensus, rounds: quorate.length, rows })
