@@ -6,6 +6,7 @@ import { rawKeyBytes, shownKey } from '../key.ts'
 import { decodeChangeResult } from '../placement/shard-map-machine.ts'
 import { Audit } from './audit.ts'
 import type { KvAuditEvent } from './audit.ts'
+import { AccessTime } from './access-time.ts'
 import type { Demand } from './demands.ts'
 import type { StoredUsers } from './requests.ts'
 import { missingOf } from './rights.ts'
@@ -44,7 +45,11 @@ export interface KvAccess {
   has(user: string): boolean
   /** What the password of a user is compared with; `undefined`: it has none. */
   passwordOf(user: string): KvSecret | undefined
-  /** A token that is valid now, with its user. */
+  /**
+   * A token that is valid now, with its user.
+   *
+   * @throws QuorateError `UNAVAILABLE` while this host does not know the users, or the time
+   */
   tokenOf(id: string): KvTokenOfUser | undefined
   /**
    * Why a user may not do something; `undefined`: it may, or the store has no users. Refusals are written to the
@@ -75,18 +80,16 @@ export interface AccessContext {
 
 /** The access to one store on one host. */
 export class Access implements KvAccess {
-  readonly #context: AccessContext
+  readonly #time: AccessTime
   readonly #audit: Audit
   readonly #listeners = new Set<() => void>()
   #isOn = false
   #version = 0
   #users: UserTable | undefined
   readonly #tokens = new Map<string, KvTokenOfUser>()
-  /** When a majority was asked that confirmed this version, on the monotonic clock. */
-  #confirmedMs = Number.NEGATIVE_INFINITY
 
   constructor(context: AccessContext) {
-    this.#context = context
+    this.#time = new AccessTime(context)
     this.#audit = new Audit(context.logger, context.clock)
   }
 
@@ -131,7 +134,7 @@ export class Access implements KvAccess {
 
   /** A majority had this version at a time on the monotonic clock. */
   confirm(version: number, atMs: number): void {
-    if (version <= this.#version) this.#confirmedMs = Math.max(this.#confirmedMs, atMs)
+    if (version <= this.#version) this.#time.confirm(atMs)
   }
 
   has(user: string): boolean {
@@ -145,7 +148,7 @@ export class Access implements KvAccess {
   tokenOf(id: string): KvTokenOfUser | undefined {
     this.#known()
     const token = this.#tokens.get(id)
-    return token !== undefined && this.#now() < token.expiresMs ? token : undefined
+    return token !== undefined && this.#isLive(token) ? token : undefined
   }
 
   refusal(
@@ -213,7 +216,9 @@ export class Access implements KvAccess {
   isValid(caller: KvCaller | undefined): boolean {
     if (!this.#isOn || caller?.isOperator === true) return true
     if (caller === undefined) return false
-    return this.#users === undefined || this.#recordOf(caller, this.#users) !== undefined
+    if (this.#users === undefined) return true
+    const mayLive = ({ expiresMs }: KvToken): boolean => this.#time.hasPassed(expiresMs) !== true
+    return this.#recordOf(caller, this.#users, mayLive) !== undefined
   }
 
   signInFailed(event: Pick<KvAuditEvent, 'user' | 'address'>): void {
@@ -225,26 +230,34 @@ export class Access implements KvAccess {
     return () => void this.#listeners.delete(listener)
   }
 
-  #recordOf(caller: KvCaller, users: UserTable = this.#known()): UserRecord | undefined {
+  #recordOf(
+    caller: KvCaller,
+    users: UserTable = this.#known(),
+    isLive = (token: KvToken): boolean => this.#isLive(token),
+  ): UserRecord | undefined {
     const { user, credential } = caller
     const record = users.get(user)
     if (record === undefined || credential === undefined) return record
     if (record.password?.id === credential) return record
     const token = this.#tokens.get(credential)
-    return token?.user === user && this.#now() < token.expiresMs ? record : undefined
+    return token?.user === user && isLive(token) ? record : undefined
   }
 
   /** The users; throws where it is too long ago that they were confirmed. */
   #known(): UserTable {
-    const ageMs = this.#context.clock.now() - this.#confirmedMs
-    if (this.#users !== undefined && ageMs <= RIGHTS_VALID_MS) return this.#users
+    if (this.#users !== undefined && this.#time.isConfirmedWithin(RIGHTS_VALID_MS))
+      return this.#users
     const message =
       'this host has not reached a majority of the hosts that know the users and their rights: use another host'
     throw new QuorateError('UNAVAILABLE', message)
   }
 
-  #now(): number {
-    return this.#context.timeMs() || this.#context.clock.wallNow()
+  /** Throws where that depends on a clock that may be wrong: clients try again, and stay signed in. */
+  #isLive({ expiresMs }: KvToken): boolean {
+    const hasExpired = this.#time.hasPassed(expiresMs)
+    if (hasExpired !== undefined) return !hasExpired
+    const message = 'this host is comparing its clock with those of the others: try again'
+    throw new QuorateError('UNAVAILABLE', message)
   }
 
   #changed(): void {
