@@ -1,5 +1,6 @@
 // The calls of a store for one of its users, made on a host: of HTTP requests, say. They go the same way as the
 // host's own, after the same check as the requests of remote clients.
+import { isQuorateError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { KvBackups } from '../backup/backup.ts'
 import type { KvStatus } from '../kv.ts'
@@ -9,7 +10,7 @@ import { LockingOperations } from '../locks/locks.ts'
 import type { LockingContext } from '../locks/locks.ts'
 import type { TransactionBody } from '../machine/command.ts'
 import type { KvAnswer, KvQuery } from '../machine/query.ts'
-import { decodeAdmin, kvAdmin } from '../placement/admin.ts'
+import { decodeAdmin, encodeAdmin, kvAdmin } from '../placement/admin.ts'
 import type { AdminContext, KvAdmin } from '../placement/admin.ts'
 import type { DoneResult, Router } from '../routing/router.ts'
 import type { Access, KvCaller } from './access.ts'
@@ -34,37 +35,27 @@ export function storeFor(
   { access, store, admin }: UserStoreContext,
   caller: KvCaller | undefined,
 ): KvUserStore {
-  const check: Check = (demandOf) => {
-    // Without users, nothing is worked out.
-    const refusal = access.isOn ? access.check(caller, demandOf()) : undefined
-    if (refusal !== undefined) throw refusal
-  }
-  const note = (demand: Demand, answer: Uint8Array): void => access.note(caller, demand, answer)
-  const router = new CheckedRouter(store.router, check, note)
-  const status = async (options: CallOptions): Promise<KvStatus> => {
-    check(() => ({ operation: 'status', needs: [] }))
-    return store.status(options)
-  }
+  const router = new CheckedRouter(store.router, access, caller)
+  const status = (options: CallOptions): Promise<KvStatus> =>
+    router.checked(
+      () => ({ operation: 'status', needs: [] }),
+      options,
+      (own) => store.status(own),
+    )
   const operations = new LockingOperations({ ...store, router, status })
   return Object.assign(operations, { admin: kvAdmin({ ...admin, router }) })
 }
 
-/** Throws where a user may not do something. */
-type Check = (demandOf: () => Demand) => void
-
-/** Writes to the audit log what was done. */
-type Note = (demand: Demand, answer: Uint8Array) => void
-
 /** A router that checks each request before it passes it on. */
 class CheckedRouter implements Router {
   readonly #router: Router
-  readonly #check: Check
-  readonly #note: Note
+  readonly #access: Access
+  readonly #caller: KvCaller | undefined
 
-  constructor(router: Router, check: Check, note: Note) {
+  constructor(router: Router, access: Access, caller: KvCaller | undefined) {
     this.#router = router
-    this.#check = check
-    this.#note = note
+    this.#access = access
+    this.#caller = caller
   }
 
   get ranged(): Router['ranged'] {
@@ -95,43 +86,108 @@ class CheckedRouter implements Router {
     return this.#router.relearn()
   }
 
-  async transact(
+  transact(
     shard: ShardId,
     body: TransactionBody,
-    ...rest: [options: CallOptions, what: string]
+    options: CallOptions,
+    what: string,
   ): Promise<DoneResult> {
-    this.#check(() => demandOfTransaction(body))
-    return this.#router.transact(shard, body, ...rest)
+    return this.checked(
+      () => demandOfTransaction(body),
+      options,
+      (own) => this.#router.transact(shard, body, own, what),
+    )
   }
 
-  async query<Type extends KvQuery['type']>(
+  query<Type extends KvQuery['type']>(
     shard: ShardId,
     query: KvQuery & { readonly type: Type },
-    ...rest: [options: CallOptions, what: string]
+    options: CallOptions,
+    what: string,
   ): Promise<KvAnswer & { readonly type: Type }> {
-    this.#check(() => demandOfQuery(query))
-    return this.#router.query<Type>(shard, query, ...rest)
+    return this.checked(
+      () => demandOfQuery(query),
+      options,
+      (own) => this.#router.query<Type>(shard, query, own, what),
+    )
   }
 
-  async watch(...args: Parameters<Router['watch']>): Promise<Uint8Array> {
-    const [, , prefix] = args
-    this.#check(() => demandOfWatch(prefix))
-    return this.#router.watch(...args)
+  watch(...[shard, after, prefix, options]: Parameters<Router['watch']>): Promise<Uint8Array> {
+    return this.checked(
+      () => demandOfWatch(prefix),
+      options,
+      (own) => this.#router.watch(shard, after, prefix, own),
+    )
   }
 
-  async propose(...args: Parameters<Router['propose']>): Promise<DoneResult> {
-    const [{ type }] = args
-    this.#check(() => ({ operation: type, needs: [], ofHosts: true }))
-    return this.#router.propose(...args)
+  propose(...[command, route, options]: Parameters<Router['propose']>): Promise<DoneResult> {
+    return this.checked(
+      () => ({ operation: command.type, needs: [], ofHosts: true }),
+      options,
+      (own) => this.#router.propose(command, route, own),
+    )
   }
 
-  async admin(...args: Parameters<Router['admin']>): Promise<Uint8Array> {
-    const [, payload] = args
+  async admin(
+    ...[route, payload, options, what]: Parameters<Router['admin']>
+  ): Promise<Uint8Array> {
     const demand = demandOfAdmin(decodeAdmin(payload))
-    this.#check(() => demand)
-    const answer = await this.#router.admin(...args)
-    this.#note(demand, answer)
+    const send = (bytes: Uint8Array): Promise<Uint8Array> =>
+      this.checked(
+        () => demand,
+        options,
+        (own) => this.#router.admin(route, bytes, own, what),
+      )
+    let answer: Uint8Array
+    if (this.#access.isOn || demand.operation !== 'user-add') answer = await send(payload)
+    else {
+      // The first user turns the checks on, which would end its own call: another one shows that there are none.
+      await send(encodeAdmin({ op: 'user-list' }))
+      this.#check(demand)
+      answer = await this.#router.admin(route, payload, options, what)
+    }
+    this.#access.note(this.#caller, demand, answer)
     return answer
+  }
+
+  /**
+   * Makes a call that the user may make. One that begins without users is checked when they come, and aborted: a
+   * host on an empty disk learns of them only from the answer to its first attempt, and is trusted at the second.
+   */
+  async checked<Options extends CallOptions, T>(
+    demandOf: () => Demand,
+    options: Options,
+    call: (options: Options) => Promise<T>,
+  ): Promise<T> {
+    const access = this.#access
+    if (access.isOn) {
+      this.#check(demandOf())
+      return call(options)
+    }
+    const { signal } = options
+    if (signal?.aborted === true) return call(options)
+    const own = new AbortController()
+    const follow = (): void => own.abort(signal?.reason)
+    let refusal: Error | undefined
+    const forget = access.onChange(() => {
+      refusal ??= access.check(this.#caller, demandOf())
+      if (refusal !== undefined) own.abort(refusal)
+    })
+    if (signal !== undefined) onAbort(signal, follow)
+    try {
+      return await call({ ...options, signal: own.signal })
+    } catch (error) {
+      // A write that may have been done keeps its own error.
+      throw refusal !== undefined && isQuorateError(error, 'ABORTED') ? refusal : error
+    } finally {
+      forget()
+      if (signal !== undefined) offAbort(signal, follow)
+    }
+  }
+
+  #check(demand: Demand): void {
+    const refusal = this.#access.check(this.#caller, demand)
+    if (refusal !== undefined) throw refusal
   }
 
   /** The router is the host's own, and stays open. */

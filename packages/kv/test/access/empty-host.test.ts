@@ -1,0 +1,63 @@
+// A host on an empty disk does not know yet that the store has users: what it accepts until then must not get
+// through once the others trust it.
+import { afterEach, describe, expect, test } from 'vitest'
+import type { Kv } from '../../src/index.ts'
+import type { TestCluster } from '../support/cluster.ts'
+import { MANAGED, ROOT, clusterForUsers } from '../support/users.ts'
+
+let cluster: TestCluster
+afterEach(() => cluster.close())
+
+/** The code of the error, or what was not refused. */
+const outcome = (call: Promise<unknown>): Promise<unknown> =>
+  call.then(
+    (value) => ({ value }),
+    (error: { readonly code: string }) => error.code,
+  )
+/** A write that is on its way when it is stopped may have been done, as far as its host knows. */
+const REFUSED = expect.stringMatching(/^(UNAUTHORIZED|OUTCOME_UNKNOWN)$/) as string
+
+describe.each([
+  ['rejoins without the map', ['a'], 'c'],
+  ['is new', ['a', 'b', 'c'], 'd'],
+])('a host that %s', (_, mapHosts, id) => {
+  async function start(): Promise<Kv> {
+    const kv = { managed: { ...MANAGED, mapHosts } }
+    cluster = await clusterForUsers({ shards: 1, spare: ['d'], kv })
+    await cluster.kv('a').put('secret', 'value')
+    await cluster.kv('a').admin.changeUsers(ROOT)
+    if (id === 'd') return (await cluster.start(id)).kv
+    await cluster.kill(id)
+    cluster.replaceDisk(id)
+    return (await cluster.start(id, { rejoin: true })).kv
+  }
+
+  test('lets no anonymous caller read, write or add a user', async () => {
+    const anonymous = (await start()).forCaller(undefined)
+    const calls = [
+      anonymous.get('secret'),
+      anonymous.put('secret', 'changed'),
+      anonymous.admin.users(),
+      anonymous.admin.changeUsers({ ...ROOT, name: 'eve' } as typeof ROOT),
+    ]
+    expect(await Promise.all(calls.map(outcome))).toEqual(calls.map(() => REFUSED))
+    expect((await cluster.kv('a').get('secret'))?.text()).toBe('value')
+    expect(await cluster.kv('a').admin.users()).toHaveLength(1)
+  })
+})
+
+test('an anonymous caller adds the first user', async () => {
+  cluster = await clusterForUsers({ shards: 1 })
+  const anonymous = cluster.kv('b').forCaller(undefined)
+  expect(await anonymous.admin.changeUsers(ROOT)).toEqual({ behind: [] })
+})
+
+test('the signal of an anonymous caller aborts its call', async () => {
+  cluster = await clusterForUsers({ shards: 1 })
+  const anonymous = cluster.kv('b').forCaller(undefined)
+  const abort = new AbortController()
+  const read = anonymous.get('k', { signal: abort.signal })
+  abort.abort()
+  const late = anonymous.get('k', { signal: abort.signal })
+  expect(await Promise.all([read, late].map(outcome))).toEqual(['ABORTED', 'ABORTED'])
+})
