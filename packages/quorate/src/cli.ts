@@ -22,6 +22,14 @@ function plainly(text: string): string {
   )
 }
 
+/** `user --connect ADDRESS list` must not list the users of the cluster in ./data. Later options override these. */
+function passOptionsOn(group: Command, subcommand: Command): void {
+  for (const [key, value] of Object.entries(group.opts())) {
+    if (group.getOptionValueSource(key) !== 'cli') continue
+    subcommand.setOptionValueWithSource(key, value, 'cli')
+  }
+}
+
 /** The program with the commands that `args` can mean: the one that they name, or all for the help. */
 async function createProgram(args: readonly string[], json: boolean): Promise<Command> {
   const program = new Command('quorate')
@@ -49,6 +57,7 @@ A cluster is found by its file in the data directory (./data), or with --connect
   }
   for (const command of [program, ...program.commands.flatMap((one) => [one, ...one.commands])]) {
     command.exitOverride()
+    if (command !== program) command.hook('preSubcommand', passOptionsOn)
     if (json) command.showHelpAfterError(false).configureOutput({ outputError: errorAsJson })
     else
       command.showHelpAfterError('(--help lists commands and options)').configureOutput({
