@@ -51,7 +51,7 @@ function rangeOf(query: Query): Pick<ScanOptions, 'start' | 'end' | 'reverse'> {
   const reverse = query.flag('reverse')
   const after = query.text('after')
   if (after !== undefined && after !== '') {
-    const last = Uint8Array.from(Buffer.from(after, 'base64url'))
+    const last = keyOfNext(after)
     // It narrows the range, and never widens it. An empty end is none.
     if (reverse && last.length > 0 && (!end?.length || Buffer.compare(last, end) < 0)) end = last
     if (!reverse && (!start || Buffer.compare(last, start) >= 0)) start = Uint8Array.of(...last, 0)
@@ -61,4 +61,12 @@ function rangeOf(query: Query): Pick<ScanOptions, 'start' | 'end' | 'reverse'> {
     ...(end === undefined ? {} : { end }),
     reverse,
   }
+}
+
+/** Node decodes any text as base64, and a key in place of `next` would be another key. */
+function keyOfNext(text: string): Uint8Array {
+  const key = Buffer.from(text, 'base64url')
+  if (key.toString('base64url') === text.replace(/={1,2}$/, '')) return Uint8Array.from(key)
+  const message = 'after takes the "next" of the page before; to begin at a key, use start'
+  throw new QuorateError('INVALID_ARGUMENT', message)
 }

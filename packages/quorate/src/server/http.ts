@@ -97,7 +97,7 @@ class HttpSide {
       return changeHosts(change, this.#bodies, request, response)
     }
     // All that follows is done with the rights of the user.
-    const store = kv.forCaller(caller)
+    const store = kv.forCaller(caller && signIn.onConnection(caller))
     const answered = this.#api(store, request, response)
     if (answered !== undefined) return answered
     const file = Object.hasOwn(FILES, path) ? FILES[path] : undefined

@@ -187,6 +187,7 @@ it.each<[string, string, Record<string, string>, string, number, RegExp]>([
     400,
     /shard/,
   ],
+  ['GET', '/v1/kv?after=page/1', {}, '', 400, /"next" of the page before/],
   ['GET', '/v1/watch?after=xyz', {}, '', 400, /id of an event/],
 ])('%s %s with %j and %j is refused', async (method, path, headers, body, status, message) => {
   const answer = await rig.ask(method, path, { headers, ...(body === '' ? {} : { body }) })

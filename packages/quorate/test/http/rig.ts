@@ -56,14 +56,14 @@ export interface Rig {
 }
 
 /** Opens a store and serves it. */
-export async function httpRig(names: readonly string[] = []): Promise<Rig> {
+export async function httpRig(names: readonly string[] = [], recoveryFile?: string): Promise<Rig> {
   const store = await openStore({ storage: memoryStorage(), shards: 4 })
   const nothing = (): Promise<never> => Promise.reject(new Error('no cluster here'))
   const http = createHttp({
     kv: store.kv,
     names,
     access: accessRule(undefined, 'none'),
-    signIn: new SignIn({ access: store.kv.access, cluster: store.host.cluster }),
+    signIn: new SignIn({ access: store.kv.access, cluster: store.host.cluster, recoveryFile }),
     monitor: { obstacles: () => [], metrics: () => '' },
     view: nothing,
     directory: { answers: () => false, join: nothing, forget: nothing },
