@@ -7,7 +7,7 @@ import { Ajv } from 'ajv'
 import { Command } from 'commander'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { NodeOptions } from '../src/cluster/host-options.ts'
-import { servedHost, withServe } from '../src/commands/serve.ts'
+import { checkName, servedHost, withServe } from '../src/commands/serve.ts'
 import { parseConfig } from '../src/config/config-file.ts'
 import { resolveSettings } from '../src/config/resolve.ts'
 import { configSchema } from '../src/config/schema.ts'
@@ -101,11 +101,15 @@ describe('a file', () => {
     ['shards: "4"', 1, /takes an integer/],
     ['id: 5', 1, /put it in quotes/],
     ['leader-balance: no', 1, /takes true or false/],
+    ['id: a\nconsensus: zab', 2, /possible values are raft, paxos/],
+    ['storage: s3', 1, /possible values are fs, memory/],
+    ['cluster: my orders', 1, /1 to 64 characters/],
+    ['id: a.example', 1, /1 to 64 characters/],
     ['log: loud', 1, /Allowed choices are silent/],
     ['peers: [b]', 1, /takes names with addresses/],
     ['- a', 1, /lines "name: value"/],
   ])('%j is refused, by the schema too', async (text, line, message) => {
-    const { problems } = await parseConfig(text, '/x.yaml', settings)
+    const { problems } = await parseConfig(text, '/x.yaml', settings, checkName)
     expect(problems).toEqual([{ line, message: expect.stringMatching(message) as string }])
     const { parse } = await import('yaml')
     expect(schema(parse(text))).toBe(false)

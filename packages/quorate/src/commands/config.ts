@@ -1,15 +1,13 @@
 // config: checks a configuration file before a host depends on it, and prints the schema for editors.
 import { Command } from 'commander'
-import type { NodeOptions } from '../cluster/host-options.ts'
 import { problemText, readConfigFile } from '../config/config-file.ts'
-import type { ConfigProblem } from '../config/config-file.ts'
 import { configSchema } from '../config/schema.ts'
 import { settingsOf } from '../config/settings.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
 import type { OutputOptions } from '../output/report.ts'
 import { counted, printable, printResult } from '../output/report.ts'
 import { refuseUnknown, withOutput } from './options.ts'
-import { servedHost, withServe } from './serve.ts'
+import { checkName, withServe } from './serve.ts'
 
 /** Adds the commands. */
 export function addConfig(program: Command): void {
@@ -33,27 +31,12 @@ export function addConfig(program: Command): void {
 }
 
 async function check(path: string, options: OutputOptions): Promise<void> {
-  const command = withServe(new Command('serve'))
-  const { values, problems } = await readConfigFile(path, settingsOf(command))
-  const found = problems.length > 0 ? problems : contradictions(command, values)
+  const settings = settingsOf(withServe(new Command('serve')))
+  const { values, problems: found } = await readConfigFile(path, settings, checkName)
   printResult(options, { file: path, settings: values.size, problems: found }, () =>
     found.length === 0
       ? `${printable(path)} is valid: ${counted(values.size, 'setting')}`
       : found.map((problem) => printable(problemText(path, problem))).join('\n'),
   )
   if (found.length > 0) throw new CommandEnd('config')
-}
-
-/** What only the settings together show. */
-function contradictions(
-  command: Command,
-  values: ReadonlyMap<string, unknown>,
-): readonly ConfigProblem[] {
-  for (const [key, value] of values) command.setOptionValueWithSource(key, value, 'config')
-  try {
-    servedHost(command.opts<NodeOptions>())
-    return []
-  } catch (error) {
-    return [{ message: (error as Error).message }]
-  }
 }

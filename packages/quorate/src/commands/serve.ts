@@ -49,16 +49,25 @@ does not name joins the cluster of the others.`,
 }
 
 /**
+ * Checks the settings that take a name, which their options accept as any text.
+ *
+ * @throws QuorateError where it is impossible
+ */
+export function checkName(setting: string, value: unknown): void {
+  if (setting === 'id' || setting === 'cluster') checkId(value, setting)
+  if (setting === 'consensus') choose(consensusChoices, String(value), setting)
+  if (setting === 'storage') choose(storageChoices, String(value), setting)
+}
+
+/**
  * The options of one host from settings that all hosts may share. `peers` can name this host too, which is then
  * where the others reach it; with `join` beside it, a host that it does not name joins.
  *
  * @throws CommandEnd or QuorateError where a name is impossible
  */
 export function servedHost(options: NodeOptions): NodeOptions {
-  checkId(options.id, 'id')
-  checkId(options.cluster, 'cluster')
-  choose(consensusChoices, options.consensus, 'consensus')
-  choose(storageChoices, options.storage, 'storage')
+  for (const name of ['id', 'cluster', 'consensus', 'storage'] as const)
+    checkName(name, options[name])
   const { id, join, peers = {} } = options
   const own = peers[id]
   if (own === undefined) {

@@ -23,6 +23,9 @@ export interface ConfigFile {
   readonly problems: readonly ConfigProblem[]
 }
 
+/** Throws where the value of a setting is impossible. */
+export type ValueCheck = (name: string, value: unknown) => void
+
 /**
  * Reads a file.
  *
@@ -31,6 +34,7 @@ export interface ConfigFile {
 export async function readConfigFile(
   path: string,
   settings: readonly Setting[],
+  check?: ValueCheck,
 ): Promise<ConfigFile> {
   const text = await readFile(path, 'utf8').catch((cause: NodeJS.ErrnoException) => {
     throw new QuorateError('INVALID_OPTIONS', `${path} cannot be read: ${cause.code}`, { cause })
@@ -40,7 +44,7 @@ export async function readConfigFile(
       'INVALID_OPTIONS',
       `${path} has more than ${FILE_BYTES_MAX} characters: it is not a configuration file`,
     )
-  return parseConfig(text, path, settings)
+  return parseConfig(text, path, settings, check)
 }
 
 /** Reads the text of a file; relative paths in it begin beside `path`. */
@@ -48,6 +52,7 @@ export async function parseConfig(
   text: string,
   path: string,
   settings: readonly Setting[],
+  check?: ValueCheck,
 ): Promise<ConfigFile> {
   const { isMap, isNode, isScalar, LineCounter, parseDocument } = await import('yaml')
   const lines = new LineCounter()
@@ -75,8 +80,10 @@ export async function parseConfig(
     try {
       const plain: unknown = isNode(value) ? value.toJS(document) : undefined
       // A name without a value leaves the default.
-      if (plain !== undefined && plain !== null)
-        values.set(setting.key, valueFromFile(setting, plain, path))
+      if (plain === undefined || plain === null) continue
+      const read = valueFromFile(setting, plain, path)
+      check?.(name, read)
+      values.set(setting.key, read)
     } catch (error) {
       problems.push({ line, message: (error as Error).message })
     }

@@ -32,6 +32,8 @@ export function configSchema(settings: readonly Setting[]): Schema {
 
 function typeOf({ name, kind, choices = NAMED[name], bounds, option }: Setting): Schema {
   if (choices !== undefined) return { enum: choices }
+  if (name === 'id' || name === 'cluster')
+    return { type: 'string', pattern: '^[A-Za-z0-9_-]{1,64}$' }
   if (bounds !== undefined) {
     return { type: 'integer', minimum: bounds.min, maximum: bounds.max }
   }
