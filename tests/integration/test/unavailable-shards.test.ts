@@ -51,6 +51,10 @@ it('leaders move names the missing host', async () => {
   expect(await run('leaders', 'move', first.shard, '--to', first.survivor)).toMatchObject(NO_QUORUM)
 })
 
+it('leaders balance does not call that spread evenly', async () => {
+  expect(await run('leaders', 'balance')).toMatchObject(NO_QUORUM)
+})
+
 it('verify compares the other shards', async () => {
   const { code, out } = await run('verify', '--json', '--timeout', '10000')
   const { shards } = JSON.parse(out) as { shards: readonly ShardComparison[] }

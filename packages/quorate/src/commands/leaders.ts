@@ -1,7 +1,7 @@
 // leaders: shows the leaders of shards, and transfers or balances leadership without an election.
 import type { Command } from 'commander'
 import type { KvClient } from '@quorate/kv'
-import { missingQuorums, votersOf } from '../cluster/availability.ts'
+import { lacksQuorum, missingQuorums, votersOf } from '../cluster/availability.ts'
 import type { ClusterOverview } from '../cluster/overview-types.ts'
 import { readOverview } from '../cluster/overview.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
@@ -86,21 +86,31 @@ async function moveLeader(
 }
 
 async function balance(options: ClientOptions): Promise<void> {
-  const transfers = await withConnection(options, (client) => spread(client, options))
+  const { transfers, missing } = await withConnection(options, (client) => spread(client, options))
   printResult(options, { transfers }, () =>
-    transfers.length === 0
+    transfers.length === 0 && missing === undefined
       ? 'leaders are spread evenly'
       : transfers.map(({ shard, from, to }) => `shard ${shard}: ${from} → ${to}`).join('\n'),
   )
+  if (missing !== undefined) throw new CommandEnd('unavailable', missing)
 }
 
-async function spread(client: KvClient, options: ClientOptions): Promise<readonly Transfer[]> {
-  const { overview } = await readOverview(client, options.timeout)
-  const transfers = planTransfers(overview)
+/** Balances the shards that have a quorum, and says which have none. */
+async function spread(
+  client: KvClient,
+  options: ClientOptions,
+): Promise<{ readonly transfers: readonly Transfer[]; readonly missing: string | undefined }> {
+  const { overview, status } = await readOverview(client, options.timeout)
+  const lost = status.shards.filter((held) => lacksQuorum(status, held)).map(({ shard }) => shard)
+  const hosts = overview.hosts.map((host) => ({
+    ...host,
+    leads: host.leads.filter((shard) => !lost.includes(shard)),
+  }))
+  const transfers = planTransfers({ ...overview, hosts })
   for (const { shard, to } of transfers) {
     await client.admin.transferLeader(shard, to, { timeoutMs: options.timeout })
   }
-  return transfers
+  return { transfers, missing: missingQuorums(status) }
 }
 
 /** The transfers after which no host leads two shards more than another one that could lead them. */
