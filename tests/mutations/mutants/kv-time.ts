@@ -36,8 +36,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-time-log-time-stands-still',
     file: `${time}/shard-time.ts`,
-    find: 'Math.max(clusterMs, Math.floor(goneOn()))',
-    replace: 'Math.max(clusterMs, Math.floor(goneOn() - goneOn()))',
+    find: 'byMs = Math.max(0, expectedMs - clusterMs)',
+    replace: 'byMs = 0',
     breaks: 'Keys end in time where log time is ahead of the clocks.',
     killedBy: [{ file: unit, name: 'goes on where log time is ahead' }],
   },

@@ -5,6 +5,10 @@ import type { Clock } from '@quorate/core'
 
 /** Log time that is ahead runs so much slower, and is met by the clocks in the end. */
 const PACE = 0.999
+/** Hosts differ by up to so much in the time of the majority: log time that is less far ahead waits for it. */
+const APART_MS = 1_000
+/** By how much the rate of this host's clock may be wrong. */
+const DRIFT_MAX = 0.1
 
 export interface ShardTime {
   /** The time now, a whole number, given that of most hosts. */
@@ -13,14 +17,28 @@ export interface ShardTime {
   applied(logMs: number): void
 }
 
-/** Makes the time of a shard. */
+/**
+ * Makes the time of a shard. The clock of this host only shows whether log time has parted from the time of the
+ * majority: it may run fast or slow, as while it is being corrected, and would carry log time away.
+ */
 export function shardTime(clock: Clock): ShardTime {
   let [logMs, sinceMs] = [0, clock.now()]
-  const goneOn = (): number => logMs + (clock.now() - sinceMs) * PACE
+  /** How far log time was ahead, at a time of the majority. */
+  let ahead = { byMs: 0, atMs: 0 }
   return {
-    at: (clusterMs) => Math.max(clusterMs, Math.floor(goneOn())),
+    at(clusterMs) {
+      const elapsedMs = clock.now() - sinceMs
+      const expectedMs = logMs + elapsedMs * PACE
+      const caughtUpMs = (clusterMs - ahead.atMs) * (1 - PACE)
+      let byMs = ahead.byMs === 0 ? 0 : Math.max(0, ahead.byMs - caughtUpMs)
+      if (Math.abs(clusterMs + byMs - expectedMs) > APART_MS + elapsedMs * DRIFT_MAX) {
+        byMs = Math.max(0, expectedMs - clusterMs)
+        ahead = { byMs, atMs: clusterMs }
+      }
+      return Math.max(logMs, Math.round(clusterMs + byMs))
+    },
     applied(nowMs) {
-      if (nowMs > goneOn()) [logMs, sinceMs] = [nowMs, clock.now()]
+      if (nowMs > logMs) [logMs, sinceMs] = [nowMs, clock.now()]
     },
   }
 }

@@ -273,6 +273,36 @@ describe('the time of a shard', () => {
     clock.advance(3_700_000_000)
     expect(time.at(3_700_011_000)).toBe(3_700_011_000)
   })
+
+  test.each([0, 3_600_000])('does not follow a clock that runs fast, %d ms ahead', (aheadMs) => {
+    const clock = new ManualClock()
+    const time = shardTime(clock)
+    time.applied(EPOCH + aheadMs)
+    time.at(EPOCH)
+    // As a leader with a command every second, and then as an idle follower.
+    for (let second = 1; second <= 1_000; second++) {
+      clock.advance(1_080)
+      time.applied(time.at(EPOCH + second * 1_000))
+    }
+    clock.advance(1_080_000)
+    expect(time.at(EPOCH + 2_000_000) - EPOCH).toBe(2_000_000 + Math.max(0, aheadMs - 2_000))
+  })
+
+  test('goes on while the only clock is set back, and forward again', () => {
+    const clock = new ManualClock()
+    const time = shardTime(clock)
+    time.applied(EPOCH)
+    clock.advance(1_000)
+    expect(time.at(EPOCH + 1_000 - YEAR)).toBe(EPOCH + 999)
+    clock.advance(1_000)
+    expect(time.at(EPOCH + 2_000)).toBe(EPOCH + 2_000)
+  })
+
+  test('waits for the majority where the last leader was a little ahead', () => {
+    const time = shardTime(new ManualClock())
+    time.applied(EPOCH + 20)
+    expect([time.at(EPOCH), time.at(EPOCH + 21)]).toEqual([EPOCH + 20, EPOCH + 21])
+  })
 })
 
 test('a host of the first release holds commands back for as long as its refusal takes', async () => {
