@@ -35,8 +35,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-users-rights-without-end',
     file: `${access}/access.ts`,
-    find: 'if (this.#users !== undefined && ageMs <= RIGHTS_VALID_MS) return this.#users',
-    replace: 'if (this.#users !== undefined && ageMs >= 0) return this.#users',
+    find: 'this.#time.isConfirmedWithin(RIGHTS_VALID_MS)',
+    replace: 'this.#time.isConfirmedWithin(Infinity)',
     breaks: 'A host that is cut off does not go by its old rights for ever.',
     killedBy: [{ file: hosts, name: 'for a time that has an end' }],
   },
@@ -110,7 +110,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-users-tokens-without-end',
     file: `${access}/access.ts`,
-    find: 'return token !== undefined && this.#now() < token.expiresMs ? token : undefined',
+    find: 'return token !== undefined && this.#isLive(token) ? token : undefined',
     replace: 'return token',
     breaks: 'A token ends when it was to end.',
     killedBy: [{ file: http, name: 'is out once its token' }],
@@ -118,7 +118,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-users-http-as-the-host',
     file: 'packages/quorate/src/server/http.ts',
-    find: 'const store = kv.forCaller(caller)',
+    find: 'const store = kv.forCaller(caller && signIn.onConnection(caller))',
     replace: 'const store = kv',
     breaks: 'Requests over HTTP are made with the rights of their user.',
     killedBy: [{ file: http, name: 'GET /v1/kv/{key} needs its rights' }],
