@@ -150,6 +150,7 @@ class Scene {
     const toMs = cluster.nowMs
     for (const id of MEMBERS) cluster.setClientCut('c2', id, true)
     const acquiring = kv.lock('x', { ttlMs: LOCK_TTL_MS }).then((next) => {
+      if (held === undefined || next === undefined) throw new Error('the lock was not acquired')
       if (!held.signal.aborted) throw new Error('two clients have the lock')
       if (next.fence <= held.fence) throw new Error('the token of the lock has not grown')
       return checkEnd('lock', cluster.nowMs, fromMs + LOCK_TTL_MS, toMs + LOCK_TTL_MS)
