@@ -42,7 +42,7 @@ function campaign(r: RaftState, transfer: boolean): void {
   // The last campaign had no result: a quorum may be reachable only through other voters.
   r.relaying = !transfer && r.role !== 'follower'
   r.relayedBy = undefined
-  const alone = membersOf(r.membership).length === 1
+  const alone = r.isVoter && membersOf(r.membership).length === 1
   if (r.options.preVote && !transfer && !alone) becomePreCandidate(r)
   else becomeCandidate(r, transfer)
 }

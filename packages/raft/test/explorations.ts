@@ -159,7 +159,7 @@ export const elections: readonly Exploration[] = [
       persistAtOnce: true,
       statesMax: statesMax(50_000),
     },
-    expected: { states: 50_002, transitions: 125_184, depth: 8, complete: false },
+    expected: { states: 50_003, transitions: 125_178, depth: 8, complete: false },
   },
 ]
 
@@ -197,8 +197,15 @@ export const changes: readonly Exploration[] = [
   },
   {
     name: 'a voter removed while the leader changes',
-    options: { ...base, ...nothing, prepare: led, timeouts: 1, targets: [{ voters: ['a', 'b'] }] },
-    expected: { states: 83_298, transitions: 363_191, depth: 41, complete: true },
+    options: {
+      ...base,
+      ...nothing,
+      prepare: led,
+      timeouts: 1,
+      targets: [{ voters: ['a', 'b'] }],
+      statesMax: statesMax(200_000),
+    },
+    expected: { states: 120_918, transitions: 546_725, depth: 43, complete: true },
   },
   {
     name: 'joint consensus while the leader changes',

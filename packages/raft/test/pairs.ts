@@ -129,6 +129,23 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  'the last leader of two leads again though it has written nothing since a third voter left'(
+    context,
+  ) {
+    const group = groupOf(context, abc)
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    const removed = group.changeMembership('a', { voters: ['a', 'b'] })
+    live(group, 60_000)
+    expect(group.calls.get(removed).state).toBe('done')
+    for (const id of ['a', 'c']) group.crash(id)
+    forget(group, 'b')
+    group.restart('a')
+    live(group, 8_000)
+    expect(group.leader()).toBe('a')
+    put(group, 'a', 'y')
+  },
+
   'a voter whose last leader has lost its disk leads nothing, since it may have been removed'(
     context,
   ) {
@@ -261,6 +278,22 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     expect(group.leader(), 'at the second start').toBeUndefined()
   },
 
+  'the only voter keeps what it acknowledged right after it removed the other one'(context) {
+    const { group, rot } = damaged(context)
+    group.changeMembership('b', { voters: ['b'] })
+    const call = group.propose('b', encodeUtf8('y'))
+    // Nothing that b writes after these two entries is durable.
+    group.persist('b', 2)
+    expect(group.calls.get(call).state).toBe('done')
+    group.crash('b')
+    for (const flight of group.matching()) group.drop(flight)
+    rot({ first: 3, last: 3 })
+    group.restart('b')
+    group.restart('a')
+    live(group, 10_000)
+    expect(group.leader()).toBeUndefined()
+  },
+
   'no log wins without an entry that cannot be read where one of two commits alone'(context) {
     const { group, rot } = damaged(context, { commitSlack: 1, checkQuorum: false })
     put(group, 'b', 'y')
@@ -301,6 +334,24 @@ export const pairs: Readonly<Record<string, Scenario>> = {
       if (group.leader() === 'b') expectNoSecondGroup(group)
       expect(group.ids.includes('d')).toBe(isStored)
     }
+  },
+
+  'a voter that left a group of two does not raise its term without a pre-vote'(context) {
+    const group = groupOf(context, { voters: ['a', 'b'] })
+    elect(group, 'a')
+    // It never learns that its removal is committed.
+    group.cut('b', 'a')
+    group.changeMembership('a', { voters: ['b'] })
+    group.stabilize()
+    group.partition(['a'], ['b'])
+    live(group, 20_000)
+    group.changeMembership('b', { voters: ['b'], learners: ['a'] })
+    put(group, 'b', 'x')
+    const { epoch } = group.replica('b').running.status()
+    group.heal()
+    live(group, 5_000)
+    expect(group.replica('b').running.status()).toMatchObject({ role: 'leader', epoch })
+    expect(group.replica('a').appliedIndex).toBe(group.replica('b').appliedIndex)
   },
 
   'a new leader of two does not count a lost disk while a learner may have been promoted'(context) {

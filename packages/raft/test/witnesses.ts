@@ -6,7 +6,7 @@ import { expect, vi } from 'vitest'
 import { hardStateCodec, noHardState } from '../src/state/hard-state.ts'
 import { liveWithout } from './refills.ts'
 import type { Group, Scenario, ScenarioContext } from './scenarios.ts'
-import { elect, groupOf, live, put } from './scenarios.ts'
+import { elect, forget, groupOf, live, put } from './scenarios.ts'
 
 const withWitness = { voters: ['a', 'b', 'c', 'w'], witnesses: ['w'] }
 
@@ -47,6 +47,20 @@ function upgraded(context: ScenarioContext, voters: readonly NodeId[]): Group {
   return group
 }
 
+/** w gets the log on an empty disk, and is removed before any entry has named it as a witness. */
+function removeBlankWitness(context: ScenarioContext): Group {
+  const group = groupOf(context, withWitness)
+  elect(group, 'a')
+  put(group, 'a', 'x')
+  forget(group, 'w')
+  put(group, 'a', 'y')
+  expect(group.replica('w').appliedIndex).toBe(3)
+  group.cut('a', 'w')
+  change(group, { voters: ['a', 'b', 'c'] })
+  group.heal()
+  return group
+}
+
 export const witnesses: Readonly<Record<string, Scenario>> = {
   'a witness that was removed and added again never leads, and no command is lost'(context) {
     const group = groupOf(context, withWitness)
@@ -73,6 +87,41 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('b')
     expect(decodeUtf8(group.history.entry(2)?.payload as Uint8Array)).toBe('x')
     expect(group.replica('c').appliedIndex).toBe(group.replica('b').appliedIndex)
+  },
+
+  'a founding witness that lost its disk has all commands once it is a full voter'(context) {
+    const group = removeBlankWitness(context)
+    change(group, { voters: ['a', 'b', 'c', 'w'] })
+    const handed = group.transfer('a', 'w')
+    live(group, 500)
+    expect(group.calls.get(handed).state).toBe('done')
+    put(group, 'w', 'z')
+  },
+
+  'a founding witness that lost its disk answers no read before it knows that it was one'(context) {
+    const group = removeBlankWitness(context)
+    group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['w'] })
+    const liveWithoutEntries = (): void => {
+      for (let steps = 0; steps < 500; steps++) {
+        group.advance(1)
+        for (const id of group.ids) group.persist(id)
+        for (const flight of group.matching()) {
+          if (flight.to === 'w' && flight.message.type === 'append') group.drop(flight)
+          else group.deliver(flight)
+        }
+      }
+    }
+    liveWithoutEntries()
+    const reads = [group.read('w'), group.read('w', { maxStalenessMs: 5_000 })]
+    liveWithoutEntries()
+    live(group, 2_000)
+    // Unless it is refused, a read waits for the snapshot.
+    const restoredAt = group.replica('w').durable.snapshot?.index ?? Number.POSITIVE_INFINITY
+    for (const read of reads) {
+      const { state, index = 0 } = group.calls.get(read)
+      if (state === 'done') expect(index).toBeGreaterThanOrEqual(restoredAt)
+      else expect(group.rejection(read)).toBe('NOT_SUPPORTED')
+    }
   },
 
   'a witness that did not catch up in time is added by the same call again'(context) {

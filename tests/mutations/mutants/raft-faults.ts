@@ -480,16 +480,23 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-removed-and-unreadable',
     file: `${src}/leader/membership.ts`,
-    find: 'membership.voters.length === 1 && r.savedCommit < configs.lastIndex',
+    find: 'membership.voters.length <= 2 && r.savedCommit < configs.lastIndex',
     replace: 'r.now < 0',
+    also: [
+      {
+        file: `${src}/core.ts`,
+        find: "r.role === 'leader' && electsAlone(r)",
+        replace: 'r.now < 0 && electsAlone(r)',
+      },
+    ],
     breaks: 'Who was removed by an entry that cannot be read any more is not elected.',
     killedBy: pairs('who was removed from a group of two is not elected'),
   },
   {
     id: 'raft-faults-removed-and-forgotten',
     file: `${src}/core.ts`,
-    find: 'Math.max(r.commitIndex, known)',
-    replace: 'r.commitIndex',
+    find: 'Math.max(r.commitIndex, known, committedByWrite(r))',
+    replace: 'Math.max(r.commitIndex, committedByWrite(r))',
     breaks: 'That entries which cannot be read were committed is known at each later start.',
     killedBy: pairs('who was removed from a group of two is not elected'),
   },

@@ -143,7 +143,7 @@ module raft {
     if (r.membersIndex() > r.commit) r
     else {
       pure val c = r.members()
-      pure val s = { ...r, dirty: r.dirty or (c.voters.size() == 1 and r.storedCommit < r.membersIndex()) }
+      pure val s = { ...r, dirty: r.dirty or (c.voters.size() <= 2 and r.storedCommit < r.membersIndex()) }
       if (c.outgoing != Set()) s.appendMembers({ ...c, version: c.version + 1, outgoing: Set() })
       else if (r.isVoter()) s
       else s.sendHeartbeats().stepDown()
@@ -269,7 +269,7 @@ module raft {
   /// After a campaign without a result, the next one asks voters to relay its requests.
   pure def campaign(r: Replica, transfer: bool): Replica = {
     pure val s = { ...r, relaying: r.role != "follower", relayedBy: NONE }
-    if (r.preVote and not(transfer) and r.members().everyone().size() > 1)
+    if (r.preVote and not(transfer) and (not(r.isVoter()) or r.members().everyone().size() > 1))
       requestVotes({ ...s, role: "pre-candidate" }, true, false).tally()
     else s.becomeCandidate(transfer)
   }
@@ -395,7 +395,11 @@ module raft {
   pure def write(r: Replica): Replica =
     if (not(r.dirty) and r.stable == r.lastIndex()) r
     else {
-      pure val s = if (r.dirty) { ...r, dirty: false, overdue: false, storedCommit: r.commit } else r
+      // A leader that is the only voter commits its membership by this write.
+      pure val own = if (r.role == "leader" and r.members().allVoters() == Set(r.id)) r.membersIndex() else 0
+      pure val s =
+        if (r.dirty or r.storedCommit < own) { ...r, dirty: false, overdue: false, storedCommit: max(r.commit, own) }
+        else r
       maybeCommit({ ...s, stable: r.lastIndex() })
     }
 

@@ -187,6 +187,8 @@ function enter(r: RaftState, wished: Membership): void {
   const joining = wished.voters.filter((id) => !voters.includes(id))
   // Majorities of sets that differ by one voter meet; with other quorums they need not.
   if (leaving.length + joining.length <= 1 && r.options.commitSlack === 0) {
+    // A founding witness that lost its disk learns only from an entry that its log lacks commands.
+    if (leaving.some((id) => witnesses.includes(id))) appendMembership(r, r.membership)
     appendChange(r, wished.voters, wished.learners, wished.witnesses)
     return
   }
@@ -274,8 +276,8 @@ export function trackMembers(r: RaftState): void {
 export function membershipCommitted(r: RaftState): void {
   const { membership, configs, change } = r
   if (configs.lastIndex > r.commitIndex) return
-  // The other one of two may not know that it was removed, and must not be elected even where this entry is unreadable.
-  if (membership.voters.length === 1 && r.savedCommit < configs.lastIndex) {
+  // After a restart, the rules for a group of two apply only to members that are known to be committed.
+  if (membership.voters.length <= 2 && r.savedCommit < configs.lastIndex) {
     r.out.hardStateChanged = true
   }
   if (r.peers.some((p) => p.witness !== membership.witnesses.includes(p.id))) trackMembers(r)

@@ -6,7 +6,7 @@ import { expireReads, forwardRead, forwardedWakeAt, tickForwarded } from '@quora
 import { askLeader, nextToken } from '../follower/forwarded-reads.ts'
 import { readableFrom } from '../follower/refill.ts'
 import type { RaftState } from '../state/state.ts'
-import { lacksCommands } from '../state/witness.ts'
+import { knowsRole, lacksCommands } from '../state/witness.ts'
 import type { ReadReply, ReadRequest } from '../wire/messages.ts'
 import { barriers } from './rounds.ts'
 
@@ -22,7 +22,7 @@ export function readBarrier(r: RaftState, id: CallId, mode: ReadMode): void {
     r.out.reject(id, 'NOT_SUPPORTED', WITHOUT_COMMANDS, r.leader)
     return
   }
-  if (typeof mode === 'object' && mode.maxStalenessMs >= staleness(r)) {
+  if (typeof mode === 'object' && mode.maxStalenessMs >= staleness(r) && knowsRole(r)) {
     r.mark('raft/read/fresh-enough')
     r.out.read(id, readableFrom(r, r.fresh.index))
     return
@@ -59,6 +59,8 @@ export function handleReadReply(r: RaftState, m: ReadReply): void {
     r.mark('raft/read/late-reply')
     return
   }
+  // The request is repeated until it does.
+  if (!knowsRole(r)) return
   r.reads.forwarded.delete(m.token)
   if (lacksCommands(r)) {
     // The read was sent before the replica knew that it is a witness.

@@ -20,6 +20,14 @@ export function lacksCommands(r: RaftState): boolean {
 }
 
 /**
+ * Whether {@link lacksCommands} is conclusive. The founding members are in no entry, so a founding witness that lost its
+ * disk learns its role only from the first membership in the log.
+ */
+export function knowsRole(r: RaftState): boolean {
+  return r.membership.voters.length > 0
+}
+
+/**
  * Records in the hard state that commands are missing. After a start, memberships before that of
  * the newest snapshot are unknown, even if the log has earlier entries.
  */

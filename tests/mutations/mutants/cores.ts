@@ -1,0 +1,61 @@
+// Faults where a restart or a lost disk meets a change of members: founding witnesses, and groups of two.
+import type { Mutant } from '../src/mutant.ts'
+
+const src = 'packages/raft/src'
+const tests = 'packages/raft/test'
+
+const witnesses = (name: string): Mutant['killedBy'] => [
+  { file: `${tests}/witnesses.test.ts`, name },
+]
+const pairs = (name: string): Mutant['killedBy'] => [{ file: `${tests}/pairs.test.ts`, name }]
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'cores-witness-in-no-entry',
+    file: `${src}/leader/membership.ts`,
+    find: '    if (leaving.some((id) => witnesses.includes(id))) appendMembership(r, r.membership)\n',
+    replace: '',
+    breaks: 'A founding witness that lost its disk never leads with a log without commands.',
+    killedBy: witnesses('a founding witness that lost its disk has all commands'),
+  },
+  {
+    id: 'cores-read-before-role',
+    file: `${src}/leader/reads.ts`,
+    find: '  if (!knowsRole(r)) return\n',
+    replace: '',
+    breaks: 'A former witness answers no linearizable read from a state without commands.',
+    killedBy: witnesses('a founding witness that lost its disk answers no read'),
+  },
+  {
+    id: 'cores-bounded-read-before-role',
+    file: `${src}/leader/reads.ts`,
+    find: ' && knowsRole(r)',
+    replace: '',
+    breaks: 'A former witness answers no bounded read from a state without commands.',
+    killedBy: witnesses('a founding witness that lost its disk answers no read'),
+  },
+  {
+    id: 'cores-pair-not-stored',
+    file: `${src}/leader/membership.ts`,
+    find: 'membership.voters.length <= 2 &&',
+    replace: 'membership.voters.length === 1 &&',
+    breaks: 'The last leader of an idle group that has shrunk to two leads again after a restart.',
+    killedBy: pairs('though it has written nothing since a third voter left'),
+  },
+  {
+    id: 'cores-removal-stored-late',
+    file: `${src}/core.ts`,
+    find: "r.role === 'leader' && electsAlone(r)",
+    replace: 'r.now < 0 && electsAlone(r)',
+    breaks: 'A removed voter is not elected after the only voter has acknowledged a write.',
+    killedBy: pairs('the only voter keeps what it acknowledged'),
+  },
+  {
+    id: 'cores-leaving-skips-pre-vote',
+    file: `${src}/election.ts`,
+    find: 'const alone = r.isVoter && ',
+    replace: 'const alone = ',
+    breaks: 'A removed voter that is cut off does not depose the leader when it returns.',
+    killedBy: pairs('a voter that left a group of two does not raise its term'),
+  },
+]
