@@ -183,9 +183,10 @@ class Listening implements RedisServer {
     const secret = password === undefined ? undefined : digest(password)
     const clients = this.#clients
     const random = createRandom(randomSeed())
+    const users = new Users(kv, options.signIn)
     this.#state = {
-      users: new Users(kv, options.signIn),
-      lanes: new Lanes({ kv, clock: this.#clock, timeoutMs, consistency, logger }),
+      users,
+      lanes: new Lanes({ kv, users, clock: this.#clock, timeoutMs, consistency, logger }),
       clock: this.#clock,
       cursors: cursors(random),
       random,
@@ -264,6 +265,7 @@ class Listening implements RedisServer {
     timer.cancel()
     signal?.removeEventListener('abort', destroy)
     this.#clients.clear()
+    this.#state.users.close()
     this.#lifecycle = 'closed'
   }
 

@@ -1,5 +1,6 @@
 // The users of a store among Redis clients: `AUTH` signs them in, and each command needs the rights for its keys. A
 // store that this process only has a client of checks them itself.
+import { QuorateError } from '@quorate/core'
 import type { Kv, KvAccess, KvCaller, KvNeed, KvStore } from '@quorate/kv'
 import { keyNeed } from '@quorate/kv'
 import { keysOf } from './commands/command.ts'
@@ -20,10 +21,30 @@ const WRITES_ALONE: ReadonlySet<string> = new Set(['del', 'unlink'])
 export class Users {
   readonly #kv: KvStore & Partial<Pick<Kv, 'access' | 'forCaller'>>
   readonly #signIn: RedisSignIn | undefined
+  readonly #forget: (() => void) | undefined
+  #unchecked = new AbortController()
 
   constructor(kv: KvStore, signIn: RedisSignIn | undefined) {
     this.#kv = kv
     this.#signIn = signIn
+    this.#forget = this.#access?.onChange(() => {
+      if (!this.areNeeded) return
+      this.#unchecked.abort(new QuorateError('UNAUTHORIZED', 'this cluster has users: sign in'))
+      this.#unchecked = new AbortController()
+    })
+  }
+
+  /**
+   * What ends a command that is accepted now without a check. A host on an empty disk learns of users only from the
+   * answer to its first attempt, and is trusted at the second.
+   */
+  get untilNeeded(): AbortSignal | undefined {
+    return this.#access === undefined || this.areNeeded ? undefined : this.#unchecked.signal
+  }
+
+  /** Follows the users no more. */
+  close(): void {
+    this.#forget?.()
   }
 
   /** Whether clients have to sign in as users of the store. */

@@ -108,7 +108,8 @@ export async function managedPlacement(
   // replicas since.
   const state = held?.replica.consensus()
   const isNew = isFounder && !hasLeft && !hasLostMap
-  const isFresh = isNew && state?.lastIndex === 0 && state.epoch === 0
+  // After a loss only a quorum knows the map, and whether clients have to sign in.
+  const isFresh = isNew && !hasLost && state?.lastIndex === 0 && state.epoch === 0
   const intervalMs = options.intervalMs ?? 1_000
   const reconciler = new Reconciler({
     store,

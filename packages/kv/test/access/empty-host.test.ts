@@ -3,6 +3,7 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
 import type { TestCluster } from '../support/cluster.ts'
+import { eventually } from '../support/eventually.ts'
 import { MANAGED, ROOT, clusterForUsers } from '../support/users.ts'
 
 let cluster: TestCluster
@@ -18,6 +19,7 @@ const outcome = (call: Promise<unknown>): Promise<unknown> =>
 const REFUSED = expect.stringMatching(/^(UNAUTHORIZED|OUTCOME_UNKNOWN)$/) as string
 
 describe.each([
+  ['rejoins', ['a', 'b', 'c'], 'c'],
   ['rejoins without the map', ['a'], 'c'],
   ['is new', ['a', 'b', 'c'], 'd'],
 ])('a host that %s', (_, mapHosts, id) => {
@@ -44,6 +46,23 @@ describe.each([
     expect((await cluster.kv('a').get('secret'))?.text()).toBe('value')
     expect(await cluster.kv('a').admin.users()).toHaveLength(1)
   })
+})
+
+test('a host that rejoins gets no data before it knows whether there are users', async () => {
+  const events: string[] = []
+  cluster = await clusterForUsers({
+    shards: 1,
+    onReplica: (host, event) => void events.push(`${host}: ${event}`),
+  })
+  await cluster.kv('a').admin.changeUsers(ROOT)
+  await cluster.kill('c')
+  cluster.replaceDisk('c')
+  events.length = 0
+  const { kv } = await cluster.start('c', { rejoin: true })
+  // Its clients could read from a replica without asking any other host.
+  expect([kv.access.isOn, events.includes('c: join kv-0')]).not.toEqual([false, true])
+  await eventually(() => kv.replica(0) !== undefined)
+  expect(kv.access.isOn).toBe(true)
 })
 
 test('an anonymous caller adds the first user', async () => {

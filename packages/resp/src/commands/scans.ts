@@ -28,7 +28,7 @@ interface Found {
 
 /** Looks at keys from a place on. */
 async function look(
-  { kv, server: { lanes } }: Session,
+  { kv, server: { lanes, users } }: Session,
   pattern: Buffer,
   after: Uint8Array | undefined,
   count?: number,
@@ -42,7 +42,8 @@ async function look(
   const keys: Buffer[] = []
   let looked = 0
   let bytes = 0
-  for await (const entry of kv.scan({ ...range, keysOnly: true, consistency, timeoutMs })) {
+  const options = { keysOnly: true, consistency, timeoutMs, signal: users.untilNeeded }
+  for await (const entry of kv.scan({ ...range, ...options })) {
     const key = Buffer.from(entry.key.buffer, entry.key.byteOffset, entry.key.length)
     looked++
     if (matches(key) && !key.subarray(0, RESERVED.length).equals(RESERVED)) {
@@ -86,10 +87,13 @@ async function scan(session: Session, args: Arguments): Promise<Reply> {
 }
 
 /** The first or last key. */
-async function edge({ kv, server: { lanes } }: Session, reverse: boolean): Promise<Uint8Array> {
+async function edge(
+  { kv, server: { lanes, users } }: Session,
+  reverse: boolean,
+): Promise<Uint8Array> {
   const { consistency, timeoutMs } = lanes.context
   const options = { start: '', limit: 1, keysOnly: true, reverse, consistency, timeoutMs }
-  for await (const { key } of kv.scan(options)) return key
+  for await (const { key } of kv.scan({ ...options, signal: users.untilNeeded })) return key
   return new Uint8Array(0)
 }
 

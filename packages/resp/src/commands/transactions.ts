@@ -84,7 +84,7 @@ async function exec(session: Session): Promise<Reply> {
 async function watch(session: Session, args: Arguments): Promise<Reply> {
   if (session.queued !== undefined) return new Failure('ERR WATCH inside MULTI is not allowed')
   const { kv } = session
-  const { lanes } = session.server
+  const { lanes, users } = session.server
   const keys = args.slice(1)
   const before = [...(session.watched?.values() ?? [])].map(({ key }) => key)
   if (commonSlot([...before, ...keys]) === undefined) return crossSlot
@@ -92,7 +92,10 @@ async function watch(session: Session, args: Arguments): Promise<Reply> {
     return new Failure(`ERR a connection watches at most ${WATCHED_MAX} keys: use UNWATCH`)
   }
   const own = keys.map((key) => Buffer.from(key))
-  const entries = await kv.getMany(own, { timeoutMs: lanes.context.timeoutMs })
+  const entries = await kv.getMany(own, {
+    timeoutMs: lanes.context.timeoutMs,
+    signal: users.untilNeeded,
+  })
   const watched = new Map(session.watched as Watched | undefined)
   for (const [at, key] of own.entries()) {
     // The first look counts where a key is watched again.

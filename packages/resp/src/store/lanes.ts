@@ -29,6 +29,8 @@ export interface Unit {
 /** What running commands needs. */
 export interface LanesContext {
   readonly kv: KvStore
+  /** What ends commands that were not checked. */
+  readonly users: { readonly untilNeeded: AbortSignal | undefined }
   readonly clock: Clock
   /** How long a command may take. */
   readonly timeoutMs: number
@@ -52,6 +54,7 @@ interface Waiting extends Unit {
   readonly writes: boolean
   readonly bytes: number
   readonly deadline: number
+  readonly signal: AbortSignal | undefined
   settle(outcome: Outcome): void
 }
 
@@ -73,6 +76,7 @@ export class Lanes {
         writes: unit.watched !== undefined || unit.calls.some(({ command }) => command.writes),
         bytes: bytesOf(unit),
         deadline: clock.now() + timeoutMs,
+        signal: this.context.users.untilNeeded,
         settle,
       }
       const queue = this.#queues.get(slot)
@@ -90,10 +94,10 @@ export class Lanes {
 
   async #runTogether(units: readonly Waiting[]): Promise<void> {
     const calls = units.flatMap((unit) => unit.calls)
-    const [{ deadline, watched, writes }] = units as [Waiting]
+    const [{ deadline, signal, watched, writes }] = units as [Waiting]
     let outcome: Outcome
     try {
-      const work = { calls, watched, deadline }
+      const work = { calls, watched, deadline, signal }
       outcome = writes ? await this.#write(work) : await this.#read(work)
     } catch (error) {
       if (units.length > 1 && isApart(error)) {
@@ -110,38 +114,39 @@ export class Lanes {
     }
   }
 
-  async #read({ calls, deadline }: Work): Promise<readonly Reply[]> {
+  async #read(work: Work): Promise<readonly Reply[]> {
+    const { calls } = work
     const { consistency } = this.context
-    const view = await this.#view(calls, undefined, { ...this.#options(deadline), consistency })
+    const view = await this.#view(calls, undefined, { ...this.#options(work), consistency })
     return calls.map((call) => this.#reply(call, view))
   }
 
   async #write(work: Work): Promise<readonly Reply[] | typeof noList> {
-    const { calls, watched, deadline } = work
-    const sums = watched === undefined ? await this.#add(calls, deadline) : undefined
+    const { calls, watched } = work
+    const sums = watched === undefined ? await this.#add(work) : undefined
     if (sums !== undefined) return sums
     for (;;) {
-      const view = await this.#view(calls, watched, this.#options(deadline))
+      const view = await this.#view(calls, watched, this.#options(work))
       if (watched !== undefined && hasChanged(watched, view)) return noList
       const replies = calls.map((call) => this.#reply(call, view))
       const { conditions, steps } = view
       if (steps.length === 0) return replies
       const { kv } = this.context
-      const done = await kv.transact({ if: conditions, do: steps }, this.#options(deadline))
+      const done = await kv.transact({ if: conditions, do: steps }, this.#options(work))
       if (done.succeeded) return replies
     }
   }
 
   /** Has the store add, where that is all that is asked: then no other host can get in between. */
-  async #add(calls: readonly Call[], deadline: number): Promise<readonly Reply[] | undefined> {
+  async #add(work: Work): Promise<readonly Reply[] | undefined> {
     const steps = []
-    for (const { command, args } of calls) {
+    for (const { command, args } of work.calls) {
       const by = command.adds?.(args)
       if (by === undefined) return undefined
       steps.push({ type: 'increment', key: args[1] as Buffer, by } as const)
     }
     try {
-      const done = await this.context.kv.transact({ do: steps }, this.#options(deadline))
+      const done = await this.context.kv.transact({ do: steps }, this.#options(work))
       return done.results.map((result) => (result.type === 'increment' ? result.value : null))
     } catch (error) {
       // A value that is no number, or one beyond 2^53: nothing was applied, and Redis has its own words.
@@ -185,9 +190,9 @@ export class Lanes {
     return replyOf(() => command.run(args, view), this.context.logger)
   }
 
-  #options(deadline: number): CallOptions {
+  #options({ deadline, signal }: Work): CallOptions {
     const timeoutMs = deadline - this.context.clock.now()
-    if (timeoutMs > 0) return { timeoutMs }
+    if (timeoutMs > 0) return { timeoutMs, signal }
     throw new QuorateError('TIMEOUT', 'timed out waiting for earlier commands')
   }
 }
@@ -196,6 +201,7 @@ interface Work {
   readonly calls: readonly Call[]
   readonly watched: Watched | undefined
   readonly deadline: number
+  readonly signal: AbortSignal | undefined
 }
 
 /**
@@ -218,7 +224,8 @@ function together(queue: readonly Waiting[]): number {
     calls += unit.calls.length
     bytes += unit.bytes
     const fits = calls <= CALLS_MAX && bytes <= BYTES_MAX
-    const isAlike = unit.writes === first.writes && unit.watched === undefined
+    const isAlike =
+      unit.writes === first.writes && unit.signal === first.signal && unit.watched === undefined
     if (count > 0 && !(fits && isAlike)) break
     count++
   }

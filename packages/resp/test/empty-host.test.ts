@@ -1,0 +1,43 @@
+// Redis clients of a host on an empty disk, which does not know yet that the store has users.
+import { closeAll } from '@quorate/core'
+import type { Closeable } from '@quorate/core'
+import { createKv } from '@quorate/kv'
+import type { Kv } from '@quorate/kv'
+import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
+import { createHost } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { serveRedis } from '../src/index.ts'
+import { rawClient } from './support/raw-client.ts'
+
+it.each([['SET k changed'], ['GET k'], ['KEYS *']])('does not get %s through', async (line) => {
+  const network = memoryNetwork()
+  const open: Pick<Closeable, 'close'>[] = []
+  onTestFinished(() => closeAll(open))
+  const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
+  const start = async (id: string, other: string): Promise<Kv> => {
+    const host = await createHost({ id, storage: memoryStorage(), transport: network.transport() })
+    host.setPeer(other, `memory:${other}`)
+    const kv = await createKv({ host, consensus: raft(), partitioner, managed: {} })
+    open.push(host, kv)
+    return kv
+  }
+  const first = await start('a', 'b')
+  await first.put('k', 'secret')
+  const password = { id: 'p1', hash: 'x' }
+  await first.admin.changeUsers({ type: 'add', name: 'root', admin: true, password })
+  network.cut('a')
+  const server = await serveRedis(await start('b', 'a'), { port: 0, timeoutMs: 500_000 })
+  open.push(server)
+  const [client, other] = await Promise.all([rawClient(server.port), rawClient(server.port)])
+  const reply = client.send(...line.split(' '))
+  let asked = 0
+  const isAccepted = async (): Promise<boolean> =>
+    String(await other.send('INFO', 'stats')).includes(`total_commands_processed:${++asked + 1}\r`)
+  await vi.waitUntil(isAccepted, { timeout: 500_000 })
+  network.heal('a')
+  expect(await reply).toEqual(expect.stringMatching(/^-/) as string)
+  expect((await first.get('k'))?.text()).toBe('secret')
+})
