@@ -166,7 +166,13 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.log.epoch(index) !== r.term) {',
     replace: 'if (r.log.epoch(index) < 0) {',
     breaks: 'An entry of an earlier term is committed because a majority holds it (figure 8).',
-    killedBy: [directed('raft', 'lost-leaders', 300)],
+    // Only one seed of some hundreds shows it.
+    killedBy: [
+      {
+        ...directed('raft', 'lost-leaders', 300),
+        env: { SIM_FIRST_SEED: '780', SIM_SEEDS: '300' },
+      },
+    ],
   },
   {
     id: 'cluster-snapshot-of-what-is-committed',

@@ -228,8 +228,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'sim-sweep-ignores-failures',
     file: 'packages/sim/src/run/sweep.ts',
-    find: 'if (result.failure !== undefined) {',
-    replace: 'if (result.failure !== undefined && result.events < 0) {',
+    find: 'if (result.failure !== undefined) await',
+    replace: 'if (result.failure !== undefined && result.events < 0) await',
     breaks: 'A sweep over seeds of which some fail is green.',
     killedBy: [{ file: runs, name: 'makes a sweep red' }],
   },
