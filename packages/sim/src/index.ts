@@ -20,7 +20,7 @@ export type {
   ReplicaModel,
   ReplicaSink,
 } from './model/replica-model.ts'
-export type { FullPromises, History, Promises } from './model/history.ts'
+export type { FullPromises, History, MembershipAt, Promises } from './model/history.ts'
 export type { Hash64 } from './model/hash.ts'
 export type { LogImage } from './model/log-image.ts'
 export { runTranscript } from './transcript/run.ts'

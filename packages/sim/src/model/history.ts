@@ -40,7 +40,9 @@ export const defaultPromises: FullPromises = Object.freeze({
 
 /** Where one membership begins to be in force in the committed log. */
 export interface MembershipAt {
+  /** The index of its entry; 0 for the founding members. */
   readonly index: LogIndex
+  /** The members from there on. */
   readonly membership: Membership
 }
 
