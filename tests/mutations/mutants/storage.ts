@@ -347,8 +347,8 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/recovery/replay.ts`,
     find: '      if (!sound) image.table.markFaulty(index)\n',
     replace: '',
-    breaks: 'A damaged entry is told as faulty.',
-    killedBy: [{ file: conformance, name: 'damaged entries are told as faulty' }],
+    breaks: 'A damaged entry is reported as faulty.',
+    killedBy: [{ file: conformance, name: 'damaged entries are reported as faulty' }],
   },
   {
     id: 'storage-salvage-trusts-replaced-entries',
