@@ -52,7 +52,8 @@ export async function readKeys(reader: KeysReader, keys: readonly Uint8Array[]):
 /**
  * Reads again until all results are valid at the point of the first answer. A value is valid there
  * if it was written before, which its version shows. The absence of a key is only known for the
- * keys in that answer; those are requested first the next time, and take no space in it.
+ * keys in that answer; those are requested first the next time, and take no space in it. Keys that were
+ * written meanwhile follow them, or one that is written all the time would never be valid.
  */
 async function readTogether(
   reader: KeysReader,
@@ -62,7 +63,7 @@ async function readTogether(
   for (let order = keys; ;) {
     const found = new Map<Uint8Array, FoundValue | undefined>()
     let point: number | undefined
-    let together = true
+    const changed = new Set<Uint8Array>()
     let room = order.length
     while (found.size < order.length) {
       const asked = order.slice(found.size, found.size + room)
@@ -73,12 +74,14 @@ async function readTogether(
       const same = answer.revision === point
       for (const [at, value] of answer.found.entries()) {
         const heldThen = value !== undefined && value.version <= point && answer.revision > point
-        together &&= same || heldThen
-        found.set(asked[at] as Uint8Array, value)
+        const key = asked[at] as Uint8Array
+        if (!same && !heldThen) changed.add(key)
+        found.set(key, value)
       }
     }
-    if (together) return found.forEach((value, key) => reader.found(key, value))
-    order = [...order.filter((key) => !found.get(key)), ...order.filter((key) => found.get(key))]
+    if (changed.size === 0) return found.forEach((value, key) => reader.found(key, value))
+    const rank = (key: Uint8Array): number => (!found.get(key) ? 0 : changed.has(key) ? 1 : 2)
+    order = [...order].sort((a, b) => rank(a) - rank(b))
   }
 }
 
