@@ -386,12 +386,16 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     const { group, rot } = damaged(context)
     group.restart('a')
     group.join('c')
+    const b = group.replica('b')
+    const { hardState } = b.durable
     group.changeMembership('b', { voters: ['a', 'b'], learners: ['c'] })
     live(group, 400)
     group.crash('a')
     group.changeMembership('b', abc)
     put(group, 'b', 'y')
     group.crash('b')
+    // Earlier versions stored the commit index only after a while.
+    Object.assign(b, { durable: { ...b.durable, hardState } })
     rot({ first: 3, last: 3 })
     group.partition(['a', 'b'], ['c'])
     group.restart('a')
