@@ -13,6 +13,9 @@ test('a host that rejoins with other splits has all keys', async () => {
   await cluster.kv('a').put('h', 'kept')
   for (const id of members) await cluster.kv(id).replica(0)?.readBarrier('quorum')
   for (const id of members) await cluster.kv(id).replica(0)?.takeSnapshot()
+  // Until its first snapshot the map is being founded too, and each host begins with its own options.
+  const maps = members.map((id) => cluster.hosts.get(id)?.host.replica('kv-map'))
+  await eventually(() => maps.every((map) => (map?.consensus().firstIndex ?? 0) > 1))
   const written = cluster.kv('a').replica(0)?.consensus().appliedIndex ?? 1
   await cluster.kill('c')
   cluster.replaceDisk('c')
