@@ -546,6 +546,9 @@ importers:
       '@quorate/transport-memory':
         specifier: workspace:^
         version: link:../transport-memory
+      classic-level:
+        specifier: 'catalog:'
+        version: 3.0.0
 
   packages/kv-etcd:
     dependencies:
@@ -1005,6 +1008,9 @@ importers:
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
+      classic-level:
+        specifier: 'catalog:'
+        version: 3.0.0
       esbuild:
         specifier: 'catalog:'
         version: 0.27.7

@@ -101,7 +101,7 @@ function unlike(
     const running = host.replicas().map(({ group }) => group)
     if (running.join() !== wanted.toSorted().join()) return `${id} runs ${running.join()}`
     // Besides, a host keeps records of itself: that it has left the map, or has had all of its shards.
-    const held = cluster.stored(id).filter((group) => !/^kv-(left|whole|w\d+)-/.test(group))
+    const held = cluster.stored(id).filter((group) => !/^kv-(left|disk|whole|w\d+)-/.test(group))
     if (held.join() !== wanted.toSorted().join()) return `the disk of ${id} holds ${held.join()}`
     for (const [shard, { voters, epoch }] of placement.shards.entries()) {
       const status = store.replica(shard)?.consensus()

@@ -3,6 +3,7 @@
 import type { ConsensusFactory, Logger, NodeId } from '@quorate/core'
 import { isQuorateError, silentLogger } from '@quorate/core'
 import type { Kv, KvClient, ShardMap } from '@quorate/kv'
+import { drawDatabases } from './sim-database.ts'
 import { SimKvClients } from './sim-kv-clients.ts'
 import type { OperationCounts } from './sim-kv-clients.ts'
 import type { Seen } from './sim-kv-history.ts'
@@ -46,20 +47,22 @@ export interface ScheduleResult {
   readonly happened: Readonly<Record<string, number>>
 }
 
-/** Runs a schedule, on a storage that is handed in where there is one. */
+/** Runs a schedule, on a storage that is handed in where there is one; `hasDatabases`: most hosts have their keys on disk. */
 export async function runSchedule(
   schedule: Schedule,
   storage?: SimKvOptions['storage'],
+  hasDatabases = false,
 ): Promise<ScheduleResult> {
   const marks = new Map<string, number>()
   const { consensus, ...rest } = schedule.algorithm
   const algorithm = { ...rest, consensus: marked(consensus, marks) }
   // Not in all, so that seeds that once found something still do the same.
-  const compareEveryMs = schedule.seed % 3 === 0 ? COMPARE_EVERY_MS : undefined
+  const compareEveryMs = hasDatabases || schedule.seed % 3 === 0 ? COMPARE_EVERY_MS : undefined
   const differing: string[] = []
   const loggerOf = (): Logger => comparisonLogger(marks, differing)
   const options = { algorithm, storage, balanceLeaders: true, compareEveryMs, loggerOf }
-  const store = await simKv({ ...schedule, ...options })
+  const databases = hasDatabases ? drawDatabases(schedule) : undefined
+  const store = await simKv({ ...schedule, ...options, databases })
   const result = await new Run(store, schedule, marks).run()
   if (result.failure !== undefined || differing.length === 0) return result
   return {

@@ -6,6 +6,7 @@ import { createKv, serveKv } from '@quorate/kv'
 import { hashRing, rangeTable } from '@quorate/ring'
 import type { Promises, SimCluster, SimClusterOptions } from '@quorate/sim'
 import { simCluster } from '@quorate/sim'
+import { simDatabase } from './sim-database.ts'
 
 /** An algorithm, and what the simulator may expect of it. */
 export interface Algorithm {
@@ -44,6 +45,8 @@ export interface SimKvOptions extends Omit<SimClusterOptions, 'program' | 'promi
   readonly loggerOf?: ((host: NodeId) => Logger) | undefined
   /** How often replicas are compared; absent: never. */
   readonly compareEveryMs?: number | undefined
+  /** The hosts that keep their keys in a database, each with the bytes of its cache. */
+  readonly databases?: ReadonlyMap<NodeId, number> | undefined
 }
 
 /** A store on simulated hosts. */
@@ -78,8 +81,9 @@ export async function simKv(options: SimKvOptions): Promise<SimKv> {
     hosts,
     promises: algorithm.promises,
     groups: [MAP_GROUP, ...Array.from({ length: shards }, (_, shard) => groupOf(shard))],
-    async program(host, { listener }) {
+    async program(host, { listener }, files) {
       const { consensus } = algorithm
+      const databaseCacheBytes = options.databases?.get(host.id)
       const kv = await createKv({
         host,
         consensus,
@@ -87,6 +91,8 @@ export async function simKv(options: SimKvOptions): Promise<SimKv> {
         snapshots,
         managed,
         compareEveryMs,
+        database: databaseCacheBytes === undefined ? undefined : simDatabase(files),
+        databaseCacheBytes,
       })
       await serveKv({ kv, listener, advertise: host.id })
       stores.set(host.id, kv)

@@ -39,15 +39,17 @@ export async function kvSweep(
   layout: Layout,
   usual: number,
   storage?: SimKvOptions['storage'],
+  hasDatabases = false,
 ): Promise<KvSweepResult> {
   const count = Number(process.env.SIM_KV_SEEDS ?? usual)
   const first = Number(process.env.SIM_KV_FIRST_SEED ?? 1)
   const total = { schedules: 0, rechecked: 0, decided: 0, simulatedMs: 0, events: 0, operations: 0 }
   const happened: Record<string, number> = {}
   const failures: string[] = []
+  const file = hasDatabases ? 'sim-kv-database' : storage && 'sim-kv-files'
   const started = process.cpuUsage()
   for (let seed = first; seed < first + count && failures.length < 3; seed++) {
-    const result = await runSchedule(draw(name, layout, seed), storage)
+    const result = await runSchedule(draw(name, layout, seed), storage, hasDatabases)
     total.schedules++
     total.simulatedMs += result.simulatedMs
     total.events += result.events
@@ -55,9 +57,9 @@ export async function kvSweep(
     if (result.decided) total.decided++
     for (const [what, times] of Object.entries(result.happened))
       happened[what] = (happened[what] ?? 0) + times
-    if (result.failure !== undefined) failures.push(report(name, result, storage !== undefined))
+    if (result.failure !== undefined) failures.push(report(name, result, file))
     else if (createRandom(seed).fork('recheck').fraction() < 0.05) {
-      const again = await runSchedule(draw(name, layout, seed), storage)
+      const again = await runSchedule(draw(name, layout, seed), storage, hasDatabases)
       if (again.traceHash === result.traceHash) total.rechecked++
       else failures.push(`seed ${seed} gave ${result.traceHash}, then ${again.traceHash}`)
     }
@@ -72,11 +74,11 @@ export async function kvSweep(
 }
 
 /** A failed schedule in words, with the command that runs it again. */
-export function report(name: AlgorithmName, result: ScheduleResult, onFiles = false): string {
+export function report(name: AlgorithmName, result: ScheduleResult, file?: string): string {
   const { schedule, failure, traceHash, events } = result
   if (failure === undefined) return ''
   const kind = schedule.ranges === undefined ? 'sim-kv' : 'sim-kv-ranges'
-  const test = onFiles ? `sim-kv-files.test.ts -t ${name}` : `${kind}-${name}.test.ts`
+  const test = file !== undefined ? `${file}.test.ts -t ${name}` : `${kind}-${name}.test.ts`
   const { faults, orders, algorithm: _algorithm, ...rest } = schedule
   const plan = [...faults, ...orders].toSorted((a, b) => a.atMs - b.atMs)
   const text = String(failure.error instanceof Error ? failure.error.stack : failure.error)

@@ -109,14 +109,19 @@ class Captures {
       return true
     })
     writer.uint8(more ? 1 : 0)
-    if (!more) this.#held.delete(id)
+    if (!more) this.#release(id)
     return writer.finish()
   }
 
   #dropIdle(): void {
     for (const [id, { usedMs }] of this.#held) {
-      if (this.#clock.now() - usedMs > IDLE_MS) this.#held.delete(id)
+      if (this.#clock.now() - usedMs > IDLE_MS) this.#release(id)
     }
+  }
+
+  #release(id: number): void {
+    this.#held.get(id)?.entries.release()
+    this.#held.delete(id)
   }
 }
 

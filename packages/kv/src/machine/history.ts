@@ -34,9 +34,10 @@ export interface History {
   /**
    * All that is held now, without what keys held before; later changes do not show in it.
    *
+   * @param isKnown - whether the caller has the bytes of a page already: it is then given as it is
    * @internal
    */
-  capture(): Iterable<HistoryPage>
+  capture(isKnown?: (page: HistoryPage) => boolean): Iterable<HistoryPage>
   /**
    * Shows the changes after a revision, in order, until `visit` returns `false`. The changes of one
    * command are all shown, or none of them.
@@ -136,8 +137,8 @@ export function changeHistory(limits: HistoryLimits, revision = 0): History {
       whole = 0
       bare = at
     },
-    capture() {
-      return captured(older.pages.slice(), compacted, groups.slice(first))
+    capture(isKnown) {
+      return captured(older.pages.slice(), compacted, groups.slice(first), isKnown)
     },
     read(after, visit) {
       if (after < compacted && !older.read(after, visit)) return
@@ -152,8 +153,9 @@ function* captured(
   older: readonly HistoryPage[],
   after: number,
   recent: readonly (readonly Change[])[],
+  isKnown?: (page: HistoryPage) => boolean,
 ): Generator<HistoryPage> {
-  for (const page of older) yield withoutBefore(page)
+  for (const page of older) yield isKnown?.(page) === true ? page : withoutBefore(page)
   yield pageOf(after, recent, false)
 }
 

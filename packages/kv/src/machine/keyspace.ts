@@ -5,13 +5,16 @@ import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { Comparison, Op, Relation, TransactionBody } from './command.ts'
 import type { Change } from './change.ts'
+import { TouchOnDisk } from './changes-on-disk.ts'
 import { holds } from './key-range.ts'
 import type { KeyRange } from './key-range.ts'
 import { orderedMap } from './ordered-map.ts'
-import type { OrderedMap, OrderedView } from './ordered-map.ts'
+import type { CapturedView, OrderedMap, OrderedView } from './ordered-map.ts'
 import type { OpResult } from './result.ts'
-import { storedOf, touched, valueLength } from './stored.ts'
+import { StoredOnDisk, storedOf, touched, valueLength } from './stored.ts'
 import type { Stored } from './stored.ts'
+
+const TIME_BYTES = 7
 
 /** What a transaction gave. */
 export type TransactionOutcome =
@@ -24,6 +27,8 @@ export interface Keyspace {
   readonly size: number
   /** Bytes of keys and values. */
   readonly bytes: number
+  /** How many entries have a time at which they go, served or not. */
+  readonly mortal: number
   /** When the next key is due to expire, in milliseconds of log time; infinity where none is. */
   readonly nextExpiryMs: number
   /** How many keys are due by a time; beyond `max` they are not counted. */
@@ -50,11 +55,18 @@ export interface Keyspace {
   /** Sets or removes an entry that is not served; watches do not report it. */
   place(key: RawKey, stored: Stored | undefined): void
   /** The current entries; later changes are not visible in the result. */
-  capture(): OrderedView<Stored>
+  capture(): CapturedView<Stored>
+}
+
+/** What a keyspace is made of. */
+export interface KeyspaceParts extends Pick<Keyspace, 'bytes' | 'mortal'> {
+  readonly entries: OrderedMap<Stored>
+  /** The served keys that expire, each after the time at which it is due, the most significant byte first. */
+  readonly due: OrderedMap<true>
 }
 
 /**
- * Makes a keyspace with entries in strictly ascending order.
+ * Makes a keyspace in memory.
  *
  * @param range - the keys that it serves; `undefined`: none
  */
@@ -62,33 +74,37 @@ export function keyspace(
   entries: readonly (readonly [RawKey, Stored])[],
   range: KeyRange | undefined,
 ): Keyspace {
-  return new Space(entries, range)
+  const keys = keyspaceOf({ entries: orderedMap(), due: orderedMap(), bytes: 0, mortal: 0 }, range)
+  for (const [key, stored] of entries) keys.place(key, stored)
+  return keys
+}
+
+/** Makes a keyspace of parts that have served the same range. */
+export function keyspaceOf(parts: KeyspaceParts, range: KeyRange | undefined): Keyspace {
+  return new Space(parts, range)
 }
 
 class Space implements Keyspace {
   readonly entries: OrderedMap<Stored>
-  /** Keys by when they are due; the key of this map begins with the time, the most significant byte first. */
-  #due: OrderedMap<RawKey> = orderedMap()
-  #bytes = 0
-  /** How many entries have a time at which they go, served or not. */
-  #mortal = 0
+  readonly #due: OrderedMap<true>
+  #bytes: number
+  #mortal: number
   #range: KeyRange | undefined
 
-  constructor(entries: readonly (readonly [RawKey, Stored])[], range: KeyRange | undefined) {
-    this.entries = orderedMap(entries)
-    for (const [key, stored] of entries) {
-      this.#bytes += key.length + valueLength(stored)
-      if (stored.expiresMs > 0) this.#mortal++
-    }
-    this.serve(range)
+  constructor({ entries, due, bytes, mortal }: KeyspaceParts, range: KeyRange | undefined) {
+    this.entries = entries
+    this.#due = due
+    this.#bytes = bytes
+    this.#mortal = mortal
+    this.#range = range
   }
 
   serve(range: KeyRange | undefined): void {
     this.#range = range
-    this.#due = orderedMap()
+    this.#due.clear()
     if (this.#mortal === 0 || range === undefined) return
     this.entries.scan(range.start, range.end, (key, { expiresMs }) => {
-      if (expiresMs > 0) this.#due.set(dueKey(expiresMs, key), key)
+      if (expiresMs > 0) this.#due.set(dueKey(expiresMs, key), true)
       return true
     })
   }
@@ -103,6 +119,10 @@ class Space implements Keyspace {
 
   get bytes(): number {
     return this.#bytes
+  }
+
+  get mortal(): number {
+    return this.#mortal
   }
 
   get nextExpiryMs(): number {
@@ -124,7 +144,7 @@ class Space implements Keyspace {
     return this.entries.get(key)
   }
 
-  capture(): OrderedView<Stored> {
+  capture(): CapturedView<Stored> {
     return this.entries.capture()
   }
 
@@ -149,7 +169,7 @@ class Space implements Keyspace {
 
   expire(timeMs: number, revision: number, max: number, changes: Change[]): void {
     const due: RawKey[] = []
-    this.#due.scan('', dueKey(timeMs + 1, ''), (_, key) => due.push(key) < max)
+    this.#due.scan('', dueKey(timeMs + 1, ''), (key) => due.push(key.slice(TIME_BYTES)) < max)
     for (const key of due) this.#commit(key, undefined, revision, changes)
   }
 
@@ -207,7 +227,8 @@ class Space implements Keyspace {
     const before = this.#set(key, stored)
     // A key that a transaction created and removed again was never visible to others.
     if (before === undefined && stored === undefined) return
-    changes.push({ revision, key, value: stored?.value, before })
+    if (stored instanceof StoredOnDisk) changes.push(new TouchOnDisk(revision, key, stored, before))
+    else changes.push({ revision, key, value: stored?.value, before })
   }
 
   #set(key: RawKey, stored: Stored | undefined): Stored | undefined {
@@ -223,7 +244,7 @@ class Space implements Keyspace {
       this.#bytes += key.length + valueLength(stored)
       if (stored.expiresMs > 0) {
         this.#mortal++
-        if (holds(this.#range, key)) this.#due.set(dueKey(stored.expiresMs, key), key)
+        if (holds(this.#range, key)) this.#due.set(dueKey(stored.expiresMs, key), true)
       }
     }
     return before
@@ -267,7 +288,7 @@ function digits(value: number): Uint8Array {
 function dueKey(timeMs: number, key: RawKey): string {
   let head = ''
   let rest = timeMs
-  for (let at = 0; at < 7; at++) {
+  for (let at = 0; at < TIME_BYTES; at++) {
     head = String.fromCharCode(rest % 256) + head
     rest = Math.floor(rest / 256)
   }
@@ -276,6 +297,6 @@ function dueKey(timeMs: number, key: RawKey): string {
 
 function dueTime(due: string): number {
   let time = 0
-  for (let at = 0; at < 7; at++) time = time * 256 + due.charCodeAt(at)
+  for (let at = 0; at < TIME_BYTES; at++) time = time * 256 + due.charCodeAt(at)
   return time
 }

@@ -203,16 +203,11 @@ export function writeInfo(to: ByteWriter, info: ShardInfo): void {
 }
 
 /** Appends an entry of a page that is sent to another shard. */
-export function writeSent(
-  to: ByteWriter,
-  key: RawKey,
-  { version, expiresMs, value }: Stored,
-  keysOnly: boolean,
-): void {
+export function writeSent(to: ByteWriter, key: RawKey, stored: Stored, keysOnly: boolean): void {
   to.bytes(rawKeyBytes(key))
-  to.varint(version)
-  to.varint(expiresMs)
-  to.bytes(keysOnly ? NO_BYTES : value)
+  to.varint(stored.version)
+  to.varint(stored.expiresMs)
+  to.bytes(keysOnly ? NO_BYTES : stored.value)
 }
 
 /**

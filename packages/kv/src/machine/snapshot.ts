@@ -6,12 +6,13 @@ import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { readChange } from './change.ts'
 import { ALL_KEYS } from './key-range.ts'
+import type { KeyRange } from './key-range.ts'
 import { isPlain, ownership, readOwnership, writeOwnership } from './ownership.ts'
 import type { OwnershipState } from './ownership.ts'
-import type { OrderedView } from './ordered-map.ts'
+import type { Keyspace } from './keyspace.ts'
+import type { CapturedView, OrderedView } from './ordered-map.ts'
 import type { HistoryPage } from './packed-history.ts'
 import type { SessionRecord } from './sessions.ts'
-import { storedOf } from './stored.ts'
 import type { Stored } from './stored.ts'
 
 const MAGIC = 0x31564b51 // "QKV1"
@@ -51,7 +52,28 @@ export interface ShardState<Entries> extends SnapshotHeader {
   readonly history?: Iterable<HistoryPage> | undefined
 }
 
-/** The blocks of a captured state. */
+/** The blocks of a captured state, to be read once. */
+export interface CapturedBlocks extends Iterable<Uint8Array> {
+  /** Ends their use; the end of the iteration does so too. */
+  readonly release: () => void
+}
+
+/** The blocks of a captured state, which is released once they are read. */
+export function capturedBlocks(state: ShardState<CapturedView<Stored>>): CapturedBlocks {
+  const { release } = state.entries
+  return {
+    release,
+    *[Symbol.iterator]() {
+      try {
+        yield* encodeSnapshot(state)
+      } finally {
+        release()
+      }
+    },
+  }
+}
+
+/** The blocks of a state that does not change. */
 export function* encodeSnapshot(state: ShardState<OrderedView<Stored>>): Generator<Uint8Array> {
   const header = new ByteWriter(64)
   header.uint32(MAGIC)
@@ -137,18 +159,22 @@ function block(type: number, content: ByteWriter): Uint8Array {
 }
 
 /** A shard's state, as it was read. */
-export type RestoredState = ShardState<readonly (readonly [RawKey, Stored])[]> & {
+export type RestoredState = ShardState<Keyspace> & {
   readonly history: readonly HistoryPage[]
 }
 
 /**
  * Reads a snapshot to its end.
  *
+ * @param newKeys - makes the keyspace for its entries
  * @throws QuorateError `MALFORMED` where a block is damaged, missing, out of place or not what
  * `encodeSnapshot` writes
  */
-export async function decodeSnapshot(chunks: AsyncIterable<Uint8Array>): Promise<RestoredState> {
-  const reading = new SnapshotReading()
+export async function decodeSnapshot(
+  chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
+  newKeys: (range: KeyRange | undefined) => Keyspace,
+): Promise<RestoredState> {
+  const reading = new SnapshotReading(newKeys)
   let rest = new Uint8Array(0)
   for await (const chunk of chunks) rest = reading.take(join(rest, chunk))
   if (rest.length > 0) throw malformed('it ends inside a block')
@@ -162,9 +188,14 @@ class SnapshotReading {
   #last: RawKey = ''
   #versionMax = 0
   #answers = 0
-  readonly #entries: (readonly [RawKey, Stored])[] = []
+  readonly #newKeys: (range: KeyRange | undefined) => Keyspace
+  #keys: Keyspace | undefined
   readonly #sessions: (SessionRecord & { readonly answers: Map<number, Uint8Array> })[] = []
   #history: HistoryPage[] = []
+
+  constructor(newKeys: (range: KeyRange | undefined) => Keyspace) {
+    this.#newKeys = newKeys
+  }
 
   /** Reads the whole blocks at the start of `bytes` and returns what is left. */
   take(bytes: Uint8Array<ArrayBuffer>): Uint8Array<ArrayBuffer> {
@@ -186,7 +217,7 @@ class SnapshotReading {
 
   finish(): RestoredState {
     if (this.#header === undefined || !this.#ended) throw malformed('it has no end')
-    const [entries, sessions, history] = [this.#entries, this.#sessions, this.#history]
+    const [entries, sessions, history] = [this.#keys as Keyspace, this.#sessions, this.#history]
     return { ...this.#header, entries, sessions, history }
   }
 
@@ -214,6 +245,7 @@ class SnapshotReading {
     const hasNewerCommands = reader.remaining > 0
     if (hasNewerCommands && reader.uint8() !== 1) throw malformed('commands of another release')
     this.#header = { shard, epoch, timeMs, revision, ownership: state, hasNewerCommands }
+    this.#keys = this.#newKeys(state.owned)
     // What is or was received has the versions that it was sent with.
     const isPlain = state.incoming === undefined && state.received === 0
     this.#versionMax = isPlain ? revision : Number.MAX_SAFE_INTEGER
@@ -233,7 +265,7 @@ class SnapshotReading {
       const value = reader.bytes()
       if (value.length > kvLimits.valueBytesMax) throw malformed('a value that is too long')
       if (version < 1 || version > this.#versionMax) throw malformed('a version out of range')
-      this.#entries.push([key, storedOf(value, version, expiresMs)])
+      this.#keys?.place(key, { value, version, expiresMs })
     }
   }
 
@@ -282,7 +314,7 @@ class SnapshotReading {
   }
 
   #readEnd(reader: ByteReader): void {
-    const found = [this.#entries.length, this.#sessions.length, this.#answers]
+    const found = [this.#keys?.size, this.#sessions.length, this.#answers]
     const said = [reader.varint(), reader.varint(), reader.varint()]
     const counts = this.#counts
     if (found.some((count, at) => count !== said[at] || (at < 2 && count !== counts[at]))) {

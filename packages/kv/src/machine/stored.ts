@@ -2,7 +2,7 @@
 import { rawKey, rawKeyBytes } from '../key.ts'
 
 /** Up to this size V8 allocates a `Uint8Array` on its heap, which is cheap enough to do for each read. */
-const SHORT_BYTES_MAX = 64
+export const SHORT_BYTES_MAX = 64
 
 /** What a shard stores under a key; immutable. `value` may be a getter, which a spread does not copy. */
 export interface Stored {
@@ -30,6 +30,41 @@ class ShortStored implements Stored {
   }
 }
 
+/** Where long values are that are not in memory. */
+export interface ValueRecords {
+  /** Reads a record; the result belongs to the caller. */
+  read(id: number): Uint8Array
+}
+
+/** An entry whose value is read each time that it is used. */
+export class StoredOnDisk implements Stored {
+  readonly records: ValueRecords
+  /** The record with the value. */
+  readonly id: number
+  /** The bytes of the value. */
+  readonly length: number
+  readonly version: number
+  readonly expiresMs: number
+
+  constructor(
+    records: ValueRecords,
+    id: number,
+    length: number,
+    version: number,
+    expiresMs: number,
+  ) {
+    this.records = records
+    this.id = id
+    this.length = length
+    this.version = version
+    this.expiresMs = expiresMs
+  }
+
+  get value(): Uint8Array {
+    return this.records.read(this.id)
+  }
+}
+
 /** An entry with a copy of the value: a view would keep a whole frame from being freed. */
 export function storedOf(value: Uint8Array, version: number, expiresMs: number): Stored {
   if (value.length <= SHORT_BYTES_MAX) return new ShortStored(value, version, expiresMs)
@@ -38,7 +73,11 @@ export function storedOf(value: Uint8Array, version: number, expiresMs: number):
 }
 
 /** The same value with another version and expiry; a long one is not copied. */
-export function touched({ value }: Stored, version: number, expiresMs: number): Stored {
+export function touched(stored: Stored, version: number, expiresMs: number): Stored {
+  if (stored instanceof StoredOnDisk) {
+    return new StoredOnDisk(stored.records, stored.id, stored.length, version, expiresMs)
+  }
+  const { value } = stored
   return value.length > SHORT_BYTES_MAX
     ? { value, version, expiresMs }
     : storedOf(value, version, expiresMs)
@@ -46,5 +85,6 @@ export function touched({ value }: Stored, version: number, expiresMs: number): 
 
 /** The bytes of a value, without allocating; 0 for none. */
 export function valueLength(stored: Pick<Stored, 'value'> | undefined): number {
-  return stored instanceof ShortStored ? stored.characters.length : (stored?.value.length ?? 0)
+  if (stored instanceof ShortStored) return stored.characters.length
+  return stored instanceof StoredOnDisk ? stored.length : (stored?.value.length ?? 0)
 }

@@ -8,7 +8,7 @@ import type { ShardMap } from './shard-map.ts'
 
 const TIMEOUT_MS = 10_000
 
-type MarkKind = 'left' | 'lost' | 'bare' | 'users' | 'whole' | `w${number}`
+type MarkKind = 'left' | 'lost' | 'bare' | 'users' | 'disk' | 'whole' | `w${number}`
 
 /** What a host knew when it made the record. */
 export interface Known {
@@ -19,8 +19,9 @@ export interface Known {
 
 /**
  * A record of one host; `left`: it has left the map's group, `lost`: it has lost its data, `bare`: the same where
- * its shards stay where the partitioner has placed them, `users`: the store has users, `whole`: it has had all of its
- * shards since it last lost its data, `w` and a number: the same when the store had so many shards.
+ * its shards stay where the partitioner has placed them, `users`: the store has users, `disk`: its keys are in a
+ * database, `whole`: it has had all of its shards since it last lost its data, `w` and a number: the same when
+ * the store had so many shards.
  */
 export class HostMark {
   readonly #store: Store

@@ -76,7 +76,7 @@ export async function managedPlacement(
   },
   options: ManagedOptions,
   administration: StartingAdministration,
-  startReplica: ReconcilerContext['startReplica'],
+  { startReplica, dropReplica }: Pick<ReconcilerContext, 'startReplica' | 'dropReplica'>,
 ): Promise<ManagedPlacement> {
   const { host, partitioner } = store
   const mapHostsAsked = options.mapHosts?.length ?? MAP_HOSTS
@@ -121,6 +121,7 @@ export async function managedPlacement(
     loss: new Loss({ store, consensus, lost, whole }),
     intervalMs,
     startReplica,
+    dropReplica,
     map: () => held,
     holdMap,
     dropMap,

@@ -57,6 +57,8 @@ export interface ReconcilerContext {
   readonly intervalMs: number
   /** Starts a replica: with its first members, or to join a group that exists. `isSplitOff`: a split made the shard. */
   startReplica(shard: ShardId, members?: readonly NodeId[], isSplitOff?: boolean): Promise<void>
+  /** Deletes the log and the state of a replica. */
+  dropReplica(shard: ShardId): Promise<void>
 }
 
 /** The placement of a new store, as a partitioner has it. */
@@ -424,7 +426,7 @@ export class Reconciler implements Administration {
     if (map !== undefined && confirmed.version > map.machine.placement.version) return
     await map?.replica.takeSnapshot()
     store.remove(shard)
-    await store.host.dropReplica(store.group(shard))
+    await this.#context.dropReplica(shard)
     store.dropped(shard)
   }
 
@@ -454,7 +456,7 @@ export class Reconciler implements Administration {
           this.#wants(shard, confirmed) ||
           !store.host.stores(store.group(shard))
         if (stays || this.#closed) continue
-        await store.host.dropReplica(store.group(shard))
+        await this.#context.dropReplica(shard)
       }
     } catch (error) {
       this.#clearing = false

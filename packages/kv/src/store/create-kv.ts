@@ -24,17 +24,18 @@ import { MANAGED, RANGES, managedPlacement } from '../placement/managed.ts'
 import type { ManagedOptions, ManagedPlacement } from '../placement/managed.ts'
 import type { KvBackups } from '../backup/backup.ts'
 import { comparePeriodically } from '../compare/periodic.ts'
+import type { KvDatabase } from '../disk/database.ts'
 import type { KvEvents, KvLifetime } from '../kv.ts'
 import type { KvStore } from '../kv-store.ts'
 import type { HistoryLimits } from '../machine/history.ts'
 import type { KvLocks } from '../locks/api.ts'
 import { LockingOperations } from '../locks/locks.ts'
 import type { LockingContext } from '../locks/locks.ts'
-import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
 import { isRanged } from '../routing/fingerprint.ts'
 import { StartingAdministration } from './administration.ts'
 import type { Administration } from './administration.ts'
 import { shownShard } from './operations.ts'
+import { ShardReplicas } from './shard-replicas.ts'
 import { Store, shardsOf } from './store.ts'
 import { checkOptionNames } from '../options.ts'
 import type { OptionNames } from '../options.ts'
@@ -78,6 +79,16 @@ export interface KvOptions {
    * 3,600,000 (an hour); `Infinity`: never.
    */
   readonly compareEveryMs?: number | undefined
+  /**
+   * Keeps the keys and values of this host's replicas on disk, in a database such as `new ClassicLevel(directory)`.
+   * Each host has its own, and may choose for itself. It stays open when the store is closed. Default: in memory.
+   */
+  readonly database?: KvDatabase | undefined
+  /**
+   * Roughly the memory for keys of a `database` that were used recently and for changes that are not written yet, in
+   * bytes. Default 134,217,728 (128 MiB).
+   */
+  readonly databaseCacheBytes?: number | undefined
 }
 
 /** A store, as it is embedded in a host. */
@@ -113,6 +124,8 @@ const OPTIONS: OptionNames<KvOptions> = {
   managed: true,
   rejoin: true,
   compareEveryMs: true,
+  database: true,
+  databaseCacheBytes: true,
 }
 const SNAPSHOTS: OptionNames<SnapshotPolicy> = {
   everyBytes: true,
@@ -124,6 +137,8 @@ const HISTORY: OptionNames<HistoryLimits> = { changesMax: true, bytesMax: true }
 
 const COMPARE_EVERY_MS = 3_600_000
 const A_PARTITIONER = 'hashRing({ members, shards: 16, replicas: 3 })'
+
+const A_DATABASE = 'new ClassicLevel(directory), of classic-level 3'
 
 const stores = new WeakMap<object, Store>()
 
@@ -139,7 +154,7 @@ export function storeOf(kv: object): Store {
  * still have to wait for a leader.
  *
  * @throws QuorateError `INVALID_OPTIONS` for a partitioner without hosts, a bad name or an unknown
- * option, `CONFLICT` if the host has a store of that name, and the errors of `Host.createReplica`
+ * option, or where the database is not the one of the host's log, `CONFLICT` if the host has a store of that name, and the errors of `Host.createReplica`
  */
 export async function createKv(options: KvOptions): Promise<Kv> {
   checkNames(options)
@@ -155,47 +170,21 @@ export async function createKv(options: KvOptions): Promise<Kv> {
   // Any map of a managed store replaces the routes from the options.
   const version = options.managed && Math.min(1, partitioner.version)
   const store = new Store({ host, name, partitioner, version, suspectAfterMs, administration })
-  const first = shardsOf(partitioner)
-  const start = async (
-    shard: ShardId,
-    members?: readonly NodeId[],
-    isSplitOff = false,
-  ): Promise<void> => {
-    // A range that was not there at first begins with nothing, and gets its keys from another.
-    const founded = isSplitOff ? undefined : first[shard]?.range
-    const range = isRanged(partitioner) ? (founded ?? 'none') : undefined
-    const now = (): number => store.timeMs()
-    const { history } = options
-    const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX
-    const savesHistory = (): boolean => isLong && store.allHave('histories')
-    const machine = shardMachine({ shard, range, history, savesHistory, now })
-    const { consensus, snapshots } = options
-    const group = store.group(shard)
-    const target = members && { voters: members }
-    const replica = await host.createReplica({
-      group,
-      consensus,
-      stateMachine: machine,
-      members: target,
-      // A host that rejoins is given members only where it cannot have been one.
-      isNew: options.rejoin,
-      // The first range of a shard comes from the partitioner, and counts only when the shard is founded.
-      snapshots: range === undefined ? snapshots : { ...snapshots, initial: true },
-    })
-    store.add(shard, replica, machine)
-  }
+  const shards = new ShardReplicas(store, options)
   let managed: ManagedPlacement | undefined
   try {
+    await shards.open()
     if (options.managed === undefined) {
-      await startAll(store, options, start)
-    } else managed = await managedPlacement(store, options, options.managed, starting, start)
+      await startAll(store, options, shards.startReplica)
+    } else managed = await managedPlacement(store, options, options.managed, starting, shards)
   } catch (error) {
     const replicas = store.replicas()
     store.close()
     await Promise.allSettled(replicas.map((replica) => replica.close()))
+    await shards.close()
     throw error
   }
-  const kv = new EmbeddedKv(store, managed, {
+  const kv = new EmbeddedKv(store, shards, managed, {
     router: store.router,
     origin: { cluster: host.cluster, store: name },
     status: (callOptions) => store.status(callOptions),
@@ -251,6 +240,7 @@ function checkNames(options: KvOptions): void {
   requirePart('the partitioner of createKv', partitioner, ['shardOf', 'owners'], A_PARTITIONER)
   if (options.snapshots) checkOptionNames('createKv.snapshots', options.snapshots, SNAPSHOTS)
   if (options.history) checkHistory(options.history)
+  checkDatabase(options)
   const { managed } = options
   if (!managed) return
   checkOptionNames('createKv.managed', managed, MANAGED)
@@ -259,6 +249,16 @@ function checkNames(options: KvOptions): void {
   if (!['undefined', 'function'].includes(typeof managed.ranges.rowPrefixBytes)) {
     throw new QuorateError('INVALID_OPTIONS', 'rowPrefixBytes must be a function, such as () => 8')
   }
+}
+
+function checkDatabase({ database, databaseCacheBytes: bytes }: KvOptions): void {
+  if (database !== undefined) {
+    const methods = ['open', 'getSync', 'batch', 'clear', 'keys']
+    requirePart('the database of createKv', database, methods, A_DATABASE)
+  }
+  if (bytes === undefined || (database !== undefined && bytes >= 0)) return
+  const message = `databaseCacheBytes is a number from 0 and needs a database, got ${String(bytes)}`
+  throw new QuorateError('INVALID_OPTIONS', message)
 }
 
 function checkHistory(history: Partial<HistoryLimits>): void {
@@ -288,14 +288,21 @@ class EmbeddedKv extends LockingOperations implements Kv {
   readonly admin: KvAdmin
   readonly access: KvAccess
   readonly #store: Store
+  readonly #shards: ShardReplicas
   readonly #managed: ManagedPlacement | undefined
   readonly #forUsers: UserStoreContext
   #closing: Promise<void> | undefined
   #lifecycle: Lifecycle = 'open'
 
-  constructor(store: Store, managed: ManagedPlacement | undefined, context: LockingContext) {
+  constructor(
+    store: Store,
+    shards: ShardReplicas,
+    managed: ManagedPlacement | undefined,
+    context: LockingContext,
+  ) {
     super(context)
     this.#store = store
+    this.#shards = shards
     this.#managed = managed
     const admin: AdminContext = {
       router: store.router,
@@ -363,6 +370,7 @@ class EmbeddedKv extends LockingOperations implements Kv {
       ...this.#store.stopped().map((replica) => replica.close(options).catch(() => {})),
       this.#managed?.close(options),
     ])
+    await this.#shards.close()
     this.#lifecycle = 'closed'
     const failures = closed.filter((outcome) => outcome.status === 'rejected')
     if (failures.length > 0) throw failures[0]?.reason

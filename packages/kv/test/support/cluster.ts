@@ -36,6 +36,8 @@ export interface ClusterOptions {
   readonly seed?: number
   readonly limits?: Partial<Limits>
   readonly kv?: Partial<KvOptions>
+  /** Options of one host, asked at each start. */
+  readonly kvOf?: (host: string) => Partial<KvOptions>
   readonly logger?: Logger
   readonly metrics?: (host: string) => Metrics
   /** Told of what hosts do with replicas, in order. */
@@ -155,6 +157,7 @@ class Cluster implements TestCluster {
       consensus: raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25 }),
       partitioner: hashRing({ members: this.ids, shards, replicas }),
       ...this.#options.kv,
+      ...this.#options.kvOf?.(id),
       ...own,
     }).catch(async (error: unknown) => {
       disk.crash()

@@ -1,0 +1,136 @@
+// What a store needs of a database on disk, and checksummed values in it: LevelDB does not verify what it reads.
+import { ByteReader, ByteWriter, QuorateError, crc32c, encodeUtf8 } from '@quorate/core'
+
+/** The keys from `gte` on and before `lt`. */
+export interface KvDatabaseRange {
+  /** The first key. */
+  readonly gte: string
+  /** The key after the last. */
+  readonly lt: string
+  /** How keys are given. */
+  readonly keyEncoding: 'utf8'
+}
+
+/** How keys and values are given. */
+export interface KvDatabaseEncodings {
+  /** Keys are text. */
+  readonly keyEncoding: 'utf8'
+  /** Values are bytes. */
+  readonly valueEncoding: 'view'
+}
+
+/** One change of a database. */
+export type KvDatabaseWrite =
+  | { readonly type: 'put'; readonly key: string; readonly value: Uint8Array }
+  | { readonly type: 'del'; readonly key: string }
+
+/** The part of `abstract-level` 3.1 that a store uses; `new ClassicLevel(directory)` of `classic-level` 3 has it. */
+export interface KvDatabase {
+  /** Resolves once the database is open. */
+  open(): Promise<void>
+  /** Reads a value, which belongs to the caller; `undefined`: there is none. */
+  getSync(key: string, options: KvDatabaseEncodings): Uint8Array | undefined
+  /** Makes all changes or none, and resolves once they are durable. */
+  batch(
+    writes: KvDatabaseWrite[],
+    options: KvDatabaseEncodings & { readonly sync: true },
+  ): Promise<void>
+  /** Deletes a range of keys. */
+  clear(range: KvDatabaseRange): Promise<void>
+  /** Lists a range of keys. */
+  keys(range: KvDatabaseRange): { all(): Promise<string[]> }
+}
+
+const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'view' } as const
+const CHECKSUM_BYTES = 4
+
+/** A database whose values have checksums, and whose errors have codes. */
+export class CheckedDatabase {
+  readonly #database: KvDatabase
+
+  constructor(database: KvDatabase) {
+    this.#database = database
+  }
+
+  async open(): Promise<void> {
+    try {
+      await this.#database.open()
+    } catch (error) {
+      const { cause } = error as { readonly cause?: { readonly code?: unknown } }
+      if (cause?.code !== 'LEVEL_LOCKED') throw failed('open', error)
+      const message = 'the database is in use: stop the other process, or choose another directory'
+      throw new QuorateError('STORAGE_LOCKED', message, { cause: error })
+    }
+  }
+
+  /** @throws QuorateError `STORAGE_CORRUPT`, `STORAGE_FAILED` */
+  get(key: string): Uint8Array | undefined {
+    let sealed: Uint8Array | undefined
+    try {
+      sealed = this.#database.getSync(key, ENCODINGS)
+    } catch (error) {
+      throw failed('read', error)
+    }
+    return sealed && unsealed(key, sealed)
+  }
+
+  /** Every batch is synced: after a loss of power LevelDB can have a synced one and lack an earlier one that was not. */
+  async write(writes: KvDatabaseWrite[]): Promise<void> {
+    try {
+      await this.#database.batch(writes, { ...ENCODINGS, sync: true })
+    } catch (error) {
+      throw failed('write', error)
+    }
+  }
+
+  async clear(gte: string, lt: string): Promise<void> {
+    try {
+      await this.#database.clear({ gte, lt, keyEncoding: 'utf8' })
+    } catch (error) {
+      throw failed('delete', error)
+    }
+  }
+
+  async keys(gte: string, lt: string): Promise<readonly string[]> {
+    try {
+      return await this.#database.keys({ gte, lt, keyEncoding: 'utf8' }).all()
+    } catch (error) {
+      throw failed('read', error)
+    }
+  }
+}
+
+/** The write of a value with its checksum, which covers the key too. */
+export function sealedPut(key: string, value: Uint8Array): KvDatabaseWrite & { type: 'put' } {
+  const writer = new ByteWriter(CHECKSUM_BYTES + value.length)
+  writer.uint32(checksumOf(key, value))
+  writer.raw(value)
+  return { type: 'put', key, value: writer.view() }
+}
+
+/** The value in what {@link sealedPut} has made. */
+export function unsealed(key: string, sealed: Uint8Array): Uint8Array {
+  if (sealed.length < CHECKSUM_BYTES) throw damaged(key, 'is too short')
+  const { buffer, byteOffset, length } = sealed
+  // Not a Buffer, whose `slice` makes no copy.
+  const value = new Uint8Array(buffer, byteOffset + CHECKSUM_BYTES, length - CHECKSUM_BYTES)
+  if (new ByteReader(sealed).uint32() === checksumOf(key, value)) return value
+  throw damaged(key, 'has a wrong checksum')
+}
+
+/** The error for a record that is not as it was written. */
+export function damaged(key: string, what: string): QuorateError {
+  const remedy = 'delete the database and the log of this host, and let it rejoin'
+  return new QuorateError('STORAGE_CORRUPT', `record ${key} of the database ${what}: ${remedy}`)
+}
+
+function checksumOf(key: string, value: Uint8Array): number {
+  return crc32c(value, crc32c(encodeUtf8(key)))
+}
+
+function failed(verb: string, error: unknown): QuorateError {
+  // `abstract-level` has the reason why it did not open in the cause.
+  const { cause = error } = error as Error
+  const message = `the database failed to ${verb} (${String(cause)}): restart the host once its disk works`
+  return new QuorateError('STORAGE_FAILED', message, { cause: error })
+}

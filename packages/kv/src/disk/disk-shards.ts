@@ -1,0 +1,131 @@
+// The shards of one store in the database of a host. The database and the log belong together: each has a record of
+// that, so that a wrong directory is refused before anything is deleted.
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { ShardId } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
+import type { ShardMachineOptions } from '../machine/shard-machine.ts'
+import { CheckedDatabase, sealedPut } from './database.ts'
+import type { KvDatabase } from './database.ts'
+import { DiskShard } from './disk-shard.ts'
+import { PageCache } from './page-cache.ts'
+import { Records, rootPrefix } from './records.ts'
+
+const CACHE_BYTES = 134_217_728
+const REJOIN = "or delete this host's log and database and start it with rejoin"
+
+/** What the shards in a database need of their store. */
+export interface DiskShardsContext {
+  readonly host: Pick<Host, 'id' | 'cluster' | 'stores'>
+  readonly name: string
+  /** The name of a shard's group. */
+  group(shard: ShardId): string
+  /** The record in the log that the store has a database. */
+  readonly mark: { readonly isThere: boolean; make(): Promise<void> }
+}
+
+/** How a store uses a database. */
+export interface DiskShardsOptions {
+  readonly database?: KvDatabase | undefined
+  readonly databaseCacheBytes?: number | undefined
+  readonly rejoin?: boolean | undefined
+}
+
+/**
+ * Opens the database of a store; `undefined` where it keeps its keys in memory.
+ *
+ * @throws QuorateError `INVALID_OPTIONS` where the database is not the one of the log
+ */
+export async function openDiskShards(
+  context: DiskShardsContext,
+  { database, databaseCacheBytes = CACHE_BYTES, rejoin = false }: DiskShardsOptions,
+): Promise<DiskShards | undefined> {
+  if (database === undefined) {
+    if (!context.mark.isThere) return undefined
+    throw refused(context, `has its keys in a database: pass that as "database", ${REJOIN}`)
+  }
+  const shards = new DiskShards(context, new CheckedDatabase(database), databaseCacheBytes)
+  await shards.start(rejoin)
+  return shards
+}
+
+/** The shards of a store in a database. */
+export class DiskShards {
+  readonly #context: DiskShardsContext
+  readonly #database: CheckedDatabase
+  readonly #cache: PageCache
+  readonly #open = new Map<ShardId, DiskShard>()
+
+  constructor(context: DiskShardsContext, database: CheckedDatabase, cacheBytes: number) {
+    this.#context = context
+    this.#database = database
+    this.#cache = new PageCache(cacheBytes)
+  }
+
+  /** Pairs the database with the log, and deletes the states of shards whose log was dropped. */
+  async start(rejoin: boolean): Promise<void> {
+    const { host, name, mark } = this.#context
+    await this.#database.open()
+    const prefix = rootPrefix(name)
+    const roots = await this.#database.keys(prefix, `${prefix}~`)
+    const key = `${name}/owner`
+    const own = `host ${host.id} of cluster ${host.cluster}`
+    const stored = this.#database.get(key)
+    const owner = stored && decodeUtf8(stored)
+    if (owner !== undefined && owner !== own) {
+      throw refused(this.#context, `was given the database of ${owner}: give each host its own`)
+    }
+    if (owner === undefined && mark.isThere) {
+      const what = 'has its keys in another database than this empty one: check its directory'
+      throw refused(this.#context, `${what}, ${REJOIN}`)
+    }
+    if (roots.length > 0 && !mark.isThere && !rejoin) {
+      const what = 'has keys in its database that are not those of its log: check both directories'
+      throw refused(this.#context, `${what}, or start with rejoin, which empties the database`)
+    }
+    if (owner === undefined) await this.#database.write([sealedPut(key, encodeUtf8(own))])
+    for (const root of roots) {
+      const shard = Number(root.slice(prefix.length))
+      if (!mark.isThere || !this.#hasLog(shard)) await this.drop(shard)
+    }
+    if (!mark.isThere) await mark.make()
+  }
+
+  /** Opens the state of a shard, before its replica is created. */
+  async open(options: ShardMachineOptions): Promise<DiskShard> {
+    const { shard } = options
+    if (this.#hasLog(shard)) await this.close(shard)
+    else await this.drop(shard)
+    const opened = await DiskShard.open(options, this.#records(shard), this.#cache)
+    this.#open.set(shard, opened)
+    return opened
+  }
+
+  /** Ends the use of a shard's state, after its replica. */
+  async close(shard: ShardId): Promise<void> {
+    await this.#open.get(shard)?.close()
+    this.#open.delete(shard)
+  }
+
+  /** Deletes the state of a shard, after its log. */
+  async drop(shard: ShardId): Promise<void> {
+    await this.close(shard)
+    await this.#records(shard).destroy()
+  }
+
+  /** Ends the use of the database, which stays open. */
+  async closeAll(): Promise<void> {
+    await Promise.all([...this.#open.keys()].map((shard) => this.close(shard)))
+  }
+
+  #hasLog(shard: ShardId): boolean {
+    return this.#context.host.stores(this.#context.group(shard))
+  }
+
+  #records(shard: ShardId): Records {
+    return new Records(this.#database, this.#context.name, shard)
+  }
+}
+
+function refused({ name, host }: DiskShardsContext, what: string): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `store "${name}" of host ${host.id} ${what}`)
+}

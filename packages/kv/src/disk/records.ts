@@ -1,0 +1,230 @@
+// The numbered records of one shard in a database. A record never changes, and one root names the state that
+// survives a crash. Records are deleted once neither that root nor a capture needs them.
+import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
+import { damaged, sealedPut, unsealed } from './database.ts'
+import type { CheckedDatabase, KvDatabaseWrite } from './database.ts'
+
+const ROOT_VERSION = 1
+const ID_DIGITS = 12
+/** Follows every digit. */
+const AFTER_DIGITS = '~'
+
+/** Records that are no part of the state any more. */
+interface Garbage {
+  /** The record that lists them; for a replaced state, the first record of the new one. */
+  readonly id: number
+  /** Captures that were made before this many commits may still read them. */
+  readonly commits: number
+}
+
+/** The keys of the roots of a store begin with this. */
+export function rootPrefix(store: string): string {
+  return `${store}/root/`
+}
+
+/** The records of one shard. */
+export class Records {
+  readonly #database: CheckedDatabase
+  readonly #rootKey: string
+  readonly #prefix: string
+  #nextId = 1
+  #staged: KvDatabaseWrite[] = []
+  /** The records that the database does not have yet. */
+  readonly #unwritten = new Map<string, Uint8Array>()
+  #freed: number[] = []
+  #lists: Garbage[] = []
+  #replaced: Garbage | undefined
+  #commits = 0
+  readonly #holds = new Set<{ readonly commits: number }>()
+  #writing: Promise<void> | undefined
+  #failure: QuorateError | undefined
+
+  constructor(database: CheckedDatabase, store: string, shard: number) {
+    this.#database = database
+    this.#rootKey = `${rootPrefix(store)}${shard}`
+    this.#prefix = `${store}/${shard}/`
+  }
+
+  /** Returns what the last commit was given, `undefined` without one, and deletes the records that were added later. */
+  async open(): Promise<Uint8Array | undefined> {
+    const root = this.#database.get(this.#rootKey)
+    const state = root === undefined || root.length === 0 ? undefined : this.#readRoot(root)
+    await this.#database.clear(this.#key(this.#nextId), this.#prefix + AFTER_DIGITS)
+    // By its root a shard is found again, should its log be dropped before the first commit.
+    if (root === undefined) await this.#database.write([sealedPut(this.#rootKey, NO_BYTES)])
+    return state
+  }
+
+  /** Deletes all records. The log of the shard must be gone, and they must not be in use. */
+  async destroy(): Promise<void> {
+    await this.#database.clear(this.#prefix, this.#prefix + AFTER_DIGITS)
+    await this.#database.write([{ type: 'del', key: this.#rootKey }])
+  }
+
+  /** The number of the next record. */
+  get nextId(): number {
+    return this.#nextId
+  }
+
+  /** Resolves at the end of the current writes, also after a failure; `undefined`: there are none. */
+  get writing(): Promise<void> | undefined {
+    return this.#writing
+  }
+
+  /** Throws once a read or a write has failed: the state is then incomplete. */
+  check(): void {
+    if (this.#failure !== undefined) throw this.#failure
+  }
+
+  /** Adds a record with a copy of the bytes, and returns its number. */
+  add(bytes: Uint8Array): number {
+    const write = sealedPut(this.#key(this.#nextId), bytes)
+    this.#staged.push(write)
+    this.#unwritten.set(write.key, write.value)
+    return this.#nextId++
+  }
+
+  /** @throws QuorateError `STORAGE_CORRUPT`, `STORAGE_FAILED`, `CLOSED` */
+  read(id: number): Uint8Array {
+    this.check()
+    const key = this.#key(id)
+    const unwritten = this.#unwritten.get(key)
+    try {
+      const bytes = unwritten ? unsealed(key, unwritten) : this.#database.get(key)
+      if (bytes === undefined) throw damaged(key, 'is missing')
+      return bytes
+    } catch (error) {
+      this.#failure = error as QuorateError
+      throw error
+    }
+  }
+
+  /** A record is no part of the state any more. */
+  free(id: number): void {
+    this.#freed.push(id)
+  }
+
+  /** No record before this one is part of the state any more. */
+  freeBefore(id: number): void {
+    this.#replaced = { id, commits: this.#commits + 1 }
+    this.#lists = []
+  }
+
+  /** Keeps the records of the current state until the result is called. */
+  hold(): () => void {
+    const hold = { commits: this.#commits }
+    this.#holds.add(hold)
+    return () => void this.#holds.delete(hold)
+  }
+
+  /** Begins to write the added records. They count after a crash only once a commit follows. */
+  spill(): void {
+    this.#write(this.#staged.splice(0))
+  }
+
+  /** Begins to write the added records and a new root, all or none. `state` names the records that are needed. */
+  commit(state: Uint8Array): void {
+    this.#commits++
+    const deletions = this.#collect()
+    const root = sealedPut(this.#rootKey, this.#root(state))
+    this.#write([...this.#staged.splice(0), ...deletions, root])
+    const replaced = this.#replaced
+    if (replaced === undefined || this.#isHeld(replaced)) return
+    this.#queue(async () => {
+      await this.#database.clear(this.#prefix, this.#key(replaced.id))
+      if (this.#replaced === replaced) this.#replaced = undefined
+    })
+  }
+
+  /** Refuses further reads, begins no more writes, and waits for the current one. */
+  async close(): Promise<void> {
+    this.#failure ??= new QuorateError('CLOSED', 'the replica is closed')
+    await this.#writing
+  }
+
+  /** The deletions that can go with this commit. Records that a capture holds are listed for a later one. */
+  #collect(): KvDatabaseWrite[] {
+    const due: (readonly number[])[] = []
+    const freed = this.#freed.splice(0)
+    if (this.#holds.size === 0) due.push(freed)
+    else if (freed.length > 0) {
+      const writer = new ByteWriter()
+      writeIds(writer, freed)
+      this.#lists.push({ id: this.add(writer.view()), commits: this.#commits })
+    }
+    while (this.#lists[0] !== undefined && !this.#isHeld(this.#lists[0])) {
+      const { id } = this.#lists.shift() as Garbage
+      due.push(readIds(new ByteReader(this.read(id))), [id])
+    }
+    return due.flat().map((id) => ({ type: 'del', key: this.#key(id) }))
+  }
+
+  #isHeld(garbage: Garbage): boolean {
+    return [...this.#holds].some(({ commits }) => commits < garbage.commits)
+  }
+
+  #root(state: Uint8Array): Uint8Array {
+    const writer = new ByteWriter(state.length + 64)
+    writer.uint8(ROOT_VERSION)
+    writer.varint(this.#nextId)
+    writer.varint(this.#replaced?.id ?? 0)
+    writeIds(
+      writer,
+      this.#lists.map(({ id }) => id),
+    )
+    writer.raw(state)
+    return writer.view()
+  }
+
+  #readRoot(root: Uint8Array): Uint8Array {
+    const reader = new ByteReader(root)
+    const version = reader.uint8()
+    if (version !== ROOT_VERSION) {
+      const message = `the database has format ${version}, which a later release has written: install that one`
+      throw new QuorateError('NOT_SUPPORTED', message)
+    }
+    this.#nextId = reader.varint()
+    const replaced = reader.varint()
+    if (replaced > 0) this.#replaced = { id: replaced, commits: 0 }
+    this.#lists = readIds(reader).map((id) => ({ id, commits: 0 }))
+    return reader.raw(reader.remaining)
+  }
+
+  #write(writes: KvDatabaseWrite[]): void {
+    if (writes.length === 0) return
+    this.#queue(async () => {
+      await this.#database.write(writes)
+      for (const { type, key } of writes) if (type === 'put') this.#unwritten.delete(key)
+    })
+  }
+
+  /** One after the other, and none after a failure: a root must not be written without its records. */
+  #queue(work: () => Promise<void>): void {
+    const run = async (before: Promise<void> | undefined): Promise<void> => {
+      await before
+      try {
+        if (this.#failure === undefined) await work()
+      } catch (error) {
+        this.#failure ??= error as QuorateError
+      }
+      if (this.#writing === writing) this.#writing = undefined
+    }
+    const writing = run(this.#writing)
+    this.#writing = writing
+  }
+
+  #key(id: number): string {
+    return this.#prefix + id.toString(16).padStart(ID_DIGITS, '0')
+  }
+}
+
+const NO_BYTES = new Uint8Array(0)
+
+function writeIds(writer: ByteWriter, ids: readonly number[]): void {
+  writer.varint(ids.length)
+  for (const id of ids) writer.varint(id)
+}
+
+function readIds(reader: ByteReader): number[] {
+  return Array.from({ length: reader.count(1) }, () => reader.varint())
+}

@@ -1,0 +1,91 @@
+// Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
+import type { ConsensusFactory, NodeId, ShardId } from '@quorate/core'
+import type { SnapshotPolicy } from '@quorate/runtime'
+import { openDiskShards } from '../disk/disk-shards.ts'
+import type { DiskShards, DiskShardsOptions } from '../disk/disk-shards.ts'
+import type { HistoryLimits } from '../machine/history.ts'
+import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
+import type { ShardMachineOptions } from '../machine/shard-machine.ts'
+import { HostMark } from '../placement/host-mark.ts'
+import { initialShardMap } from '../placement/reconciler.ts'
+import { shardsOf } from './store.ts'
+import type { PlacedShard, Store } from './store.ts'
+
+/** The options of a store that concern its replicas. */
+export interface ShardReplicasOptions extends DiskShardsOptions {
+  readonly consensus: ConsensusFactory
+  readonly snapshots?: SnapshotPolicy | undefined
+  readonly history?: Partial<HistoryLimits> | undefined
+}
+
+/** The replicas of a store's shards on one host. */
+export class ShardReplicas {
+  readonly #store: Store
+  readonly #options: ShardReplicasOptions
+  readonly #first: readonly PlacedShard[]
+  #disk: DiskShards | undefined
+
+  constructor(store: Store, options: ShardReplicasOptions) {
+    this.#store = store
+    this.#options = options
+    this.#first = shardsOf(store.partitioner)
+  }
+
+  /** Opens the database, where there is one. */
+  async open(): Promise<void> {
+    const store = this.#store
+    const { host, name, partitioner } = store
+    const record = new HostMark(store, this.#options.consensus, 'disk')
+    const make = (): Promise<void> => record.make(initialShardMap(partitioner, []))
+    const mark = { isThere: record.isThere, make }
+    const group = (shard: ShardId): string => store.group(shard)
+    this.#disk = await openDiskShards({ host, name, group, mark }, this.#options)
+  }
+
+  /** Starts a replica: with its first members, or to join a group that exists. `isSplitOff`: a split made the shard. */
+  readonly startReplica = async (
+    shard: ShardId,
+    members?: readonly NodeId[],
+    isSplitOff = false,
+  ): Promise<void> => {
+    const store = this.#store
+    const { consensus, snapshots, rejoin } = this.#options
+    const options = this.#machineOptions(shard, isSplitOff)
+    const onDisk = this.#disk && (await this.#disk.open(options))
+    const machine = onDisk ?? shardMachine(options)
+    const replica = await store.host.createReplica({
+      group: store.group(shard),
+      consensus,
+      stateMachine: onDisk?.durable() ?? machine,
+      members: members && { voters: members },
+      // A host that rejoins is given members only where it cannot have been one.
+      isNew: rejoin,
+      // The first range of a shard comes from the partitioner, and counts only when the shard is founded.
+      snapshots: options.range === undefined ? snapshots : { ...snapshots, initial: true },
+    })
+    store.add(shard, replica, machine)
+  }
+
+  /** Deletes the log of a replica, and then its state: a state without a log is deleted at the next start. */
+  readonly dropReplica = async (shard: ShardId): Promise<void> => {
+    await this.#store.host.dropReplica(this.#store.group(shard))
+    if (this.#disk !== undefined) await this.#disk.drop(shard)
+  }
+
+  /** Ends the use of the database, after the replicas are closed. */
+  async close(): Promise<void> {
+    await this.#disk?.closeAll()
+  }
+
+  #machineOptions(shard: ShardId, isSplitOff: boolean): ShardMachineOptions {
+    const store = this.#store
+    // A range that was not there at first begins with nothing, and gets its keys from another.
+    const founded = isSplitOff ? undefined : this.#first[shard]?.range
+    const range = store.routes.ranged ? (founded ?? 'none') : undefined
+    const now = (): number => store.timeMs()
+    const { history } = this.#options
+    const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX
+    const savesHistory = (): boolean => isLong && store.allHave('histories')
+    return { shard, range, history, savesHistory, now }
+  }
+}

@@ -1,0 +1,210 @@
+// A shard on disk: what it reads, when it waits, what a restart keeps, and what damage does.
+import { encodeUtf8 } from '@quorate/core'
+import { describe, expect, test } from 'vitest'
+import { sealedPut } from '../../src/disk/database.ts'
+import type { Change } from '../../src/machine/change.ts'
+import type { Op } from '../../src/machine/command.ts'
+import { encodeQuery } from '../../src/machine/query.ts'
+import type { ShardMachine } from '../../src/machine/shard-machine.ts'
+import { Twins, received } from '../support/disk-shard.ts'
+import { EVERYTHING, bytes, put, remove, touch } from '../support/machine.ts'
+
+const LONG = 'x'.repeat(10_000)
+
+function each(count: number, op: (key: string) => Op): Op[] {
+  return Array.from({ length: count }, (_, at) => op(`key ${at}`))
+}
+
+/** A hundred long values, all on disk. */
+async function filled(options: Parameters<typeof Twins.open>[0] = {}): Promise<Twins> {
+  const twins = await Twins.open(options)
+  await twins.run(each(100, (key) => put(key, LONG, 1_000_000)))
+  await twins.flush()
+  await twins.crash()
+  twins.database.readBytes = 0
+  return twins
+}
+
+function changesOf(machine: ShardMachine, after: number): Change[] {
+  const all: Change[] = []
+  machine.history.read(after, (changes) => all.push(...changes) > 0)
+  return all
+}
+
+describe('reads', () => {
+  test('a scan of keys and the search for the middle read no value', async () => {
+    const { shard, database } = await filled()
+    for (const type of ['range', 'sent'] as const) {
+      shard.query(encodeQuery({ type, ...EVERYTHING, keysOnly: true }))
+    }
+    shard.query(encodeQuery({ type: 'middle' }))
+    expect(database.readBytes).toBeLessThan(LONG.length * 2)
+  })
+
+  test.each([
+    ['removes', remove],
+    ['touches', (key: string) => touch(key, 5)],
+  ])('a command that %s more than the history keeps reads no value', async (_, op) => {
+    const twins = await filled({ history: { bytesMax: 500_000 } })
+    await twins.run(each(100, op))
+    expect(twins.database.readBytes).toBeLessThan(LONG.length * 50)
+    expect(twins.shard.history.compacted).toBeGreaterThanOrEqual(
+      twins.log.machine.history.compacted,
+    )
+    expect(twins.shard.history.bare).toBe(twins.log.machine.history.bare)
+    twins.expectEqual()
+  })
+
+  test('a page in the cache is read once, and one that the cache has dropped is read again', async () => {
+    const get = encodeQuery({ type: 'get', keys: [bytes('absent')] })
+    const readAgain = async (cacheBytes: number): Promise<number> => {
+      const { shard, database } = await filled({ cacheBytes })
+      shard.query(get)
+      shard.query(encodeQuery({ type: 'range', ...EVERYTHING, start: bytes('key 8') }))
+      database.readBytes = 0
+      shard.query(get)
+      return database.readBytes
+    }
+    expect(await readAgain(1_000_000)).toBe(0)
+    expect(await readAgain(0)).toBeGreaterThan(0)
+  })
+})
+
+describe('history', () => {
+  test('it has values whose records are deleted', async () => {
+    const twins = await filled()
+    const after = twins.shard.revision
+    await twins.run([touch('key 1', 9)])
+    await twins.run([remove('key 1')])
+    await twins.flush()
+    const value = encodeUtf8(LONG)
+    const lengths = changesOf(twins.shard, after).map((one) => [one.value, one.before?.value])
+    expect(lengths).toEqual([
+      [value, value],
+      [undefined, value],
+    ])
+  })
+
+  test('it outlives a restart, and each of its pages is written once', async () => {
+    const twins = await Twins.open()
+    for (let round = 0; round < 30; round++) await twins.run(each(10, (key) => put(key, LONG)))
+    await twins.flush()
+    const before = new Set(twins.records())
+    await twins.crash()
+    await twins.flush()
+    const keysOf = (machine: ShardMachine): unknown =>
+      changesOf(machine, 0).map(({ revision, key, value }) => [revision, key, value?.length])
+    expect(twins.shard.history.compacted).toBe(0)
+    expect(keysOf(twins.shard)).toEqual(keysOf(twins.log.machine))
+    // The empty page of changes since the restart.
+    expect(twins.records().filter((key) => !before.has(key))).toHaveLength(1)
+  })
+})
+
+describe('writes', () => {
+  test.each([
+    ['4,096 commands', 4_097, 'v'],
+    ['8 MiB', 10, 'v'.repeat(1_000_000)],
+  ])('a restart replays no more than %s', async (_, commands, value) => {
+    const twins = await Twins.open({ cacheBytes: 1e9 })
+    for (let at = 0; at < commands; at++) await twins.run([put('key', value)])
+    await twins.shard.close()
+    await twins.crash()
+    expect(twins.durable.appliedIndex).toBeGreaterThanOrEqual(commands - 1)
+    twins.expectEqual()
+  })
+
+  test('commands go on during a write, and wait once the next one is due', async () => {
+    const twins = await filled()
+    let finish = (): void => {}
+    const finished = new Promise<void>((resolve) => (finish = resolve))
+    twins.database.beforeWrite = () => finished
+    await twins.run([put('a', LONG)])
+    await twins.run([put('b', LONG)])
+    const payload = twins.log.command(1, 100, [put('c', LONG)])
+    const waiting = twins.durable.apply([{ index: twins.log.payloads.length + 1, payload }])
+    expect(waiting).toBeInstanceOf(Promise)
+    twins.expectEqual()
+    finish()
+    await waiting
+    expect(twins.shard.info().keys).toBe(103)
+  })
+
+  test('a restore writes while it reads', async () => {
+    const twins = await filled()
+    const before = twins.records().length
+    await twins.durable.restore(received(twins.log.machine.snapshot()))
+    expect(twins.records().length).toBeGreaterThan(before + 80)
+  })
+
+  test('a snapshot that was never read holds nothing after the next flush', async () => {
+    const twins = await filled()
+    twins.durable.snapshot()
+    await twins.run(each(100, remove))
+    await twins.flush()
+    expect(twins.records().length).toBeLessThan(50)
+  })
+
+  test('no root is written after a write has failed', async () => {
+    const twins = await filled()
+    const { database } = twins
+    await twins.run([put('a', LONG)])
+    let writes = 0
+    database.beforeWrite = () =>
+      writes++ === 0 ? Promise.reject(new Error('EIO')) : Promise.resolve()
+    const applied = twins.run([put('b', LONG)])
+    await expect(twins.flush()).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+    await applied
+    expect(() => twins.durable.apply([])).toThrow(/EIO/)
+    await twins.crash()
+    twins.expectEqual()
+  })
+})
+
+describe('damage', () => {
+  const ways: Record<
+    string,
+    (values: Map<string, Uint8Array>, key: string, other: string) => void
+  > = {
+    'a changed bit': (values, key) =>
+      values.set(
+        key,
+        (values.get(key) as Uint8Array).map((byte, at) => byte ^ Number(at === 3)),
+      ),
+    'a missing record': (values, key) => values.delete(key),
+    'an empty record': (values, key) => values.set(key, new Uint8Array(0)),
+    'the bytes of another record': (values, key, other) =>
+      values.set(key, values.get(other) as Uint8Array),
+  }
+
+  test.each(Object.keys(ways))('%s is found in every record, and stops the shard', async (way) => {
+    const twins = await Twins.open()
+    await twins.run(each(70, (key) => put(key, key.length < 6 ? LONG : 'short', 1_000)))
+    await twins.flush()
+    const sound = twins.database
+    const records = twins.records()
+    for (const [at, key] of records.entries()) {
+      twins.database = sound.afterCrash()
+      ways[way]?.(twins.database.values, key, records.at(at - 1) as string)
+      const readAll = async (): Promise<void> => {
+        await twins.crash()
+        const { shard, durable } = twins
+        // Timers call these, and nothing would catch an error.
+        expect([shard.nextExpiryMs, shard.dueBy(1e9, 100)]).toHaveLength(2)
+        await Promise.resolve()
+          .then(() => [...shard.snapshot()])
+          .catch(() => {})
+        await durable.apply([])
+      }
+      await expect(readAll(), key).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+    }
+  })
+
+  test('the format of a later release is refused, and nothing is deleted', async () => {
+    const twins = await filled()
+    const records = twins.records()
+    await twins.database.batch([sealedPut('kv/root/0', Uint8Array.of(2))])
+    await expect(twins.crash()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
+    expect(twins.records()).toEqual(records)
+  })
+})

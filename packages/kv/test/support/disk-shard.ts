@@ -1,0 +1,94 @@
+// A shard on a fake database beside one in memory: both get the same commands, and must give the same bytes.
+import { crc32c } from '@quorate/core'
+import type { DurableStateMachine } from '@quorate/core'
+import { expect } from 'vitest'
+import { CheckedDatabase } from '../../src/disk/database.ts'
+import { DiskShard } from '../../src/disk/disk-shard.ts'
+import { PageCache } from '../../src/disk/page-cache.ts'
+import { Records } from '../../src/disk/records.ts'
+import type { Op } from '../../src/machine/command.ts'
+import type { HistoryLimits } from '../../src/machine/history.ts'
+import { shardMachine } from '../../src/machine/shard-machine.ts'
+import { FakeDatabase } from './fake-database.ts'
+import { Log } from './machine.ts'
+
+export interface TwinOptions {
+  readonly cacheBytes?: number
+  readonly history?: Partial<HistoryLimits>
+}
+
+export class Twins {
+  /** The log, with the shard in memory. */
+  readonly log: Log
+  database = new FakeDatabase()
+  shard!: DiskShard
+  durable!: DurableStateMachine
+  readonly #options: TwinOptions
+  #session = 0
+  #seq = 0
+
+  private constructor(options: TwinOptions) {
+    this.#options = options
+    this.log = new Log(shardMachine({ shard: 0, history: options.history }))
+  }
+
+  static async open(options: TwinOptions = {}): Promise<Twins> {
+    const twins = new Twins(options)
+    twins.#session = twins.log.open()
+    await twins.crash()
+    return twins
+  }
+
+  /** Starts the shard again from what the database has, and replays the rest of the log. */
+  async crash(): Promise<void> {
+    const { cacheBytes = 0, history } = this.#options
+    this.database = this.database.afterCrash()
+    const records = new Records(new CheckedDatabase(this.database), 'kv', 0)
+    this.shard = await DiskShard.open({ shard: 0, history }, records, new PageCache(cacheBytes))
+    this.durable = this.shard.durable()
+    for (const [at, payload] of this.log.payloads.entries()) {
+      if (at >= this.durable.appliedIndex) await this.durable.apply([{ index: at + 1, payload }])
+    }
+  }
+
+  /** Applies a command to both, and returns the result. */
+  async apply(payload: Uint8Array): Promise<Uint8Array> {
+    const expected = this.log.raw(payload)
+    const [result] = await this.durable.apply([{ index: this.log.payloads.length, payload }])
+    expect(crc32c(result as Uint8Array)).toBe(crc32c(expected))
+    return expected
+  }
+
+  run(ops: readonly Op[]): Promise<Uint8Array> {
+    return this.apply(this.log.command(this.#session, ++this.#seq, ops))
+  }
+
+  async flush(): Promise<void> {
+    await this.durable.flush(this.log.payloads.length)
+  }
+
+  /** The numbered records in the database. */
+  records(): readonly string[] {
+    return this.database.under('kv/0/')
+  }
+
+  expectEqual(): void {
+    expect(this.shard.info()).toEqual(this.log.machine.info())
+    expect(this.shard.nextExpiryMs).toBe(this.log.machine.nextExpiryMs)
+    expect(digest(this.shard.snapshot())).toBe(digest(this.log.machine.snapshot()))
+  }
+}
+
+/** The checksum of a snapshot that is read at once. Each block ends with its own, which would cancel it out. */
+export function digest(blocks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): number {
+  let crc = 0
+  for (const block of blocks as Iterable<Uint8Array>) crc = crc32c(block, crc, 0, block.length - 4)
+  return crc
+}
+
+/** A snapshot as a replica receives it. */
+export async function* received(
+  blocks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  yield* blocks
+}
