@@ -29,7 +29,8 @@ export * from './synod.ts'
  */
 export function paxos(options: PaxosOptions = {}): ConsensusFactory<PaxosMessage> {
   const resolved = resolveOptions(options)
-  const alone = factory({ ...resolved, priority: 1, quorums: undefined })
+  // A read barrier there has to mean that the replica leads, which a quorum read does not.
+  const alone = factory({ ...resolved, priority: 1, quorums: undefined, quorumReads: false })
   return { ...factory(resolved), alone }
 }
 
