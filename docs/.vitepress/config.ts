@@ -29,6 +29,7 @@ const GUIDES = [
   'install',
   'open-a-store',
   'embed-a-store',
+  'state-on-disk',
   'sessions',
   'cache',
   'locks',

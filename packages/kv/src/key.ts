@@ -52,19 +52,22 @@ function checkKeyLength(length: number): void {
  * The bytes of a value that a caller gave, checked: a copy, since a call may be encoded again after its
  * keys have moved, when the caller may have reused its buffer.
  */
-export function valueBytes(value: Uint8Array | string): Uint8Array {
-  if (typeof value === 'string') return checkedValue(textBytes(value, 'a value'))
-  if (isBytes(value)) return new Uint8Array(checkedValue(value))
+export function valueBytes(value: Uint8Array | string, limit?: number): Uint8Array {
+  if (typeof value === 'string') return checkedValue(textBytes(value, 'a value'), limit)
+  if (isBytes(value)) return new Uint8Array(checkedValue(value, limit))
   throw new TypeError(`a value must be a string or a Uint8Array, got ${typeof value}`)
 }
 
 /** Returns `bytes`; throws unless a value may have as many. */
-export function checkedValue(bytes: Uint8Array): Uint8Array {
-  if (bytes.length <= kvLimits.valueBytesMax) return bytes
+export function checkedValue(
+  bytes: Uint8Array,
+  limit: number = kvLimits.valueBytesMax,
+): Uint8Array {
+  if (bytes.length <= limit) return bytes
   throw new QuorateError(
     'LIMIT_EXCEEDED',
-    `a value has at most ${kvLimits.valueBytesMax} bytes, got ${bytes.length}`,
-    { details: { limit: kvLimits.valueBytesMax, size: bytes.length } },
+    `a value has at most ${limit} bytes, got ${bytes.length}`,
+    { details: { limit, size: bytes.length } },
   )
 }
 

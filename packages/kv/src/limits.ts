@@ -7,6 +7,11 @@ export interface KvLimits {
   readonly keyBytesMax: number
   /** Longest value, in bytes. 1,040,384: 1 MiB less 8 KiB for key and headers. */
   readonly valueBytesMax: number
+  /**
+   * Longest value on hosts with a higher limit `commandBytesMax`, which has to be 8 KiB more than the value. 4,186,112:
+   * 4 MiB less 8 KiB.
+   */
+  readonly longValueBytesMax: number
   /** Most operations in one batch or transaction of one shard. 4,096. */
   readonly opsMax: number
   /** Most commands of one session without an answer. 4,096. */
@@ -22,7 +27,7 @@ export interface KvLimits {
    * MiB).
    */
   readonly sessionsBytesMax: number
-  /** Most bytes in the answer of one transaction. 1,048,576 (1 MiB). */
+  /** Most bytes in the answer of one transaction, besides one value above `valueBytesMax`. 1,048,576 (1 MiB). */
   readonly resultBytesMax: number
   /** Most expired keys that one command removes. 256. */
   readonly expiredPerCommandMax: number
@@ -36,6 +41,7 @@ export interface KvLimits {
 export const kvLimits: KvLimits = Object.freeze({
   keyBytesMax: 4_096,
   valueBytesMax: 1_040_384,
+  longValueBytesMax: 4_186_112,
   opsMax: 4_096,
   sessionWindowMax: 4_096,
   sessionsMax: 4_096,
@@ -47,3 +53,12 @@ export const kvLimits: KvLimits = Object.freeze({
   pageEntriesMax: 4_096,
   pageBytesMax: 1_048_576,
 })
+
+/** What a command of a store needs besides a value, with the longest key. */
+const BESIDES_VALUE_BYTES = 7_168
+
+/** The longest value of a store whose commands have at most so many bytes. */
+export function valueBytesMaxOf(commandBytesMax: number): number {
+  const fitting = Math.min(commandBytesMax - BESIDES_VALUE_BYTES, kvLimits.longValueBytesMax)
+  return Math.max(kvLimits.valueBytesMax, fitting)
+}

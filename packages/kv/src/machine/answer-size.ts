@@ -31,14 +31,21 @@ function exceeds(
 ): boolean {
   for (const ops of [success, failure]) {
     let bytes = 0
+    let longest = 0
     const written = new Map<RawKey, number>()
     for (const op of ops) {
       const key = rawKey(op.key)
       if (op.type === 'put' || (op.type === 'rewrite' && countsRewrites)) {
         written.set(key, op.value.length)
       } else if (op.type === 'delete') written.set(key, 0)
-      else if (op.type === 'get') bytes += (written.get(key) ?? storedBytes(key)) + GET_BYTES
+      else if (op.type === 'get') {
+        const length = written.get(key) ?? storedBytes(key)
+        bytes += length + GET_BYTES
+        longest = Math.max(longest, length)
+      }
     }
+    // One long value does not count, or a compare-and-set could not show it. No older replica has such a value.
+    if (longest > kvLimits.valueBytesMax) bytes -= longest
     if (bytes > kvLimits.resultBytesMax) return true
   }
   return false

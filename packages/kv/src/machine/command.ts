@@ -12,6 +12,8 @@ const COMMAND_VERSION = 1
  * refuse it before they propose it, so it is in a log only where a newer leader has put it.
  */
 const LIFETIME_VERSION = 2
+/** The same for transactions with a value above `valueBytesMax`, whatever else they do. */
+const LONG_VALUE_VERSION = 3
 /** The offset of the version in every command. */
 const VERSION_AT = 0
 /** The offset of the kind in every command. */
@@ -110,8 +112,7 @@ const RELATIONS: readonly Relation[] = ['=', '!=', '<', '>']
 
 /** Appends a command. */
 function writeCommand(writer: ByteWriter, command: KvCommand): void {
-  const isNewer = command.type === 'transaction' && setsLifetimes(command)
-  writeCommandHeader(writer, command.type, command, isNewer)
+  writeCommandHeader(writer, command.type, command, versionOf(command))
   if (command.type === 'fence') writer.varint(command.next)
   else if ('handover' in command) writeRangeTransfer(writer, command)
   if (command.type !== 'transaction') return
@@ -126,24 +127,45 @@ export function writeCommandHeader(
   writer: ByteWriter,
   type: KvCommand['type'],
   header: CommandHeader,
-  setsLifetimes: boolean = false,
+  version: number,
 ): void {
-  writer.uint8(setsLifetimes ? LIFETIME_VERSION : COMMAND_VERSION)
+  writer.uint8(version)
   writer.uint8(KINDS.indexOf(type))
   writer.uint53(header.timeMs)
   writer.varint(header.shard)
   writer.varint(header.epoch)
 }
 
+function versionOf(command: KvCommand): number {
+  return command.type === 'transaction' ? transactionVersion(command) : COMMAND_VERSION
+}
+
+/** The lowest version of commands that has all of a transaction; 1 for those that every release knows. */
+export function transactionVersion(body: TransactionBody): number {
+  if (longestValue(body) > kvLimits.valueBytesMax) return LONG_VALUE_VERSION
+  return setsLifetimes(body) ? LIFETIME_VERSION : COMMAND_VERSION
+}
+
+/** The bytes of the longest value that a transaction writes or compares with. */
+export function longestValue({ comparisons, success, failure }: TransactionBody): number {
+  return Math.max(longestOf(comparisons), longestOf(success), longestOf(failure))
+}
+
+function longestOf(items: readonly (Op | Comparison)[]): number {
+  let bytes = 0
+  for (const item of items) if ('value' in item) bytes = Math.max(bytes, item.value.length)
+  return bytes
+}
+
 /** Whether a transaction has an operation that hosts of the first release do not know. */
-export function setsLifetimes({ success, failure }: TransactionBody): boolean {
+function setsLifetimes({ success, failure }: TransactionBody): boolean {
   const isNewer = ({ type }: Op): boolean => type === 'rewrite' || type === 'touch'
   return success.some(isNewer) || failure.some(isNewer)
 }
 
-/** The same of the bytes of a command. */
-export function hasLifetimeVersion(bytes: Uint8Array): boolean {
-  return bytes[VERSION_AT] === LIFETIME_VERSION
+/** Whether hosts of the first release refuse the bytes of a command. */
+export function hasNewerVersion(bytes: Uint8Array): boolean {
+  return bytes[VERSION_AT] !== COMMAND_VERSION
 }
 
 /** Appends what a transaction does. */
@@ -177,8 +199,7 @@ export function decodeCommand(bytes: Uint8Array): KvCommand {
   const command = readRest(reader, type, header)
   reader.end()
   // Replicas of the first release refuse all others, and all replicas must do the same.
-  const isNewer = command.type === 'transaction' && setsLifetimes(command)
-  if (isNewer !== (version === LIFETIME_VERSION)) throw malformed('the version of another command')
+  if (version !== versionOf(command)) throw malformed('the version of another command')
   return command
 }
 
@@ -218,7 +239,7 @@ export function peekHeader(bytes: Uint8Array): CommandHeader {
 
 function readVersion(reader: ByteReader): number {
   const version = reader.uint8()
-  if (version === COMMAND_VERSION || version === LIFETIME_VERSION) return version
+  if (version >= COMMAND_VERSION && version <= LONG_VALUE_VERSION) return version
   throw malformed('another version of commands')
 }
 
@@ -301,7 +322,7 @@ function readKey(reader: ByteReader): Uint8Array {
 
 function readValue(reader: ByteReader): Uint8Array {
   const value = reader.bytes()
-  if (value.length > kvLimits.valueBytesMax) throw malformed('a value of that length')
+  if (value.length > kvLimits.longValueBytesMax) throw malformed('a value of that length')
   return value
 }
 

@@ -1,14 +1,19 @@
 // Commands from a body that has been written already: a retry changes the header alone, so the
 // body is encoded once however often it is sent.
 import { ByteWriter } from '@quorate/core'
-import { encodeCommand, setsLifetimes, writeCommandHeader, writeTransaction } from './command.ts'
+import {
+  encodeCommand,
+  transactionVersion,
+  writeCommandHeader,
+  writeTransaction,
+} from './command.ts'
 import type { CommandHeader, SessionStep, TransactionBody } from './command.ts'
 
 const writer = new ByteWriter(4096)
 
 /** A transaction that is sent, perhaps several times. */
 export interface SentTransaction {
-  /** Whether hosts of the first release refuse it; see {@link setsLifetimes}. */
+  /** Whether hosts of the first release refuse it. */
   readonly isNewer: boolean
   /** The bytes of the command. */
   encode(header: CommandHeader, step: SessionStep): Uint8Array
@@ -17,12 +22,12 @@ export interface SentTransaction {
 /** Prepares a transaction to be sent; nothing else may change the bytes of its body. */
 export function sentTransaction(body: TransactionBody): SentTransaction {
   let content: Uint8Array | undefined
-  const isNewer = setsLifetimes(body)
+  const version = transactionVersion(body)
   return {
-    isNewer,
+    isNewer: version > 1,
     encode(header, step) {
       writer.reset()
-      writeCommandHeader(writer, 'transaction', header, isNewer)
+      writeCommandHeader(writer, 'transaction', header, version)
       writer.varint(step.session)
       writer.varint(step.seq)
       writer.varint(step.seq - step.floor)

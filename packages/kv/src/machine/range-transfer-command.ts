@@ -134,7 +134,7 @@ function readEntry(reader: ByteReader): SentEntry {
   if (version === 0) return { key, stored: undefined }
   const expiresMs = reader.varint()
   const value = reader.bytes()
-  if (value.length > kvLimits.valueBytesMax) throw malformed('a value of that length')
+  if (value.length > kvLimits.longValueBytesMax) throw malformed('a value of that length')
   return { key, stored: { version, expiresMs, value } }
 }
 

@@ -18,6 +18,8 @@ import type { Stored } from './stored.ts'
 const MAGIC = 0x31564b51 // "QKV1"
 const BLOCK_TARGET = 65_536
 const BLOCK_MAX = 2_097_152
+/** The longest value can follow a block that is almost full. */
+const ENTRIES_BLOCK_MAX = 2 * BLOCK_TARGET + kvLimits.longValueBytesMax
 const HEADER = 1
 const ENTRIES = 2
 const SESSIONS = 3
@@ -263,7 +265,7 @@ class SnapshotReading {
       const version = reader.varint()
       const expiresMs = reader.varint()
       const value = reader.bytes()
-      if (value.length > kvLimits.valueBytesMax) throw malformed('a value that is too long')
+      if (value.length > kvLimits.longValueBytesMax) throw malformed('a value that is too long')
       if (version < 1 || version > this.#versionMax) throw malformed('a version out of range')
       this.#keys?.place(key, { value, version, expiresMs })
     }
@@ -329,6 +331,7 @@ class SnapshotReading {
 
 function blockBytesMax(type: number): number {
   if (type === SESSIONS) return SESSIONS_BLOCK_MAX
+  if (type === ENTRIES) return ENTRIES_BLOCK_MAX
   return type === HISTORY ? HISTORY_BLOCK_MAX : BLOCK_MAX
 }
 

@@ -28,6 +28,7 @@ import type { KvDatabase } from '../disk/database.ts'
 import type { KvEvents, KvLifetime } from '../kv.ts'
 import type { KvStore } from '../kv-store.ts'
 import type { HistoryLimits } from '../machine/history.ts'
+import { valueBytesMaxOf } from '../limits.ts'
 import type { KvLocks } from '../locks/api.ts'
 import { LockingOperations } from '../locks/locks.ts'
 import type { LockingContext } from '../locks/locks.ts'
@@ -189,6 +190,7 @@ export async function createKv(options: KvOptions): Promise<Kv> {
     origin: { cluster: host.cluster, store: name },
     status: (callOptions) => store.status(callOptions),
     commandBytesMax: store.commandBytesMax,
+    valueBytesMax: valueBytesMaxOf(store.commandBytesMax),
     newName: operationNames(host.clock, host.random.fork(`kv/${name}/locks`)),
   })
   stores.set(kv, store)

@@ -8,8 +8,8 @@ import type { FoundValue } from '../machine/result.ts'
 
 /** How values become bytes and back. */
 export interface ValueFormat<In, Out> {
-  /** The bytes of a value, checked. */
-  toBytes(value: In): Uint8Array
+  /** The bytes of a value, checked against a limit; default `kvLimits.valueBytesMax`. */
+  toBytes(value: In, limit?: number): Uint8Array
   fromBytes(bytes: Uint8Array): Out
 }
 
@@ -22,7 +22,7 @@ export const plainValues: ValueFormat<KvValue, Uint8Array> = {
 /** Values of a codec, in and out. */
 export function codecValues<T>(codec: Codec<T>): ValueFormat<T, T> {
   return {
-    toBytes: (value) => checkedValue(encode(codec, value)),
+    toBytes: (value, limit) => checkedValue(encode(codec, value), limit),
     fromBytes(bytes) {
       const reader = new ByteReader(bytes)
       const value = codec.read(reader)

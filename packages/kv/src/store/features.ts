@@ -12,12 +12,13 @@ import type { KvReply, KvRequest } from '../routing/wire.ts'
  *
  * - `outdated-yields`: a `yield` that names an older epoch is refused when it is applied;
  * - `lifetimes`: transactions can change and keep the lifetime of a key;
- * - `histories`: snapshots can have the history for watches.
+ * - `histories`: snapshots can have the history for watches;
+ * - `long-values`: values can exceed `kvLimits.valueBytesMax`.
  */
-export type Feature = 'outdated-yields' | 'lifetimes' | 'histories'
+export type Feature = 'outdated-yields' | 'lifetimes' | 'histories' | 'long-values'
 
 /** What this release has. */
-const FEATURES: readonly Feature[] = ['outdated-yields', 'lifetimes', 'histories']
+const FEATURES: readonly Feature[] = ['outdated-yields', 'lifetimes', 'histories', 'long-values']
 
 const TIMEOUT_MAX_MS = 1_000
 const LOOK_EVERY_MS = 250

@@ -91,6 +91,8 @@ export interface OperationsContext {
   status(options: CallOptions): Promise<KvStatus>
   /** Most bytes of one command. */
   readonly commandBytesMax: number
+  /** Most bytes of one value. Default `kvLimits.valueBytesMax`. */
+  readonly valueBytesMax?: number | undefined
   /** Most writes of a batch that go to a shard together, unless the batch is atomic. Default: all. */
   readonly partOpsMax?: number | undefined
 }
@@ -104,7 +106,7 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
 
   constructor(context: OperationsContext, format: ValueFormat<In, Out>) {
     this.#context = context
-    this.#format = format
+    this.#format = { ...format, toBytes: (value) => format.toBytes(value, context.valueBytesMax) }
   }
 
   async put(key: Key, value: In, options: KvPutOptions = {}): Promise<KvPutResult<Out>> {

@@ -38,6 +38,7 @@ import { ClusterTime } from '../time/cluster-time.ts'
 import type { Administration } from './administration.ts'
 import { HostFeatures, notSupported } from './features.ts'
 import type { Feature } from './features.ts'
+import { neededFeature } from './needed-feature.ts'
 import { decodeReport, encodeJson, statusOf } from './report.ts'
 import type { HostReport, ReplicaReport } from './report.ts'
 import { watchRedundancy } from './redundancy.ts'
@@ -201,10 +202,12 @@ export class Store {
       send: (to, request, respond) => this.#send(to, request, respond),
       sampled: this.routes.ranged,
       mapVersion: () => this.routes.version,
-      refusal: async (timeoutMs) => {
+      featureOf: (payload) => neededFeature(payload, this.commandBytesMax),
+      refusal: async (feature, timeoutMs) => {
         // All hosts knew such commands when a shard has applied the first one.
-        if (this.served().some((other) => other.machine.hasNewerCommands)) return undefined
-        const without = await this.features.without('lifetimes', this.#hosts, timeoutMs)
+        const isKnown = this.served().some((other) => other.machine.hasNewerCommands)
+        if (isKnown && feature === 'lifetimes') return undefined
+        const without = await this.features.without(feature, this.#hosts, timeoutMs)
         return without && notSupported(without, this.suspects().has(without.host))
       },
     })

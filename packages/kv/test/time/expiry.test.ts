@@ -87,6 +87,7 @@ class Leader {
       send: () => {},
       sampled: false,
       mapVersion: () => 1,
+      featureOf: () => 'lifetimes',
       refusal: () => Promise.resolve(undefined),
     })
   }
