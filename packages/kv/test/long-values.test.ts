@@ -103,7 +103,8 @@ test('it moves to another range, and reaches an empty host in a snapshot', async
   for (const id of ['a', 'b']) await cluster.kv(id).replica(1)?.takeSnapshot()
   cluster.replaceDisk('c')
   const rejoined = await cluster.start('c', { rejoin: true, database: new FakeDatabase() })
-  await eventually(() => keysOf('c') === 2)
+  await eventually(() => keysOf('c') === 2 || storeOf(rejoined.kv).hasFailed(1))
+  expect(keysOf('c')).toBe(2)
   expect(sum(await rejoined.kv.get(KEY, { consistency: 'local', ...patient }))).toBe(crc32c(FIRST))
 })
 

@@ -14,8 +14,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-value-not-copied',
     file: 'packages/kv/src/key.ts',
-    find: 'return new Uint8Array(checkedValue(value))',
-    replace: 'return checkedValue(value)',
+    find: 'return new Uint8Array(checkedValue(value, limit))',
+    replace: 'return checkedValue(value, limit)',
     breaks: 'A value is written as it was when the call was made.',
     killedBy: [owned],
   },
@@ -204,7 +204,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-expiry-hides-handover',
     file: 'packages/kv/src/machine/shard-machine.ts',
-    find: '        if (changes.length > 0) this.history.add(changes.splice(0))\n',
+    find: '        if (changes.length > 0) this.#record(changes.splice(0))\n',
     replace: '',
     breaks: 'A watch that goes on after an expiry is told of the keys that came with it.',
     killedBy: ['packages/kv/test/machine/range-transfer.test.ts'],

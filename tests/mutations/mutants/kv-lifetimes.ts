@@ -34,8 +34,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-in-the-first-version',
     file: 'packages/kv/src/machine/command.ts',
-    find: 'if (isNewer !== (version === LIFETIME_VERSION)) throw',
-    replace: 'if (isNewer && version > LIFETIME_VERSION) throw',
+    find: 'if (version !== versionOf(command)) throw',
+    replace: 'if (version > versionOf(command)) throw',
     breaks: 'Replicas of two releases apply every command of the first version alike.',
     killedBy: [{ file: features, name: 'in the first version' }],
   },

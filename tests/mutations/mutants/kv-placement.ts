@@ -74,8 +74,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-placement-expires-before-owning',
     file: `${machine}/shard-machine.ts`,
-    find: 'this.#keys = keyspace([], this.#ownership.owned)',
-    replace: 'this.#keys = keyspace([], this.#ownership.owned ?? ALL_KEYS)',
+    find: '(onDisk ?? emptyKeys)(this.#ownership.owned)',
+    replace: '(onDisk ?? emptyKeys)(this.#ownership.owned ?? ALL_KEYS)',
     breaks: 'Keys do not expire in a shard that does not serve them yet.',
     killedBy: [{ file: rangeTransfer, name: 'do not expire' }],
   },
@@ -374,9 +374,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-split-gets-range-of-options',
-    file: 'packages/kv/src/store/create-kv.ts',
-    find: 'isSplitOff ? undefined : first[shard]?.range',
-    replace: 'first[shard]?.range',
+    file: 'packages/kv/src/store/shard-replicas.ts',
+    find: 'isSplitOff ? undefined : this.#first[shard]?.range',
+    replace: 'this.#first[shard]?.range',
     breaks: 'A shard that is split off begins without keys, whatever ranges the options name.',
     killedBy: [{ file: founding, name: 'more splits than it has' }],
   },

@@ -101,7 +101,10 @@ describe('hosts', () => {
     await kv.admin.join('d', patient)
     await kv.admin.move(0, 'c', 'd', patient)
     await expectKeys(kv)
-    await eventually(() => databases.get('c')?.under('kv/').join() === 'kv/owner')
+    // Closing waits for the end of the deletion.
+    await eventually(() => cluster.hosts.get('c')?.host.stores('kv-0') === false)
+    await cluster.kv('c').close()
+    expect(databases.get('c')?.under('kv/')).toEqual(['kv/owner'])
   })
 
   test('ranges are split and merged', async () => {
@@ -128,7 +131,7 @@ describe('hosts', () => {
     const failures: Error[] = []
     cluster.kv(leader).on('replicaFailed', ({ error }) => failures.push(error))
     for (const key of database.under('kv/0/')) database.values.set(key, new Uint8Array(9))
-    const entry = await cluster.kv(leader).get('key 0', patient)
+    const entry = await cluster.kv(leader).get('key 0', { timeoutMs: 30_000 })
     expect(entry?.text()).toBe(valueOf('key 0'))
     expect(failures).toMatchObject([{ code: 'STORAGE_CORRUPT' }])
   })
