@@ -15,7 +15,10 @@ import type { PageCache } from './page-cache.ts'
 import type { Records } from './records.ts'
 import { SavedHistory } from './saved-history.ts'
 
-/** The state is committed after this many commands or bytes of them, which bounds what a restart replays. */
+/**
+ * The state is committed after this many commands or bytes of them, which bounds what a restart replays, and after as
+ * many bytes of replaced values, whose records only a commit deletes.
+ */
 const COMMIT_COMMANDS = 4_096
 const COMMIT_BYTES = 8_388_608
 
@@ -64,11 +67,20 @@ export class DiskShard extends Machine {
       snapshots: 'on-demand',
       appliedIndex: this.#index,
       apply: (commands) => this.#applyInTurn(commands),
-      query: (query) => this.query(query),
+      query: (query) => {
+        // Pages in the cache could answer, but keys would not expire any more.
+        this.#records.check()
+        return this.query(query)
+      },
       snapshot: () => this.snapshot(),
       restore: (chunks) => this.restore(chunks),
       flush: (index) => this.#flush(index),
     }
+  }
+
+  /** Calls `listener` when the database has failed, and at each use from then on. It must not throw. */
+  onFailure(listener: () => void): void {
+    this.#records.onFailure = listener
   }
 
   // Timers ask these three. After a failed read they answer without the disk, and the next command stops the replica.
@@ -96,7 +108,7 @@ export class DiskShard extends Machine {
     let keys: DiskKeys | undefined
     const newKeys = (range: KeyRange | undefined): DiskKeys['keyspace'] =>
       (keys = new DiskKeys(this.#records, this.#cache, range)).keyspace
-    const paced = this.#paced(chunks, () => keys)
+    const paced = this.#paced(chunks, firstId, () => keys)
     try {
       const state = await decodeSnapshot(paced, newKeys)
       this.adopt(state)
@@ -120,6 +132,7 @@ export class DiskShard extends Machine {
 
   async *#paced(
     chunks: AsyncIterable<Uint8Array>,
+    firstId: number,
     filled: () => DiskKeys | undefined,
   ): AsyncGenerator<Uint8Array> {
     for await (const chunk of chunks) {
@@ -127,7 +140,10 @@ export class DiskShard extends Machine {
       if (keys !== undefined && this.#isFull(keys)) {
         await this.#records.writing
         this.#records.check()
-        this.#spill(keys)
+        keys.save()
+        // Times of expiry come in any order, so their pages are replaced again and again.
+        this.#records.deleteFreedFrom(firstId)
+        this.#records.spill()
       }
       yield chunk
     }
@@ -136,28 +152,33 @@ export class DiskShard extends Machine {
   /** Commands wait only if more has to be written while the last write has not ended. */
   #applyInTurn(commands: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
     this.#records.check()
-    const isDue = this.#commandsSince >= COMMIT_COMMANDS || this.#bytesSince >= COMMIT_BYTES
+    const bytes = Math.max(this.#bytesSince, this.#records.freedBytes)
+    const isDue = this.#commandsSince >= COMMIT_COMMANDS || bytes >= COMMIT_BYTES
     if (isDue || this.#isFull(this.#keys)) {
       const { writing } = this.#records
       if (writing !== undefined) return writing.then(() => this.#applyInTurn(commands))
       if (isDue) this.#commit()
-      else this.#spill(this.#keys)
+      else this.#spill()
     }
-    const results = this.apply(commands)
-    for (const { index, payload } of commands) {
+    const results = this.applyUntil(commands, () => this.#isFull(this.#keys))
+    for (const { index, payload } of commands.slice(0, results.length)) {
       this.#index = index
       this.#commandsSince++
       this.#bytesSince += payload.length
     }
-    return results
+    // No other command may follow to free the space.
+    if (results.length === commands.length && this.#records.freedBytes < COMMIT_BYTES)
+      return results
+    const rest = this.#applyInTurn(commands.slice(results.length))
+    return 'then' in rest ? rest.then((more) => results.concat(more)) : results.concat(rest)
   }
 
   #isFull({ changedBytes }: DiskKeys): boolean {
     return changedBytes > this.#cache.changedBytesMax
   }
 
-  #spill(keys: DiskKeys): void {
-    keys.save()
+  #spill(): void {
+    this.#keys.save()
     this.#records.spill()
   }
 

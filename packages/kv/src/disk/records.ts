@@ -8,6 +8,8 @@ const ROOT_VERSION = 1
 const ID_DIGITS = 12
 /** Follows every digit. */
 const AFTER_DIGITS = '~'
+/** A commit takes no further list once it deletes so many listed records: a capture can hold millions. */
+const LISTED_MAX = 16_384
 
 /** Records that are no part of the state any more. */
 interface Garbage {
@@ -24,6 +26,8 @@ export function rootPrefix(store: string): string {
 
 /** The records of one shard. */
 export class Records {
+  /** Called when a read or a write fails, and by each {@link check} after that. */
+  onFailure: (() => void) | undefined
   readonly #database: CheckedDatabase
   readonly #rootKey: string
   readonly #prefix: string
@@ -32,6 +36,7 @@ export class Records {
   /** The records that the database does not have yet. */
   readonly #unwritten = new Map<string, Uint8Array>()
   #freed: number[] = []
+  #freedBytes = 0
   #lists: Garbage[] = []
   #replaced: Garbage | undefined
   #commits = 0
@@ -66,6 +71,11 @@ export class Records {
     return this.#nextId
   }
 
+  /** The bytes of the values that were freed since the last commit. */
+  get freedBytes(): number {
+    return this.#freedBytes
+  }
+
   /** Resolves at the end of the current writes, also after a failure; `undefined`: there are none. */
   get writing(): Promise<void> | undefined {
     return this.#writing
@@ -73,7 +83,9 @@ export class Records {
 
   /** Throws once a read or a write has failed: the state is then incomplete. */
   check(): void {
-    if (this.#failure !== undefined) throw this.#failure
+    if (this.#failure === undefined) return
+    this.onFailure?.()
+    throw this.#failure
   }
 
   /** Adds a record with a copy of the bytes, and returns its number. */
@@ -94,14 +106,22 @@ export class Records {
       if (bytes === undefined) throw damaged(key, 'is missing')
       return bytes
     } catch (error) {
+      this.onFailure?.()
       this.#failure = error as QuorateError
       throw error
     }
   }
 
-  /** A record is no part of the state any more. */
-  free(id: number): void {
+  /** A record is no part of the state any more; `bytes` counts towards {@link freedBytes}. */
+  free(id: number, bytes = 0): void {
     this.#freed.push(id)
+    this.#freedBytes += bytes
+  }
+
+  /** Has the next write delete the records from this one on that were freed last. No root or capture may name them. */
+  deleteFreedFrom(firstId: number): void {
+    const freed = this.#freed.splice(this.#freed.findLastIndex((id) => id < firstId) + 1)
+    for (const id of freed) this.#staged.push({ type: 'del', key: this.#key(id) })
   }
 
   /** No record before this one is part of the state any more. */
@@ -138,6 +158,7 @@ export class Records {
 
   /** Refuses further reads, begins no more writes, and waits for the current one. */
   async close(): Promise<void> {
+    this.onFailure = undefined
     this.#failure ??= new QuorateError('CLOSED', 'the replica is closed')
     await this.#writing
   }
@@ -146,15 +167,19 @@ export class Records {
   #collect(): KvDatabaseWrite[] {
     const due: (readonly number[])[] = []
     const freed = this.#freed.splice(0)
+    this.#freedBytes = 0
     if (this.#holds.size === 0) due.push(freed)
     else if (freed.length > 0) {
       const writer = new ByteWriter()
       writeIds(writer, freed)
       this.#lists.push({ id: this.add(writer.view()), commits: this.#commits })
     }
-    while (this.#lists[0] !== undefined && !this.#isHeld(this.#lists[0])) {
+    let listed = 0
+    while (listed < LISTED_MAX && this.#lists[0] !== undefined && !this.#isHeld(this.#lists[0])) {
       const { id } = this.#lists.shift() as Garbage
-      due.push(readIds(new ByteReader(this.read(id))), [id])
+      const ids = readIds(new ByteReader(this.read(id)))
+      due.push(ids, [id])
+      listed += ids.length
     }
     return due.flat().map((id) => ({ type: 'del', key: this.#key(id) }))
   }
@@ -205,6 +230,7 @@ export class Records {
       try {
         if (this.#failure === undefined) await work()
       } catch (error) {
+        this.onFailure?.()
         this.#failure ??= error as QuorateError
       }
       if (this.#writing === writing) this.#writing = undefined

@@ -22,7 +22,8 @@ export class SavedHistory {
     writer.varint(pages.length)
     for (const page of pages) {
       const name = nameOf(page)
-      const id = before.get(name) ?? this.#records.add(page.bytes)
+      // After a restart the empty page of the newest changes comes twice.
+      const id = before.get(name) ?? this.#ids.get(name) ?? this.#records.add(page.bytes)
       before.delete(name)
       this.#ids.set(name, id)
       for (const field of [page.after, page.last, page.changes, id]) writer.varint(field)

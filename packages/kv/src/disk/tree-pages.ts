@@ -59,8 +59,9 @@ export function storedValues(records: Records): ValueFormat<Stored> {
     bytes: (stored) => (stored instanceof StoredOnDisk ? 0 : valueLength(stored)),
     replaced(before, after) {
       if (!(before instanceof StoredOnDisk)) return
+      const { id, length } = before
       // A new lifetime keeps the record.
-      if (!(after instanceof StoredOnDisk && after.id === before.id)) records.free(before.id)
+      if (!(after instanceof StoredOnDisk && after.id === before.id)) records.free(id, length)
     },
   }
 }

@@ -1,11 +1,12 @@
 // Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
-import type { ConsensusFactory, NodeId, ShardId } from '@quorate/core'
+import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import { openDiskShards } from '../disk/disk-shards.ts'
 import type { DiskShards, DiskShardsOptions } from '../disk/disk-shards.ts'
+import { encodeCommand } from '../machine/command.ts'
 import type { HistoryLimits } from '../machine/history.ts'
 import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
-import type { ShardMachineOptions } from '../machine/shard-machine.ts'
+import type { ShardMachine, ShardMachineOptions } from '../machine/shard-machine.ts'
 import { HostMark } from '../placement/host-mark.ts'
 import { initialShardMap } from '../placement/reconciler.ts'
 import { shardsOf } from './store.ts'
@@ -63,6 +64,7 @@ export class ShardReplicas {
       // The first range of a shard comes from the partitioner, and counts only when the shard is founded.
       snapshots: options.range === undefined ? snapshots : { ...snapshots, initial: true },
     })
+    onDisk?.onFailure(stopper(replica, machine))
     store.add(shard, replica, machine)
   }
 
@@ -87,5 +89,24 @@ export class ShardReplicas {
     const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX
     const savesHistory = (): boolean => isLong && store.allHave('histories')
     return { shard, range, history, savesHistory, now }
+  }
+}
+
+/** Only a command stops a replica whose database has failed, and its shard may get none for a long time. */
+function stopper(replica: Replica, machine: ShardMachine): () => void {
+  let hasFailed = false
+  let pending = 0
+  const ended = (): void => void pending--
+  const propose = (): void => {
+    pending++
+    const { shard, epoch } = machine
+    const tick = encodeCommand({ type: 'tick', shard, epoch, timeMs: 0 })
+    replica.propose(tick, { forward: true }).then(ended, ended)
+  }
+  // Without a leader it is refused.
+  replica.on('leadership', () => hasFailed && propose())
+  return () => {
+    hasFailed = true
+    if (pending === 0) propose()
   }
 }
