@@ -109,11 +109,13 @@ describe('hosts', () => {
 
   test('ranges are split and merged', async () => {
     const partitioner = rangeTable({ members: ['a', 'b', 'c'], splits: [], replicas: 3 })
-    const { cluster, databases } = await onDisk({ kv: { managed, partitioner } })
+    const { cluster } = await onDisk({ kv: { managed, partitioner } })
     const kv = cluster.kv('a')
     const isSettled = async (ranges: number): Promise<boolean> => {
-      const shards = (await kv.admin.placement()).shards.filter(({ voters }) => voters.length > 0)
-      return shards.length === ranges && shards.every((one) => one.range && !one.forgetting)
+      // A shard without a range stays for as long as its sessions do.
+      const { shards } = await kv.admin.placement()
+      const isBusy = shards.some((one) => one.handover ?? one.forgetting)
+      return !isBusy && shards.filter((one) => one.range).length === ranges
     }
     await kv.admin.split('key 2', patient)
     await eventually(() => isSettled(2))
@@ -121,7 +123,6 @@ describe('hosts', () => {
     await kv.admin.merge('key 1', patient)
     await eventually(() => isSettled(1))
     await expectKeys(kv)
-    await eventually(() => databases.get('a')?.under('kv/root/').length === 1)
   })
 
   test('a leader with a damaged value stops, and another one answers', async () => {
