@@ -96,7 +96,8 @@ describe('hosts', () => {
   })
 
   test('a shard that moves away is deleted from the database', async () => {
-    const { cluster, databases } = await onDisk({ spare: ['d'], kv: { managed } }, [...'abcd'])
+    const ids = ['a', 'b', 'c', 'd']
+    const { cluster, databases } = await onDisk({ spare: ['d'], kv: { managed } }, ids)
     const { kv } = await cluster.start('d')
     await kv.admin.join('d', patient)
     await kv.admin.move(0, 'c', 'd', patient)
