@@ -15,12 +15,16 @@ const REJOIN = "or delete this host's log and database and start it with rejoin"
 
 /** What the shards in a database need of their store. */
 export interface DiskShardsContext {
-  readonly host: Pick<Host, 'id' | 'cluster' | 'stores'>
+  readonly host: Pick<Host, 'id' | 'cluster' | 'stores' | 'clock' | 'random'>
   readonly name: string
   /** The name of a shard's group. */
   group(shard: ShardId): string
-  /** The record in the log that the store has a database. */
-  readonly mark: { readonly isThere: boolean; make(): Promise<void> }
+  /** The record in the log that the store has a database, and of its token: hosts of two stores can have one name. */
+  readonly mark: {
+    readonly isThere: boolean
+    names(token: string): boolean
+    make(token: string): Promise<void>
+  }
 }
 
 /** How a store uses a database. */
@@ -70,7 +74,7 @@ export class DiskShards {
     const key = `${name}/owner`
     const own = `host ${host.id} of cluster ${host.cluster}`
     const stored = this.#database.get(key)
-    const owner = stored && decodeUtf8(stored)
+    const [owner, token = ''] = stored === undefined ? [] : decodeUtf8(stored).split('\n')
     if (owner !== undefined && owner !== own) {
       throw refused(this.#context, `was given the database of ${owner}: give each host its own`)
     }
@@ -78,16 +82,24 @@ export class DiskShards {
       const what = 'has its keys in another database than this empty one: check its directory'
       throw refused(this.#context, `${what}, ${REJOIN}`)
     }
+    if (mark.isThere && !mark.names(token)) {
+      const what =
+        'was given the database of another store or of an earlier log: check its directory'
+      throw refused(this.#context, `${what}, ${REJOIN}`)
+    }
     if (roots.length > 0 && !mark.isThere && !rejoin) {
       const what = 'has keys in its database that are not those of its log: check both directories'
       throw refused(this.#context, `${what}, or start with rejoin, which empties the database`)
     }
-    if (owner === undefined) await this.#database.write([sealedPut(key, encodeUtf8(own))])
     for (const root of roots) {
       const shard = Number(root.slice(prefix.length))
       if (!mark.isThere || !this.#hasLog(shard)) await this.drop(shard)
     }
-    if (!mark.isThere) await mark.make()
+    if (mark.isThere) return
+    // The seed may be the same at each start.
+    const fresh = String(host.random.fork(`kv/${name}/database/${host.clock.wallNow()}`).uint32())
+    await this.#database.write([sealedPut(key, encodeUtf8(`${own}\n${fresh}`))])
+    await mark.make(fresh)
   }
 
   /** Opens the state of a shard, before its replica is created. */

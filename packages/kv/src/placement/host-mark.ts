@@ -27,11 +27,14 @@ export class HostMark {
   readonly #store: Store
   readonly #consensus: ConsensusFactory
   readonly #kind: MarkKind
+  readonly #token: string
 
-  constructor(store: Store, consensus: ConsensusFactory, kind: MarkKind) {
+  /** @param token - tells it from other records of its kind */
+  constructor(store: Store, consensus: ConsensusFactory, kind: MarkKind, token = '') {
     this.#store = store
     this.#consensus = consensus.alone ?? consensus
     this.#kind = kind
+    this.#token = token
   }
 
   /** The record that the host has had all of its shards when the store had this many. */
@@ -81,7 +84,7 @@ export class HostMark {
   /** Each host has a group of its own. */
   get #group(): string {
     const { name, host } = this.#store
-    return `${name}-${this.#kind}-${checksumOf(host.id)}`
+    return `${name}-${this.#kind}-${checksumOf(host.id + this.#token)}`
   }
 
   async #with<T>(work: (replica: Replica, machine: KnownHosts) => Promise<T>): Promise<T> {

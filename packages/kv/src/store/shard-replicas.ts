@@ -36,9 +36,17 @@ export class ShardReplicas {
   async open(): Promise<void> {
     const store = this.#store
     const { host, name, partitioner } = store
-    const record = new HostMark(store, this.#options.consensus, 'disk')
-    const make = (): Promise<void> => record.make(initialShardMap(partitioner, []))
-    const mark = { isThere: record.isThere, make }
+    const record = (token?: string): HostMark =>
+      new HostMark(store, this.#options.consensus, 'disk', token)
+    const map = initialShardMap(partitioner, [])
+    const mark = {
+      isThere: record().isThere,
+      names: (token: string) => record(token).isThere,
+      async make(token: string) {
+        await record(token).make(map)
+        await record().make(map)
+      },
+    }
     const group = (shard: ShardId): string => store.group(shard)
     this.#disk = await openDiskShards({ host, name, group, mark }, this.#options)
   }
