@@ -89,9 +89,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-damaged-leader-stays',
-    file: 'packages/kv/src/store/shard-replica.ts',
-    find: '        if (isDiskError(error)) this.#stop()\n',
-    replace: '        if (isDiskError(error) && this.#closed) this.#stop()\n',
+    file: 'packages/kv/src/store/shard-replicas.ts',
+    find: 'onDisk?.onFailure(stopper(replica, machine))',
+    replace: 'stopper(replica, machine)',
     breaks: 'A leader that cannot read a value lets another replica answer.',
     killedBy: [{ file: store, name: 'a leader with a damaged value' }],
   },
