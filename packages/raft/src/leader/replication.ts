@@ -3,14 +3,11 @@
 import type { Entry, LogIndex, NodeId, SnapshotMeta } from '@quorate/core'
 import type { Progress } from '../state/progress.ts'
 import type { RaftState } from '../state/state.ts'
-import { withoutCommands } from '../state/witness.ts'
+import { NO_PAYLOAD, withoutCommands } from '../state/witness.ts'
 import type { AppendRequest } from '../wire/messages.ts'
 
 // Old entries are read for several messages at once.
 const READ_MESSAGES = 4
-
-// Of an entry without content.
-const NO_PAYLOAD = new Uint8Array(0)
 
 /** Sends a peer the new commit index for the entries that it has. */
 export function tellCommit(r: RaftState, p: Progress): void {

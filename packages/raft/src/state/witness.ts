@@ -4,7 +4,8 @@ import type { Entry, LogIndex, Membership } from '@quorate/core'
 import { isMember } from '@quorate/core'
 import type { RaftState } from './state.ts'
 
-const NO_PAYLOAD = new Uint8Array(0)
+/** The payload of every no-op entry. */
+export const NO_PAYLOAD: Uint8Array = new Uint8Array(0)
 
 /**
  * Whether commands may be missing from this replica's log and state. Such a replica votes and
