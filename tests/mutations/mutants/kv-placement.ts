@@ -24,6 +24,31 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/kv/test/placement/refounded.test.ts'],
   },
   {
+    id: 'kv-placement-map-snapshot-late',
+    file: 'packages/kv/src/placement/shard-map-machine.ts',
+    find: '  snapshot(): Iterable<Uint8Array> {',
+    replace:
+      '  *snapshot(): Iterable<Uint8Array> {\n    yield* this.chunks()\n  }\n\n  chunks(): Iterable<Uint8Array> {',
+    breaks: 'A snapshot of the map has no entries that are applied after its index.',
+    killedBy: ['packages/kv/test/placement/map-snapshot.test.ts'],
+  },
+  {
+    id: 'kv-placement-version-of-options-wins',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: '(isOlder && this.#placement !== initial)',
+    replace: '(isOlder && placement !== initial)',
+    breaks: 'The map of a store replaces a partitioner of any version.',
+    killedBy: [{ file: founding, name: 'version' }],
+  },
+  {
+    id: 'kv-placement-routes-of-options-win',
+    file: 'packages/kv/src/store/create-kv.ts',
+    find: 'Math.min(1, partitioner.version)',
+    replace: 'partitioner.version',
+    breaks: 'The map of a store replaces the routes of a partitioner of any version.',
+    killedBy: [{ file: founding, name: 'version' }],
+  },
+  {
     id: 'kv-placement-yield-names-no-epoch',
     file: `${placement}/range-transfer.ts`,
     find: '(await this.#context.refusesOutdated()) ? giverEpoch : undefined',

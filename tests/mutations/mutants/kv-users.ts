@@ -17,6 +17,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: rights, name: 'are those for all of its keys' }],
   },
   {
+    id: 'kv-users-unchecked-call-retried',
+    file: 'packages/kv/src/access/caller-store.ts',
+    find: 'if (refusal !== undefined) own.abort(refusal)',
+    replace: '',
+    breaks: 'A host on an empty disk gets no anonymous call through.',
+    killedBy: [{ file: 'packages/kv/test/access/empty-host.test.ts', name: 'no anonymous caller' }],
+  },
+  {
     id: 'kv-users-conditions-are-free',
     file: `${access}/demands.ts`,
     find: "const needs = comparisons.map(({ key }) => keyNeed('read', key))",

@@ -22,6 +22,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/kv/test/machine/memory.test.ts'],
   },
   {
+    id: 'kv-states-numbered-by-seed',
+    file: 'packages/kv/src/backup/captures.ts',
+    find: 'host.random.fork(label)',
+    replace: 'host.random.fork(label.slice(0, 11))',
+    breaks: 'A backup never continues in the state of another after a restart with the same seed.',
+    killedBy: ['packages/kv/test/backup/captures.test.ts'],
+  },
+  {
     id: 'kv-session-not-recorded',
     file: `${machine}/shard-machine.ts`,
     find: '    this.#sessions.record(session, seq, answer)\n',

@@ -16,6 +16,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: server, name: 'is applied once and says so' }],
   },
   {
+    id: 'resp-refused-key-fails-slot',
+    file: 'packages/resp/src/store/lanes.ts',
+    find: "if (isQuorateError(error, 'INVALID_ARGUMENT')) return true",
+    replace: '',
+    breaks: 'A Redis command does not fail because of the key of another one.',
+    killedBy: [{ file: 'packages/resp/test/server.test.ts', name: 'a key that the store refuses' }],
+  },
+  {
     id: 'resp-writes-without-conditions',
     file: `${src}/store/lanes.ts`,
     find: '{ if: conditions, do: steps }',

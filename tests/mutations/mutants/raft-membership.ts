@@ -11,7 +11,7 @@ const pairs = (name: string): Mutant['killedBy'] => [{ file: `${tests}/pairs.tes
 
 export const mutants: readonly Mutant[] = [
   {
-    id: 'cores-witness-in-no-entry',
+    id: 'raft-membership-witness-in-no-entry',
     file: `${src}/leader/membership.ts`,
     find: '    if (leaving.some((id) => witnesses.includes(id))) appendMembership(r, r.membership)\n',
     replace: '',
@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: witnesses('a founding witness that lost its disk has all commands'),
   },
   {
-    id: 'cores-read-before-role',
+    id: 'raft-membership-read-before-role',
     file: `${src}/leader/reads.ts`,
     find: '  if (!knowsRole(r)) return\n',
     replace: '',
@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: witnesses('a founding witness that lost its disk answers no read'),
   },
   {
-    id: 'cores-bounded-read-before-role',
+    id: 'raft-membership-bounded-read-before-role',
     file: `${src}/leader/reads.ts`,
     find: ' && knowsRole(r)',
     replace: '',
@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: witnesses('a founding witness that lost its disk answers no read'),
   },
   {
-    id: 'cores-pair-not-stored',
+    id: 'raft-membership-pair-not-stored',
     file: `${src}/leader/membership.ts`,
     find: 'membership.voters.length <= 2 &&',
     replace: 'membership.voters.length === 1 &&',
@@ -43,7 +43,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: pairs('though it has written nothing since a third voter left'),
   },
   {
-    id: 'cores-removal-stored-late',
+    id: 'raft-membership-removal-stored-late',
     file: `${src}/core.ts`,
     find: "r.role === 'leader' && electsAlone(r)",
     replace: 'r.now < 0 && electsAlone(r)',
@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: pairs('the only voter keeps what it acknowledged'),
   },
   {
-    id: 'cores-leaving-skips-pre-vote',
+    id: 'raft-membership-leaving-skips-pre-vote',
     file: `${src}/election.ts`,
     find: 'const alone = r.isVoter && ',
     replace: 'const alone = ',

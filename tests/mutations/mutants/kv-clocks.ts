@@ -1,4 +1,4 @@
-// Bugs that an operator meets: clocks that are corrected, and hosts that start on an empty disk.
+// Sessions, locks, leases and rights that go wrong when a clock is set, runs fast or is suspended.
 import type { Mutant } from '../src/mutant.ts'
 
 const faults = 'tests/integration/test/sim-kv-clock-faults.test.ts'
@@ -7,7 +7,7 @@ const accessTime = 'packages/kv/src/access/access-time.ts'
 
 export const mutants: readonly Mutant[] = [
   {
-    id: 'ops-log-time-by-own-rate',
+    id: 'kv-clocks-log-time-by-own-rate',
     file: 'packages/kv/src/time/shard-time.ts',
     find: 'Math.max(logMs, Math.round(clusterMs + byMs))',
     replace: 'Math.max(Math.floor(expectedMs), Math.round(clusterMs + byMs))',
@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: faults, name: 'a session is right with a clock that is running fast' }],
   },
   {
-    id: 'ops-lease-outlives-suspension',
+    id: 'kv-clocks-lease-outlives-suspension',
     file: 'packages/runtime/src/core-driver.ts',
     find: "if (this.#core.status().role === 'leader') this.#aheadMs +=",
     replace: "if (this.#core.status().role === 'candidate') this.#aheadMs +=",
@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: faults, name: 'a lease read is right with a clock that is suspended' }],
   },
   {
-    id: 'ops-lock-by-own-date',
+    id: 'kv-clocks-lock-by-own-date',
     file: 'packages/kv/src/time/cluster-time.ts',
     find: 'this.#context.host.clock.now() + (this.#offset as number)',
     replace: 'this.#context.host.clock.wallNow()',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: faults, name: 'a lock is right with a clock that is set forward' }],
   },
   {
-    id: 'ops-token-by-own-date',
+    id: 'kv-clocks-token-by-own-date',
     file: accessTime,
     find: 'clock.wallNow() < timeMs ? false : undefined',
     replace: 'clock.wallNow() < timeMs ? false : true',
@@ -39,19 +39,11 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: clocks, name: 'set forward' }],
   },
   {
-    id: 'ops-rights-outlive-suspension',
+    id: 'kv-clocks-rights-outlive-suspension',
     file: accessTime,
     find: 'if (this.#wall() - wall <= leftMs) return true',
     replace: 'if (this.#wall() - wall <= Infinity) return true',
     breaks: 'A host that was suspended does not use revoked rights.',
     killedBy: [{ file: clocks, name: 'suspended' }],
-  },
-  {
-    id: 'ops-unchecked-call-retried',
-    file: 'packages/kv/src/access/caller-store.ts',
-    find: 'if (refusal !== undefined) own.abort(refusal)',
-    replace: '',
-    breaks: 'A host on an empty disk gets no anonymous call through.',
-    killedBy: [{ file: 'packages/kv/test/access/empty-host.test.ts', name: 'no anonymous caller' }],
   },
 ]
