@@ -6,7 +6,7 @@ export type BlobBody = string | Uint8Array | Iterable<Uint8Array> | AsyncIterabl
 
 /** The description of a blob. */
 export interface BlobInfo {
-  /** Its name. */
+  /** The name that was passed to `put`. */
   readonly name: string
   /** Greater than that of every earlier blob of this name, unless `kv` was restored since; never 0. */
   readonly version: number
@@ -61,7 +61,7 @@ export interface BlobDownload {
 
 /** One host in the result of `health`. */
 export interface BlobHostHealth {
-  /** Its id. */
+  /** The `id` of its `createHost`. */
   readonly id: NodeId
   /** Its option `zone`. */
   readonly zone?: string | undefined

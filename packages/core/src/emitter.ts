@@ -11,7 +11,7 @@ export interface EventSource<Events extends object> {
   on<Name extends keyof Events>(name: Name, listener: (event: Events[Name]) => void): Unsubscribe
 }
 
-/** An {@link EventSource} for its owner, who may also emit. */
+/** An {@link EventSource} for its owner, which may also emit. */
 export interface Emitter<Events extends object> extends EventSource<Events> {
   /** Calls each listener in the order of subscription; one that throws is logged and the rest still run. */
   emit<Name extends keyof Events>(name: Name, event: Events[Name]): void

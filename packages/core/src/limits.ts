@@ -19,7 +19,7 @@ export interface Limits {
   readonly inflightBytesMax: number
   /** Most bytes that a leader holds appended but not committed; beyond, proposals are rejected. Default 67,108,864 (64 MiB). */
   readonly uncommittedBytesMax: number
-  /** Most bytes of committed entries handed out to be applied and not yet confirmed. Default 16,777,216 (16 MiB). */
+  /** Most bytes of committed entries delivered to be applied and not yet confirmed. Default 16,777,216 (16 MiB). */
   readonly applyBytesMax: number
   /** Log kept in memory for each group, beyond which entries are read back from storage. Default 8,388,608 (8 MiB). */
   readonly logWindowBytesMax: number

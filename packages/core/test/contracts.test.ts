@@ -1,4 +1,4 @@
-// The small pieces that everybody leans on: errors, ids, limits, lifecycle, emitters, entries.
+// The small pieces that all packages use: errors, ids, limits, lifecycle, emitters, entries.
 import { describe, expect, it, vi } from 'vitest'
 import type { Entry, Limits, Logger } from '@quorate/core'
 import {
@@ -67,7 +67,7 @@ describe('QuorateError', () => {
 })
 
 describe('assertions', () => {
-  it('throw what nobody should catch', () => {
+  it('throw what no caller should catch', () => {
     expect(() => assert(false, () => 'why')).toThrow(AssertionError)
     expect(() => defined(undefined, 'nothing there')).toThrow('nothing there')
     expect(defined(0, 'zero is something')).toBe(0)
@@ -201,7 +201,7 @@ describe('codecs of entries and snapshots', () => {
 })
 
 describe('noEffects', () => {
-  it('cannot be changed by whoever is given it', () => {
+  it('cannot be changed by its receiver', () => {
     expect(Object.isFrozen(noEffects)).toBe(true)
     expect(() => (noEffects.send as unknown[]).push(1)).toThrow(TypeError)
   })

@@ -18,7 +18,7 @@ export interface KeyvStoreOptions {
 
 /** A value that is set together with others. */
 export interface KeyvStoreEntry {
-  /** Its key. */
+  /** The key as Keyv passes it. */
   readonly key: string
   /** What Keyv has made of the value. */
   readonly value: unknown

@@ -114,7 +114,6 @@ export function bytes(number: number): Field<Uint8Array> {
   }
 }
 
-/** Text. */
 export function text(number: number): Field<string> {
   return {
     number,

@@ -161,7 +161,7 @@ describe('a client', () => {
     await expect(connect({ addresses: ['x'], dialer })).rejects.toBe(wrong)
   })
 
-  test('without anybody there ends in time, or when it is aborted', async () => {
+  test('without any host there ends in time, or when it is aborted', async () => {
     const options = { addresses: ['nobody'], dialer: memoryNetwork().dialer() }
     await expect(connect({ ...options, timeoutMs: 50 })).rejects.toMatchObject({
       code: 'UNAVAILABLE',
@@ -353,7 +353,7 @@ describe('a host that serves', () => {
     expect(good.closed).toBeUndefined()
   })
 
-  test('speaks to nobody before the handshake', async () => {
+  test('answers no request before the handshake', async () => {
     const client = await RawClient.dial(cluster, 'a', false)
     client.frame((writer) => writer.request(1, '', mapRequest))
     await client.until(() => client.closed !== undefined)
@@ -394,7 +394,7 @@ describe('a host that serves', () => {
     expect(client.closed).toBeUndefined()
   })
 
-  test('tells whoever names an older epoch of the one that is', async () => {
+  test('answers a request of an older shard version with the current one', async () => {
     const client = await RawClient.dial(cluster, await cluster.leader(0))
     const level = { mode: 'quorum', revisionMin: 0 } as const
     const payload = encodeCommand({ type: 'open', shard: 0, epoch: 0, timeMs: 0 })

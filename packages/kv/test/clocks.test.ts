@@ -1,4 +1,4 @@
-// Hosts whose clocks are wrong: keys live as long as they were given, whoever leads, and an expired one
+// Hosts whose clocks are wrong: keys live as long as they were given, whichever host leads, and an expired one
 // is never read.
 import { afterEach, expect, test } from 'vitest'
 import type { Kv, KvClient } from '../src/index.ts'

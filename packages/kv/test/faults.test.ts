@@ -26,7 +26,7 @@ class Load {
   }
 
   async #write(writer: number): Promise<void> {
-    // Each keeps to one store: whoever is cut off waits, while the others go on.
+    // Each keeps to one store: a client that is cut off waits, while the others go on.
     const store = this.#stores[writer % this.#stores.length] as KvOperations
     for (let turn = 0; !this.#stop.signal.aborted; turn++) {
       const counter = `count/${(writer * 31 + turn) % 12}`
@@ -99,7 +99,7 @@ describe('a replaced disk', () => {
       await expect(kv.get('k', { timeoutMs: 1_500 })).rejects.toMatchObject({ code: 'TIMEOUT' })
       await cluster.start('a')
       expect((await kv.get('k', { timeoutMs: 20_000 }))?.text()).toBe('v')
-      // Before a leader vouches for it, it cannot stand in for anybody, nor lead itself.
+      // Until a leader readmits it, it counts for no quorum and cannot lead.
       await eventually(async () => {
         await kv.admin.transferLeader(0, 'b', { timeoutMs: 1_000 }).catch(() => {})
         return kv.replica(0)?.consensus().role === 'leader'

@@ -170,7 +170,7 @@ describe('a client with an old map', () => {
     expect(asked).toHaveLength(40 + 1 + 40)
   })
 
-  test('does not begin to watch while keys are on their way, since nobody would tell of them', async () => {
+  test('does not begin to watch while keys are on their way, since no shard would report them', async () => {
     const [left, right] = after.shards
     if (left === undefined || right === undefined) throw new Error('two shards')
     // The one has given its keys away, and the other has not got them yet.

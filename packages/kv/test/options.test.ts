@@ -1,4 +1,4 @@
-// Options that nobody knows: each entry point refuses them by name, before it has done anything.
+// Unknown options: each entry point refuses them by name, before it has done anything.
 import type { Transport } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'

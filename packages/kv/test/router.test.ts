@@ -146,7 +146,7 @@ describe('the router', () => {
     expect(write().first.to).toBe('a')
   })
 
-  test('asks all members where nobody is known to lead, with growing pauses', () => {
+  test('asks all members where no leader is known, with growing pauses', () => {
     const { first } = write()
     first.reply(refusal('NOT_LEADER'))
     const asked = new Set<string>()
@@ -256,7 +256,7 @@ describe('the router', () => {
     expect(await outcome).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   })
 
-  test('in time: without a word from anybody it says where the shard is', async () => {
+  test('in time: without any answer it says where the shard is', async () => {
     const body = { comparisons: [], success: [], failure: [] }
     const call = router.transact(0, body, { timeoutMs: 300 }, 'put')
     clock.advance(300)

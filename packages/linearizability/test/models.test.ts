@@ -157,7 +157,7 @@ describe('the models by name', () => {
     expect(() => modelByName('kv', { absent: [] as never })).toThrow(TypeError)
   })
 
-  it('of the lock: no token is given twice, whoever held it before', () => {
+  it('of the lock: no token is given twice, whichever client held it before', () => {
     const model = modelByName('lock')
     const acquire = { op: 'acquire', lock: 'l' }
     const held = model.step(model.init(), acquire, 3)

@@ -22,7 +22,7 @@ export interface ChaosOptions {
   readonly members?: MembershipTarget
   readonly paxos?: PaxosOptions
   readonly consensus?: ConsensusFactory<PaxosMessage>
-  /** Whether there are times in which nobody asks for anything. */
+  /** Whether there are times in which no client asks for anything. */
   readonly idle?: boolean
   readonly changes?: boolean
   /** Whether disks are replaced by empty ones, each only while all others have their past. */
@@ -63,7 +63,7 @@ export const chaosGroups: Readonly<Record<string, Omit<ChaosOptions, 'seed' | 's
     idle: true,
     changes: true,
   },
-  'priorities and hand-over': {
+  'priorities and leadership transfer': {
     consensus: mixed({}, { a: { priority: 1 }, b: { priority: 3 }, c: { priority: 0 } }),
   },
   'five voters of which two accept and four promise': {

@@ -30,7 +30,7 @@ const epochs = [
 ]
 
 export const logEdges: Readonly<Record<string, Scenario>> = {
-  'a log that ends early itself does not vouch for another that does'({ tracer }) {
+  'a log that ends early itself is no proof for another that does'({ tracer }) {
     const bench = new Bench(tracer)
     bench.tick()
     for (const from of ['b', 'c']) bench.from(from, { ...answer(1), ballot: b1 })
@@ -177,7 +177,9 @@ export const logEdges: Readonly<Record<string, Scenario>> = {
     ])
   },
 
-  'who lost and regained entries before a change of members may lead after it'({ tracer }) {
+  'a replica that lost and regained entries before a change of members may lead after it'({
+    tracer,
+  }) {
     // It had lost what it accepted up to 3, has it again, and has applied it; a crash came before its
     // hard state told that the stop-sign is decided. Its state machine keeps its own state.
     const sign = stopSign(3, b1, members2, 2)

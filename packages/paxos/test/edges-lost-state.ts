@@ -63,7 +63,7 @@ function isBlank(bench: Bench, config: number): boolean {
 }
 
 export const lostStateEdges: Readonly<Record<string, Scenario>> = {
-  'who began with nothing votes once a leader has answered it, in the configuration after that'(
+  'a replica that began with nothing votes once a leader has answered it, in the configuration after that'(
     context,
   ) {
     const bench = told(context)
@@ -122,7 +122,9 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     expect(isBlank(bench, 2)).toBe(true)
   },
 
-  'who the members were before its snapshot nobody tells, though its log begins there'({ tracer }) {
+  'a replica does not report the members before its snapshot, though its log begins there'({
+    tracer,
+  }) {
     const snapshot = { ...snapshotAt(3, b1, 2), membership: membershipOf(more, 2) }
     const recovered = {
       hardState: hardState(b1, 0, 3),
@@ -141,7 +143,7 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     expect([...told.send, ...told.sendAfterPersist].map(({ message }) => message)).toMatchObject([
       { type: 'offer', snapshot: { index: 3 } },
     ])
-    // Who knows them is given what the log holds.
+    // A replica that knows them is given what the log holds.
     const known = bench.from('c', { ...pull, config: 1 })
     expect(known.sendAfterPersist.map(({ message }) => message)).toMatchObject([
       { type: 'pulled', prev: 0, base: undefined },
@@ -161,7 +163,9 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     expect(votesFrom(bench.from('c', { ...readReply(first, 1), ballot: c2 }))).toBe(2)
   },
 
-  'who lost its disk while its leader went on says so with its first acceptance'(context) {
+  'a replica that lost its disk while its leader went on says so with its first acceptance'(
+    context,
+  ) {
     const bench = told(context)
     const { sendAfterPersist } = bench.from('b', accept(b1, [1, b1], entriesOf(2, b1)))
     const acceptance = { type: 'accepted', index: 2, blank: true }

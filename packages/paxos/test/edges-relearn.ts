@@ -69,7 +69,9 @@ function standingAfterSnapshot(context: ScenarioContext, version: number): unkno
 }
 
 export const relearnEdges: Readonly<Record<string, Scenario>> = {
-  'who lost a decided entry says nothing before it knows it, and then is what it was'(context) {
+  'a replica that lost a decided entry says nothing before it knows it, and then is what it was'(
+    context,
+  ) {
     const bench = start(context)
     expect(bench.core.status()).toMatchObject({ lastIndex: 1, commitIndex: 1, epoch: b1 })
     expect(saidIn(bench.tick())).toMatchObject([{ type: 'pull', first: 2, last: 0 }])
@@ -92,7 +94,7 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(standingOf(bench, 1)).toMatchObject(standing)
   },
 
-  'who has learned half of it and starts again still says nothing'(context) {
+  'a replica that has learned half of it and starts again still says nothing'(context) {
     const before = start(context)
     const { persist } = before.from('b', pulled(b1, 1, 4, entriesOf(2, b1)))
     const { hardState: written } = persist ?? {}
@@ -105,7 +107,7 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(standingOf(bench, 1)).toMatchObject({ accepted: b1, blank: false, floor })
   },
 
-  'who finds its log whole at the next start has its vote at once where all of it was applied'(
+  'a replica that finds its log whole at the next start has its vote at once where all of it was applied'(
     context,
   ) {
     const before = start(context)
@@ -188,7 +190,7 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(behind.step({ type: 'snapshotFetched', snapshot }).install).toEqual(snapshot)
   },
 
-  'who has to learn entries again asks one member after the other, and takes over nothing'(
+  'a replica that has to learn entries again asks one member after the other, and takes over nothing'(
     context,
   ) {
     const bench = start(context)

@@ -65,7 +65,7 @@ export const repairEdges: Readonly<Record<string, Scenario>> = {
 
   'a repair cuts off no entry of its own ballot'({ tracer }) {
     const before = new Bench(tracer)
-    // b leads, and cannot be answered: what it decides with c is learned of c, and told to nobody.
+    // b leads, and cannot be answered: what it decides with c is learned of c, and sent to no other replica.
     before.from('c', pulled(b1, 0, 1, entriesOf(1, b1)))
     const { hardState: saved } =
       before.from('c', pulled(b1, 1, 3, entriesOf(2, b1, b1))).persist ?? {}
@@ -89,7 +89,7 @@ export const repairEdges: Readonly<Record<string, Scenario>> = {
     expect(persist?.truncateFrom).toBeUndefined()
     expect(persist?.append).toEqual([])
     expect(sendAfterPersist[0]?.message).toMatchObject({ type: 'accepted', index: 3 })
-    // One of a smaller ballot is nobody's word for the end of this one's log.
+    // One of a smaller ballot says nothing about the end of this one's log.
     const other = new Bench(tracer, { recovered, appliedIndex: 1 })
     other.now = 2_000
     other.from('c', accept(c2, [1, b1], entriesOf(2, b1), { syncTo: 2 }))
@@ -125,7 +125,9 @@ export const repairEdges: Readonly<Record<string, Scenario>> = {
     expect(other.from('b', again).send).toEqual([{ to: 'b', message: part(b1, 4) }])
   },
 
-  'who lost what it had acknowledged says where it stands, even while it is repaired'({ tracer }) {
+  'a replica that lost what it had acknowledged says where it stands, even while it is repaired'({
+    tracer,
+  }) {
     const recovered = {
       hardState: hardState(b1, b1, 0),
       lastIndex: 3,

@@ -1,4 +1,4 @@
-// Whom a leader hands over to: a voter that cannot lead would leave the group without a leader for a while.
+// The target of a leadership transfer: a voter that cannot lead would leave the group without a leader for a while.
 import type { NodeId } from '@quorate/core'
 import { expect } from 'vitest'
 import type { PaxosMessage } from '../src/wire/messages.ts'
@@ -32,7 +32,7 @@ function leaderOf(
 }
 
 export const transferEdges: Readonly<Record<string, Scenario>> = {
-  'who prepares for a removed leader claims no transfer, whatever it has accepted since'({
+  'a replica that prepares for a removed leader claims no transfer, whatever it has accepted since'({
     tracer,
   }) {
     const bench = new Bench(tracer)

@@ -39,7 +39,9 @@ export const edges: Readonly<Record<string, Scenario>> = {
   ...repairEdges,
   ...transferEdges,
 
-  'who waits to be replaced does not take over, though its leader asks it to'({ tracer }) {
+  'a replica that waits to be replaced does not take over, though its leader asks it to'({
+    tracer,
+  }) {
     const bench = new Bench(tracer)
     bench.from('b', accept(b1, [0, 0], []))
     bench.persisted()
@@ -70,7 +72,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ lastIndex: 1, commitIndex: 1 })
   },
 
-  'a leader that stood still does not trust its lease, nor that nobody answers'({ tracer }) {
+  'a leader that stood still does not trust its lease, nor that no peer answers'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
     const { epoch } = bench.core.status()
@@ -95,7 +97,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.step({ type: 'tick' }).send[0]?.message.type).toBe('ask')
   },
 
-  'what was asked of donors and came from the leader is asked of nobody any more'({ tracer }) {
+  'what was asked of donors and came from the leader is no longer asked of them'({ tracer }) {
     const bench = new Bench(tracer)
     const all = entriesOf(1, b1, b1, b1, b1, b1, b1, b1, b1, b1, b1)
     const first = bench.from('c', answer(1, 10)).send
@@ -107,7 +109,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     ])
     bench.from('b', accept(b1, [2, b1], all.slice(2), { decided: 10 }))
     expect(bench.core.status()).toMatchObject({ commitIndex: 10 })
-    // Another epoch has begun, of which only donors can tell.
+    // Another configuration has begun, of which only donors can tell.
     bench.now += 1_000
     const { send } = bench.from('c', { ...heartbeat(c2, 1, 12), config: 2 })
     expect(send.map(({ to, message }) => [to, message])).toMatchObject([
@@ -115,7 +117,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     ])
   },
 
-  "old entries that arrive after the ballot they were read for are nobody's"({ tracer }) {
+  'old entries that arrive after the ballot they were read for are dropped'({ tracer }) {
     const bench = new Bench(tracer, { limits: { logWindowBytesMax: 100 } })
     bench.lead()
     const { epoch } = bench.core.status()
@@ -135,7 +137,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(late.send).toHaveLength(0)
   },
 
-  'who joins is told of the members with old entries too'({ tracer }) {
+  'a replica that joins is told of the members with old entries too'({ tracer }) {
     const bench = new Bench(tracer, { limits: { logWindowBytesMax: 100 } })
     bench.lead()
     const { epoch } = bench.core.status()
@@ -312,13 +314,13 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.step({ type: 'read', id: 2, mode: 'lease' }).reads).toHaveLength(0)
   },
 
-  'who shows what a ballot decided has promised that ballot'({ tracer }) {
+  'a replica that shows what a ballot decided has promised that ballot'({ tracer }) {
     const bench = new Bench(tracer)
     bench.from('b', pulled(c2, 0, 1, entriesOf(1, b1)))
     expect(bench.core.status()).toMatchObject({ commitIndex: 1, epoch: c2 })
   },
 
-  'who was removed, and is a voter again, has its own say'({ tracer }) {
+  'a replica that was removed, and is a voter again, has its own say'({ tracer }) {
     const gone = stopSign(2, b1, { voters: ['b', 'c'] }, 2)
     const recovered = {
       hardState: hardState(b1, 0, 2),
@@ -448,7 +450,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(standing.sendAfterPersist[0]?.message).toMatchObject({ accepted: c2, floor: undefined })
   },
 
-  'who lost what it had accepted counts beside a log that shows as much, and not before'({
+  'a replica that lost what it had accepted counts beside a log that shows as much, and not before'({
     tracer,
   }) {
     const bench = new Bench(tracer)
@@ -463,7 +465,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status()).toMatchObject({ role: 'leader', lastIndex: 3 })
   },
 
-  'the log of one that lost what it had accepted is adopted by nobody, however large its ballot'({
+  'the log of one that lost what it had accepted is never adopted, however large its ballot'({
     tracer,
   }) {
     const bench = new Bench(tracer)

@@ -34,7 +34,7 @@ export function outcomeOf(result: ExploreResult, { expected }: Exploration): Out
 
 const pinned = process.env['PAXOS_STATES'] === undefined
 
-/** Nobody sleeps in the little time that there is, so nobody has to look for a sleeper either. */
+/** No group hibernates in so short a time, so no replica has to seek a hibernating leader. */
 const awake = { hibernateAfterMs: 0 }
 
 const base = {
@@ -58,7 +58,7 @@ function led(group: Group): void {
   group.stabilize()
 }
 
-/** a accepted an entry that nobody else has, and c leads a larger ballot with one that only it has. */
+/** a accepted an entry that no other replica has, and c leads a larger ballot with one that only it has. */
 function diverged(group: Group): void {
   led(group)
   group.propose('a', new Uint8Array([1]))

@@ -1,5 +1,5 @@
-// A voter whose disk is replaced by an empty one, in a group of which somebody lags behind: what it had
-// promised and accepted in the configuration that the others are in, nobody can tell it who is not in it.
+// A voter whose disk is replaced by an empty one, in a group of which a member lags behind: what it had
+// promised and accepted in the configuration that the others are in, it can learn only from a member of that configuration.
 import { encodeUtf8 } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { CoreCluster } from '@quorate/sim'

@@ -60,7 +60,7 @@ function tryMangled(
   }
 }
 
-/** The message as it would arrive, unless nobody could write it, or it would be refused as malformed. */
+/** The message as it would arrive, unless it cannot be encoded, or it would be refused as malformed. */
 function readable(message: PaxosMessage): PaxosMessage | undefined {
   let bytes: Uint8Array
   try {

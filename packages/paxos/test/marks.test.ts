@@ -1,5 +1,5 @@
 // Every coverage mark in the sources, shared ones included, is hit by some test: a subtle branch that no
-// test reaches is one that nobody would see break.
+// test reaches could break unnoticed.
 import { readFileSync, readdirSync } from 'node:fs'
 import type { Limits, Tracer } from '@quorate/core'
 import { runTranscript } from '@quorate/sim'

@@ -133,7 +133,9 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'who has applied what a ballot decided promises no smaller one after a crash'(context) {
+  'a replica that has applied what a ballot decided promises no smaller one after a crash'(
+    context,
+  ) {
     // All but b prepare without asking first, which only keeps proposers from duelling.
     const hasty = explorablePaxos(awake, false)
     const mixed: ConsensusFactory<PaxosMessage> = {
@@ -152,7 +154,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     pass(group, ['a', 'b'])
     loseAll(group)
     expect(statusOf(group, 'b')).toMatchObject({ lastIndex: 1, commitIndex: 0 })
-    // e leads a larger ballot with c and d, and its entry y reaches nobody.
+    // e leads a larger ballot with c and d, and its entry y reaches no other replica.
     group.campaign('e')
     pass(group, ['c', 'd', 'e'], quiet)
     expect(statusOf(group, 'e').role).toBe('leader')
@@ -197,7 +199,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
   'a learner that had promised a larger ballot as a voter still receives the log'(context) {
     const group = groupOf(context, ['a', 'b', 'c', 'd', 'e'])
     elect(group, 'a')
-    // a hands over to e, which gets no further than to be promised its ballot by b, and dies.
+    // a transfers leadership to e, which gets no further than to be promised its ballot by b, and dies.
     group.transfer('a', 'e')
     for (const flight of group.matching({ from: 'a', to: 'e' })) group.deliver(flight)
     group.persist('e')
@@ -267,7 +269,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(call)).toBe('UNAVAILABLE')
   },
 
-  'a leader whose group sleeps hands over'(context) {
+  'a leader whose group sleeps transfers leadership'(context) {
     for (const to of ['b', undefined]) {
       const group = groupOf(context, ['a', 'b', 'c'], paxos({ hibernateAfterMs: 500 }))
       elect(group, 'a')
@@ -335,7 +337,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a leader whose group sleeps hands over to a voter that lives'(context) {
+  'a leader whose group sleeps transfers leadership to a voter that lives'(context) {
     const group = groupOf(context, ['a', 'b', 'c'], paxos({ hibernateAfterMs: 500 }))
     elect(group, 'a')
     live(group, 5_000)
@@ -424,7 +426,7 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     }
   },
 
-  'a group that nobody uses outlives that its disks are replaced one after the other'(context) {
+  'an idle group outlives that its disks are replaced one after the other'(context) {
     for (const hibernateAfterMs of [0, 500]) {
       const group = groupOf(context, ['a', 'b', 'c'], paxos({ hibernateAfterMs }))
       elect(group, 'a')

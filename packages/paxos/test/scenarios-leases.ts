@@ -176,7 +176,7 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     live(group, 1_200)
     group.propose('a', encodeUtf8('11'))
     live(group, 200)
-    // b hears nobody, and a leads with c. Then c starts anew, with a damaged disk, and hears only b.
+    // b receives nothing, and a leads with c. Then c starts anew, with a damaged disk, and hears only b.
     group.partition(['a', 'c'], ['b'])
     live(group, 1_000)
     expect(statusOf(group, 'a').role).toBe('leader')
@@ -219,7 +219,7 @@ export const leaseScenarios: Readonly<Record<string, Scenario>> = {
     const call = group.transfer('a', 'c')
     live(group, 1_100, ['a', 'b'])
     expect(group.rejection(call)).toBe('TIMEOUT')
-    // For a moment nobody hears anybody, so that a or b is elected anew.
+    // For a moment no message arrives, so that a or b is elected anew.
     group.partition()
     live(group, 1_500, [])
     group.heal()

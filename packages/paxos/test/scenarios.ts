@@ -107,7 +107,7 @@ const sleeping: Readonly<Record<string, Scenario>> = {
     live(group, 2_000)
     expectAsleep(group)
     expect(group.leader()).toBe('a')
-    // Nobody is told.
+    // No replica is notified.
     group.crash('a')
     expect(group.rejection(group.propose('b', encodeUtf8('y')))).toBe('NOT_LEADER')
     live(group, 5_000)
@@ -126,7 +126,7 @@ const sleeping: Readonly<Record<string, Scenario>> = {
     expect(peers.map(({ active }) => active)).toEqual([true, true])
   },
 
-  'a group does not sleep before everybody knows what is decided'(context) {
+  'a group does not sleep before every member knows what is decided'(context) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     group.partition(['a', 'b'], ['c'])
@@ -275,7 +275,7 @@ const preferring: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('c')
   },
 
-  'whoever misses the leader first leaves one round to a neighbour of higher priority'(context) {
+  'the first to miss the leader leaves one round to a neighbour of higher priority'(context) {
     const group = groupOf(context, abc, { own: { c: { priority: 5 } } })
     group.campaign('a')
     group.stabilize(['a', 'b', 'c'])
@@ -451,7 +451,7 @@ const refilling: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
-  'a refill that nobody can give ends, and the replica goes on with what it has'(context) {
+  'a refill that no peer can give ends, and the replica goes on with what it has'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -475,7 +475,7 @@ const refilling: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(group.refill('c'))).toBe('CONFLICT')
   },
 
-  'the snapshot of a state that is to be replaced is given to nobody'(context) {
+  'the snapshot of a state that is to be replaced is given to no peer'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -523,7 +523,7 @@ const losing: Readonly<Record<string, Scenario>> = {
   },
 }
 
-/** How often a group of members was renewed for somebody. */
+/** How often a group of members was renewed for a replica. */
 function renewals(group: Group): number {
   return group.replica('a').running.status().membership.version - 1
 }
@@ -569,7 +569,7 @@ const relearning: Readonly<Record<string, Scenario>> = {
     expect(renewals(group)).toBe(0)
   },
 
-  'who has lost decided entries is silent while nobody can bring them, and leads afterwards'(
+  'a replica that has lost decided entries is silent while no peer can bring them, and leads afterwards'(
     context,
   ) {
     const lost = { id: 'b', first: 2, last: 51 }

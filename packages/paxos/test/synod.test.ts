@@ -34,7 +34,7 @@ function acceptors(): {
 }
 
 describe('a write-once register', () => {
-  test('holds the first value written, for everybody', () => {
+  test('holds the first value written, for every proposer', () => {
     const { ask } = acceptors()
     const a = new WriteOnceRegister('a', names, ask)
     const b = new WriteOnceRegister('b', names, ask)
@@ -61,7 +61,7 @@ describe('a write-once register', () => {
     expect(new WriteOnceRegister('b', names, ask).write('new')).toEqual({ value: 'lost' })
   })
 
-  test('a proposer that was refused goes past whoever refused it', () => {
+  test('a proposer that was refused goes past the ballot that refused it', () => {
     const { ask } = acceptors()
     const b = new WriteOnceRegister('b', names, ask, 6)
     expect(b.write('v')).toEqual({ value: 'v' })
@@ -166,7 +166,7 @@ function* successors(world: World): Iterable<World> {
   }
 }
 
-test('many proposers over a network that loses: whatever anybody learns is one value', () => {
+test('many proposers over a network that loses: whatever any learner learns is one value', () => {
   for (let seed = 1; seed <= 300; seed++) {
     const random = createRandom(seed)
     const { ask } = acceptors()

@@ -72,7 +72,7 @@ describe('a table of hosts', () => {
     expect(mergeHosts([b], [a]).hosts).toEqual([a, b])
   })
 
-  it('keeps a host gone, whoever tells of it late', () => {
+  it('keeps a host gone, whichever host reports it late', () => {
     const gone = { id: 'b', peer: '', stamp: 9, gone: true }
     const { hosts } = mergeHosts([a, b], [gone])
     expect(mergeHosts(hosts, [b]).hosts).toEqual([a, gone])
@@ -185,7 +185,7 @@ describe('transfers of leaders', () => {
     ['is drained', member('b', [0, 1], [], { state: 'draining' })],
     ['gets nothing further', member('b', [0, 1], [], { state: 'cordoned' })],
     ['holds none of them', member('b', [2], [])],
-  ])('go to nobody who %s', (_, b) => {
+  ])('go to no host that %s', (_, b) => {
     expect(planTransfers(overview([member('a', [0, 1], [0, 1]), b]))).toEqual([])
   })
 

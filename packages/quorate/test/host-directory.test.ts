@@ -1,4 +1,4 @@
-// What hosts know of each other: they exchange it until all agree, whoever was starting or busy when
+// What hosts know of each other: they exchange it until all agree, whichever was starting or busy when
 // a host joined.
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
 // What people and scripts see: exit codes by error, text that cannot forge a line, aligned tables,
-// and progress that keeps quiet where nobody watches.
+// and progress that keeps quiet where there is no terminal.
 import { describe, expect, it } from 'vitest'
 import { QuorateError } from '@quorate/core'
 import { stopInTurn } from '../src/cluster/local-cluster.ts'

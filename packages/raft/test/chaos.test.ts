@@ -44,7 +44,10 @@ const lostOfTwo = {
 describe('every promise holds, and the group works again afterwards', () => {
   test.each<[string, Omit<ChaosOptions, 'seed' | 'steps'>]>([
     ['three voters', {}],
-    ['three voters without polls and shields', { raft: { preVote: false, checkQuorum: false } }],
+    [
+      'three voters without pre-vote and check-quorum',
+      { raft: { preVote: false, checkQuorum: false } },
+    ],
     ['five voters', { members: { voters: ['a', 'b', 'c', 'd', 'e'] } }],
     ['members that change', { changes: true }],
     ['members that change, some of them witnesses', { changes: true, witnesses: true }],
@@ -53,7 +56,7 @@ describe('every promise holds, and the group works again afterwards', () => {
       { members: { voters: ['a', 'b', 'c', 'd', 'e'] }, returning: true },
     ],
     [
-      'a member that comes back without its data, without polls and shields',
+      'a member that comes back without its data, without pre-vote and check-quorum',
       { returning: true, raft: { preVote: false, checkQuorum: false } },
     ],
     [
@@ -61,12 +64,12 @@ describe('every promise holds, and the group works again afterwards', () => {
       { members: { voters: ['a', 'b', 'c', 'd', 'e'] }, wiped: true, commitQuorum: withoutOne },
     ],
     [
-      'a member of three that loses its disk at any moment, without polls and shields',
+      'a member of three that loses its disk at any moment, without pre-vote and check-quorum',
       { wiped: true, raft: { preVote: false, checkQuorum: false }, commitQuorum: withoutOne },
     ],
     ['one of two that loses its disk at any moment', lostOfTwo],
     [
-      'one of two that loses its disk at any moment, without polls and shields',
+      'one of two that loses its disk at any moment, without pre-vote and check-quorum',
       { ...lostOfTwo, raft: { preVote: false, checkQuorum: false } },
     ],
     ['members that change, one of which loses its disk', { changes: true, ...lost }],
@@ -77,7 +80,7 @@ describe('every promise holds, and the group works again afterwards', () => {
     ],
     ['tight limits', { limits: tight }],
     ['a group that sleeps when idle', { raft: { hibernateAfterMs: 300 } }],
-    ['priorities and hand-over', { raft: { priority: 3 } }],
+    ['priorities and leadership transfer', { raft: { priority: 3 } }],
     [
       'five voters of which two commit and four elect',
       {

@@ -124,7 +124,7 @@ class Chaos {
     if (appliedIndex > newest) this.#group.snapshot(id, this.#random.below(3))
   }
 
-  /** Takes `c` out of the group, or, once nobody counts it any more, brings it back without data. */
+  /** Takes `c` out of the group, or, once no replica counts it any more, brings it back without data. */
   #removeOrReturn(): void {
     const group = this.#group
     const leader = group.leader()
@@ -189,7 +189,7 @@ class Chaos {
     const group = this.#group
     group.heal()
     for (const id of group.ids) if (!group.replica(id).up) group.restart(id)
-    // Whoever waits to be refilled lets others lead for ten election timeouts.
+    // A replica that waits to be refilled lets others lead for ten election timeouts.
     this.#live(30_000, () => group.leader() !== undefined)
     const before = group.history.length
     this.#live(30_000, () => {

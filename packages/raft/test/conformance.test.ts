@@ -6,7 +6,7 @@ import { raft } from '../src/index.ts'
 consensusConformance({ name: 'raft', consensus: raft(), test: { describe, it } })
 
 consensusConformance({
-  name: 'raft without polls and shields',
+  name: 'raft without pre-vote and check-quorum',
   consensus: raft({ preVote: false, checkQuorum: false }),
   test: { describe, it },
 })

@@ -1,4 +1,4 @@
-// What is damaged on disk, before, across and after the snapshot: what the replica still vouches for,
+// What is damaged on disk, before, across and after the snapshot: what the replica still counts as acknowledged,
 // and what it writes over.
 import type {
   ConsensusCore,
@@ -136,7 +136,7 @@ test.each<[string, readonly IndexRange[]]>([
   },
 )
 
-test('a follower whose log was damaged gets its entries back though nobody writes', () => {
+test('a follower whose log was damaged gets its entries back though no client writes', () => {
   const consensus = raft({ hibernateAfterMs: 0 })
   let faulty: readonly IndexRange[] = []
   const group: Group = new CoreCluster({
@@ -219,7 +219,7 @@ describe('damage before the snapshot costs nothing', () => {
   )
 })
 
-describe('damage after it, or across its end, is refilled, and what was there is vouched for', () => {
+describe('damage after it, or across its end, is refilled, and what was there counts as acknowledged', () => {
   test.each<[string, readonly IndexRange[], number]>([
     ['after', [{ first: 5, last: 5 }], 4],
     ['right after', [{ first: 4, last: 4 }], 3],
@@ -236,7 +236,7 @@ describe('damage after it, or across its end, is refilled, and what was there is
   ])('%s', (_name, faulty, lastIndex) => {
     const { core, receive, votes, campaigns } = start(3, faulty)
     expect(core.status()).toMatchObject({ lastIndex, commitIndex: 3 })
-    // It held six entries: nobody with fewer is helped, and until it has them again it does not lead.
+    // It held six entries: no candidate with fewer gets its vote, and until it has them again it does not lead.
     expect(votes(5)).toBe(false)
     expect(campaigns()).toBe(false)
     // The term of a last entry that cannot be read may be any: one of the leader's own settles it.

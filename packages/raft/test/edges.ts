@@ -128,7 +128,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(bench.core.status().commitIndex).toBe(1)
   },
 
-  "old entries that arrive after the leadership they were read for are nobody's"({ tracer }) {
+  'old entries that arrive after the leadership they were read for are dropped'({ tracer }) {
     const bench = new Bench(tracer, {}, { logWindowBytesMax: 100 })
     bench.lead()
     const reply = {
@@ -278,7 +278,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     } as const
     expect(bench.from('c', { ...beat, blank: 7 }).reads).toEqual([])
     expect(bench.from('b', { ...beat, blank: 0 }).reads).toEqual([{ id: 1, index: 1 }])
-    // A confirmed round is not enough: whoever it may have voted for could still be elected.
+    // A confirmed round is not enough: a candidate that it may have voted for could still be elected.
     const vouched = (): readonly NodeId[] => {
       bench.now = bench.core.wakeAt
       const { send } = bench.step({ type: 'tick' })

@@ -32,7 +32,7 @@ export function outcomeOf(result: ExploreResult, { expected }: Exploration): Out
 const pinned = process.env['RAFT_STATES'] === undefined
 
 const base = {
-  // Polls and shields only keep elections from happening; here all that can happen shall.
+  // Pre-vote and check-quorum only keep elections from happening; here all that can happen shall.
   consensus: explorableRaft({ preVote: false, checkQuorum: false }),
   members: { voters: ['a', 'b', 'c'] },
   epochMax: 3,
@@ -54,7 +54,7 @@ function led(group: Group): void {
   group.stabilize()
 }
 
-/** a has an entry of term 1 that nobody else has, and c leads term 2 with one that only it has: figure 8, in small. */
+/** a has an entry of term 1 that no other replica has, and c leads term 2 with one that only it has: figure 8, in small. */
 function diverged(group: Group): void {
   led(group)
   group.propose('a', new Uint8Array([1]))
@@ -233,7 +233,7 @@ export const changes: readonly Exploration[] = [
     expected: { states: 100_001, transitions: 262_500, depth: 9, complete: false },
   },
   {
-    name: 'leadership handed over, with a crash',
+    name: 'leadership transferred, with a crash',
     options: {
       ...base,
       ...nothing,

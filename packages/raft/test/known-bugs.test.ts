@@ -16,7 +16,7 @@ import { raft } from '../src/index.ts'
 import type { RaftState } from '../src/state/state.ts'
 import { append, Bench, entriesOf, snapshotAt, voted } from './edge-bench.ts'
 
-test('a refused poll brings the later term along', () => {
+test('a refused pre-vote brings the later term', () => {
   const bench = new Bench(noTracer)
   bench.now = bench.core.wakeAt
   bench.step({ type: 'tick' })
@@ -81,7 +81,7 @@ function membersEntry(index: number, version: number, ...voters: NodeId[]): Entr
   return { index, epoch: 1, kind: 'membership', payload }
 }
 
-test('who is the only voter elects itself at once only where that is committed', () => {
+test('a replica that is the only voter elects itself at once only where that is committed', () => {
   const entries = [...entriesOf(1, 1), membersEntry(2, 2, 'a')]
   expect(raft().create(started(entries, 2)).wakeAt).toBe(0)
   // The others may elect by the membership before.
@@ -258,7 +258,7 @@ test('a follower that does not know all that is committed does not sleep', () =>
   expect(bench.core.wakeAt).toBe(Number.POSITIVE_INFINITY)
 })
 
-test('who is no voter is not counted, nor kept', () => {
+test('a replica that is no voter is not counted, nor kept', () => {
   const bench = new Bench(noTracer, { preVote: false })
   bench.now = bench.core.wakeAt
   bench.step({ type: 'tick' })
@@ -282,7 +282,7 @@ test('a message of the last term there is leaves room to campaign in', () => {
   const last = 2 ** 53 - 1
   bench.from('b', { type: 'heartbeat', ...beat, term: last })
   expect(bench.core.status().epoch).toBe(0)
-  // However far somebody has driven the terms, those after are taken.
+  // However far a peer has driven the terms, those after are taken.
   const far = 2 ** 53 - 2 ** 32
   bench.from('b', { type: 'heartbeat', ...beat, term: far })
   bench.from('b', { type: 'heartbeat', ...beat, term: far + 1 })

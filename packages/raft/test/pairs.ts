@@ -259,7 +259,9 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'z')
   },
 
-  'who was removed from a group of two is not elected where that cannot be read any more'(context) {
+  'a replica that was removed from a group of two is not elected where that cannot be read any more'(
+    context,
+  ) {
     // Each candidacy of a is written down at b.
     const { group, rot } = damaged(context, { preVote: false })
     const removed = group.changeMembership('b', { voters: ['b'] })

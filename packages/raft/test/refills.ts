@@ -34,7 +34,7 @@ export function liveWithout(group: Group, ms: number): void {
 }
 
 export const refills: Readonly<Record<string, Scenario>> = {
-  'a leader does not hand over to a preferred voter that is being refilled'(context) {
+  'a leader does not transfer leadership to a preferred voter that is being refilled'(context) {
     const own = { b: { priority: 2 } }
     const group = groupOf(context, abc, {}, { own })
     elect(group, 'a')
@@ -305,7 +305,7 @@ export const refills: Readonly<Record<string, Scenario>> = {
     const offer = { type: 'snapshotOffer', term: 1, id: 9, others: [] } as const
     // One that stands where its own state does would say nothing new.
     expect(bench.from('b', { ...offer, snapshot: snapshotAt(1, 1) }).fetchSnapshot).toBeUndefined()
-    // One that contradicts what is committed here is nobody's.
+    // One that contradicts what is committed here is dropped.
     expect(bench.from('b', { ...offer, snapshot: snapshotAt(2, 0) }).fetchSnapshot).toBeUndefined()
     const wish = bench.from('b', { ...offer, snapshot: snapshotAt(3, 1) })
     expect(wish.fetchSnapshot?.snapshot.index).toBe(3)

@@ -36,7 +36,7 @@ function settle(group: Group, held: (message: RaftMessage, from: NodeId) => bool
   }
 }
 
-/** c loses its disk and catches up; returns the heartbeat that vouches for it, which is still under way. */
+/** c loses its disk and catches up; returns the heartbeat that readmits it, which is still under way. */
 function vouchedSoon(group: Group): ReturnType<Group['matching']>[number] {
   forget(group, 'c')
   const vouches = (message: RaftMessage): boolean =>
@@ -47,7 +47,7 @@ function vouchedSoon(group: Group): ReturnType<Group['matching']>[number] {
     const [found] = group.matching({ where: vouches })
     if (found !== undefined) return found
   }
-  throw new Error('c is not vouched for')
+  throw new Error('c is not readmitted')
 }
 
 /** A host ends and comes back on an empty disk. Its peers notice both; it does not ask for them itself. */
@@ -61,7 +61,7 @@ function replaceDisk(group: Group, id: NodeId): void {
 }
 
 export const returning: Readonly<Record<string, Scenario>> = {
-  'a group that nobody uses outlives that its disks are replaced one after the other'(context) {
+  'an idle group outlives that its disks are replaced one after the other'(context) {
     for (const hibernateAfterMs of [0, 500]) {
       const group = groupOf(context, abc, { hibernateAfterMs })
       elect(group, 'a')
@@ -148,7 +148,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     elect(group, 'a')
     put(group, 'a', 'x')
     forget(group, 'c')
-    // Once the leader knows of it, there is an entry that it can be vouched for with at once.
+    // Once the leader knows of it, there is an entry that it can be readmitted with at once.
     group.wake('a')
     settle(group, () => false)
     put(group, 'a', 'y')
@@ -313,7 +313,9 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(group.replica('a').appliedIndex)
   },
 
-  'a vote from before a disk was lost elects nobody who lacks what was committed since'(context) {
+  'a vote from before a disk was lost elects no candidate that lacks what was committed since'(
+    context,
+  ) {
     const group = groupOf(context, five, { preVote: false, checkQuorum: false })
     elect(group, 'a')
     // c campaigns. b votes for it, which c is still to hear; its request to d takes its time.
@@ -324,7 +326,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     for (const flight of group.matching({ from: 'c' })) {
       if (flight !== toB && flight !== toD) group.drop(flight)
     }
-    if (toB === undefined || toD === undefined) throw new Error('c asks nobody')
+    if (toB === undefined || toD === undefined) throw new Error('c asks for no vote')
     group.deliver(toB)
     group.persist('b')
     const [vote] = group.matching({ from: 'b', to: 'c' })
@@ -351,7 +353,9 @@ export const returning: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'y')
   },
 
-  'who was vouched for does not vote in the term in which it may have voted before'({ tracer }) {
+  'a replica that was readmitted does not vote in the term in which it may have voted before'({
+    tracer,
+  }) {
     const membership: Membership = membershipOf({ voters: ['a', 'b', 'c', 'd', 'e'] }, 2)
     const core = raft({ preVote: true, checkQuorum: false }).create({
       id: 'a',
@@ -401,7 +405,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(memory).not.toBe(0)
     receive('b', { type: 'heartbeat', term: 3, ...beat, round: 2, vouch: memory }, 0)
     core.step({ type: 'persisted', seq: 2 }, 0)
-    // It loses its leader, polls in vain, and is asked for the term that it is still in.
+    // It loses its leader, asks for pre-votes in vain, and is asked for the term that it is still in.
     core.step({ type: 'tick' }, core.wakeAt)
     expect(core.status()).toMatchObject({ role: 'candidate', epoch: 3, leader: undefined })
     const asked = receive('c', { ...vote, term: 3 }, core.wakeAt)
@@ -410,10 +414,12 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(next.sendAfterPersist[0]?.message).toMatchObject({ granted: true })
   },
 
-  'who has nothing and was fed by a leader of before does not take it for committed'(context) {
+  'a replica that has nothing and was fed by a leader of before does not take it for committed'(
+    context,
+  ) {
     const group = groupOf(context, five, { preVote: false, checkQuorum: false })
     elect(group, 'a')
-    // a does not hear that b leads, and goes on with entries that nobody else will ever have.
+    // a does not hear that b leads, and goes on with entries that no other replica will ever have.
     group.partition(['a'], ['b', 'c', 'd', 'e'])
     group.propose('a', encodeUtf8('1'), encodeUtf8('2'), encodeUtf8('3'))
     group.persist('a')
@@ -433,7 +439,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.replica('c').appliedIndex).toBe(group.replica('b').appliedIndex)
   },
 
-  'who loses its disk twice is not vouched for as who it was in between'(context) {
+  'a replica that loses its disk twice is not readmitted as its incarnation in between'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -462,7 +468,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     put(group, group.leader() as NodeId, 'c counts again')
   },
 
-  'who loses its disk twice counts again, under the same leader'(context) {
+  'a replica that loses its disk twice counts again, under the same leader'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -473,7 +479,7 @@ export const returning: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'y')
   },
 
-  'what was acknowledged before it was vouched for commits as soon as that counts'(context) {
+  'what was acknowledged before it was readmitted commits as soon as that counts'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')

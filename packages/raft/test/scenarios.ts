@@ -150,7 +150,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('a')
   },
 
-  'a leader hands over to a voter that reaches more members'(context) {
+  'a leader transfers leadership to a voter that reaches more members'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     group.cut('a', 'c')
@@ -177,7 +177,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('b')
   },
 
-  'the one member that reaches a quorum comes to lead when nobody else does'(context) {
+  'the one member that reaches a quorum comes to lead when no other does'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'c', 'd', 'e'] })
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -228,7 +228,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     put(group, 'b', 'z')
   },
 
-  'a group does not sleep before everybody knows what is committed'(context) {
+  'a group does not sleep before every member knows what is committed'(context) {
     const group = groupOf(context, abc, { hibernateAfterMs: 500 })
     elect(group, 'a')
     group.partition(['a', 'b'], ['c'])
@@ -279,7 +279,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(stale).state).toBe('done')
   },
 
-  'a read that nobody confirms is given up'(context) {
+  'a read that no quorum confirms is given up'(context) {
     const group = groupOf(context, abc, { checkQuorum: false, readTimeoutMs: 2_000 })
     elect(group, 'a')
     group.partition(['a'], ['b'], ['c'])
@@ -307,7 +307,7 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(again).state).toBe('done')
   },
 
-  'a replica that lost its disk counts for nothing until a leader vouches for it'(context) {
+  'a replica that lost its disk counts for nothing until a leader readmits it'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')
     put(group, 'a', 'x')

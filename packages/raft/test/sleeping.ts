@@ -1,4 +1,4 @@
-// Groups that sleep: who cannot campaign finds its leader anyway, and thousands of groups that start,
+// Hibernating groups: a replica that cannot campaign finds its leader anyway, and thousands of groups that start,
 // sleep or lose their leader at the same moment do not act at the same moment.
 import type { MembershipTarget, NodeId } from '@quorate/core'
 import { expect } from 'vitest'
@@ -13,7 +13,7 @@ function asleep(group: Group, ids: readonly NodeId[] = group.ids): boolean {
   return ids.every((id) => group.replica(id).running.wakeAt === Number.POSITIVE_INFINITY)
 }
 
-/** Who cannot campaign starts again in a group that sleeps, having missed nothing or everything. */
+/** A replica that cannot campaign starts again in a group that sleeps, having missed nothing or everything. */
 function restarted(
   context: ScenarioContext,
   members: MembershipTarget,
@@ -104,7 +104,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     put(group, 'a', 'x')
     live(group, 3_000)
     expect(asleep(group)).toBe(true)
-    // Nobody is told.
+    // No replica is notified.
     group.crash('a')
     group.crash('l')
     group.restart('l')
@@ -127,7 +127,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     live(group, 3_000)
     expect(asleep(group)).toBe(true)
     expect(group.leader()).toBe('a')
-    // Nobody is told.
+    // No replica is notified.
     group.crash('a')
     expect(group.rejection(group.propose('b', new Uint8Array(1)))).toBe('NOT_LEADER')
     live(group, 4_000)
@@ -146,7 +146,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(peers.map(({ active }) => active)).toEqual([true, true])
   },
 
-  'a leader whose group sleeps hands over'(context) {
+  'a leader whose group sleeps transfers leadership'(context) {
     for (const to of ['b', undefined]) {
       const group = groupOf(context, abc, sleepy)
       elect(group, 'a')
@@ -185,7 +185,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch: 1 })
   },
 
-  'a leader whose group sleeps hands over to a voter that lives'(context) {
+  'a leader whose group sleeps transfers leadership to a voter that lives'(context) {
     const group = groupOf(context, abc, sleepy)
     elect(group, 'a')
     put(group, 'a', 'x')
@@ -226,7 +226,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(call)).toBe('OUTCOME_UNKNOWN')
   },
 
-  'a replica that joins and knows nobody stays silent, and is found'(context) {
+  'a replica that joins and knows no member stays silent, and is found'(context) {
     const group = groupOf(context, abc, sleepy)
     group.join('d')
     elect(group, 'a')
@@ -241,7 +241,7 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(asleep(group)).toBe(true)
   },
 
-  'a leader whose every tick is late steps down once it hears nobody'(context) {
+  'a leader whose every tick is late steps down once no peer answers'(context) {
     for (const lateMs of [150, 450, 5_000]) {
       for (const everySecond of [false, true]) {
         const group = groupOf(context, abc)

@@ -37,7 +37,7 @@ describe('a load tracker', () => {
     expect(tracker.total).toBe(0)
   })
 
-  it('follows the placement while nobody is at the bound', () => {
+  it('follows the placement while no member is at the bound', () => {
     const ring = hashRing({ members: ['a', 'b', 'c'] })
     const tracker = loadTracker(ring, { epsilon: 1 })
     expect(tracker.acquire('key')!.id).toBe(ring.locate('key'))

@@ -1,4 +1,4 @@
-// Every algorithm and every table against the suites that anybody's would have to pass.
+// Every algorithm and every table against the suites that any partitioner has to pass.
 import { describe, it } from 'vitest'
 import { partitionerConformance, placementConformance } from '@quorate/conformance/partitioner'
 import type { PartitionerSubject, PlacementSubject } from '@quorate/conformance/partitioner'

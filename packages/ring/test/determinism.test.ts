@@ -42,7 +42,7 @@ describe('answers', () => {
     }
   })
 
-  // RING_VECTORS=write writes the file anew; a change of it is a change of everybody's data.
+  // RING_VECTORS=write writes the file anew; a change of it is a change of all users' data.
   it('are those of vectors.json', () => {
     const file = join(here, '..', 'vectors.json')
     const text = `${JSON.stringify(vectors(given), null, 1)}\n`

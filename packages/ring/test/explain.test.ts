@@ -48,7 +48,7 @@ describe('an explanation', () => {
     expect(hash).toBe(table.explain('user').hash)
   })
 
-  it('has nobody to name without members', () => {
+  it('has no owner to name without members', () => {
     for (const placement of [
       hashRing({ members: [] }),
       shardTable({ members: [], shards: 4 }),

@@ -63,7 +63,7 @@ describe('read barriers', () => {
       await clock.advance(50)
       await Promise.all([late, given])
       expect([barriers.size, barriers.rounds, clock.timers]).toEqual([0, 0, 0])
-      // What comes for it later finds nobody, and harms nobody.
+      // What comes for it later finds no caller, and does no harm.
       barriers.ready(1, 1_000)
       apply(2_000)
       expect(barriers.rejectRound(1, new QuorateError('NO_QUORUM', 'none'))).toBe(false)

@@ -1,4 +1,4 @@
-// Leaving: leadership is handed over, what is pending ends, and everything is closed in bounded
+// Leaving: leadership is transferred, what is pending ends, and everything is closed in bounded
 // time, whatever disk, state machine and peers do.
 import { describe, expect, it } from 'vitest'
 import type { HostStorage, LogStorage } from '@quorate/core'
@@ -70,7 +70,7 @@ describe('a host that leaves', () => {
     await clock.settle()
     const drained = a.host.drain()
     await clock.advance(500)
-    // A core that knows would hand over by itself.
+    // A core that knows would transfer leadership by itself.
     a.replica.receive('b', 'anything')
     expect([transfers(), avoids]).toEqual([[], []])
     await expect(a.replica.propose(encodeUtf8('y'))).rejects.toMatchObject({
@@ -86,7 +86,7 @@ describe('a host that leaves', () => {
     expect(a.host.health()).toMatchObject({ status: 'degraded', reasons: [{ code: 'DRAINING' }] })
   })
 
-  it('does not hand over to one that leaves too', async () => {
+  it('does not transfer leadership to one that leaves too', async () => {
     const { clock, a, b, transfers } = await pair()
     const closed = Promise.all([a.host.close(), b.host.close()])
     await clock.settle()
@@ -142,7 +142,7 @@ describe('a host that leaves', () => {
     expect(first.clock.timers + second.clock.timers).toBe(0)
   })
 
-  it('hands over where only a replica is closed, too', async () => {
+  it('transfers leadership where only a replica is closed, too', async () => {
     const { clock, a, transfers } = await pair()
     const closing = a.replica.close()
     await expect(a.replica.propose(encodeUtf8('x'))).rejects.toMatchObject({ code: 'CLOSED' })

@@ -323,7 +323,7 @@ describe('reads', () => {
     expect(decodeUtf8(await answer)).toBe('x')
   })
 
-  it('that nobody confirms time out, can be aborted, and leave no timer', async () => {
+  it('that no quorum confirms time out, can be aborted, and leave no timer', async () => {
     const { clock, replica } = await setUp()
     const abort = new AbortController()
     const checks = [
@@ -422,7 +422,7 @@ describe('the state machine', () => {
     expect(await replica.takeSnapshot()).toBe(6)
   })
 
-  it('counts once the log names it, and whoever asked for it waits so long', async () => {
+  it('counts once the log names it, and its caller waits so long', async () => {
     const { clock, storage, replica, core } = await setUp()
     commitAtOnce(core)
     const write = replica.propose(encodeUtf8('1'))
@@ -441,7 +441,7 @@ describe('the state machine', () => {
     expect(taken).toBe(1)
   })
 
-  it('is given up with the replica, or by whoever asked for it', async () => {
+  it('is given up with the replica, or by its caller', async () => {
     const { clock, storage, replica, core } = await setUp()
     commitAtOnce(core)
     const write = replica.propose(encodeUtf8('1'))

@@ -1,4 +1,4 @@
-// Nobody waits for a neighbour: what one group does in one turn is bounded, and a slow disk, a slow
+// No group waits for another: what one group does in one turn is bounded, and a slow disk, a slow
 // state machine or a peer that does not read end in refused proposals and not in memory.
 import { describe, expect, it } from 'vitest'
 import type { Effects, Entry } from '@quorate/core'

@@ -1,4 +1,4 @@
-// Proposals that are made where nobody leads: what becomes of them, and what is said of them.
+// Proposals that are made at a replica that does not lead: what becomes of them, and what is said of them.
 import { describe, expect, it } from 'vitest'
 import { createRandom, decodeUtf8, encodeUtf8, isQuorateError, QuorateError } from '@quorate/core'
 import { Arrivals } from '../src/arrivals.ts'

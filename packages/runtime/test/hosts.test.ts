@@ -222,7 +222,7 @@ describe('snapshots', () => {
     expect(bulk).toBeLessThanOrEqual(Math.ceil(bytes.length / 10) + 2)
   })
 
-  it('that nobody has are given up, with what arrived kept for later', async () => {
+  it('that no peer has are given up, with what arrived kept for later', async () => {
     const { clock, wires, get, begin, ends } = await fetching(['b'])
     get('b').storage.snapshots.set('snap', { meta, bytes })
     let bulk = 0

@@ -107,7 +107,7 @@ describe('a peer that calls', () => {
     await ask('b', 0)
     await ask('c', 0)
     expect(open.size).toBe(2)
-    // Who goes on asking keeps its reader, however long it takes.
+    // A peer that goes on asking keeps its reader, however long it takes.
     for (let at = 1; at < 6; at++) {
       await clock.advance(10_000)
       expect(await ask('c', at * 100)).toHaveLength(100)

@@ -24,7 +24,7 @@ async function refusedForSpace(member: ScriptedMember): Promise<void> {
 }
 
 describe('a leader on a disk that is nearly full', () => {
-  it('hands over to a member with room, again and again while that fails', async () => {
+  it('transfers leadership to a member with room, again and again while that fails', async () => {
     const { clock, get } = await scriptedGroup('a', 'b', 'c')
     const a = get('a')
     refuseTransfers(a)
@@ -133,7 +133,7 @@ describe('a follower on a disk that is nearly full', () => {
 })
 
 describe('a leader on a full disk', () => {
-  it('hands over to a member whose disk is not, again while that fails', async () => {
+  it('transfers leadership to a member whose disk is not, again while that fails', async () => {
     const { clock, get } = await scriptedGroup('a', 'b')
     const a = get('a')
     refuseTransfers(a)
@@ -189,7 +189,7 @@ describe('a transfer that is asked for', () => {
 })
 
 describe('a host that leaves', () => {
-  it('hands over to a member with room before one without, and to one without before none', async () => {
+  it('transfers leadership to a member with room before one without, and to one without before none', async () => {
     for (const [cramped, expected] of [
       [['b'], 'c'],
       [['b', 'c'], 'b'],

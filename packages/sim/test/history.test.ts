@@ -96,7 +96,7 @@ describe('the past of a group', () => {
     }
   })
 
-  it('is kept by those that committed it, and by nobody who had not heard of that', () => {
+  it('is kept by those that committed it, and by no replica that did not know of that', () => {
     const history = past(command(1, 1))
     // A leader of epoch 4 has an entry of epoch 2 committed, by others than this replica, which a
     // message of epoch 3's leader reaches late.

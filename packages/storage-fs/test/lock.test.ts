@@ -157,7 +157,7 @@ describe('the socket in the directory', () => {
   const sockets = (): readonly string[] =>
     readdirSync(directory).filter((name) => lstatSync(join(directory, name)).isSocket())
 
-  it('is one at a time, whoever comes at once', async () => {
+  it('is one at a time, however many come at once', async () => {
     for (let round = 0; round < 40; round++) {
       const all = await Promise.all(Array.from({ length: 6 }, () => lockWithSocket(directory)))
       const owners = all.filter((unlock) => unlock !== undefined)

@@ -1,5 +1,5 @@
 // Entries that the disk has lost, where peers are to replace them: told at the start, told again when
-// the last one is replaced, and no damage to anybody after that.
+// the last one is replaced, and no damage to any group after that.
 import { createRandom } from '@quorate/core'
 import type { Entry } from '@quorate/core'
 import { expect, it } from 'vitest'
@@ -76,7 +76,7 @@ it('tells what is lost at the start, and when the last of it has been replaced',
   expect(watch.last('quorate_storage_faulty_entries')).toBe(0)
   expect(storage.faults).toEqual([])
   await storage.close()
-  // The bytes are still there, and nobody needs them: a start does not mind.
+  // The bytes are still there, and are not needed: a start does not mind.
   expect(kinds(fs)).toEqual(['replaced', 'replaced'])
   const again = await opened(fs, { onDamage: 'halt' })
   expect(again.watch.lines).toEqual([])

@@ -134,11 +134,11 @@ function lies(report: SalvageReport, seen: ReadonlyMap<GroupId, Written>): strin
     const is = seen.get(id)
     if (is === undefined) found.push(`group ${id} was reported and is not there`)
     else if (was !== undefined) found.push(...differences(id, was, is, uncertain))
-    else if (!uncertain) found.push(`group ${id} is back, and nobody said so`)
+    else if (!uncertain) found.push(`group ${id} is back, and that was not reported`)
   }
   for (const id of truth.keys()) {
     const isTold = report.groups.some((group) => group.id === id) || report.namelessGroups > 0
-    if (!isTold) found.push(`group ${id} is gone, and nobody said so`)
+    if (!isTold) found.push(`group ${id} is gone, and that was not reported`)
   }
   return found
 }

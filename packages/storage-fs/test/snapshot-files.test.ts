@@ -1,5 +1,5 @@
 // The files of snapshots: on a full disk the reserve is there for all of one, no attempt leaves a file open,
-// and what nobody will ever go on with, or look at, does not stay for good.
+// and what will never be resumed or read does not stay for good.
 import type { LogStorage } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'

@@ -250,7 +250,7 @@ describe('a write that finds no room within a segment', () => {
     const writes = [2, 3, 4].map((seq) => codeOf(log.write({ seq, append: [entry(seq)] })))
     await settled()
     heal()
-    // Nobody is told before the log says that it ends before them.
+    // No caller is answered before the log says that it ends before them.
     expect(await Promise.race([...writes, Promise.resolve('waits')])).toBe('waits')
     await storage.close()
     expect(await Promise.all(writes)).toEqual([

@@ -40,7 +40,7 @@ export interface MemoryStorageOptions {
     | undefined
 }
 
-/** Storage in memory. */
+/** What `memoryStorage` returns: a storage, with access to its disk. */
 export interface MemoryStorage extends HostStorage {
   /** What it keeps its data on. */
   readonly disk: MemoryDisk

@@ -143,8 +143,8 @@ test('hosts that answer each other at once leave room for the rest of the progra
   })
   await b.start(context('b'), { onFrame: (from, frame) => void b.send(from, frame), onPeer() {} })
   a.send('b', bytes('ball'))
-  // Timers run while the ball flies, and the ball flies while timers run.
   let timers = 0
+  // Timers run while the ball flies, and the ball flies while timers run.
   for (; returns < 2_000; timers++) await new Promise<void>((resolve) => setTimeout(resolve, 0))
   expect(timers).toBeGreaterThan(0)
   await a.close()
@@ -260,7 +260,7 @@ test('frames without a byte fill a queue too', async () => {
   await Promise.all([a.close(), b.close(), listener.close()])
 })
 
-test('clients: nobody there, an abort, a taken address, and a listener that closes', async () => {
+test('clients: no listener, an abort, a taken address, and a listener that closes', async () => {
   const network = memoryNetwork()
   const dialer = network.dialer()
   const nobody = await dialer.dial('kv', new Caller()).catch((e: unknown) => e)

@@ -114,7 +114,7 @@ export async function authority(name: string): Promise<Authority> {
   }
 }
 
-/** A certificate that vouches for itself. */
+/** A self-signed certificate. */
 export async function selfSigned(claims: Claims): Promise<Credentials> {
   const pair = await keys()
   const issued = await x509.X509CertificateGenerator.createSelfSigned({

@@ -107,7 +107,7 @@ const limits = resolveLimits({
   sendQueueBytesMax: 2_000_000,
 })
 
-test('a peer that does not read costs its own queue, is given up, and slows nobody', async () => {
+test('a peer that does not read costs its own queue, is given up, and slows no other', async () => {
   const clock = new ManualClock()
   const a = await host('a', { peers: { b: '', c: '' } }, { clock, limits })
   const b = await peer(a, 'b')

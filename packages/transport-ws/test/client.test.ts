@@ -142,7 +142,7 @@ describe.each(dialers)('%s', (_name, dialer) => {
     expect(client.lines).toEqual(['welcome', 'closed: enough'])
   })
 
-  test('nobody there, an abort, a bad address', async () => {
+  test('no listener, an abort, a bad address', async () => {
     const code = async (promise: Promise<unknown>): Promise<unknown> => {
       const error = await promise.catch((cause: unknown) => cause)
       return isQuorateError(error) ? error.code : error

@@ -64,7 +64,7 @@ export function fuzzer(seed: number): Fuzzer {
   const damages: ((message: Uint8Array) => Uint8Array)[] = [
     (message) => message.subarray(0, random.below(message.length + 1)),
     (message) => flip(message, random.below(message.length * 8 || 1)),
-    // A byte of structure becomes a number that nobody should believe.
+    // A byte of structure becomes a number that no decoder should believe.
     (message) => splice(message, random.below(message.length + 1), 1, varint(pick(EXTREMES))),
     (message) => splice(message, random.below(message.length + 1), 0, varint(pick(EXTREMES))),
     // The same number in more bytes than it needs.

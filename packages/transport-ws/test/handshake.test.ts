@@ -129,7 +129,7 @@ describe('with a secret,', () => {
           return changed
         })
         const made = outcome.dialer?.peer !== undefined && outcome.acceptor?.peer !== undefined
-        if (made) throw new Error(`bit ${at} of message ${number}: nobody noticed`)
+        if (made) throw new Error(`bit ${at} of message ${number}: not noticed`)
         tried++
       }
     }
@@ -138,11 +138,11 @@ describe('with a secret,', () => {
 
   test('recorded messages are worth nothing on another connection', () => {
     const { sent } = run(...pair(...both))
-    // Whoever plays the dialer's messages again meets another nonce of the acceptor.
+    // A peer that replays the dialer's messages meets another nonce of the acceptor.
     const acceptor = side('b', both[1])
     expect(acceptor.receive(sent[0]!).send).toHaveLength(1)
     expect(acceptor.receive(sent[2]!).refusal?.code).toBe('UNAUTHORIZED')
-    // Whoever plays the acceptor's messages again meets another nonce of the dialer.
+    // A peer that replays the acceptor's messages meets another nonce of the dialer.
     const dialer = side('a', { ...both[0], expects: 'b' })
     dialer.start()
     expect(dialer.receive(sent[1]!).refusal?.code).toBe('UNAUTHORIZED')

@@ -1,5 +1,5 @@
 // What strangers may do to a port: too many, too slow, too much, from the wrong page, or not in
-// WebSocket at all. Each is cut off, and everybody else goes on.
+// WebSocket at all. Each is cut off, and all other connections go on.
 import { mkdtemp, rm } from 'node:fs/promises'
 import type { AddressInfo, Socket } from 'node:net'
 import { createServer, type Server } from 'node:http'
@@ -155,7 +155,7 @@ describe('too slow:', () => {
     await stillServes(port)
   })
 
-  describe('who is back from the same port before the end of the socket before was told', () => {
+  describe('a client that is back from the same port before the end of its last socket was reported', () => {
     const back = async (): Promise<RawSocket> => {
       const port = await listen()
       const { timers } = clock
@@ -253,7 +253,7 @@ describe('too slow:', () => {
     expect(callers[0]!.lines).toHaveLength(1)
   })
 
-  test('who closes is told at once, also where the other side never answers', async () => {
+  test('the side that closes is notified at once, also where the other side never answers', async () => {
     const port = await listen()
     await upgraded(port)
     callers[0]!.connection!.close('enough')

@@ -1,4 +1,4 @@
-// The commands of whoever runs a cluster: hosts, moves, leaders and plans, on real processes, with
+// The commands of an operator: hosts, moves, leaders and plans, on real processes, with
 // what each answers and with which exit code.
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { CommandResult, ProcessCluster } from './processes.ts'

@@ -37,7 +37,7 @@ test.each(algorithms)('%s: a restarted follower answers by itself again', (_, co
 })
 
 test.each(algorithms)(
-  '%s: a new leader vouches for nothing that it does not know',
+  '%s: a new leader reports no freshness that it cannot prove',
   (_, consensus) => {
     const group = new CoreCluster({ consensus: consensus as never, members })
     /** Delivers what these replicas send each other, and completes writes of `disks`. */

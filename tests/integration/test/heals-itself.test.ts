@@ -38,7 +38,7 @@ function traffic(client: KvClient): Traffic {
     }
   }
   const writers = Promise.all(Array.from({ length: WRITERS }, (_, writer) => write(writer)))
-  // Whoever stops them is told.
+  // `stop` reports the error.
   writers.catch(() => {})
   return {
     async stop() {

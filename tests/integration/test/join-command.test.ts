@@ -1,5 +1,5 @@
 // A host that comes into a running cluster by the command: it takes its share, is known to all after
-// every process was killed, and its name is nobody else's.
+// every process was killed, and no other host can take its name.
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
@@ -96,7 +96,7 @@ describe('a host that cannot join', () => {
     expect((await statusOf(cluster)).hosts).toHaveLength(2)
   })
 
-  it('finds nobody', async () => {
+  it('finds no host', async () => {
     const [port] = await freePorts(1)
     expect(await joining('--id', 'x', '--join', `ws://127.0.0.1:${port}/client`)).toMatchObject({
       code: 6,

@@ -216,7 +216,7 @@ export const keptSeeds: readonly KeptSeed[] = [
   {
     algorithm: 'raft',
     seed: 150_736_340,
-    found: 'a learner that asked a minute long for a snapshot which nobody had any more',
+    found: 'a learner that asked a minute long for a snapshot which no peer had any more',
   },
   {
     algorithm: 'raft',

@@ -53,7 +53,7 @@ const fail: Readonly<Record<Pattern, (group: CoreCluster<unknown>) => void>> = {
   },
 }
 
-/** Nobody hears anybody but through one. */
+/** All hosts reach one, and no other. */
 function star(group: CoreCluster<unknown>, center: NodeId): void {
   for (const one of group.ids) {
     for (const two of group.ids) {
@@ -82,7 +82,7 @@ function live(group: CoreCluster<unknown>, ms: number): void {
   }
 }
 
-/** Proposes again and again at whoever leads, as clients would, until one is committed. */
+/** Proposes again and again at the current leader, as clients would, until one is committed. */
 function watch(group: CoreCluster<unknown>): Outage {
   const before = encodeUtf8('after')
   const start = group.now

@@ -54,7 +54,7 @@ eachComposition((name, parts) => {
           running.delete(id)
           await Promise.allSettled([server.close(), host.close({ signal: AbortSignal.abort() })])
           await kv.close().catch(() => {})
-          // Whoever comes next finds the disk free.
+          // The next test finds the disk free.
           await disk.close().catch(() => {})
         },
         async close() {

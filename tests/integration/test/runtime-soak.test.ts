@@ -55,7 +55,7 @@ function leaderOf(replicas: readonly Replica[]): Promise<Replica> {
   })
 }
 
-/** Proposes at whoever leads: elections on a busy machine may come at any time. */
+/** Proposes at the current leader: elections on a busy machine may come at any time. */
 async function propose(
   members: readonly { readonly replica: Replica; readonly machine: ReturnType<typeof list> }[],
   value: number,

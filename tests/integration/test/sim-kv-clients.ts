@@ -79,7 +79,7 @@ export class SimKvClients {
     while (this.#count < count) this.#begin()
   }
 
-  /** Nobody begins anything for so long. */
+  /** No client begins a call for so long. */
   rest(forMs: number): void {
     this.#restUntilMs = Math.max(this.#restUntilMs, this.#store.cluster.nowMs + forMs)
   }
@@ -89,7 +89,7 @@ export class SimKvClients {
     for (const giveUp of this.#open) giveUp()
   }
 
-  /** A client that takes no part, for whoever drives the run. */
+  /** A client that takes no part, for the driver of the run. */
   async connect(name: string): Promise<KvClient> {
     return dial(this.#store.cluster.client(name), this.#store.hosts)
   }

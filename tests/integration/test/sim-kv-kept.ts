@@ -39,7 +39,7 @@ export const keptSchedules: readonly KeptSchedule[] = [
     algorithm: 'raft',
     seed: 780,
     sleeps: true,
-    found: 'a client is led back by maps to a leader that is gone, and asks nobody else',
+    found: 'a client is led back by maps to a leader that is gone, and asks no other host',
   },
   {
     algorithm: 'paxos',
@@ -65,7 +65,7 @@ export const keptSchedules: readonly KeptSchedule[] = [
     algorithm: 'paxos',
     seed: 780,
     sleeps: true,
-    found: 'a client is led back by maps to a leader that is gone, and asks nobody else',
+    found: 'a client is led back by maps to a leader that is gone, and asks no other host',
   },
   {
     algorithm: 'raft',

@@ -1,4 +1,4 @@
-// No two clients have one lock, tokens grow, and whoever waits is served: schedules that their seed
+// No two clients have one lock, tokens grow, and every waiting client is served: schedules that their seed
 // decides, over both algorithms. SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more, or other ones.
 import { expect, it } from 'vitest'
 import { runLocks } from './sim-kv-locks.ts'

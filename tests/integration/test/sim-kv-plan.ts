@@ -30,7 +30,7 @@ export interface Lull {
   readonly forMs: number
 }
 
-/** When nobody asks for anything, and after how long groups then fall asleep. */
+/** When no client asks for anything, and after how long groups then fall asleep. */
 export interface Sleep {
   /** 0: never. */
   readonly hibernateAfterMs: number
@@ -41,7 +41,7 @@ export interface Sleep {
 export interface DrawOptions {
   /** How long things go wrong. Default 4,000. */
   readonly durationMs?: number | undefined
-  /** Whether groups may fall asleep; otherwise all is the same but that nobody does. Default `true`. */
+  /** Whether groups may fall asleep; otherwise all is the same but that none does. Default `true`. */
   readonly sleeps?: boolean | undefined
 }
 
@@ -243,7 +243,7 @@ function drawFault(
 ): Fault {
   const atMs = 300 + random.below(durationMs - 300)
   const one = pick(random, hosts)
-  // `leader` is whoever leads the map, and with it all moves.
+  // `leader` is the host that leads the map, and with it all moves.
   const host = random.fraction() < 0.35 ? 'leader' : one
   const span = (min: number, max: number): number => min + random.below(max - min + 1)
   switch (kind) {

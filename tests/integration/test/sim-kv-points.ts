@@ -32,7 +32,7 @@ export interface PlanScenario {
   readonly ends?: readonly string[]
 }
 
-/** When a host is crashed: before an event is durable, before anybody knows that it is, or after. */
+/** When a host is crashed: before an event is durable, before any replica knows that it is, or after. */
 export type Moment = 'reaching' | 'reached' | 'told'
 
 /** A crash of one host at one event. */
@@ -161,7 +161,7 @@ class PlanRun {
       replicas: 3,
       snapshots: { everyEntries: 25, keepEntries: 5 },
       intervalMs: 40,
-      // Whoever is back in time is not replaced; in the plan that replaces one, nobody else is away for so long.
+      // A host that is back in time is not replaced; in the plan that replaces one, no other is away for so long.
       replaceAfterMs: 1_000,
       lagEntriesMax: 8,
       balanceLeaders: true,

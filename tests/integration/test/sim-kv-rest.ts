@@ -75,7 +75,7 @@ function unordered({ shards }: ShardMap): string | undefined {
     if (start !== next) return `a range begins at ${start} and not at ${next ?? 'the end'}`
     next = end
   }
-  return next === undefined ? undefined : `nobody has the keys from ${next} on`
+  return next === undefined ? undefined : `no shard has the keys from ${next} on`
 }
 
 /** While a host is missing nothing is balanced, which is not for today. */

@@ -225,7 +225,7 @@ class Run {
       cluster.crash(leader, true)
       cluster.after(AWAY_MS, () => cluster.start(leader))
     } else {
-      // Nobody is told at first: it is only silent.
+      // No host is notified at first: it is only silent.
       const order = [leader, ...hosts.filter((id) => id !== leader)]
       const lost = { atMs: 0, kind: 'partition', mode: 'isolate', host: leader, order } as const
       cluster.plan([{ ...lost, forMs: AWAY_MS }])

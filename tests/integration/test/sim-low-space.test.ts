@@ -30,7 +30,7 @@ function setRegister(value: number): Uint8Array {
   return writer.finish()
 }
 
-/** Proposes at whoever leads, for a while; returns how many were applied, and the leaders' names. */
+/** Proposes at the current leader, for a while; returns how many were applied, and the leaders' names. */
 async function load(cluster: SimCluster, forMs: number): Promise<[number, readonly NodeId[]]> {
   const untilMs = cluster.nowMs + forMs
   const leaders: NodeId[] = []
@@ -58,7 +58,7 @@ async function load(cluster: SimCluster, forMs: number): Promise<[number, readon
 }
 
 describe.each(algorithms)('on disks that are nearly full, $name', ({ consensus, promises }) => {
-  it('is led by whoever has room', async () => {
+  it('is led by a host that has room', async () => {
     const disks = new Map<NodeId, CrashFs>()
     const cluster = await simCluster({
       seed: 3,
@@ -86,7 +86,7 @@ describe.each(algorithms)('on disks that are nearly full, $name', ({ consensus, 
     expect(leaders).not.toContain(first)
     // What it is sent it takes as before.
     expect(cluster.host(first)?.replica('g')?.consensus().role).toBe('follower')
-    // Where nobody has room, nobody is any better, and no proposal is taken.
+    // Where no host has room, none is any better, and no proposal is taken.
     for (const fs of disks.values()) fs.freeBytes = LOW_WATER_BYTES - 1
     await load(cluster, 3_000)
     expect((await load(cluster, 2_000))[0]).toBe(0)

@@ -1,5 +1,5 @@
 // The simulations of one algorithm: fresh seeds, seeds that once found something, and faults that
-// nobody can survive, after which a group may refuse to serve and must still never lie.
+// no algorithm can survive, after which a group may refuse to serve and must still never lie.
 import { expect, it } from 'vitest'
 import { failureKind, failureReport, simulate } from '@quorate/sim'
 import type { AlgorithmName } from './sim-sweep.ts'

@@ -66,7 +66,7 @@ const algorithms: Readonly<
   },
 }
 
-/** In three runs of ten, groups sleep when nobody has used them for so long. */
+/** In three runs of ten, groups sleep when they were idle for so long. */
 function drawnPause(random: Random): number {
   const [sleeps, pauseMs] = [random.fraction() < 0.3, 50 + random.below(1_000)]
   return sleeps ? pauseMs : 0

@@ -113,7 +113,7 @@ async function checkFailover(hosts: Hosts): Promise<void> {
     const victim = await untilLed(client)
     await hosts.untilSilent()
     await hosts.kill(victim)
-    // Who led is not back before this is done: each shard that slept has a new leader.
+    // The former leader is not back before this is done: each shard that slept has a new leader.
     await Promise.all(keys.map((key) => client.put(key, 'woken', { timeoutMs: 30_000 })))
     await hosts.start(victim)
     await hosts.untilSilent()

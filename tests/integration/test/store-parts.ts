@@ -35,7 +35,7 @@ const storages: Readonly<Record<string, () => (directory: string) => HostStorage
     return (directory) => {
       const disk = disks.get(directory) ?? memoryDisk()
       disks.set(directory, disk)
-      // Whoever had it before is gone, with whatever it had not made durable.
+      // The host that had it before is gone, with whatever it had not made durable.
       disk.crash()
       return memoryStorage({ disk })
     }

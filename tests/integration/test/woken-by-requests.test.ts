@@ -1,4 +1,4 @@
-// A group sleeps, and the replica that leads it is lost while its host goes on: nobody misses it until
+// A group sleeps, and the replica that leads it is lost while its host goes on: no follower misses it until
 // a follower is asked for something, whatever that is, and then the group has another leader soon.
 import type { ConsensusFactory, Replica } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
@@ -32,7 +32,7 @@ const requests: readonly [string, (kv: Kv) => Promise<unknown> | undefined][] = 
 
 interface Sleeping {
   readonly cluster: SimCluster
-  /** Who has lost its replica, and led. */
+  /** The leader that has lost its replica. */
   readonly lost: string
   /** The store of a host whose replica follows. */
   readonly follower: Kv

@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
     file: kept,
     find: 'if (result.swapped || current?.owner !== owner) return',
     replace: 'if (result.swapped || current === undefined || owner === key) return',
-    breaks: 'Nobody releases a lock that another has.',
+    breaks: 'No client releases a lock that another has.',
     killedBy: [{ file: locks, name: 'releases only what is its own' }],
   },
   {

@@ -111,7 +111,7 @@ export const mutants: readonly Mutant[] = [
     find: 'context.time.onFound(() => this.#lookAgain())',
     replace: 'context.time.onFound(() => {})',
     breaks: 'Keys of an idle shard go in time after a start.',
-    killedBy: [{ file: expiry, name: 'nobody asks for' }],
+    killedBy: [{ file: expiry, name: 'no client asks for' }],
   },
   {
     id: 'kv-time-due-key-with-its-lifetime',

@@ -1,4 +1,4 @@
-// Bugs of the store: sessions that forget, epochs that are not looked at, moves and range transfers that
+// Bugs of the store: sessions that forget, shard versions that are not checked, moves and range transfers that
 // lose or double what was written.
 import type { Mutant } from '../src/mutant.ts'
 
@@ -85,8 +85,7 @@ export const mutants: readonly Mutant[] = [
     return refused('pieces`,
     replace: `  if (incoming?.handover !== command.handover) {
     return refused('pieces`,
-    breaks:
-      'Whoever was replaced as the one who carries out a range transfer cannot go on with it.',
+    breaks: 'A leader that was replaced during a range transfer cannot go on with it.',
     killedBy: [rangeTransfer],
   },
   {
@@ -259,7 +258,7 @@ export const mutants: readonly Mutant[] = [
     file: `${placement}/planner.ts`,
     find: 'return possible % 2 === 0 ? possible - 1 : possible',
     replace: 'return possible',
-    breaks: 'A shard does not stay at an even number of replicas that nobody asked for.',
+    breaks: 'A shard does not stay at an even number of replicas that was not asked for.',
     killedBy: [planner],
   },
   {
@@ -301,7 +300,7 @@ export const mutants: readonly Mutant[] = [
     file: `${placement}/range-planner.ts`,
     find: 'return smaller < sorted.length * SHARE_MIN ? undefined : at',
     replace: 'return smaller < sorted.length * SHARE_MIN - sorted.length ? undefined : at',
-    breaks: 'A range that nearly everybody asks for one key is left whole: no split relieves it.',
+    breaks: 'A range that nearly all clients ask for one key is left whole: no split relieves it.',
     killedBy: ['packages/kv/test/placement/range-planner.test.ts'],
   },
   {
@@ -343,7 +342,7 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/raft/src/state/status.ts',
     find: 'active: r.hibernating || p.heardAt > since',
     replace: 'active: p.heardAt > since',
-    breaks: 'Nobody is reported missing because a group sleeps.',
+    breaks: 'No replica is reported missing because a group sleeps.',
     killedBy: [
       {
         file: 'packages/raft/test/sleeping.test.ts',

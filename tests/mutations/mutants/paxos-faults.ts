@@ -1,5 +1,5 @@
 // Faults of Paxos where two of its parts meet: leases and everything that lets a voter into another ballot,
-// damaged logs that vouch for each other, logs that are compacted or replaced while something goes by them.
+// damaged logs that are taken as proof for each other, logs that are compacted or replaced while something goes by them.
 import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/paxos/src'
@@ -208,7 +208,7 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/core/src/algorithm/transfer.ts',
     find: 'willing = p.priority > 0',
     replace: 'willing = than.priority > 0',
-    breaks: 'Where the leader chooses whom to hand over to, it chooses one that can lead.',
+    breaks: 'Where the leader chooses the target of a transfer, it chooses one that can lead.',
     killedBy: [edges],
   },
   {
@@ -224,7 +224,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/leader/rounds.ts`,
     find: 'leaseHolds(r) && r.decided >= r.syncIndex',
     replace: 'leaseHolds(r)',
-    breaks: 'A leader vouches for the freshness of followers once all that it adopted is decided.',
+    breaks: 'A leader confirms the freshness of followers once all that it adopted is decided.',
     killedBy: ['tests/integration/test/bounded-staleness.test.ts'],
   },
   {
@@ -262,7 +262,7 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/core/src/algorithm/transfer.ts',
     find: '    this.#rules.wake(r)\n    const target',
     replace: '    const target',
-    breaks: 'A leader whose group sleeps finds a voter to hand over to.',
+    breaks: 'A leader whose group sleeps finds a voter to transfer leadership to.',
     killedBy: [{ file: scenarios, name: 'a leader whose group sleeps' }],
   },
   {
@@ -287,14 +287,14 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!r.refilling && r.durableSeq >= r.promiseSeq) deliverUpTo',
     replace: 'if (!r.refilling) deliverUpTo',
     breaks: 'What a ballot decided is applied once the promise that came with the news is durable.',
-    killedBy: [{ file: scenarios, name: 'who has applied what a ballot decided' }],
+    killedBy: [{ file: scenarios, name: 'a replica that has applied what a ballot decided' }],
   },
   {
     id: 'paxos-faults-lost-entries-unnoticed',
     file: `${src}/leader/acknowledgements.ts`,
     find: "p.state === 'accept' && p.decided < r.decided && waited",
     replace: "p.state === 'accept' && p.decided < 0 && waited",
-    breaks: 'A follower whose disk lost entries gets them back though nobody writes.',
+    breaks: 'A follower whose disk lost entries gets them back though no client writes.',
     killedBy: [{ file: scenarios, name: 'entries that a disk has lost are sent again' }],
   },
   {
@@ -304,7 +304,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A leader that chooses its successor does not wait for one that has died.',
     killedBy: [
-      { file: scenarios, name: 'a leader whose group sleeps hands over to a voter that lives' },
+      {
+        file: scenarios,
+        name: 'a leader whose group sleeps transfers leadership to a voter that lives',
+      },
     ],
   },
   {
@@ -353,7 +356,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (p.next > r.log.lastIndex) sendProbe(r, p)',
     replace: 'if (p.next < 0) sendProbe(r, p)',
     breaks: 'A leader that sleeps notices a peer that comes back without its state.',
-    killedBy: [{ file: scenarios, name: 'a group that nobody uses outlives' }],
+    killedBy: [{ file: scenarios, name: 'an idle group outlives' }],
   },
   {
     id: 'paxos-faults-no-member-and-awake',

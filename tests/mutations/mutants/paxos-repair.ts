@@ -61,7 +61,8 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/accept.ts`,
     find: '  if (repair === undefined || r.amnesiac || missing(r) !== undefined) {\n',
     replace: '  if (repair === undefined || r.amnesiac) {\n',
-    breaks: 'Who lost what it had acknowledged tells its leader so, even while it is repaired.',
+    breaks:
+      'A replica that lost what it had acknowledged tells its leader so, even while it is repaired.',
     killedBy: [edges],
   },
   {

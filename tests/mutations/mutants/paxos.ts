@@ -1,4 +1,4 @@
-// Bugs of Paxos: promises that are forgotten or passed over, logs taken for others, epochs that do not
+// Bugs of Paxos: promises that are forgotten or passed over, logs taken for others, configurations that do not
 // end, and what its reads, refills and recoveries rest on.
 import type { Mutant, NotApplicable } from '../src/mutant.ts'
 
@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/state/quorums.ts`,
     find: 'return voters + 1 - prepareQuorum(voters, options)',
     replace: 'return voters - prepareQuorum(voters, options)',
-    breaks: 'Who confirms a leader meets everybody who could elect another.',
+    breaks: 'A quorum that confirms a leader intersects each that could elect another.',
     killedBy: [options],
   },
   {
@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/state/quorums.ts`,
     find: 'return voters + 1 - acceptQuorum(voters, options)',
     replace: 'return voters - acceptQuorum(voters, options)',
-    breaks: 'A read without a leader sees the log of somebody who accepted.',
+    breaks: 'A read without a leader sees the log of an acceptor that accepted.',
     killedBy: [options],
   },
   {
@@ -183,7 +183,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/leader/propose.ts`,
     find: "if (r.sealed || r.change?.stage === 'seal') {",
     replace: 'if (r.change?.stage === undefined && r.sealed) {',
-    breaks: 'Nothing is accepted after a stop-sign in its epoch.',
+    breaks: 'Nothing is accepted after a stop-sign in its configuration.',
     killedBy: [transcripts],
   },
   {
@@ -256,7 +256,8 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/leader/acknowledgements.ts`,
     find: '  if (m.blank) becomeAmnesiac(r, p)\n',
     replace: '  if (m.blank) p.amnesiac = m.partial\n',
-    breaks: 'Who lost its disk in this very ballot is not counted for what it accepts in it.',
+    breaks:
+      'A replica that lost its disk in this very ballot is not counted for what it accepts in it.',
     killedBy: [edges],
   },
   {
@@ -274,7 +275,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       'return this.config <= (this.amnesiacUpTo === Number.MAX_SAFE_INTEGER ? 1 : this.amnesiacUpTo) || ',
     breaks:
-      'Who lost its disk votes in no configuration that it may have voted in, whoever tells it of its group.',
+      'A replica that lost its disk votes in no configuration that it may have voted in, whichever peer briefs it.',
     killedBy: [scenarios, { file: `${test}/explore-changes.test.ts`, name: 'lost its disk' }],
   },
   {
@@ -299,7 +300,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/heartbeat-reply.ts`,
     find: '  return r.amnesiacUpTo !== NO_CONFIGURATION && r.durableSeq >= r.briefedSeq\n',
     replace: '  return r.amnesiacUpTo !== NO_CONFIGURATION\n',
-    breaks: 'Who may vote in the next configuration says so once that is durable.',
+    breaks: 'A replica that may vote in the next configuration says so once that is durable.',
     killedBy: [edges],
   },
   {
@@ -315,7 +316,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/receive.ts`,
     find: '  if (r.relearn !== undefined) return startPull(r, from)\n',
     replace: '',
-    breaks: 'Who does not know in which epoch it had voted says nothing in any.',
+    breaks: 'A replica that does not know in which configuration it had voted says nothing in any.',
     killedBy: [edges],
   },
   {
@@ -323,7 +324,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/learn.ts`,
     find: '  if (relearn === undefined || r.decided < relearn.decided) return\n',
     replace: '  if (relearn === undefined) return\n',
-    breaks: 'Who lost decided entries is silent until it knows all of them again.',
+    breaks: 'A replica that lost decided entries is silent until it knows all of them again.',
     killedBy: [edges],
   },
   {
@@ -347,7 +348,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/recover.ts`,
     find: '  relearned(r, 0)\n',
     replace: '',
-    breaks: 'Who knows at its start all that it had to learn again has its vote.',
+    breaks: 'A replica that knows at its start all that it had to learn again has its vote.',
     killedBy: [edges],
   },
   {
@@ -394,7 +395,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/promises.ts`,
     find: 'if (floor === undefined || whole.some((each) => reaches(each, floor))) return true',
     replace: 'if (floor === undefined || whole.length > 0) return true',
-    breaks: 'Who lost what it had accepted counts only beside a log that shows as much.',
+    breaks: 'A replica that lost what it had accepted counts only beside a log that shows as much.',
     killedBy: [edges],
   },
   {
@@ -418,7 +419,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/donate.ts`,
     find: 'give(r, to, config, first.index - 1, given)\n',
     replace: 'give(r, to, r.config, first.index - 1, given)\n',
-    breaks: 'Who joins is told of the members, though its entries had to be read back.',
+    breaks: 'A replica that joins is told of the members, though its entries had to be read back.',
     killedBy: [edges],
   },
   {
@@ -450,7 +451,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/activate.ts`,
     find: '  r.watching = false\n',
     replace: '',
-    breaks: 'Who was removed and is a voter again has its own say.',
+    breaks: 'A replica that was removed and is a voter again has its own say.',
     killedBy: [edges],
   },
   {
@@ -466,7 +467,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/promise.ts`,
     find: 'if (ballot === r.accepted || released || r.now >= boundUntil(r, from)) return true',
     replace: 'if (ballot === r.accepted || released || !r.amnesiac) return true',
-    breaks: 'Who granted a lease promises nobody else while it lasts.',
+    breaks: 'A replica that granted a lease promises no other proposer while it lasts.',
     killedBy: [transcripts],
   },
   {
@@ -490,7 +491,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/snapshot.ts`,
     find: 'index > r.applied || index <= newest || r.refilling',
     replace: 'index > r.applied || index <= newest',
-    breaks: 'The snapshot of a state that is not to be trusted is nobody’s.',
+    breaks: 'The snapshot of a state that is not to be trusted is given to no peer.',
     killedBy: [scenarios],
   },
   {
@@ -498,7 +499,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/pull.ts`,
     find: '  if (r.pulling !== undefined) settle(r, r.pulling)\n',
     replace: '',
-    breaks: 'Who was given by its leader what it had asked of others can ask for more.',
+    breaks: 'A replica that was given by its leader what it had asked of others can ask for more.',
     killedBy: [edges],
   },
   {
@@ -514,7 +515,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/election.ts`,
     find: '  if (r.hibernating) stirred(r)\n',
     replace: '',
-    breaks: 'Who starts again in a sleeping group finds its leader.',
+    breaks: 'A replica that starts again in a sleeping group finds its leader.',
     killedBy: [scenarios],
   },
   {
@@ -522,7 +523,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/election.ts`,
     find: '    if (seeks(r)) seekLeader(r)\n',
     replace: '',
-    breaks: 'Who cannot lead, and starts again in a sleeping group, wakes it.',
+    breaks: 'A replica that cannot lead, and starts again in a sleeping group, wakes it.',
     killedBy: [scenarios],
   },
   {

@@ -126,7 +126,7 @@ export const mutants: readonly Mutant[] = [
     find: '  wakeLeader(r)\n',
     replace: '',
     breaks: 'A leader that sleeps wakes for a peer that lost its state.',
-    killedBy: returning('a group that nobody uses outlives'),
+    killedBy: returning('an idle group outlives'),
   },
   {
     id: 'raft-faults-made-anew-in-silence',
@@ -150,7 +150,7 @@ export const mutants: readonly Mutant[] = [
     find: '(p.amnesiac && !isSmall)',
     replace: 'p.amnesiac',
     breaks:
-      'A leader stays while nobody else can lead, so that it can remove a member without state.',
+      'A leader stays while no other voter can lead, so that it can remove a member without state.',
     killedBy: returning('a change to the present members that no quorum confirms'),
   },
   {
@@ -184,7 +184,9 @@ export const mutants: readonly Mutant[] = [
     find: 'return r.avoidsLeading || !promotable(r) ? 0 : r.options.priority',
     replace: 'return r.avoidsLeading ? 0 : r.options.priority',
     breaks: 'Leadership does not move to a voter that cannot lead yet.',
-    killedBy: refills('a leader does not hand over to a preferred voter that is being refilled'),
+    killedBy: refills(
+      'a leader does not transfer leadership to a preferred voter that is being refilled',
+    ),
   },
   {
     id: 'raft-faults-drained-host-preferred',
@@ -229,7 +231,7 @@ export const mutants: readonly Mutant[] = [
     find: '    this.#rules.wake(r)\n    const target',
     replace: '    const target',
     breaks: 'A leader whose group sleeps finds a successor.',
-    killedBy: sleeping('a leader whose group sleeps hands over'),
+    killedBy: sleeping('a leader whose group sleeps transfers leadership'),
   },
   {
     id: 'raft-faults-members-unconfirmed',
@@ -324,7 +326,7 @@ export const mutants: readonly Mutant[] = [
     find: '  transfer.chooseAgain(r)\n',
     replace: '',
     breaks: 'A leader that chooses its successor does not wait for one that has died.',
-    killedBy: sleeping('a leader whose group sleeps hands over to a voter that lives'),
+    killedBy: sleeping('a leader whose group sleeps transfers leadership to a voter that lives'),
   },
   {
     id: 'raft-faults-ahead-of-its-log',
@@ -489,8 +491,8 @@ export const mutants: readonly Mutant[] = [
         replace: 'r.now < 0 && electsAlone(r)',
       },
     ],
-    breaks: 'Who was removed by an entry that cannot be read any more is not elected.',
-    killedBy: pairs('who was removed from a group of two is not elected'),
+    breaks: 'A replica that was removed by an entry that cannot be read any more is not elected.',
+    killedBy: pairs('a replica that was removed from a group of two is not elected'),
   },
   {
     id: 'raft-faults-removed-and-forgotten',
@@ -498,7 +500,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.max(r.commitIndex, known, committedByWrite(r))',
     replace: 'Math.max(r.commitIndex, committedByWrite(r))',
     breaks: 'That entries which cannot be read were committed is known at each later start.',
-    killedBy: pairs('who was removed from a group of two is not elected'),
+    killedBy: pairs('a replica that was removed from a group of two is not elected'),
   },
   {
     id: 'raft-faults-no-last-resort',

@@ -1,4 +1,4 @@
-// Bugs of the group: its members, those that come back, reads, leases, and hand-over.
+// Bugs of the group: its members, those that come back, reads, leases, and leadership transfer.
 // Each stands for one that an implementation of Raft has had, or for the first thing to try when
 // changing the line that it changes.
 import type { Mutant, NotApplicable } from '../src/mutant.ts'
@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/returning.test.ts`,
-        name: 'who was vouched for does not vote in the term in which it may have voted before',
+        name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
       },
     ],
   },
@@ -134,7 +134,7 @@ export const mutants: readonly Mutant[] = [
     replace: `    outgoing.length >= 0 &&
     electionQuorum(1, r.options) === 1
 `,
-    breaks: 'Who is alone in one half only is not alone.',
+    breaks: 'A replica that is alone in one half only is not alone.',
     killedBy: [
       {
         file: `${tests}/known-bugs.test.ts`,
@@ -232,7 +232,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/leader/membership.ts`,
     find: 'wished.learners.filter((id) => !voters.includes(id)),',
     replace: `wished.learners.filter((id) => id !== ''),`,
-    breaks: 'Who still votes in the outgoing half is no learner yet.',
+    breaks: 'A replica that still votes in the outgoing half is no learner yet.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'learners-next\\.txt' }],
   },
   {
@@ -242,7 +242,7 @@ export const mutants: readonly Mutant[] = [
 `,
     replace: `let p = r.membership.version < 0 ? r.progress.get(id) : undefined
 `,
-    breaks: 'Who stays a member stays known.',
+    breaks: 'A replica that stays a member stays known.',
     killedBy: [
       {
         file: `${tests}/edges.test.ts`,
@@ -326,11 +326,11 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/recover.ts`,
     find: 'amnesiac: init.bootstrap === undefined',
     replace: 'amnesiac: init.recovered.lastIndex > 0',
-    breaks: 'Who starts empty in a group that exists does not vote.',
+    breaks: 'A replica that starts empty in a group that exists does not vote.',
     killedBy: [
       {
         file: `${tests}/returning.test.ts`,
-        name: 'who was vouched for does not vote in the term in which it may have voted before',
+        name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
       },
     ],
   },
@@ -353,7 +353,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/leader/rounds.ts`,
     find: 'return Math.min(p.match, r.commitIndex) >= p.readmitIndex',
     replace: 'return r.confirmedRound >= p.readmitRound && p.match >= p.readmitIndex - 1',
-    breaks: 'Who comes back counts once an entry was committed without it.',
+    breaks: 'A replica that comes back counts once an entry was committed without it.',
     killedBy: [
       {
         file: `${tests}/edges.test.ts`,
@@ -368,11 +368,11 @@ export const mutants: readonly Mutant[] = [
 `,
     replace: `  if (leader === '') r.vote = leader
 `,
-    breaks: 'Who was vouched for does not vote again in that term.',
+    breaks: 'A replica that was readmitted does not vote again in that term.',
     killedBy: [
       {
         file: `${tests}/returning.test.ts`,
-        name: 'who was vouched for does not vote in the term in which it may have voted before',
+        name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
       },
     ],
   },
@@ -381,7 +381,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/readmission.ts`,
     find: 'return r.amnesiac || r.durableSeq < r.readmittedSeq',
     replace: 'return r.amnesiac',
-    breaks: 'Who was vouched for counts once it will remember it.',
+    breaks: 'A replica that was readmitted counts once it will remember it.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'joint\\.txt' }],
   },
   {
@@ -455,7 +455,7 @@ export const mutants: readonly Mutant[] = [
         replace: '',
       },
     ],
-    breaks: 'Who hands over has no lease.',
+    breaks: 'A leader that transfers leadership has no lease.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'transfer-lost\\.txt' }],
   },
   {
@@ -510,7 +510,7 @@ export const mutants: readonly Mutant[] = [
 `,
     replace: `  if (r.term < 0) {
 `,
-    breaks: 'While leadership is handed over nothing is proposed.',
+    breaks: 'While leadership is transferred nothing is proposed.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'transfer\\.txt' }],
   },
   {
@@ -520,11 +520,11 @@ export const mutants: readonly Mutant[] = [
 `,
     replace: `  campaign(r, false)
 `,
-    breaks: 'Who is asked to take over does not poll.',
+    breaks: 'A replica that is asked to take over skips the pre-vote.',
     killedBy: [
       {
         file: `${tests}/scenarios.test.ts`,
-        name: 'a leader hands over to a voter that reaches more members',
+        name: 'a leader transfers leadership to a voter that reaches more members',
       },
     ],
   },
@@ -533,7 +533,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/election.ts`,
     find: 'if (m.transfer || m.term < r.term) return false',
     replace: 'if (m.term < r.term) return false',
-    breaks: 'Who the leader asked to take over is not shielded from.',
+    breaks: 'Check-quorum does not refuse the target of a transfer.',
     killedBy: [
       { file: `${tests}/edges.test.ts`, name: 'terms and indexes are whole up to 53 bits' },
     ],
@@ -543,7 +543,7 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/core/src/algorithm/transfer.ts',
     find: 'transfer.told || !this.#rules.isComplete(r, p)',
     replace: 'transfer.told',
-    breaks: 'Who takes over has all entries, durably.',
+    breaks: 'A replica that takes over has all entries, durably.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'constrained\\.txt' }],
   },
   {

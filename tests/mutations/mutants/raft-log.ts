@@ -242,7 +242,7 @@ export const mutants: readonly Mutant[] = [
 `,
     replace: `    // would seem equal, and the commit index would exceed the follower's log.
 `,
-    breaks: 'Who needs what was compacted is offered a snapshot.',
+    breaks: 'A replica that needs what was compacted is offered a snapshot.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'snapshot\\.txt' }],
   },
   {
@@ -279,7 +279,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios.test.ts`,
-        name: 'a group does not sleep before everybody knows what is committed',
+        name: 'a group does not sleep before every member knows what is committed',
       },
     ],
   },
@@ -349,7 +349,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/returning.test.ts`,
-        name: 'a vote from before a disk was lost elects nobody who lacks what was committed since',
+        name: 'a vote from before a disk was lost elects no candidate that lacks what was committed since',
       },
     ],
   },

@@ -246,7 +246,7 @@ export const mutants: readonly Mutant[] = [
     find: `    !refilling(r) &&
 `,
     replace: '',
-    breaks: 'Nobody is led from a state that is to be replaced.',
+    breaks: 'No replica leads from a state that is to be replaced.',
     killedBy: [
       {
         file: `${tests}/refills.test.ts`,
@@ -339,7 +339,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/damage.test.ts`,
-        name: 'damage after it, or across its end, is refilled, and what was there is vouched for after',
+        name: 'damage after it, or across its end, is refilled, and what was there counts as acknowledged after',
       },
     ],
   },
@@ -383,7 +383,7 @@ export const mutants: readonly Mutant[] = [
         replace: 'if (m.hibernate) {',
       },
     ],
-    breaks: 'A group sleeps once everybody holds everything and knows it.',
+    breaks: 'A group sleeps once every member holds everything and knows it.',
     killedBy: [
       {
         file: `${tests}/known-bugs.test.ts`,
@@ -396,7 +396,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/election-timer.ts`,
     find: 'if (options.hibernateAfterMs === 0 || r.leader !== undefined) return false',
     replace: 'if (options.hibernateAfterMs >= 0 || r.leader !== undefined) return false',
-    breaks: 'Who cannot campaign finds its leader in a group that sleeps.',
+    breaks: 'A replica that cannot campaign finds its leader in a group that sleeps.',
     killedBy: [
       {
         file: `${tests}/sleeping.test.ts`,
@@ -438,7 +438,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/returning.test.ts`,
-        name: 'who has nothing and was fed by a leader of before does not take it for committed',
+        name: 'a replica that has nothing and was fed by a leader of before does not take it for committed',
       },
     ],
   },
@@ -447,11 +447,11 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/heartbeats.ts`,
     find: 'if (r.amnesiac && m.vouch === r.incarnation) becomeReadmitted(r, from)',
     replace: 'if (r.amnesiac && m.vouch !== 0) becomeReadmitted(r, from)',
-    breaks: 'Who lost its disk once more is not who was vouched for.',
+    breaks: 'A replica that lost its disk once more is not the incarnation that was readmitted.',
     killedBy: [
       {
         file: `${tests}/returning.test.ts`,
-        name: 'who loses its disk twice is not vouched for as who it was in between',
+        name: 'a replica that loses its disk twice is not readmitted as its incarnation in between',
       },
     ],
   },
@@ -464,7 +464,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/returning.test.ts`,
-        name: 'who loses its disk twice counts again, under the same leader',
+        name: 'a replica that loses its disk twice counts again, under the same leader',
       },
     ],
   },
@@ -478,7 +478,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/returning.test.ts`,
-        name: 'what was acknowledged before it was vouched for commits as soon as that counts',
+        name: 'what was acknowledged before it was readmitted commits as soon as that counts',
       },
     ],
   },
@@ -487,7 +487,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/receive.ts`,
     find: '(m.term > TERM_MAX && m.term > r.term + TERM_STEP_MAX)',
     replace: 'm.term > TERM_MAX',
-    breaks: 'However far somebody has driven the terms, there is room to campaign in.',
+    breaks: 'However far a peer has driven the terms, there is room to campaign in.',
     killedBy: [
       {
         file: `${tests}/known-bugs.test.ts`,
@@ -501,9 +501,12 @@ export const mutants: readonly Mutant[] = [
     find: `  if (!isVoter(r.membership, m.voter)) return
 `,
     replace: '',
-    breaks: 'Nothing is kept of those who are no voters.',
+    breaks: 'Nothing is kept of replicas that are no voters.',
     killedBy: [
-      { file: `${tests}/known-bugs.test.ts`, name: 'who is no voter is not counted, nor kept' },
+      {
+        file: `${tests}/known-bugs.test.ts`,
+        name: 'a replica that is no voter is not counted, nor kept',
+      },
     ],
   },
 ]

@@ -1,4 +1,4 @@
-// Bugs of elections: votes, terms, polls, shields, and members that reach only some of the others.
+// Bugs of elections: votes, terms, pre-votes, check-quorum, and members that reach only some of the others.
 // Each stands for one that an implementation of Raft has had, or for the first thing to try when
 // changing the line that it changes.
 import type { Mutant, NotApplicable } from '../src/mutant.ts'
@@ -99,7 +99,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/election.ts`,
     find: 'if (may && !r.amnesiac && acceptable(r, m)) {',
     replace: 'if (may && !r.amnesiac) {',
-    breaks: 'Nobody votes for a log that lacks what it holds.',
+    breaks: 'No replica votes for a log that lacks what it holds.',
     killedBy: [
       {
         file: `${tests}/edges.test.ts`,
@@ -116,7 +116,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/returning.test.ts`,
-        name: 'who was vouched for does not vote in the term in which it may have voted before',
+        name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
       },
     ],
   },
@@ -209,9 +209,9 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/receive.ts`,
     find: `if (m.type === 'voteReply' && m.pre && m.granted) return handleVoteReply(r, from, m)`,
     replace: `if (m.type === 'voteReply' && m.pre) return handleVoteReply(r, from, m)`,
-    breaks: 'A refused poll brings the later term along.',
+    breaks: 'A refused pre-vote brings the later term.',
     killedBy: [
-      { file: `${tests}/known-bugs.test.ts`, name: 'a refused poll brings the later term along' },
+      { file: `${tests}/known-bugs.test.ts`, name: 'a refused pre-vote brings the later term' },
     ],
   },
   {
@@ -232,7 +232,7 @@ export const mutants: readonly Mutant[] = [
     replace: `  r.role = 'pre-candidate'
   r.leader = undefined
 `,
-    breaks: 'A poll begins without answers.',
+    breaks: 'A pre-vote begins without answers.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'check-quorum\\.txt' }],
   },
   {
@@ -245,7 +245,7 @@ export const mutants: readonly Mutant[] = [
     replace: `  r.role = 'candidate'
   r.leader = undefined
 `,
-    breaks: 'What a poll answered is no vote.',
+    breaks: 'An answer to a pre-vote is no vote.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'check-quorum\\.txt' }],
   },
   {
@@ -261,7 +261,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/election.ts`,
     find: `? r.role === 'pre-candidate' && (!m.granted || m.term === r.term + 1)`,
     replace: `? r.role !== 'leader' || m.granted`,
-    breaks: 'Answers to a poll that is over mean nothing.',
+    breaks: 'Answers to a pre-vote that is over mean nothing.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'election\\.txt' }],
   },
   {
@@ -270,7 +270,7 @@ export const mutants: readonly Mutant[] = [
     find: `    (r.isVoter || leaving(r)) &&
 `,
     replace: '',
-    breaks: 'Who has no vote does not campaign.',
+    breaks: 'A replica that has no vote does not campaign.',
     killedBy: [
       {
         file: `${tests}/edges.test.ts`,
@@ -283,7 +283,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/election.ts`,
     find: 'if (may && !r.amnesiac && acceptable(r, m)) {',
     replace: 'if (may && r.isVoter && !r.amnesiac && acceptable(r, m)) {',
-    breaks: 'Who does not know yet that it is a voter votes when asked.',
+    breaks: 'A replica that does not know yet that it is a voter votes when asked.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'joint-elections\\.txt' }],
   },
   {
@@ -295,11 +295,11 @@ export const mutants: readonly Mutant[] = [
     replace: `if (r.term >= 0) return false
   if (r.role === 'leader') return true
 `,
-    breaks: 'Who hears a leader shields it from others.',
+    breaks: 'A follower of a live leader refuses other candidates.',
     killedBy: [
       {
         file: `${tests}/scenarios.test.ts`,
-        name: 'a leader hands over to a voter that reaches more members',
+        name: 'a leader transfers leadership to a voter that reaches more members',
       },
     ],
   },
@@ -308,7 +308,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/recover.ts`,
     find: 'r.silentUntil = r.now + timeout',
     replace: 'r.silentUntil = r.now',
-    breaks: 'Who has just started may have promised a leader to wait.',
+    breaks: 'A replica that has just started may have promised a leader to wait.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'two-to-one\\.txt' }],
   },
   {
@@ -333,7 +333,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/known-bugs.test.ts`,
-        name: 'who is the only voter elects itself at once only where that is committed',
+        name: 'a replica that is the only voter elects itself at once only where that is committed',
       },
     ],
   },
@@ -367,7 +367,7 @@ export const mutants: readonly Mutant[] = [
   r.term += 1
   r.out.hardStateChanged = true
 `,
-    breaks: 'A poll raises no term.',
+    breaks: 'A pre-vote raises no term.',
     killedBy: [
       {
         file: `${tests}/edges.test.ts`,
@@ -392,7 +392,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/sleeping.test.ts`,
-        name: 'a leader whose every tick is late steps down once it hears nobody',
+        name: 'a leader whose every tick is late steps down once no peer answers',
       },
     ],
   },
@@ -402,7 +402,7 @@ export const mutants: readonly Mutant[] = [
     find: `  surrenderLease(r)
 `,
     replace: '',
-    breaks: 'Who stood still has no lease.',
+    breaks: 'A leader that was paused has no lease.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'lease-stall\\.txt' }],
   },
   {
@@ -430,7 +430,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/edges.test.ts`,
-        name: `old entries that arrive after the leadership they were read for are nobody's`,
+        name: `old entries that arrive after the leadership they were read for are dropped`,
       },
     ],
   },
@@ -459,7 +459,7 @@ export const mutants: readonly Mutant[] = [
         replace: `: r.role === 'candidate'`,
       },
     ],
-    breaks: 'A vote of an earlier term elects nobody.',
+    breaks: 'A vote of an earlier term elects no candidate.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'two-to-one\\.txt' }],
   },
   {
@@ -480,7 +480,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/receive.ts`,
     find: `if (r.role === 'leader' || (r.leader !== undefined && r.leader !== from)) return false`,
     replace: `if (r.role === 'leader') return false`,
-    breaks: 'Whoever claims to lead a term that another leads is not believed.',
+    breaks: 'A replica that claims to lead a term that another leads is not believed.',
     killedBy: [
       {
         file: `${tests}/edges.test.ts`,
@@ -524,7 +524,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/leader/transfer.ts`,
     find: 'if (p !== undefined) transfer.start(r, p)',
     replace: 'if (p === undefined) return',
-    breaks: 'Who was elected over another hands over to it.',
+    breaks: 'A replica that was elected over another transfers leadership to it.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'constrained\\.txt' }],
   },
   {
@@ -557,7 +557,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: `${tests}/scenarios.test.ts`,
-        name: 'a leader hands over to a voter that reaches more members',
+        name: 'a leader transfers leadership to a voter that reaches more members',
       },
     ],
   },

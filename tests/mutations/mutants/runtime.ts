@@ -356,7 +356,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/snapshot-exchange.ts`,
     find: 'if (reader.idle) forget(key).catch(ignore)',
     replace: 'if (reader.idle && reader.offset < 0) forget(key).catch(ignore)',
-    breaks: 'A snapshot that nobody reads any more is closed.',
+    breaks: 'A snapshot that is no longer read is closed.',
     killedBy: [{ file: peers, name: 'leaves no file open for long' }],
   },
   {
@@ -401,7 +401,7 @@ export const mutants: readonly Mutant[] = [
 /** Well-known bugs that have no place in these sources. */
 export const notApplicable = [
   {
-    bug: 'A rejection that nobody handles is swallowed.',
+    bug: 'An unhandled rejection is swallowed.',
     why: 'The test runner fails on every one, in every test; there is no handler to take out.',
   },
   {

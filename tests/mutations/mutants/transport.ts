@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/core/src/transport.ts',
     find: 'if (now.rejoin === true) return undefined',
     replace: 'if (now.rejoin !== null) return undefined',
-    breaks: 'A host that lost its storage is refused until somebody says that it is meant.',
+    breaks: 'A host that lost its storage is refused until an operator says that it is meant.',
     killedBy: ['packages/core/test/storage-fault.test.ts', memoryConformance],
   },
   {

@@ -13,7 +13,6 @@ export interface Specification extends Pick<Simulation, 'algorithm' | 'invariant
   readonly replay: (traces: readonly Trace<unknown, unknown>[]) => ReadonlySet<string>
 }
 
-/** All specifications. */
 export const specifications: readonly Specification[] = [
   {
     algorithm: 'raft',

@@ -6,7 +6,6 @@ export type Put = (key: string, value: Uint8Array) => Promise<unknown>
 
 /** What a run of the loop gave. */
 export interface LoopResult {
-  /** Clients. */
   readonly clients: number
   /** Acknowledged puts a second. */
   readonly perSecond: number

@@ -37,7 +37,7 @@ export interface ConsensusHarness {
   readonly supports?: Partial<ConsensusSupports> | undefined
 }
 
-/** One check. */
+/** A property that a consensus core must have, and the code that tests it. */
 export interface ConsensusCheck {
   /** What must be so. */
   readonly name: string

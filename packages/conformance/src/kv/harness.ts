@@ -6,7 +6,7 @@ import type { AbortOptions, CallOptions, Codec, Key } from '@quorate/core'
 export interface SuiteEntry<V = Uint8Array> {
   /** The key's bytes. */
   readonly key: Uint8Array
-  /** Its value. */
+  /** What is stored under the key. */
   readonly value: V
   /** Names the write that made the value. */
   readonly version: number
@@ -76,7 +76,7 @@ export interface SuiteTransactionResult extends SuiteWrite {
 
 /** A host in a status. */
 export interface SuiteHost {
-  /** Its id. */
+  /** The name by which `voters` of a shard refer to it. */
   readonly id: string
 }
 
@@ -90,9 +90,9 @@ export interface SuiteShard {
 
 /** The status of a store. */
 export interface SuiteStatus {
-  /** All hosts. */
+  /** The members of the store. */
   readonly hosts: readonly SuiteHost[]
-  /** All shards. */
+  /** The parts of the key space, each with its voters. */
   readonly shards: readonly SuiteShard[]
 }
 
@@ -167,7 +167,7 @@ export interface KvSupports {
 
 /** A store that is open, in two ways. */
 export interface KvPair {
-  /** The store. */
+  /** The store through one host or client. */
   readonly store: KvUnderTest
   /** The same store by another way: another host, or another client. */
   readonly other: KvUnderTest

@@ -40,7 +40,7 @@ export class Outbox<M> {
   compactTo: LogIndex | undefined
   /** A snapshot to restore the state machine from. */
   install: SnapshotMeta | undefined
-  /** A snapshot to fetch. */
+  /** A snapshot of a peer that the driver is to download. */
   fetchSnapshot: SnapshotFetch | undefined
   /** Whether a snapshot is to be taken. */
   takeSnapshot = false

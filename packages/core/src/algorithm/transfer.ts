@@ -54,7 +54,7 @@ export interface Transferring<P extends TransferPeer> extends Leasing {
   readonly peers: readonly P[]
   /** The same by id. */
   readonly progress: ReadonlyMap<NodeId, P>
-  /** When members last told this replica that they have no leader. */
+  /** When members last reported that they have no leader. */
   readonly leaderlessAt?: ReadonlyMap<NodeId, number> | undefined
   /** The current membership change. */
   readonly change: unknown
@@ -171,7 +171,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
   }
 
   /**
-   * The voter with the longest log among those heard after a given time; voters that should not lead
+   * The voter with the longest log among those that answered after a given time; voters that should not lead
    * come last.
    */
   best(r: R, since: number = r.now - r.options.electionTimeoutMs): P | undefined {

@@ -1,4 +1,4 @@
-// A certificate for members and clients on this machine, which vouches for itself.
+// A certificate for members and clients on this machine, which is self-signed.
 import { webcrypto } from 'node:crypto'
 import 'reflect-metadata'
 import * as x509 from '@peculiar/x509'

@@ -208,7 +208,7 @@ export function basics(context: ContractContext): void {
         const stale = consistency === 'local' || typeof consistency === 'object'
         let entry = await store().get(key, { consistency })
         while (stale && entry === undefined) {
-          // A read that asks nobody ends without a turn of the loop, which the others need to come by.
+          // A read that asks no other host ends without a turn of the loop, which the others need to come by.
           await new Promise((resolve) => setImmediate(resolve))
           entry = await store().get(key, { consistency })
         }

@@ -161,7 +161,7 @@ async function gone(store: KvOperations, key: string): Promise<void> {
 
 function timeToLive({ store, other, prefix }: ContractContext): void {
   describe('time to live', () => {
-    test('a key goes by itself when nobody writes', async () => {
+    test('a key goes by itself when no client writes', async () => {
       const key = `${prefix()}t`
       await store().put(key, 'short', { ttlMs: 30 })
       await gone(other(), key)

@@ -104,7 +104,7 @@ export function rangeSuite(
       expect(await asked()).toEqual([first, second + 7, third])
     })
 
-    test('is split at a key, and nobody loses sight of anything', async () => {
+    test('is split at a key, and no client misses a key or a change', async () => {
       const kv = await open()
       const [client, stale] = [await cluster.client(), await cluster.client(['b'])]
       const keys = Array.from({ length: 300 }, (_, at) => `k/${String(at).padStart(3, '0')}`)
@@ -120,7 +120,7 @@ export function rangeSuite(
         expect(found.map((entry) => entry?.text())).toEqual(keys)
       }
       expect(kv.shardOf('k/149')).toBe(0)
-      // Versions go on from where they were, so that nobody takes an old one for a new one.
+      // Versions go on from where they were, so that no client takes an old one for a new one.
       expect((await client.get('k/200'))?.version).toBe(before)
       expect((await stale.put('k/200', 'new')).version).toBeGreaterThan(before)
       const stats = (await kv.status()).shards.map(({ keys: count }) => count)
@@ -301,7 +301,7 @@ export function rangeSuite(
         }
       })()
       for (const [round, at] of ['k/300', 'k/100', 'k/200'].entries()) {
-        // The one before may still be under way: it must not need whoever is killed.
+        // The one before may still be under way: it must not need the host that is killed.
         while (await client.admin.split(at).then(() => false, isRefused)) await until(client, calm)
         const victim = IDS[round] as string
         await cluster.kill(victim)

@@ -1,5 +1,5 @@
 // Locks and elections as programs use them: embedded and through clients, over hash slots and sorted
-// ranges. Nobody sleeps: a test goes on when the store lets it.
+// ranges. There is no sleep: a test goes on when the store lets it.
 import { isQuorateError } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
@@ -183,7 +183,7 @@ describe('locks and elections', () => {
     expect(clock.pending).toBe(0)
   })
 
-  it('lets no newcomer overtake those who wait, also while nobody has the lock', async () => {
+  it('lets no newcomer overtake waiting callers, also while the lock is free', async () => {
     const waits = 'quorate.lock/{newcomer}/waiting/first'
     await kv.put(waits, JSON.stringify({ owner: 'first' }))
     expect(await kv.lock('newcomer', { waitMs: 0 })).toBeUndefined()

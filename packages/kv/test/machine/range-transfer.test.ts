@@ -461,7 +461,7 @@ describe('keys on their way from one shard to another', () => {
     const gone = { key: bytes('k40'), stored: undefined }
     expect(send({ ...install, piece: 2, entries: [gone] }).ok).toBe(true)
     expect(send(first)).toMatchObject({ ok: false, code: 'CONFLICT' })
-    // Whoever began anew has taken over from the one who began before.
+    // The transfer that began anew has replaced the earlier one.
     expect(send({ type: 'receive', handover: 7, ...range }).ok).toBe(true)
     expect(send(first)).toMatchObject({ ok: false, code: 'CONFLICT' })
     expect((world.machines[TAKER] as ShardMachine).info().keys).toBe(0)

@@ -111,7 +111,7 @@ test.each([true, false])(
     const { epoch = 0 } = (await admin.placement()).shards[0] ?? {}
     expect(await askAt('a', 'z', epoch, old)).toMatchObject({ error: { code: 'UNAVAILABLE' } })
     expect(await askAt('a', 'z', 1, old)).toMatchObject({ ok: true })
-    // Who asks for no more than the nearest replica has still gets that.
+    // A caller that asks for no more than the nearest replica has still gets that.
     const near = await cluster.client(['client:a'])
     expect((await near.get('z', { consistency: 'local' }))?.text()).toBe('old')
     cluster.network.heal()

@@ -202,7 +202,7 @@ describe('a managed placement', () => {
     await cluster.start('d')
     await kv.admin.pause()
     await kv.admin.join('d')
-    // Whoever leads the map has no replica of one of the two.
+    // The leader of the map has no replica of one of the two.
     await kv.admin.move(0, 'a', 'd')
     await kv.admin.move(1, 'b', 'd')
     const { shards } = await until(kv, settled)
@@ -290,7 +290,7 @@ describe('a managed placement', () => {
     expect((await client.status()).shards.some((shard) => shard.underReplicated)).toBe(false)
     expect(placement.shards.every(({ voters }) => voters.join() === 'a,b,d')).toBe(true)
     await expectCounts(client, await stop())
-    // It comes back as somebody who holds nothing, and takes nothing from anybody.
+    // It comes back as a host without replicas, and takes none from the others.
     await cluster.start('c')
     await asMapped('c', 4)
     expect(await cluster.kv('c').put('back', 'again')).toMatchObject({
@@ -331,7 +331,7 @@ describe('a managed placement', () => {
       'b',
       'd',
     ])
-    // The one that is back has no say any more, and the new one needs nobody to tell it.
+    // The one that is back has no say any more, and the new one needs no notification.
     await cluster.start('c')
     for (const id of ['a', 'b', 'c', 'd']) await cluster.kill(id)
     for (const id of ['a', 'b', 'c', 'd']) await cluster.start(id)
@@ -493,7 +493,7 @@ describe('a managed placement', () => {
     expect(seen).toEqual([...wanted, 'end'])
   })
 
-  test('moves go on when whoever leads them is killed at any point', async () => {
+  test('moves go on when their leader is killed at any point', async () => {
     await open(6, { movesMax: 2 })
     await cluster.start('d')
     const client = await cluster.client()
@@ -544,7 +544,7 @@ describe('a managed placement', () => {
     expect(hosts.map((host) => host.leads)).toEqual([2, 2, 2])
   })
 
-  test('a store that is not managed hands over leadership and nothing else', async () => {
+  test('a store that is not managed transfers leadership and nothing else', async () => {
     cluster = await testCluster({ shards: 2 })
     const client = await cluster.client()
     const leader = await cluster.leader(1)

@@ -1,4 +1,4 @@
-// Orders whose answer is lost: whoever gave one gives it again, and what was ordered happens once.
+// Admin commands whose answer is lost: the caller repeats one with its idempotency key, and it takes effect once.
 import { decodeUtf8 } from '@quorate/core'
 import type { Command } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
@@ -58,7 +58,7 @@ describe('an order', () => {
     await cluster.start('d')
     await cluster.kv('a').admin.pause()
     await cluster.kv('a').admin.join('d')
-    // Whoever does not lead the map has to ask over the network.
+    // A host that does not lead the map has to ask over the network.
     asking = ['a', 'b', 'c'].find((id) => !leads(id)) as string
     return cluster.kv(asking)
   }
@@ -93,7 +93,7 @@ describe('an order', () => {
   test('to move is answered as if its first answer had come, while it goes on and afterwards', async () => {
     const kv = await open()
     await cutOff(() => kv.admin.move(0, 'a', 'd'))
-    // Given anew by somebody who knows of no answer at all.
+    // Given anew by a caller that knows of no answer at all.
     await kv.admin.move(0, 'a', 'd')
     const { shards } = await until(kv, calm)
     expect(shards[0]).toMatchObject({ epoch: 2, voters: ['b', 'c', 'd'] })
@@ -132,7 +132,7 @@ describe('an order', () => {
     await kv.admin.join('d', named('two'))
     await kv.admin.drain('d', named('one'))
     expect((await kv.admin.placement()).hosts['d']).toBe('active')
-    // A refusal stands as well, and both are known after everybody was started again.
+    // A refusal stands as well, and both are known after all hosts have restarted.
     const refused = kv.admin.leave('a', named('three'))
     await expect(refused).rejects.toMatchObject({ code: 'CONFLICT' })
     for (const id of ['a', 'b', 'c']) {
@@ -192,7 +192,7 @@ describe('a map', () => {
     return decodeChangeResult((machine.apply([one]) as readonly Uint8Array[])[0] as Uint8Array)
   }
 
-  test('remembers the last 128 orders, in its snapshot too, and tells nobody', async () => {
+  test('remembers the last 128 orders, in its snapshot too, and does not show them', async () => {
     const machine = machineOf()
     const results = Array.from({ length: 129 }, (_, n) =>
       apply(machine, { type: 'pause', paused: n % 2 === 0 }, `o${n}`),

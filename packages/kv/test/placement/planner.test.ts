@@ -268,7 +268,7 @@ describe('the number of replicas', () => {
     expect(plan(['h0'])).toBeGreaterThan(0)
     expect(plan(['h0', 'h1'])).toBeGreaterThan(0)
     expect(plan(['h0', 'h1', 'h2'])).toBe(0)
-    // Who is not in the map does not count.
+    // A host that is not in the map does not count.
     expect(plan(['h0', 'x', 'y', 'z'])).toBeGreaterThan(0)
   })
 })
@@ -312,7 +312,7 @@ describe('the hosts of the map', () => {
     expect(planMap(start, { dead: new Set(['h4']) })).toBeUndefined()
   })
 
-  test('stay while more than a third seem dead, or nobody can take over', () => {
+  test('stay while more than a third seem dead, or no host can take over', () => {
     expect(planMap(start, { dead: new Set(['h0', 'h1']) })).toBeUndefined()
     const three: ShardMap = { ...placed(4, names(3)), map }
     expect(planMap(three, { dead: new Set(['h0']) })).toBeUndefined()

@@ -152,7 +152,7 @@ describe('a shard that was merged away', () => {
     clock.advance(kvLimits.sessionTtlMs - 1)
     await ranges.look(one)
     expect(changes).toEqual([])
-    // Whoever takes over looking after it does not know for how long it has been there.
+    // A new leader of the map does not know for how long it has been there.
     ranges.reset()
     clock.advance(1)
     await ranges.look(one)
@@ -245,7 +245,7 @@ describe('a rate limiter', () => {
     expect([limit.take(20), limit.take(1)]).toEqual([true, false])
   })
 
-  test('counts what could not wait, and ends waits that nobody needs any more', async () => {
+  test('counts what could not wait, and ends waits that are no longer needed', async () => {
     const clock = new ManualClock()
     const limit = rateLimiter(clock, 10)
     limit.owe(10_000)

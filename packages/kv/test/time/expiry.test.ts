@@ -227,7 +227,7 @@ test('nothing is stamped before the time is known', async () => {
   expect(leader.stamps).toEqual([START - 1, START + 100])
 })
 
-test('keys that nobody asks for go in time, also where the time was not known at the start', async () => {
+test('keys that no client asks for go in time, also where the time was not known at the start', async () => {
   const leader = new Leader({ 500: 3 }, { isKnown: false })
   leader.clock.advance(400)
   leader.time.find()

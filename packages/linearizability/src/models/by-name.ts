@@ -22,7 +22,7 @@ export type ModelName =
   | 'lock'
   | 'append-list'
 
-/** Options of a model. */
+/** Options of `modelByName`. */
 export interface ModelByNameOptions {
   /** `register`, `cas-register`: the initial value. Default `null`. */
   readonly initial?: Value | undefined

@@ -37,7 +37,7 @@ export type LockInput = Acquire | Release | Guard
 /** Answers of {@link lock}. */
 export type LockOutput = number | boolean | null
 
-/** One lock. */
+/** The holder of a lock, and the tokens seen so far. */
 export interface LockState {
   /** The holder's token; `'unknown'` where the answer to its acquire was lost. */
   readonly holder: number | 'free' | 'unknown'

@@ -26,7 +26,7 @@ export interface MaglevJson extends PlacementJson {
   readonly kind: 'maglev'
   /** How replicas are spread over zones, as in the options. */
   readonly zones: ZoneRule | readonly ZoneRule[]
-  /** The size of the table. */
+  /** The number of slots of the lookup table: a prime. */
   readonly tableSize: number
 }
 

@@ -48,7 +48,7 @@ export interface KeyRange {
   readonly owners: readonly NodeId[]
 }
 
-/** A range table in JSON. */
+/** What `toJSON` of a range table returns. */
 export interface RangeTableJson extends PlacementJson {
   /** Always `'ranges'`. */
   readonly kind: 'ranges'

@@ -48,7 +48,7 @@ export interface ShardTableOptions {
   readonly version?: number | undefined
 }
 
-/** A table in JSON. */
+/** What `toJSON` of a shard table returns. */
 export interface ShardTableJson extends PlacementJson {
   /** Always `'table'`. */
   readonly kind: 'table'

@@ -47,7 +47,7 @@ export class Judge<M> {
     hold(
       commitIndex >= replica.handedIndex,
       'commit-monotone',
-      () => `${id} handed out ${replica.handedIndex} with ${commitIndex} committed`,
+      () => `${id} delivered ${replica.handedIndex} with ${commitIndex} committed`,
     )
     hold(
       epoch >= seen.epoch,

@@ -90,7 +90,7 @@ export class ReplicaModel<M> {
   durable: LogImage = emptyImage
   /** The content of its disk once all batches are durable. */
   written: LogImage = emptyImage
-  /** Batches handed out and not durable yet, in order. */
+  /** Batches issued and not durable yet, in order. */
   pending: readonly WriteBatch[] = []
   /** Its time, in milliseconds, which continues after a crash. */
   now = 0
@@ -98,7 +98,7 @@ export class ReplicaModel<M> {
   core: ConsensusCore<M> | undefined
   /** The last entry that its state machine contains. */
   appliedIndex: LogIndex = 0
-  /** The last entry handed out to be applied, snapshots included. */
+  /** The last entry delivered to be applied, snapshots included. */
   handedIndex: LogIndex = 0
   /** The finished snapshots on its disk. */
   finished: readonly SnapshotMeta[] = []
@@ -106,7 +106,7 @@ export class ReplicaModel<M> {
   wish: SnapshotFetch | undefined
   /** Whether its core has requested that a snapshot is taken. */
   asked = false
-  /** How many batches the core handed out since its start. */
+  /** How many batches the core issued since its start. */
   handedSeq = 0
   /** How many of them are durable. */
   persistedSeq = 0
@@ -119,7 +119,7 @@ export class ReplicaModel<M> {
   #work: readonly Work[] = []
   #requests: readonly EntriesRequest[] = []
   readonly #context: GroupContext<M>
-  /** The epoch in which a batch that removes entries was handed out. */
+  /** The epoch in which a batch that removes entries was issued. */
   #epochs = new WeakMap<WriteBatch, Epoch>()
 
   /** A replica on an empty disk; {@link start} makes its core. */
@@ -250,7 +250,7 @@ export class ReplicaModel<M> {
     return copy
   }
 
-  /** The epoch in which a batch that removes entries was handed out. */
+  /** The epoch in which a batch that removes entries was issued. */
   epochOf(batch: WriteBatch): Epoch {
     return this.#epochs.get(batch) ?? this.running.status().epoch
   }
@@ -306,7 +306,7 @@ export class ReplicaModel<M> {
       hold(
         install.index > this.handedIndex,
         'apply-order',
-        () => `${this.id} installs ${install.index} after handing out ${this.handedIndex}`,
+        () => `${this.id} installs ${install.index} after delivering ${this.handedIndex}`,
       )
       hold(
         effects.persist?.snapshot?.id === install.id,
@@ -322,7 +322,7 @@ export class ReplicaModel<M> {
       hold(
         entry.index === expected,
         'apply-order',
-        () => `${this.id} hands out ${entry.index} where ${expected} follows`,
+        () => `${this.id} delivers ${entry.index} where ${expected} follows`,
       )
       this.handedIndex = expected
     }

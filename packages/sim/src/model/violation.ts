@@ -4,8 +4,8 @@
 /**
  * The checked invariants. `election-safety`: two leaders in one epoch. `log-matching`: entries of
  * one index and epoch differ. `state-machine-safety`: two replicas applied different entries at one
- * index. `apply-order`: entries were handed out with a gap or twice. `commit-monotone`: the commit
- * index fell, or trails what was handed out. `epoch-monotone`: the epoch fell while a core ran.
+ * index. `apply-order`: entries were delivered with a gap or twice. `commit-monotone`: the commit
+ * index fell, or trails what was delivered. `epoch-monotone`: the epoch fell while a core ran.
  * `commit-durable`: an entry was applied that no quorum holds durably. `commit-kept`: a replica
  * removed an entry from its disk in the epoch in which it was committed, or in a later one.
  * `leader-completeness`: a leader lacks an entry committed earlier. `ordering-law`: effects that

@@ -71,7 +71,7 @@ export class GroupWatch {
   /** The first entry seen for each index and epoch, to which all others must be equal. */
   readonly #matched = new Map<string, Matched>()
   readonly #lost = new Map<NodeId, LogImage>()
-  /** The epoch in which a core handed out each batch that removes entries, since its host's last start. */
+  /** The epoch in which a core issued each batch that removes entries, since its host's last start. */
   readonly #truncating = new Map<NodeId, Map<number, Epoch>>()
 
   /** A group without entries. */
@@ -195,7 +195,7 @@ export class GroupWatch {
       () => `the epoch of ${id} fell from ${seen.epoch} to ${status.epoch}`,
     )
     seen.commitIndex = status.commitIndex
-    for (const entry of apply) this.#handedOut(id, entry, status, seen)
+    for (const entry of apply) this.#delivered(id, entry, status, seen)
     if (status.role !== seen.role || status.epoch !== seen.epoch) {
       seen.role = status.role
       seen.epoch = status.epoch
@@ -221,18 +221,18 @@ export class GroupWatch {
     this.history.restored(id, install.membership)
   }
 
-  #handedOut(id: NodeId, entry: Entry, status: ConsensusStatus, seen: Seen): void {
+  #delivered(id: NodeId, entry: Entry, status: ConsensusStatus, seen: Seen): void {
     const { epoch, commitIndex } = status
     const expected = seen.handedIndex + 1
     hold(
       entry.index === expected,
       'apply-order',
-      () => `${id} hands out ${entry.index} where ${expected} follows`,
+      () => `${id} delivers ${entry.index} where ${expected} follows`,
     )
     hold(
       commitIndex >= entry.index,
       'commit-monotone',
-      () => `${id} hands out ${entry.index} with ${commitIndex} committed`,
+      () => `${id} delivers ${entry.index} with ${commitIndex} committed`,
     )
     seen.handedIndex = expected
     const fresh = this.history.isNew(entry, id)

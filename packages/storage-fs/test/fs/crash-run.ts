@@ -414,7 +414,7 @@ export class CrashRun {
       throw new Error(`a write whose sync failed ended as ${outcome}`)
     fail = false
     const batch: WriteBatch = { seq: 1, append: [] }
-    // A group that nobody has used yet is refused as a whole.
+    // A group that was never used is refused as a whole.
     const write = async (): Promise<void> => this.#log('g2').write(batch)
     const later = await write().then(
       () => 'written',
