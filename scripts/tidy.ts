@@ -15,6 +15,7 @@ import {
   noSilentSkips,
   plainLanguage,
 } from './tidy/shape.ts'
+import { noHiddenFailures, noSleeps } from './tidy/tests.ts'
 import { noPersons } from './tidy/wording.ts'
 
 /** Every rule about a single file. */
@@ -29,6 +30,8 @@ export const fileRules: readonly FileRule[] = [
   plainLanguage,
   noMarkers,
   noSilentSkips,
+  noSleeps,
+  noHiddenFailures,
   noMachinePaths,
   noRegistryHosts,
   noTarballs,

@@ -114,6 +114,17 @@ export const samples: readonly Sample[] = [
   sample('no-silent-skips', test, "// Needs strace.\nit.skip('x', () => {})", 0),
   sample('no-silent-skips', test, "it('x', () => { list.skip(1); list.only() })", 0),
 
+  sample('no-sleeps', test, 'await new Promise((resolve) => setTimeout(resolve, 50))', 1),
+  sample('no-sleeps', test, 'globalThis.setTimeout(done, 50)', 1),
+  sample('no-sleeps', test, "import { setTimeout as sleep } from 'node:timers/promises'", 1),
+  sample('no-sleeps', test, '// Limits the rate of writes.\nsetTimeout(write, 5)', 0),
+  sample('no-sleeps', test, "socket.setTimeout(0); vi.spyOn(globalThis, 'setTimeout')", 0),
+
+  sample('no-hidden-failures', test, "each('%s', (run) => expect(() => run(1)).not.toThrow())", 1),
+  sample('no-hidden-failures', test, "each('%s', (run) => expect(run).not.toThrow())", 1),
+  sample('no-hidden-failures', test, "each('%s', (n) => expect(() => parse(n)).not.toThrow())", 0),
+  sample('no-hidden-failures', test, "each('%s', (run) => expect(run).toThrow())", 0),
+
   sample('no-machine-paths', 'README.md', `cd ${home}`, 1),
   sample('no-machine-paths', 'README.md', `see ../${'shared'}/notes`, 1),
   sample('no-machine-paths', 'README.md', 'GET /users/home and ./work/x', 0),
@@ -127,6 +138,8 @@ export const samples: readonly Sample[] = [
   sample('no-persons', pure, `// ${person} leads, or waits for it.`, 1),
   sample('no-persons', 'README.md', `Ask ${person.toLowerCase()}.`, 1),
   sample('no-persons', pure, '// No replica leads.', 0),
-  sample('no-persons', test, `// ${person} leads.`, 0),
+  sample('no-persons', test, `// ${person} leads.`, 1),
+  sample('no-persons', test, `it('elects ${person}', () => {})`, 1),
+  sample('no-persons', test, `send('${person}')`, 0),
   sample('no-persons', 'README.md', `\`\`\`sh\nput greeting ${person}\n\`\`\``, 0),
 ]

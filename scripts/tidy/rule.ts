@@ -35,9 +35,10 @@ function parse(file: SourceFile): ts.SourceFile {
 }
 
 /** Every node of a tree, parents first. */
-function* nodes(root: ts.Node): Generator<ts.Node> {
-  yield root
-  for (const child of root.getChildren()) yield* nodes(child)
+function nodes(root: ts.Node, found: ts.Node[] = []): ts.Node[] {
+  found.push(root)
+  for (const child of root.getChildren()) nodes(child, found)
+  return found
 }
 
 /** The 1-based line on which a node starts. */
@@ -65,6 +66,17 @@ export function syntaxRule(
       return problems
     },
   }
+}
+
+/** Whether a comment is on the line where a node starts, or on the line above. */
+export function isExplained(node: ts.Node, text: string): boolean {
+  const start = node.getStart()
+  const lineStart = text.lastIndexOf('\n', start - 1) + 1
+  const lineEnd = text.indexOf('\n', start)
+  const own = text.slice(start, lineEnd === -1 ? text.length : lineEnd)
+  const before = text.slice(0, lineStart).trimEnd()
+  const above = before.slice(before.lastIndexOf('\n') + 1).trim()
+  return /\/\/\s*\w/.test(own) || above.startsWith('//') || above.endsWith('*/')
 }
 
 /** The workspace folder of a path: `raft` for `packages/raft/src/log.ts`. */

@@ -2,7 +2,14 @@
 // language stay out of it.
 import { basename } from 'node:path'
 import ts from 'typescript'
-import { isCode, isPackageSource, syntaxRule, type FileRule, type Problem } from './rule.ts'
+import {
+  isCode,
+  isExplained,
+  isPackageSource,
+  syntaxRule,
+  type FileRule,
+  type Problem,
+} from './rule.ts'
 
 /** No file is longer. */
 const linesMax = 600
@@ -106,16 +113,6 @@ function suiteOf(node: ts.Expression): string | undefined {
   if (ts.isPropertyAccessExpression(node) || ts.isCallExpression(node))
     return suiteOf(node.expression)
   return undefined
-}
-
-function isExplained(node: ts.Node, text: string): boolean {
-  const start = node.getStart()
-  const lineStart = text.lastIndexOf('\n', start - 1) + 1
-  const lineEnd = text.indexOf('\n', start)
-  const own = text.slice(start, lineEnd === -1 ? text.length : lineEnd)
-  const before = text.slice(0, lineStart).trimEnd()
-  const above = before.slice(before.lastIndexOf('\n') + 1).trim()
-  return /\/\/\s*\w/.test(own) || above.startsWith('//') || above.endsWith('*/')
 }
 
 /** A test that does not run says why in a comment, and none runs alone. */

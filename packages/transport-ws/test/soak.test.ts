@@ -30,6 +30,7 @@ async function leftOver(before: readonly string[]): Promise<string[]> {
     })
   }
   for (let turn = 0; turn < 100_000 && more().length > 0; turn++) {
+    // `vi.waitUntil` would have timers of its own among the handles.
     await new Promise<void>((resolve) => setTimeout(resolve, 1))
   }
   return more()
