@@ -10,7 +10,7 @@ export interface KvSpan {
   setAttribute(name: string, value: string): unknown
   /** Says how it went. */
   setStatus(status: { code: number; message?: string }): unknown
-  /** Ends it. */
+  /** Called when the operation has settled. */
   end(): void
 }
 

@@ -43,7 +43,7 @@ export interface TopicSettings {
 
 /** An existing topic. */
 export interface Topic extends TopicSettings {
-  /** Its name. */
+  /** The name with which the topic was created. */
   readonly name: string
   /** Distinguishes it from earlier and later topics of the same name. */
   readonly id: number
@@ -85,7 +85,7 @@ export interface ProducerSequence {
   readonly sequence: number
 }
 
-/** Options of an append. */
+/** Options of `append`. */
 export interface AppendOptions extends CallOptions {
   /** The partition of all records. Default: by key. */
   readonly partition?: number | undefined
@@ -109,7 +109,7 @@ export interface ReadOptions extends CallOptions {
 
 /** The extent of a partition. */
 export interface PartitionOffsets {
-  /** The partition. */
+  /** Its number within the topic, from 0. */
   readonly partition: number
   /** Retention has deleted the records before this offset. */
   readonly first: number
@@ -121,7 +121,7 @@ export interface PartitionOffsets {
 
 /** The progress of a consumer group in a partition. */
 export interface PartitionLag {
-  /** The partition. */
+  /** Its number within the topic, from 0. */
   readonly partition: number
   /** The offset at which the group continues; `undefined` if it never had the partition. */
   readonly committed: number | undefined

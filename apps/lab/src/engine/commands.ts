@@ -36,7 +36,6 @@ export const FAULTS = {
 } as const
 /** A fault of one host. */
 export type FaultName = keyof typeof FAULTS
-/** All faults. */
 export const FAULT_NAMES = Object.keys(FAULTS) as readonly FaultName[]
 
 /** One thing that is done to a lab. */

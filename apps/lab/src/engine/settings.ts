@@ -20,7 +20,6 @@ export const CHOICES = {
   partitioner: ['hash', 'ranges'],
   reads: READS,
 } as const
-/** A setting that is a choice. */
 export type ChoiceSetting = keyof typeof CHOICES
 
 /** Everything that decides a run, except what is done to it. */
@@ -75,7 +74,6 @@ export const BOUNDS = {
   clients: [0, 16],
 } as const satisfies Partial<Record<keyof LabSettings, readonly [number, number]>>
 
-/** A setting that is a number. */
 export type NumberSetting = keyof typeof BOUNDS
 
 /**

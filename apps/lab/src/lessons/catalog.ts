@@ -18,7 +18,6 @@ import { scalingZh } from './zh/scaling.ts'
 import { shardsZh } from './zh/shards.ts'
 import { synodZh } from './zh/synod.ts'
 
-/** The lessons. */
 export const LESSONS: readonly { readonly en: AnyLesson; readonly zh: AnyLesson }[] = [
   { en: raftLesson, zh: translated(raftLesson, raftZh) },
   { en: synodLesson, zh: translated(synodLesson, synodZh) },

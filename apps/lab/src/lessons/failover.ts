@@ -20,7 +20,6 @@ const loseReplica: Play = {
   isOver: () => true,
 }
 
-/** The lesson. */
 export const failoverLesson: Lesson = {
   name: 'failover',
   title: 'Failover and self-healing',

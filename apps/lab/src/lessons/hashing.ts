@@ -11,7 +11,6 @@ function change(
 
 const FOUR = { members: ['a', 'b', 'c', 'd'] }
 
-/** The lesson. */
 export const hashingLesson: Lesson<HashingState, RingChange> = {
   name: 'hashing',
   title: 'Consistent hashing',

@@ -75,7 +75,6 @@ export interface Paper {
 /** What the page shows of a world. */
 export type View = 'logs' | 'shards' | 'tokens' | 'acceptors'
 
-/** A lesson. */
 export interface Lesson<S = LabState, C = Command> {
   /** The name of its page and of its rule. */
   readonly name: keyof typeof rules

@@ -11,7 +11,6 @@ import {
   write,
 } from './plays.ts'
 
-/** The lesson. */
 export const paxosLesson: Lesson = {
   name: 'paxos',
   title: 'Multi-Paxos, step by step',

@@ -12,7 +12,6 @@ import {
   write,
 } from './plays.ts'
 
-/** The lesson. */
 export const raftLesson: Lesson = {
   name: 'raft',
   title: 'Raft, step by step',

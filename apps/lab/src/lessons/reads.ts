@@ -9,7 +9,6 @@ import { hasEvent, isSettled, leaderIsolated, links, wait } from './plays.ts'
 /** What a host says about a read of x. */
 const READ = /^(\w) reads .*"x": (?:"(.*)"|.*)$/
 
-/** The lesson. */
 export const readsLesson: Lesson = {
   name: 'reads',
   title: 'What may a read return?',

@@ -4,7 +4,6 @@ import { SHARDS, REPLICAS, areLed, isBalanced, held, movedSince, allMovedTo } fr
 import { wait } from './plays.ts'
 import { openStore } from './lesson.ts'
 
-/** The lesson. */
 export const scalingLesson: Lesson = {
   name: 'scaling',
   title: 'Load balancing and scaling',

@@ -25,7 +25,6 @@ const scanUsers: Play = {
   isOver: ({ search }) => search?.keys.length === USERS.length,
 }
 
-/** The lesson. */
 export const shardsLesson: Lesson = {
   name: 'shards',
   title: 'Sharding and routing',

@@ -11,7 +11,6 @@ function deliver(
   return { commands: () => [{ from, to: to.split('') }], isOver }
 }
 
-/** The lesson. */
 export const synodLesson: Lesson<SynodState, Delivery> = {
   name: 'synod',
   title: 'Paxos for one value',

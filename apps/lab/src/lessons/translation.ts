@@ -2,7 +2,6 @@
 import type { LabState } from '../engine/lab.ts'
 import type { Ending, Lesson, Step, WhatIf } from './lesson.ts'
 
-/** The texts of one step. */
 export interface StepText<S> extends Pick<Step<S>, 'title' | 'before' | 'question' | 'after'> {
   /** In the order of the lesson's own answers. */
   readonly answers: readonly string[]
@@ -10,7 +9,6 @@ export interface StepText<S> extends Pick<Step<S>, 'title' | 'before' | 'questio
   readonly meaning: string
 }
 
-/** The texts of a lesson. */
 export interface LessonText<S = LabState> extends Pick<Lesson, 'title' | 'problem'> {
   /** What the lesson to read next is about. */
   readonly next: string

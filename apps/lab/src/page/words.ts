@@ -26,7 +26,6 @@ export interface Words {
   readonly open: readonly [string, string]
 }
 
-/** The words. */
 export const WORDS: Readonly<Record<Language, Words>> = {
   en: {
     right: 'Right.',

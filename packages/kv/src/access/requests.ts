@@ -50,7 +50,7 @@ export interface UsersSeen {
 
 /** A user as admins see it. */
 export interface KvUser {
-  /** Its name. */
+  /** The name with which the user signs in. */
   readonly name: string
   /** Its rights, by prefix. */
   readonly grants: readonly KvGrant[]

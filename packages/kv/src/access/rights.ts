@@ -11,7 +11,6 @@ import { keyOfHex } from '../machine/key-range.ts'
  */
 export type KvRight = 'read' | 'write' | 'admin'
 
-/** All rights. */
 export const RIGHTS: readonly KvRight[] = ['read', 'write', 'admin']
 
 /** Rights on all keys that begin with a prefix. */
@@ -24,7 +23,7 @@ export interface KvGrant {
 
 /** A right that an operation needs, for each key of a range. */
 export interface KvNeed extends KeyRange {
-  /** The right. */
+  /** What the operation does with these keys. */
   readonly right: KvRight
 }
 

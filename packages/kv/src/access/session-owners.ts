@@ -49,7 +49,7 @@ export class SessionOwners {
   add(shard: ShardId, session: number, user: string): void {
     const owners = this.#shards.get(shard) ?? new Map<number, string>()
     this.#shards.set(shard, owners)
-    // The first who is named stays: the numbers of sessions are never used twice.
+    // The first owner stays: the numbers of sessions are never used twice.
     if (owners.has(session)) return
     owners.set(session, user)
     if (owners.size <= kvLimits.sessionsMax) return

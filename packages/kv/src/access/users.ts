@@ -57,7 +57,6 @@ export type KvUserChange =
   /** Removes all users: any client may do everything again. */
   | { readonly type: 'turn-off' }
 
-/** The limits of users. */
 const userLimits = {
   users: 10_000,
   grants: 64,

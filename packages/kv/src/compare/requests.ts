@@ -43,7 +43,7 @@ export interface ComparedReplica {
 
 /** What was found of the replicas of one shard. */
 export interface ShardComparison {
-  /** The shard. */
+  /** The shard whose replicas were compared. */
   readonly shard: ShardId
   /** The revision at which they were compared. */
   readonly revision: number

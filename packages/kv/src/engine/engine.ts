@@ -54,7 +54,7 @@ export interface EnginePage {
 export interface EngineChange {
   /** The revision of the write. */
   readonly revision: number
-  /** The key. */
+  /** The key that was written or removed. */
   readonly key: Uint8Array
   /** Its value; `undefined` where it was removed. */
   readonly value: Uint8Array | undefined

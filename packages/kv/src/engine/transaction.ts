@@ -13,7 +13,7 @@ const KEPT_MS = 1
 
 /** One write that a transaction comes to: at most one for each key. */
 export interface EngineWrite {
-  /** The key. */
+  /** The key to write or remove. */
   readonly key: Uint8Array
   /** The value; `undefined`: the key is removed. */
   readonly value: Uint8Array | undefined

@@ -3,7 +3,7 @@
 import type { AbortOptions, CallOptions, Key } from '@quorate/core'
 import type { KvValue, WriteResult } from '../kv.ts'
 
-/** Options of a lock. */
+/** Options of `lock`. */
 export interface LockOptions {
   /**
    * The lock expires this many milliseconds after its last renewal, at least 1,000. A running
@@ -34,7 +34,7 @@ export interface Lock extends AsyncDisposable {
   release(): Promise<void>
 }
 
-/** Options of a semaphore. */
+/** Options of `semaphore`. */
 export interface SemaphoreOptions extends LockOptions {
   /** How many callers can have a permit at a time, 1 to 1,000; the same for all callers. */
   readonly permits: number
@@ -53,7 +53,7 @@ export interface PeriodOptions {
   readonly signal?: AbortSignal | undefined
 }
 
-/** Options of a lease. */
+/** Options of `lease`. */
 export interface LeaseOptions extends CallOptions {
   /**
    * Keys are removed this many milliseconds after their last renewal, at least 1,000. A running owner

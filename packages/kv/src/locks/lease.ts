@@ -42,7 +42,6 @@ interface Leased {
   isDeleted?: boolean
 }
 
-/** Keys that are kept. */
 export class KeptKeys implements Lease {
   readonly #context: LeaseContext
   readonly #ttlMs: number

@@ -21,7 +21,6 @@ interface Finished {
   readonly fence: number
 }
 
-/** A job in one period. */
 export interface PeriodJob {
   /** The key of the record. */
   readonly key: string

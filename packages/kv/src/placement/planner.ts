@@ -49,7 +49,7 @@ export function planMoves(placement: ShardMap, options: PlanOptions): readonly P
       'drained',
     )
   }
-  // A host that has gone since may be the last to have told of a replica that is no longer there.
+  // A host that has gone since may be the last to have reported a replica that is no longer there.
   const isWhole = placement.shards.every(
     ({ voters }, shard) => !voters.some((id) => failed.get(shard)?.has(id)),
   )

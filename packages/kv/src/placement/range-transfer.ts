@@ -114,14 +114,14 @@ class RangeTransfer {
     }
     await this.#copy()
     const { outgoing } = (await this.#info(this.#from)).ownership
-    if (outgoing?.handover !== id) throw new QuorateError('CONFLICT', 'the keys are not given')
+    if (outgoing?.handover !== id) throw new QuorateError('CONFLICT', 'the source kept the keys')
     const { revision } = outgoing
     const own = { type: 'own', handover: id, token, next: receiverEpoch, revision } as const
     await router.propose({ ...own, from: this.#from }, router.routes.route(to), CALL)
   }
 
   async #info(shard: ShardId): Promise<ShardInfo> {
-    return this.#context.router.query(shard, { type: 'info' }, CALL, 'how a shard stands')
+    return this.#context.router.query(shard, { type: 'info' }, CALL, 'the status of a shard')
   }
 
   /** Makes the receiver's entries those of the giver; resolves with how many differed. */

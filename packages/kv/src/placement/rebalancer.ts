@@ -25,7 +25,7 @@ const STEP_TIMEOUT_MS = 5_000
 const RANGE_TRANSFERS_MAX = 2
 const REPLACE_AFTER_MS = 300_000
 
-/** What moves go by. */
+/** Options of the rebalancer, which moves replicas between hosts. */
 export interface MoverOptions {
   /** How often the placement is looked at, in milliseconds. Default 1,000. */
   readonly intervalMs?: number | undefined

@@ -58,7 +58,7 @@ export interface ShardMapMachine extends StateMachine {
 
 /** The users as the map's group keeps them. */
 export interface KeptUsers extends StoredUsers {
-  /** The last orders that were carried out. */
+  /** The idempotency keys of the last changes. */
   readonly orders: readonly string[]
 }
 
@@ -70,8 +70,8 @@ export function shardMapMachine(initial: ShardMap): ShardMapMachine {
 /**
  * The bytes of a change.
  *
- * @param operation - names the order that the change is: given again, it is answered as it was and
- * does nothing, as long as it is among the last 128 orders
+ * @param operation - the idempotency key: a change that repeats one gets the same answer and
+ * does nothing, as long as it is among the last 128
  */
 export function encodeChange(command: ShardMapChange, operation?: string): Uint8Array {
   return encodeUtf8(JSON.stringify(operation === undefined ? command : { ...command, operation }))

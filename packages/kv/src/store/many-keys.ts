@@ -10,7 +10,6 @@ const STEP_BYTES = 262_144
 /** Bytes that a key needs in a command besides its own. */
 const KEY_OVERHEAD_BYTES = 24
 
-/** Counts keys. */
 export async function countKeys(
   store: Pick<KvStore<never, unknown>, 'scan'>,
   options: CountOptions,

@@ -14,7 +14,7 @@ import { barriers, startRound } from './rounds.ts'
 
 /** Leads the ballot that a quorum promised. */
 export function lead(r: PaxosState, adopted: Ballot, decided: LogIndex): void {
-  assert(r.role === 'preparing', 'only who prepared leads')
+  assert(r.role === 'preparing', 'only a proposer that prepared leads')
   r.role = 'leader'
   r.leader = r.id
   r.resendAt = r.prepareDeadline = Number.POSITIVE_INFINITY

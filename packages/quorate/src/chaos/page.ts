@@ -26,7 +26,6 @@ export interface PageOptions {
   readonly findings: readonly Finding[]
 }
 
-/** The report page. */
 export function reportPage(run: ChaosRun, { headline, command, findings }: PageOptions): string {
   const checks = findings.map(({ guarantee, verdict, checked }) => [guarantee, verdict, checked])
   const violations = findings

@@ -23,7 +23,6 @@ import { Workload } from './workload.ts'
 const DEADLINES_MS = [200, 1_000, 15_000]
 const START_MS = 60_000
 
-/** Options of a run. */
 export interface RunOptions extends HostsOptions {
   readonly seed: number
   readonly seconds: number

@@ -13,9 +13,7 @@ export type Track = keyof typeof TRACKS
 /** A kind of fault, as `--faults` names it. */
 export type FaultKind = (typeof TRACKS)[Track][number]
 
-/** All tracks. */
 export const tracks = Object.keys(TRACKS) as readonly Track[]
-/** All kinds of faults. */
 export const faultKinds: readonly FaultKind[] = Object.values(TRACKS).flat()
 
 /** One fault to inject. */

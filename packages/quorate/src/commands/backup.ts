@@ -13,7 +13,6 @@ import { withClient, withConnection } from './options.ts'
 
 const TIMEOUT_MS = 120_000
 
-/** Adds the commands. */
 export function addBackup(program: Command): void {
   withClient(
     program.command('backup').description('copy a whole store into a file, while it is in use'),

@@ -50,7 +50,6 @@ interface ChaosOptions
   readonly port: number
 }
 
-/** Adds the command. */
 export function addChaos(program: Command): void {
   const description =
     'run a new cluster on this machine under faults, and check its guarantees; exit code 1 if one is violated'

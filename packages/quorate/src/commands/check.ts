@@ -18,7 +18,6 @@ interface CheckCommandOptions extends OutputOptions {
   readonly steps: number
 }
 
-/** Adds the command. */
 export function addCheck(program: Command): void {
   withOutput(
     program

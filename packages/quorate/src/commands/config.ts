@@ -9,7 +9,6 @@ import { counted, printable, printResult } from '../output/report.ts'
 import { refuseUnknown, withOutput } from './options.ts'
 import { checkName, withServe } from './serve.ts'
 
-/** Adds the commands. */
 export function addConfig(program: Command): void {
   const config = program
     .command('config')

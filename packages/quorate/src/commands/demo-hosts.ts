@@ -19,7 +19,6 @@ const ACTIONS: Readonly<Record<HostAction, readonly [description: string, done: 
   resume: ['resume paused hosts of the demo', 'goes on'],
 }
 
-/** Adds the commands. */
 export function addDemoHosts(program: Command): void {
   for (const [action, [description, done]] of Object.entries(ACTIONS)) {
     withOutput(program.command(action).description(description))

@@ -25,7 +25,6 @@ interface DemoOptions extends ClusterOptions {
   readonly port: number
 }
 
-/** Adds the command. */
 export function addDemo(program: Command): void {
   withCluster(
     program.command('demo').description('run a cluster of several processes on this machine'),

@@ -7,7 +7,6 @@ import { writeWhole } from '../output/whole-file.ts'
 import type { ClientOptions } from './options.ts'
 import { withClient, withConnection } from './options.ts'
 
-/** Adds the command. */
 export function addExport(program: Command): void {
   withClient(
     program.command('export').description('write keys and values to a file, a line of JSON each'),

@@ -16,7 +16,6 @@ export interface Transfer {
   readonly to: string
 }
 
-/** Adds the commands. */
 export function addLeaders(program: Command): void {
   const leaders = withClient(
     program

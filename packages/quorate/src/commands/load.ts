@@ -26,7 +26,6 @@ const KEY = 'record/{#}'
 const SHOWN_MAX = 10
 const SHOWN_CHARACTERS = 200
 
-/** Adds the commands. */
 export function addLoad(program: Command): void {
   const load = withClient(
     program

@@ -17,7 +17,6 @@ interface LockCommandOptions extends ClientOptions {
 /** No other can have the lock for so long after its signal was aborted. */
 const KILL_AFTER_MS = 250
 
-/** Adds the command. */
 export function addLock(program: Command): void {
   withClient(program.command('lock').description('run a program while holding a lock'))
     .usage('[options] <name> -- <program> [arguments...]')

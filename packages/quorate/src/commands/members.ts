@@ -13,7 +13,6 @@ import { credentialsOf, refuseUnknown, withClient, withConnection } from './opti
 import type { Pending, WaitOptions } from './wait.ts'
 import { blockedMoves, untilMoved, withWait } from './wait.ts'
 
-/** Adds the commands. */
 export function addMembers(program: Command): void {
   const members = withClient(
     program

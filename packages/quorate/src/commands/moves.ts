@@ -14,7 +14,6 @@ interface MoveOptions extends WaitOptions {
   readonly from?: string
 }
 
-/** Adds the commands. */
 export function addMoves(program: Command): void {
   const moving = withClient(program.command('move').description('move one replica of a shard'))
     .argument('<shard>', "the shard's number", integer(0, 1_000_000))

@@ -136,7 +136,6 @@ export function withHost(command: Command): Command {
     )
 }
 
-/** Adds the command. */
 export function addNode(program: Command): void {
   const description = 'run one host of a cluster, configured by flags only'
   const command = withHost(

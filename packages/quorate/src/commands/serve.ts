@@ -28,7 +28,6 @@ export function withServe(command: Command): Command {
   )
 }
 
-/** Adds the command. */
 export function addServe(program: Command): void {
   const command = withServe(
     program.command('serve').description('run a host, configured by flags, environment and a file'),

@@ -38,7 +38,6 @@ interface ReplayOptions extends OutputOptions, Choice {
   readonly minimise?: true
 }
 
-/** Adds the commands. */
 export function addSim(program: Command): void {
   const sim = program.command('sim').description('simulate clusters with faults, from a seed')
   withChoice(sim.command('run').description('run many seeds; exit code 1 if one fails'))

@@ -10,7 +10,6 @@ import { withClient, withConnection } from './options.ts'
 /** Hosts log a warning from the same offset on. */
 const CLOCK_OFFSET_MS = 1_000
 
-/** Adds the command. */
 export function addStatus(program: Command): void {
   withClient(
     program

@@ -7,7 +7,6 @@ import type { OutputOptions } from '../output/report.ts'
 import { printResult } from '../output/report.ts'
 import { integer, withOutput } from './options.ts'
 
-/** Adds the commands. */
 export function addStore(program: Command): void {
   const store = program.command('store').description('check or repair the data of a stopped host')
   withLock(

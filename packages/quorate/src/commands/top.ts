@@ -17,7 +17,6 @@ interface TopOptions extends ClientOptions {
   readonly interval: number
 }
 
-/** Adds the command. */
 export function addTop(program: Command): void {
   withClient(
     program

@@ -8,7 +8,6 @@ import type { ClientOptions } from './options.ts'
 import { withClient, withConnection } from './options.ts'
 import { TRANSACTION_HELP, parseTransaction, resultAsJson } from './transaction-json.ts'
 
-/** Adds the command. */
 export function addTransaction(program: Command): void {
   withClient(program.command('txn').description('run a transaction: if, do, else, as JSON'))
     .argument('[file]', 'the file; "-" is standard input', '-')

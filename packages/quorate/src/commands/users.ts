@@ -17,7 +17,6 @@ interface PasswordOptions extends ClientOptions {
   readonly newPasswordFile?: string
 }
 
-/** Adds the commands. */
 export function addUsers(program: Command): void {
   const user = group(program, 'user', 'list the users of the cluster; subcommands change them')
   user.action((options: ClientOptions, command: Command) => {

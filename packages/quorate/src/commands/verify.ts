@@ -15,7 +15,6 @@ interface VerifyOptions extends ClientOptions {
 /** How long the comparison of one shard may take. */
 const TIMEOUT_MS = 300_000
 
-/** Adds the command. */
 export function addVerify(program: Command): void {
   withClient(
     program

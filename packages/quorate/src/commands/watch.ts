@@ -12,7 +12,6 @@ interface WatchCommandOptions extends ClientOptions {
   readonly count?: number
 }
 
-/** Adds the command. */
 export function addWatch(program: Command): void {
   withClient(program.command('watch').description('print changes as they happen, until ctrl-C'))
     .argument('[prefix]', 'only keys with this prefix', '')

@@ -1,5 +1,5 @@
 // What a store was founded with, and its hosts. Keys are on other shards with another number of them, and new
-// hosts with other members found a second store, so a later start has to go by the same values. They are kept
+// hosts with other members found a second store, so a later start has to use the same values. They are kept
 // in the file that `quorate node` has too; a host that joins gets them from the others.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'

@@ -6,7 +6,6 @@ import { quantile } from './metrics-text.ts'
 import type { Sample } from './sample.ts'
 import { activityOf, ratesOf } from './sample.ts'
 
-/** One line. */
 export interface Line {
   readonly text: string
   /** How it stands out where there are colours: the titles of columns, or what needs attention. */

@@ -86,9 +86,9 @@ function wishedMembers(r: RaftState, target: MembershipTarget): Membership | str
     return `witness "${stateless}" has no state: remove it, drop its data and add it anew`
   }
   // A learner may become one: every new witness is a learner while it catches up.
-  const keeper = wished.witnesses.find((id) => !witnesses.includes(id) && voters.includes(id))
-  if (keeper !== undefined)
-    return `voter "${keeper}" keeps state: remove it before it becomes a witness`
+  const demoted = wished.witnesses.find((id) => !witnesses.includes(id) && voters.includes(id))
+  if (demoted !== undefined)
+    return `voter "${demoted}" keeps state: remove it before it becomes a witness`
   return wished
 }
 
@@ -107,7 +107,7 @@ function caughtUp(r: RaftState, id: NodeId): boolean {
 
 /**
  * The voters of the target that must catch up before it can be in force: new ones, and where it has no quorum
- * without them, also those that are not heard or lost their state. A voter that lost its state counts only once
+ * without them, also those that are silent or lost their state. A voter that lost its state counts only once
  * an entry was committed without it, and the target could never commit one.
  */
 function awaited(r: RaftState): readonly NodeId[] {

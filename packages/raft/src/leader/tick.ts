@@ -53,7 +53,7 @@ function appendReadmissionEntry(r: RaftState): void {
   if (canCommit(r)) restateMembers(r)
 }
 
-/** Whether the voters that are heard and count are enough to commit an entry soon. */
+/** Whether the voters that answer and count are enough to commit an entry soon. */
 function canCommit(r: RaftState): boolean {
   const since = r.now - r.options.electionTimeoutMs
   const counts = (id: NodeId): number => {

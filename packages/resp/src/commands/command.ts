@@ -6,7 +6,6 @@ import type { View } from '../store/view.ts'
 /** The place of the keys among the arguments: the first, the last (from the end where negative), the step. */
 export type KeyPlaces = readonly [first: number, last: number, step: number]
 
-/** The shape of a command. */
 export interface CommandShape {
   /** Its name in small letters. */
   readonly name: string

@@ -36,7 +36,7 @@ export interface LanesContext {
   readonly timeoutMs: number
   /** How fresh reads are. */
   readonly consistency: Consistency | undefined
-  /** Told of errors that are faults of this program. */
+  /** Called with errors that are faults of this program. */
   readonly logger: Logger
 }
 

@@ -34,7 +34,7 @@ export const FLAG_SEAL = 2
 export const TYPE_STATE = 1
 /** The group is gone. */
 export const TYPE_DROP = 2
-/** One entry. */
+/** One entry of a group's log. */
 export const TYPE_ENTRY = 3
 /** The group's hard state. */
 export const TYPE_HARD_STATE = 4

@@ -2,7 +2,6 @@
 import { held, busiest, seconds } from '../placement.ts'
 import type { LessonText } from '../translation.ts'
 
-/** Its texts. */
 export const failoverZh: LessonText = {
   title: '故障转移与自愈',
   next: '看看存储怎样扩容和缩容',

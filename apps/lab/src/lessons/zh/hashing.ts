@@ -2,7 +2,6 @@
 import type { HashingState } from '../../engine/hashing.ts'
 import type { LessonText } from '../translation.ts'
 
-/** Its texts. */
 export const hashingZh: LessonText<HashingState> = {
   title: '一致性哈希',
   next: '看看多副本的存储怎样划分键',

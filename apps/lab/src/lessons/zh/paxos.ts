@@ -2,7 +2,6 @@
 import { leaderIn } from '../lesson.ts'
 import type { LessonText } from '../translation.ts'
 
-/** Its texts. */
 export const paxosZh: LessonText = {
   title: '一步一步学 Multi-Paxos',
   next: '看看一次读取可能返回什么，代价又是什么',

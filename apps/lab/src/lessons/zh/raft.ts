@@ -2,7 +2,6 @@
 import { groupIn, leaderIn } from '../lesson.ts'
 import type { LessonText } from '../translation.ts'
 
-/** Its texts. */
 export const raftZh: LessonText = {
   title: '一步一步学 Raft',
   next: '看看 Paxos 怎样解决同一个问题',

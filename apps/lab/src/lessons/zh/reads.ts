@@ -9,7 +9,6 @@ function said(state: LabState, start: LabState): string {
   return value === undefined ? `主机 ${host} 没有得到答复` : `主机 ${host} 读到 x = ${value}`
 }
 
-/** Its texts. */
 export const readsZh: LessonText = {
   title: '一次读取可能返回什么？',
   next: '看看键怎样分散到许多主机上',

@@ -2,7 +2,6 @@
 import { held, movedSince, allMovedTo } from '../placement.ts'
 import type { LessonText } from '../translation.ts'
 
-/** Its texts. */
 export const scalingZh: LessonText = {
   title: '负载均衡与扩缩容',
   next: '到实验室里亲手试一试',

@@ -2,7 +2,6 @@
 import { shardOfKey, outsider, fullest } from '../placement.ts'
 import type { LessonText } from '../translation.ts'
 
-/** Its texts. */
 export const shardsZh: LessonText = {
   title: '分片与路由',
   next: '看看主机故障时会发生什么',

@@ -2,7 +2,6 @@
 import type { SynodState } from '../../engine/synod.ts'
 import type { LessonText } from '../translation.ts'
 
-/** Its texts. */
 export const synodZh: LessonText<SynodState> = {
   title: '用 Paxos 选定一个值',
   next: '看看 Multi-Paxos 怎样选定整份日志',
