@@ -16,7 +16,7 @@ import {
   plainLanguage,
 } from './tidy/shape.ts'
 import { noHiddenFailures, noSleeps } from './tidy/tests.ts'
-import { noPersons } from './tidy/wording.ts'
+import { noEchoes, noPersons } from './tidy/wording.ts'
 
 /** Every rule about a single file. */
 export const fileRules: readonly FileRule[] = [
@@ -36,6 +36,7 @@ export const fileRules: readonly FileRule[] = [
   noRegistryHosts,
   noTarballs,
   noPersons,
+  noEchoes,
 ]
 
 /** What the rules say about some files. */

@@ -135,6 +135,12 @@ export const samples: readonly Sample[] = [
   sample('no-tarballs', 'pnpm-lock.yaml', '    resolution: {tarball: x.tgz}', 1),
   sample('no-tarballs', 'pnpm-lock.yaml', '    resolution: {integrity: sha512-x==}', 0),
 
+  sample('no-echoes', pure, 'interface Peer {\n  /** Its id. */\n  id: string\n}', 1),
+  sample('no-echoes', pure, '/** All kinds of faults. */\nconst FAULT_KINDS = []', 1),
+  sample('no-echoes', pure, '/** A pending write. */\nclass PendingWrite {}', 1),
+  sample('no-echoes', pure, '/** A write that is not durable yet. */\nclass PendingWrite {}', 0),
+  sample('no-echoes', pure, '/** Options of `put`. */\ninterface PutOptions {}', 0),
+
   sample('no-persons', pure, `// ${person} leads, or waits for it.`, 1),
   sample('no-persons', 'README.md', `Ask ${person.toLowerCase()}.`, 1),
   sample('no-persons', pure, '// No replica leads.', 0),
