@@ -7,6 +7,8 @@ import type { Epoch, LogIndex } from '../ids.ts'
 // What an entry weighs in memory besides its payload, so that empty ones count as well.
 const ENTRY_OVERHEAD_BYTES = 64
 
+const NO_ENTRIES: readonly Entry[] = []
+
 /** The log of one replica: indexes and epochs of all of it, and the newest entries, in bounded memory. */
 export class ReplicaLog {
   /** The entry right before the first one held; its epoch is known. */
@@ -26,7 +28,7 @@ export class ReplicaLog {
   readonly #pendingLast: number[] = []
   #pendingHead = 0
   // The newest batch appended, as its array: what is sent on is mostly exactly this.
-  #recent: readonly Entry[] = []
+  #recent: readonly Entry[] = NO_ENTRIES
   #recentBytes = 0
 
   /** See {@link replicaLog}. */
@@ -139,7 +141,7 @@ export class ReplicaLog {
       this.#runFrom.pop()
       this.#runEpoch.pop()
     }
-    this.#recent = []
+    this.#recent = NO_ENTRIES
     while (this.#window.length > this.#head && this.#windowFirst + this.#count() > from) {
       this.#windowBytes -= weight(this.#window.pop() as Entry)
     }
@@ -188,7 +190,7 @@ export class ReplicaLog {
     this.#head = 0
     this.#windowFirst = index + 1
     this.#windowBytes = 0
-    this.#recent = []
+    this.#recent = NO_ENTRIES
     // The snapshot was durable before its installation was requested, and later entries are written
     // after it: earlier batches that are still being written do not affect this log.
     this.#stable = index
@@ -214,9 +216,11 @@ export class ReplicaLog {
       this.#pendingHead++
     }
     if (this.#pendingHead === this.#pendingSeq.length) {
-      this.#pendingSeq.length = 0
-      this.#pendingLast.length = 0
-      this.#pendingHead = 0
+      // Assigning `length` would free the arrays' memory, which the next batch allocates again.
+      for (; this.#pendingHead > 0; this.#pendingHead--) {
+        this.#pendingSeq.pop()
+        this.#pendingLast.pop()
+      }
     } else if (this.#pendingHead > 1_024) {
       this.#pendingSeq.splice(0, this.#pendingHead)
       this.#pendingLast.splice(0, this.#pendingHead)
@@ -259,7 +263,7 @@ export class ReplicaLog {
     this.#window[this.#head] = undefined
     this.#head++
     this.#windowFirst++
-    this.#recent = []
+    this.#recent = NO_ENTRIES
   }
 
   #shrink(): void {
