@@ -99,7 +99,7 @@ async function measure(browser, { origin, sent }, runs) {
   for (let run = 0; run < runs; run++) {
     const page = await newPage()
     await page.goto(origin + LARGE)
-    await page.getByRole('button', { name: 'Play' }).click()
+    await page.getByRole('button', { name: 'Play', exact: true }).click()
     const { perSecond, speed } = await page.evaluate(countFrames, FRAMES_MS)
     rates.push(perSecond)
     speeds.push(speed)

@@ -35,6 +35,7 @@ export function pages() {
   /** @type {Record<string, Language>} */
   const languages = JSON.parse(read('lessons.json'))
   const english = /** @type {Language} */ (languages['en'])
+  const chinese = ' <a href="raft.zh.html" lang="zh-Hans">中文</a>'
   const lessons = Object.values(languages).flatMap((language) => {
     const { lang, suffix, lab, script } = language
     const other = /** @type {Language} */ (languages[language.other])
@@ -55,7 +56,7 @@ export function pages() {
     })
   })
   return [
-    ['index.html', head + read('index.html').replace('{lessons}', linksTo(english))],
+    ['index.html', head + read('index.html').replace('{lessons}', linksTo(english) + chinese)],
     ['scene.html', head + read('scene.html')],
     ...lessons,
   ]

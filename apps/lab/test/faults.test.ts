@@ -1,10 +1,12 @@
 // Each fault and swap of the lab has its effect, and the store stays linearizable under it.
 import { expect, it, onTestFinished } from 'vitest'
-import { readScript, writeScript } from '../src/engine/commands.ts'
+import type { FaultName } from '../src/engine/commands.ts'
+import { FAULT_MS, readScript, writeScript } from '../src/engine/commands.ts'
 import { FLIGHTS_KEPT, Flights } from '../src/engine/flights.ts'
 import type { Lab } from '../src/engine/lab.ts'
 import { createLab } from '../src/engine/lab.ts'
 import type { LabSettings } from '../src/engine/settings.ts'
+import { ALGORITHMS } from '../src/engine/settings.ts'
 import { SMALL, isLed, until } from './support.ts'
 
 async function running(settings: Partial<LabSettings> = {}): Promise<Lab> {
@@ -96,4 +98,46 @@ it('keeps a bounded number of frames', () => {
   for (let sentMs = 0; sentMs <= 2 * FLIGHTS_KEPT; sentMs++)
     flights.add({ from: 'a', to: 'b', sentMs, arrivesMs: sentMs + 1, messages: [] })
   expect(flights.between(0, Infinity)).toHaveLength(FLIGHTS_KEPT + 1)
+})
+
+it('shows the faults that a host has, for as long as it has them', async () => {
+  const lab = await running()
+  const fault = (name: FaultName) => lab.command({ kind: 'fault', host: 'a', name })
+  const notes = () => lab.state().hosts.map((host) => host.notes.join())
+  for (const name of ['slow-clock', 'fast-clock', 'slow-disk', 'pause'] as const) await fault(name)
+  expect(notes()).toEqual(['fast clock,slow disk,paused', '', ''])
+  await expect(fault('slow-disk')).rejects.toThrow('a still has this fault')
+  await lab.command({ kind: 'kill', host: 'a' })
+  await lab.command({ kind: 'restart', host: 'a' })
+  expect(notes()[0]).toBe('fast clock,slow disk')
+  await lab.advance(FAULT_MS)
+  expect(notes()[0]).toBe('fast clock')
+  await fault('normal-clock')
+  expect(notes()[0]).toBe('')
+})
+
+it('reports a restart that was not ordered, and no other', async () => {
+  const lab = await running()
+  const restarts = () => lab.state().happenings.filter(({ text }) => text.includes('is restarted'))
+  await lab.command({ kind: 'kill', host: 'b' })
+  await lab.command({ kind: 'restart', host: 'b' })
+  await lab.command({ kind: 'fault', host: 'a', name: 'failed-sync' })
+  await until(lab, () => restarts().length > 0)
+  expect(restarts()).toMatchObject([{ text: 'a is restarted after the fault of its disk' }])
+})
+
+it.each(ALGORITHMS)('names and marks what moves from a drained host with %s', async (consensus) => {
+  const lab = await running({ consensus, replicas: 1, managed: true, hosts: 2 })
+  const from = leaderOf(lab)
+  const to = from === 'a' ? 'b' : 'a'
+  await lab.command({ kind: 'drain', host: from })
+  await until(lab, () => lab.state().hosts.some(({ notes }) => notes.includes('drained')))
+  await until(lab, () => leaderOf(lab) === to)
+  expect(lab.state().happenings.map(({ text }) => text)).toContain(
+    `shard 0 moves from ${from} to ${to}`,
+  )
+  expect(lab.state().shards[0]).toMatchObject({ members: [to], arrived: [to] })
+  await lab.advance(10_000)
+  expect(lab.state().shards[0]?.arrived).toEqual([])
+  expect(lab.verdict().state).toBe('linearizable')
 })

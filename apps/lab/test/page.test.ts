@@ -127,7 +127,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.locator('.charts .mark').count(), 'one in each chart').toBe(2)
       await page.getByRole('button', { name: `Restart ${leader}` }).click()
       await page.getByRole('button', { name: 'Add a host' }).click()
-      await until(page, 'thead th:nth-child(6).up')
+      await until(page, '.scroll thead th:nth-child(6).up')
       expect(await page.locator('[data-verdict=linearizable]').count()).toBe(1)
     })
 
@@ -136,7 +136,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       await page.locator('.segments').getByText('Multi-Paxos').click()
       await page.waitForSelector('main[data-ready=true] [data-consensus=paxos]')
       await until(page, LED)
-      expect(await page.locator('thead').textContent()).toContain('ballot')
+      expect(await page.locator('.scroll thead').textContent()).toContain('ballot')
       expect(await page.locator('pre').textContent()).toContain('consensus: paxos()')
       await page.getByLabel('Second store').selectOption('consensus')
       await page.waitForSelector('main[data-ready=true] [data-consensus=raft]')
@@ -145,11 +145,33 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.locator('.host.down').count()).toBe(2)
     })
 
+    it('runs single-decree Paxos beside Multi-Paxos, on the network that was chosen', async () => {
+      const page = await open(`${SMALL}&hosts=4&compare=consensus&at=100&do=0.network.lossy`)
+      await page.getByLabel('At host').selectOption('d')
+      await page.getByLabel('Hosts', { exact: true }).fill('3')
+      await page.locator('.segments').getByText('Single-decree Paxos').click()
+      await page.waitForSelector('main[data-ready=true] [data-consensus=synod]')
+      await until(page, `[data-consensus=synod] ${LED}`)
+      expect(await page.getByLabel('Network').inputValue()).toBe('lossy')
+      // The host that was chosen is gone.
+      await page.getByRole('button', { name: 'Apply' }).click()
+      await page.waitForSelector('[data-consensus=paxos] .note')
+      expect(await page.locator('.note, .hosts small').allTextContents()).toEqual([
+        'paused',
+        'paused',
+        'paused',
+      ])
+      expect(await page.locator('.events').count()).toBe(2)
+      await page.getByRole('button', { name: 'New run' }).click()
+      await page.waitForSelector('main[data-ready=true]:not(:has(.note))')
+    })
+
     it('runs the log on disk beside the one in memory, and finds keys in ranges', async () => {
       const page = await open(`${SMALL}&partitioner=ranges&compare=storage&at=1000`, {
         bypassCSP: true,
       })
       await until(page, `[aria-label="Raft · disk · key ranges"] ${LED}`)
+      expect(await page.getByLabel('Fault').innerText(), 'only one has it').not.toContain('corrupt')
       await page.getByLabel('Expires').selectOption('60000')
       await page.getByRole('button', { name: 'Write' }).click()
       await until(page, '.events :text("greeting")')
@@ -191,9 +213,22 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       await page.waitForSelector('tr[data-shard] td:nth-child(6):is(.follower, .leads)')
       await page.getByRole('button', { name: 'Write' }).click()
       await page.waitForSelector('.events :text("greeting")')
+      for (const [host, fault] of [
+        ['b', 'failed-sync'],
+        ['c', 'corrupt-disk'],
+      ] as const) {
+        await page.waitForFunction(() => document.querySelectorAll('.host.up').length === 4)
+        await page.getByLabel('At host').selectOption(host)
+        await page.getByLabel('Fault').selectOption(fault)
+        await page.getByRole('button', { name: 'Apply' }).click()
+        await page.waitForSelector(`.events :text("${host} is restarted")`)
+      }
+      await page.waitForFunction(() => document.querySelectorAll('.host.up').length === 4)
       expect(await page.locator('[data-verdict=linearizable]').count()).toBe(1)
       await page.locator('.segments').getByText('Multi-Paxos').click()
-      await page.waitForSelector(`[data-consensus=paxos] ${LED}`)
+      await page.waitForFunction(() => location.hash.includes('consensus=paxos'))
+      await page.reload()
+      await page.waitForSelector(`[aria-label="Multi-Paxos · disk · hash ring"] ${LED}`)
       await page.getByRole('button', { name: 'Pause the view' }).click()
       expect(await violationsOf(page)).toEqual([])
     })
@@ -249,6 +284,10 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.getByRole('status', { name: 'What was done' }).innerText()).toBe(
         'c is killed',
       )
+      await tabTo('Replay')
+      await page.keyboard.press('Enter')
+      await page.waitForSelector('.top:has(output[data-now="0"]) ~ main[data-ready=true]')
+      expect(await page.locator(':focus').allTextContents()).toEqual(['Replay'])
     })
 
     it('plays where motion is welcome, and pauses', async () => {
@@ -259,7 +298,10 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       )
       await page.getByRole('button', { name: 'Pause' }).click()
       await page.waitForSelector('main[data-playing=false]')
-      expect(await page.getByRole('button', { name: '+1 s' }).isEnabled()).toBe(true)
+      await page.getByRole('button', { name: 'Play', exact: true }).click()
+      await page.waitForSelector('main[data-playing=true]')
+      await page.getByRole('button', { name: '+1 ms' }).click()
+      expect(await page.locator('main').getAttribute('data-playing'), 'a step pauses').toBe('false')
     })
 
     it('shows text of visitors as text', async () => {
@@ -304,7 +346,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       const page = await open('', { viewport: { width: 360, height: 740 }, bypassCSP: true }, name)
       for (let step = 1; step <= steps; step++) {
         await page.waitForSelector(`main[data-step="${step}"] .scene`)
-        await page.locator('.question button:enabled').first().click()
+        await page.locator('.question [aria-disabled=false]').first().click()
         await page.waitForFunction(
           (count) => document.querySelectorAll('section[data-over=true]').length === count,
           step,
@@ -313,8 +355,11 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
           const { top, bottom } = document.querySelector('.scene')!.getBoundingClientRect()
           return top >= 0 && bottom <= innerHeight
         })
+        expect(await page.locator('.question :focus').count(), 'the focus stays').toBe(1)
         if (step < steps) await page.locator('section button.main').click()
       }
+      const english = (await page.locator('.scene').innerText()).match(/[a-z]{3,}/g)
+      expect(english === null).toBe(name.endsWith('.zh'))
       await page.locator('.experiment button').first().click()
       await page.waitForSelector('.experiment [role=status] p')
       await page.locator('[aria-labelledby=without] button').first().click()
@@ -334,7 +379,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
           viewport: { width: 360, height: 740 },
           bypassCSP: true,
         })
-        await until(page, LED)
+        expect(await page.locator(LED).count(), 'a still scene has something to see').toBe(1)
         await page.getByText('Logs and space-time diagram').click()
         await page.getByRole('button', { name: 'Kill a' }).click()
         const said = page.getByRole('status', { name: 'What was done' })
@@ -376,36 +421,36 @@ describe('an address', () => {
   })
 })
 
-it.each([{}, { consensus: 'paxos', storage: 'disk', partitioner: 'ranges' }] as const)(
-  'the program that is shown for %j creates a store',
-  async (choices) => {
-    const settings = { ...DEFAULTS, ...choices, hosts: 3, shards: 2 }
-    const sources = new URL('../../../packages/', import.meta.url)
-    const { outputFiles } = await build({
-      stdin: { contents: programOf(settings), resolveDir: here, loader: 'ts' },
-      bundle: true,
-      write: false,
-      format: 'esm',
-      platform: 'node',
-      conditions: ['@quorate/source'],
-      alias: Object.fromEntries(
-        [
-          'kv',
-          'raft',
-          'paxos',
-          'ring',
-          'runtime',
-          'storage-fs',
-          'storage-memory',
-          'transport-memory',
-        ].map((name) => [
-          `quorate/${name}`,
-          fileURLToPath(new URL(`${name}/src/index.ts`, sources)),
-        ]),
-      ),
-    })
-    const file = join(site, 'program.mjs')
-    writeFileSync(file, `${outputFiles[0]?.text}\nprocess.exit(0)`)
-    expect(execFileSync(process.execPath, [file], { cwd: site, encoding: 'utf8' })).toBe('hello\n')
-  },
-)
+it.each([
+  {},
+  { consensus: 'paxos', storage: 'disk', partitioner: 'ranges' },
+  { consensus: 'synod' },
+] as const)('the program that is shown for %j creates a store, and ends', async (choices) => {
+  const settings = { ...DEFAULTS, ...choices, hosts: 3, shards: 2 }
+  const sources = new URL('../../../packages/', import.meta.url)
+  const { outputFiles } = await build({
+    stdin: { contents: programOf(settings), resolveDir: join(here, '..', '..'), loader: 'ts' },
+    bundle: true,
+    write: false,
+    format: 'esm',
+    platform: 'node',
+    conditions: ['@quorate/source'],
+    alias: Object.fromEntries(
+      [
+        'kv',
+        'raft',
+        'paxos',
+        'ring',
+        'runtime',
+        'storage-fs',
+        'storage-memory',
+        'transport-memory',
+      ].map((name) => [`quorate/${name}`, fileURLToPath(new URL(`${name}/src/index.ts`, sources))]),
+    ),
+  })
+  const file = join(site, 'program.mjs')
+  writeFileSync(file, outputFiles[0]?.text ?? '')
+  expect(
+    execFileSync(process.execPath, [file], { cwd: site, encoding: 'utf8', timeout: 100_000 }),
+  ).toBe('hello\n')
+})

@@ -43,6 +43,8 @@ export interface Cluster {
 export interface Observer {
   readonly onEvent: OnEvent
   readonly onFlight: (flight: Flight) => void
+  /** A host was restarted without a command, after a fault of its disk. */
+  readonly onRestart: (host: NodeId) => void
 }
 
 /** Creates a cluster. */

@@ -54,7 +54,7 @@ export type Command =
   /** The next host joins the store. */
   | { readonly kind: 'add' }
   | { readonly kind: 'network'; readonly name: NetworkName }
-  /** A client of its own writes one key. */
+  /** The reader's client writes one key. */
   | { readonly kind: 'put'; readonly key: string; readonly value: string; readonly ttlMs?: number }
   /** Searches for the key browser. */
   | { readonly kind: 'scan'; readonly prefix: string }

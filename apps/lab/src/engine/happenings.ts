@@ -2,6 +2,7 @@
 // such as every append, is left out.
 import type { GroupId, LogFields, NodeId } from '@quorate/core'
 import { ballotParts } from '@quorate/paxos'
+import { Moves } from './moves.ts'
 import type { Algorithm } from './settings.ts'
 
 /** Something worth telling. */
@@ -21,15 +22,23 @@ export const groupOf = (shard: number): GroupId => `kv-${shard}`
 /** The group that says where every shard is. */
 export const MAP_GROUP = 'kv-map'
 
+/** What each algorithm calls the number of a leadership. */
+export const EPOCH_NAMES: Readonly<Record<Algorithm, string>> = {
+  raft: 'term',
+  paxos: 'ballot',
+  synod: 'epoch',
+}
+
 /** How the number of a leadership is written: a term, or a ballot's round and its owner's place. */
 export function epochText(consensus: Algorithm, epoch: number): string {
-  if (consensus === 'raft') return String(epoch)
+  if (consensus !== 'paxos') return String(epoch)
   const { round, rank } = ballotParts(epoch)
   return `${round}.${rank}`
 }
 
 /** Keeps the newest events of a run. */
 export class Happenings {
+  readonly moves = new Moves()
   readonly #consensus: Algorithm
   readonly #now: () => number
   readonly #kept: Happening[] = []
@@ -57,7 +66,7 @@ export class Happenings {
     const of = shard === undefined ? 'the map of shards' : `shard ${shard}`
     const { term, ballot } = fields
     const number = epochText(this.#consensus, Number(term ?? ballot ?? 0))
-    const epoch = `${this.#consensus === 'raft' ? 'term' : 'ballot'} ${number}`
+    const epoch = `${EPOCH_NAMES[this.#consensus]} ${number}`
     switch (name) {
       case 'become-candidate':
         return this.add('election', `${host} asks for votes to lead ${of}, ${epoch}`)
@@ -68,6 +77,11 @@ export class Happenings {
         return this.add('election', `${host} leads ${of}, ${epoch}`)
       case 'install-snapshot':
         return this.add('placement', `${host} takes over a snapshot of ${of}`)
+      case 'voters': {
+        const voters = String(fields['voters']).split(',')
+        const move = this.moves.note(group, Number(fields['version']), voters, this.#now())
+        return move === undefined ? undefined : this.add('placement', `${of} ${move}`)
+      }
       default:
     }
   }

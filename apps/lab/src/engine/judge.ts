@@ -12,9 +12,10 @@ export type KeyOperation = Operation<KvInput, Value>
 export interface Verdict {
   /**
    * `linearizable`: some order of all operations explains every answer. `violated`: none does.
-   * `undecided`: the search was given up, which lossy networks can bring about.
+   * `undecided`: the search was given up, which lossy networks can bring about. `stopped`: a broken
+   * invariant of the simulator, or a bug, has ended the run.
    */
-  readonly state: 'linearizable' | 'violated' | 'undecided'
+  readonly state: 'linearizable' | 'violated' | 'undecided' | 'stopped'
   /** How many operations were judged. */
   readonly operations: number
   /** What is wrong, in words; `undefined` where nothing is. */

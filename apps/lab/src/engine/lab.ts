@@ -1,7 +1,8 @@
 // A lab: a whole store with clients and a checker, the commands that break it, and what can be seen of it.
-import type { NodeId, Role } from '@quorate/core'
+import type { Clock, NodeId, Role } from '@quorate/core'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
+import { Ailments } from './ailments.ts'
 import type { Cluster, ClusterFactory } from './cluster.ts'
 import type { Command, FaultName, NetworkName, TimedCommand } from './commands.ts'
 import { COMMANDS_MAX, FAULTS, checkCommand } from './commands.ts'
@@ -27,6 +28,8 @@ export interface HostView {
   readonly state: 'up' | 'starting' | 'down'
   /** How many shards it leads. */
   readonly leads: number
+  /** Its current faults in words, such as `paused`, and `draining` or `drained`. */
+  readonly notes: readonly string[]
 }
 
 /** One replica of a shard. */
@@ -48,6 +51,8 @@ export interface ShardView {
   readonly epoch: number
   /** The hosts that hold it, as its newest leader knows them, up or not. */
   readonly members: readonly NodeId[]
+  /** The members that got their replica in the last ten seconds. */
+  readonly arrived: readonly NodeId[]
   /** The replicas that are up. */
   readonly replicas: readonly ReplicaView[]
 }
@@ -82,9 +87,10 @@ export interface Lab {
   /**
    * Does something now.
    *
+   * @param isKept - whether it becomes part of the script even if it is refused, since another store has done it
    * @throws QuorateError `INVALID_ARGUMENT`, `CONFLICT`: nothing was done; the message says why
    */
-  command(command: Command): Promise<void>
+  command(command: Command, isKept?: boolean): Promise<void>
   state(): LabState
   /** Frames between hosts that were in flight during an interval; by default, now. */
   flights(fromMs?: number, toMs?: number): readonly Flight[]
@@ -111,6 +117,8 @@ export async function createLab(
   const links = new Links()
   const cluster: Cluster = await createCluster(settings, {
     onEvent: (...event) => happenings.traced(...event),
+    onRestart: (host) =>
+      happenings.add('order', `${host} is restarted after the fault of its disk`),
     onFlight(flight) {
       const isLost = links.isCut(flight.from, flight.to) || cluster.stateOf(flight.to) === 'down'
       flights.add(isLost ? { ...flight, arrivesMs: undefined } : flight)
@@ -143,7 +151,11 @@ class RunningLab implements Lab {
   #done = 0
   /** How many clients of its own it has had. */
   #asked = 0
+  /** One client makes all writes by hand: only its first one in a shard needs an entry for a session. */
+  #writer: Promise<Own> | undefined
   readonly #hosts: NodeId[]
+  readonly #ailments = new Ailments()
+  readonly #drained = new Set<NodeId>()
   /** Each search has its own holder, so that a late result cannot replace a newer one. */
   #search: { result?: KeySearch } = {}
   #network: NetworkName = 'calm'
@@ -186,14 +198,19 @@ class RunningLab implements Lab {
     await this.#cluster.run(untilMs)
   }
 
-  async command(command: Command): Promise<void> {
+  async command(command: Command, isKept = false): Promise<void> {
     checkCommand(command)
     if (this.#done >= COMMANDS_MAX)
       throw new QuorateError(
         'LIMIT_EXCEEDED',
         `a run has at most ${COMMANDS_MAX} commands; start it anew`,
       )
+    if (isKept) this.#keep(command)
     await this.#perform(command)
+    if (!isKept) this.#keep(command)
+  }
+
+  #keep(command: Command): void {
     // What was still to come belongs to another run.
     this.#script = [...this.#script.slice(0, this.#done), { atMs: this.nowMs, command }]
     this.#done++
@@ -208,6 +225,7 @@ class RunningLab implements Lab {
         id,
         state: this.#cluster.stateOf(id),
         leads: shards.filter(({ leader }) => leader === id).length,
+        notes: this.#notesOf(id, shards),
       })),
       shards,
       cuts: this.#parts.links.cuts(),
@@ -227,11 +245,20 @@ class RunningLab implements Lab {
     const { failure } = this.#cluster
     const verdict = this.#parts.judge.verdict()
     if (failure === undefined) return verdict
-    return { ...verdict, state: 'violated', why: String(failure.error) }
+    return { ...verdict, state: 'stopped', why: String(failure.error) }
   }
 
   close(): void {
     this.#cluster.close()
+  }
+
+  #notesOf(host: NodeId, shards: readonly ShardView[]): readonly string[] {
+    const faults = this.#ailments.of(host, this.nowMs)
+    if (!this.#drained.has(host)) return faults
+    return [
+      ...faults,
+      shards.some(({ members }) => members.includes(host)) ? 'draining' : 'drained',
+    ]
   }
 
   #shard(shard: number): ShardView {
@@ -250,6 +277,7 @@ class RunningLab implements Lab {
       leader: newest?.role === 'leader' ? newest.id : undefined,
       epoch: newest?.epoch ?? 0,
       members: newest?.membership.voters ?? [],
+      arrived: this.#parts.happenings.moves.arrived(group, this.nowMs),
       replicas: all.map(({ host, status }) => ({
         host,
         role: status.role,
@@ -274,6 +302,7 @@ class RunningLab implements Lab {
         const { host } = command
         if (cluster.stateOf(host) === 'down') throw conflict(`${host} does not run`)
         happenings.add('order', `${host} is killed`)
+        this.#ailments.ended(host)
         return () => cluster.kill(host)
       }
       case 'restart': {
@@ -285,13 +314,8 @@ class RunningLab implements Lab {
       }
       case 'drain':
         return this.#drain(command.host)
-      case 'fault': {
-        const { host, name } = command
-        this.#checkUp(host)
-        if (!cluster.faults.includes(name)) throw conflict(`these hosts do not support ${name}`)
-        happenings.add('order', `${host}: ${FAULTS[name]}`)
-        return () => cluster.inject(host, name)
-      }
+      case 'fault':
+        return this.#fault(command.host, command.name)
       case 'scan':
         return () => this.#background(this.#scan(command.prefix))
       case 'block':
@@ -312,6 +336,17 @@ class RunningLab implements Lab {
         return () => this.#background(this.#get(host, key, reads))
       }
     }
+  }
+
+  #fault(host: NodeId, name: FaultName): () => void {
+    this.#checkUp(host)
+    if (!this.#cluster.faults.includes(name)) throw conflict(`these hosts do not support ${name}`)
+    if (this.#ailments.isRunning(host, name, this.nowMs))
+      throw conflict(`${host} still has this fault; wait until it ends`)
+    this.#ailments.add(host, name, this.nowMs)
+    if (name === 'corrupt-disk') this.#ailments.ended(host)
+    this.#parts.happenings.add('order', `${host}: ${FAULTS[name]}`)
+    return () => this.#cluster.inject(host, name)
   }
 
   #member(host: NodeId): boolean {
@@ -341,8 +376,11 @@ class RunningLab implements Lab {
     if (!this.settings.managed) throw conflict('hosts drain only where the store moves its shards')
     if (!this.#member(host)) throw conflict(`${host} is not in the store`)
     this.#parts.happenings.add('placement', `${host} is being drained`)
-    return () =>
-      this.#background(this.#ask((client) => client.admin.drain(host, { timeoutMs: 5_000 })))
+    const drain = async (client: KvClient): Promise<void> => {
+      await client.admin.drain(host, { timeoutMs: 5_000 })
+      this.#drained.add(host)
+    }
+    return () => this.#background(this.#ask(drain))
   }
 
   async #scan(prefix: string): Promise<void> {
@@ -364,7 +402,8 @@ class RunningLab implements Lab {
   }
 
   async #put(key: string, value: string, ttlMs: number | undefined): Promise<void> {
-    const { version } = await this.#ask((client) =>
+    this.#writer ??= this.#connect()
+    const { version } = await untilAnswered(await this.#writer, (client) =>
       client.put(key, value, { ttlMs, timeoutMs: 5_000 }),
     )
     this.#parts.happenings.add('order', `"${key}" is "${value}", version ${version}`)
@@ -378,22 +417,17 @@ class RunningLab implements Lab {
 
   /** Asks the store something as a client of its own, until it answers. */
   async #ask<T>(what: (client: KvClient) => Promise<T>): Promise<T> {
-    const own = this.#cluster.client(`you ${++this.#asked}`)
-    const client = await this.#parts.load.connect(own)
-    for (;;) {
-      try {
-        const answer = await what(client)
-        await client.close()
-        return answer
-      } catch (error) {
-        if (
-          !isQuorateError(error) ||
-          !(error.retryable || isQuorateError(error, 'OUTCOME_UNKNOWN'))
-        )
-          throw error
-        await new Promise<void>((resolve) => void own.clock.setTimer(200, resolve))
-      }
+    const own = await this.#connect()
+    try {
+      return await untilAnswered(own, what)
+    } finally {
+      await own.client.close()
     }
+  }
+
+  async #connect(): Promise<Own> {
+    const platform = this.#cluster.client(`you ${++this.#asked}`)
+    return { clock: platform.clock, client: await this.#parts.load.connect(platform) }
   }
 
   #background(work: Promise<unknown>): void {
@@ -401,6 +435,27 @@ class RunningLab implements Lab {
       if (isQuorateError(error)) this.#parts.happenings.add('order', `refused: ${error.message}`)
       else this.#cluster.fail(error)
     })
+  }
+}
+
+/** A client that does what the reader asks for. */
+interface Own {
+  readonly client: KvClient
+  readonly clock: Clock
+}
+
+async function untilAnswered<T>(
+  { client, clock }: Own,
+  what: (client: KvClient) => Promise<T>,
+): Promise<T> {
+  for (;;) {
+    try {
+      return await what(client)
+    } catch (error) {
+      if (!isQuorateError(error) || !(error.retryable || isQuorateError(error, 'OUTCOME_UNKNOWN')))
+        throw error
+      await new Promise<void>((resolve) => void clock.setTimer(200, resolve))
+    }
   }
 }
 

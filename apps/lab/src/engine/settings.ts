@@ -3,8 +3,8 @@
 import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 
-/** The algorithms that a store can be built on. */
-export const ALGORITHMS = ['raft', 'paxos'] as const
+/** The algorithms that a store can be built on: Raft, Multi-Paxos, and single-decree Paxos for each entry. */
+export const ALGORITHMS = ['raft', 'paxos', 'synod'] as const
 /** An algorithm by name. */
 export type Algorithm = (typeof ALGORITHMS)[number]
 

@@ -4,6 +4,7 @@ import type { Kv } from '@quorate/kv'
 import { serveKv } from '@quorate/kv'
 import type { Fault, SimCluster } from '@quorate/sim'
 import { simCluster } from '@quorate/sim'
+import { synodPromises } from '../synod/core.ts'
 import type { Cluster, Observer } from './cluster.ts'
 import type { FaultName } from './commands.ts'
 import { CLOCK_JUMP_MS, CLOCK_RATES, FAULT_MS, FAULT_NAMES, NETWORKS } from './commands.ts'
@@ -13,6 +14,12 @@ import { HOST_NAMES } from './settings.ts'
 import { readKey, startStore } from './store.ts'
 import { Traffic } from './traffic.ts'
 
+const PROMISES = {
+  raft: {},
+  paxos: { leaderPerEpoch: false, epochsAgree: false },
+  synod: synodPromises,
+}
+
 /** Creates simulated hosts. */
 export async function simulatedCluster(
   settings: LabSettings,
@@ -21,17 +28,19 @@ export async function simulatedCluster(
   const traffic = new Traffic(observer.onEvent)
   const stores = new Map<NodeId, Kv>()
   const groups = Array.from({ length: settings.shards }, (_, shard) => groupOf(shard))
+  const ordered = new Set<NodeId>()
   const onDisk = settings.storage === 'disk'
   const sim: SimCluster = await simCluster({
     seed: settings.seed,
     hosts: HOST_NAMES,
     groups: settings.managed ? [...groups, MAP_GROUP] : groups,
-    promises: settings.consensus === 'paxos' ? { leaderPerEpoch: false, epochsAgree: false } : {},
+    promises: PROMISES[settings.consensus],
     rightDates: true,
     storage: onDisk ? (await import('./disk.ts')).diskStorage : undefined,
     onFrame: ({ from, to, sentMs, arrivedMs: arrivesMs }) =>
       observer.onFlight({ from, to, sentMs, arrivesMs, messages: traffic.take(from, to) }),
     async program(host, { listener }) {
+      if (!ordered.delete(host.id)) observer.onRestart(host.id)
       const kv = await startStore(host, settings, traffic)
       stores.set(host.id, kv)
       await serveKv({ kv, listener, advertise: host.id })
@@ -54,7 +63,10 @@ export async function simulatedCluster(
       sim.after(0, act)
       return sim.run(sim.nowMs)
     },
-    start: (host) => sim.start(host),
+    start(host) {
+      ordered.add(host)
+      sim.start(host)
+    },
     kill: (host) => sim.crash(host),
     stateOf: (host) => (sim.host(host) ? 'up' : sim.isOn(host) ? 'starting' : 'down'),
     statusOf: (host, group) => sim.host(host)?.replica(group)?.consensus(),

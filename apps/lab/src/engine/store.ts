@@ -7,12 +7,13 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
+import { synodLog } from '../synod/core.ts'
 import type { LabSettings, Reads } from './settings.ts'
 import { HOST_NAMES } from './settings.ts'
 import type { Traffic } from './traffic.ts'
 
 /** A host that is down for this long is replaced. */
-const REPLACE_AFTER_MS = 20_000
+export const REPLACE_AFTER_MS = 20_000
 /** The time limit of a read by hand. */
 const READ_MS = 3_000
 
@@ -42,7 +43,7 @@ export function startStore(
 ): Promise<Kv> {
   return createKv({
     host,
-    consensus: traffic.follow(host.id, settings.consensus === 'raft' ? raft() : paxos()),
+    consensus: traffic.follow(host.id, { raft, paxos, synod: synodLog }[settings.consensus]()),
     partitioner: partitionerOf(settings),
     managed: settings.managed ? { replaceAfterMs: REPLACE_AFTER_MS, ranges: false } : undefined,
     rejoin,

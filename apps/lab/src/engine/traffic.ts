@@ -41,6 +41,7 @@ const PURPOSES: Readonly<Record<string, Purpose>> = {
   prepare: 'election',
   promise: 'election',
   nack: 'election',
+  refuse: 'election',
   ask: 'election',
   answer: 'election',
   append: 'replication',
@@ -90,6 +91,7 @@ export class Traffic {
         return this.#core(
           consensus.create({ ...init, tracer: { enabled: true, event, mark } }),
           group,
+          host,
         )
       },
     }
@@ -103,7 +105,8 @@ export class Traffic {
     return messages
   }
 
-  #core(core: ConsensusCore, group: GroupId): ConsensusCore {
+  #core(core: ConsensusCore, group: GroupId, host: NodeId): ConsensusCore {
+    const onEvent = this.#onEvent
     const note = ({ to, message }: Envelope): void => {
       const copies = this.#addressed.get(message as object)
       if (copies === undefined) this.#addressed.set(message as object, [{ group, to }])
@@ -118,6 +121,11 @@ export class Traffic {
         const effects = core.step(input, now)
         for (const envelope of effects.send) note(envelope)
         for (const envelope of effects.sendAfterPersist) note(envelope)
+        const { role, membership } = effects.statusChanged ? core.status() : {}
+        if (role === 'leader' && membership !== undefined) {
+          const { version, voters } = membership
+          onEvent(host, group, 'voters', { version, voters: voters.join() })
+        }
         return effects
       },
       avoidLeading: (avoid) => core.avoidLeading?.(avoid),

@@ -26,7 +26,7 @@ export async function play<S, C>(
     start = world.state()
     for (const command of each.commands(start)) await world.command(command)
     for (let ms = 0; !each.isOver(world.state(), start); ms += PIECE_MS) {
-      if (world.verdict?.().state === 'violated') return start
+      if (world.verdict?.().why !== undefined) return start
       if (ms > PLAY_MS_MAX) throw new Error('the scene does not reach its end')
       await world.advance(PIECE_MS)
       await pause?.(world)

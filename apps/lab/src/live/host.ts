@@ -1,6 +1,6 @@
 // The program of one host process in a live lab: the store over WebSockets and real files. It reports to
 // its parent, and ends with it.
-import { systemClock } from '@quorate/core'
+import { isQuorateError, systemClock } from '@quorate/core'
 import { serveKv } from '@quorate/kv'
 import { createHost } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
@@ -10,19 +10,28 @@ import { groupOf } from '../engine/happenings.ts'
 import { readKey, startStore } from '../engine/store.ts'
 import type { Flight } from '../engine/traffic.ts'
 import { Traffic } from '../engine/traffic.ts'
+import { faultyClock } from './faulty-clock.ts'
+import { corruptEntry, injectDiskFaults } from './faulty-storage.ts'
 import { injectFaults } from './faulty-transport.ts'
 import type { Conditions, FromHost, HostStart, ToHost } from './protocol.ts'
-import { REPORT_MS } from './protocol.ts'
+import { DISK_FAILED, REPORT_MS } from './protocol.ts'
 
 const LOOPBACK = { host: '127.0.0.1', port: 0 }
 
-const { id, cluster, settings, directory, rejoin, originMs } = JSON.parse(
+const { id, cluster, settings, directory, rejoin, isCorrupted, originMs } = JSON.parse(
   process.argv[2] ?? '',
 ) as HostStart
 const report = (message: FromHost): void => void process.send?.(message)
 process.on('disconnect', () => process.exit(0))
 
-let conditions: Conditions = { peers: {}, blocked: [], network: 'calm', dateOffsetMs: 0 }
+let conditions: Conditions = {
+  peers: {},
+  blocked: [],
+  network: 'calm',
+  dateOffsetMs: 0,
+  clockRate: 1,
+  disk: [],
+}
 const flights: Flight[] = []
 const traffic = new Traffic((...event) => report({ kind: 'event', event }))
 const transport = webSockets({ listen: LOOPBACK })
@@ -35,13 +44,21 @@ injectFaults(
     flights.push({ from: id, to, sentMs, arrivesMs, messages: traffic.take(id, to) })
   },
 )
+if (isCorrupted) await corruptEntry(directory)
+const storage =
+  settings.storage === 'disk' ? fsStorage(directory, { onDamage: 'repair' }) : memoryStorage()
+injectDiskFaults(storage, () => conditions.disk)
 const host = await createHost({
   id,
   cluster,
   rejoin,
   transport,
-  storage: settings.storage === 'disk' ? fsStorage(directory) : memoryStorage(),
-  clock: { ...systemClock(), wallNow: () => Date.now() + conditions.dateOffsetMs },
+  storage,
+  clock: faultyClock(systemClock(), () => conditions),
+})
+host.on('replicaFailed', ({ error }) => {
+  console.error(`host ${id} stops: ${String(error)}`)
+  process.exit(isQuorateError(error, 'STORAGE_FAILED') ? DISK_FAILED : 1)
 })
 process.on('message', (message: ToHost) => {
   if (message.kind !== 'conditions') return

@@ -5,22 +5,28 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { setTimeout as delay } from 'node:timers/promises'
-import type { ConsensusStatus, GroupId, NodeId } from '@quorate/core'
+import type { Clock, ConsensusStatus, GroupId, NodeId, Timer } from '@quorate/core'
 import { QuorateError, createRandom, systemClock } from '@quorate/core'
 import { webSocketDialer } from '@quorate/transport-ws'
 import type { ClientPlatform, Cluster, Observer } from '../engine/cluster.ts'
 import type { FaultName, NetworkName } from '../engine/commands.ts'
-import { CLOCK_JUMP_MS, FAULT_MS } from '../engine/commands.ts'
+import { CLOCK_JUMP_MS, CLOCK_RATES, FAULT_MS, FAULT_NAMES } from '../engine/commands.ts'
 import { Links } from '../engine/links.ts'
 import type { LabSettings, Reads } from '../engine/settings.ts'
 import { HOST_NAMES } from '../engine/settings.ts'
 import type { FromHost, HostStart, ToHost } from './protocol.ts'
+import { DISK_FAILED } from './protocol.ts'
+
+/** A host whose disk has failed is restarted after this long, as on the simulator. */
+const RESTART_MS = 500
 
 /** A process, and what it has reported. */
 interface Running {
   readonly child: ChildProcess
   peer?: string
   client?: string
+  /** Whether its next write fails. */
+  isFailing?: boolean
   replicas?: ReadonlyMap<GroupId, ConsensusStatus | undefined>
   /** Resolves each read by hand; a run has a bounded number of commands. */
   readonly reads: ((answer: string) => void)[]
@@ -29,8 +35,7 @@ interface Running {
 /** The processes of one store. */
 export class Processes implements Cluster {
   readonly traceHash = ''
-  readonly faults: readonly FaultName[] =
-    process.platform === 'win32' ? ['clock-jump'] : ['pause', 'clock-jump']
+  readonly faults: readonly FaultName[]
   failure: Cluster['failure']
   readonly #settings: LabSettings
   readonly #observer: Observer
@@ -42,6 +47,10 @@ export class Processes implements Cluster {
   /** The hosts that have ever been reachable by others. */
   readonly #known = new Set<NodeId>()
   readonly #dateOffsets = new Map<NodeId, number>()
+  readonly #clockRates = new Map<NodeId, number>()
+  /** The faults of disks that end by themselves. */
+  readonly #disks = new Set<{ readonly host: NodeId; readonly fault: FaultName }>()
+  readonly #timers = new Set<Timer>()
   readonly #links = new Links()
   #network: NetworkName = 'calm'
   #isClosed = false
@@ -49,6 +58,11 @@ export class Processes implements Cluster {
   constructor(settings: LabSettings, observer: Observer) {
     this.#settings = settings
     this.#observer = observer
+    this.faults = FAULT_NAMES.filter(
+      (name) =>
+        (name !== 'pause' || process.platform !== 'win32') &&
+        (name !== 'corrupt-disk' || settings.storage === 'disk'),
+    )
   }
 
   get nowMs(): number {
@@ -64,13 +78,14 @@ export class Processes implements Cluster {
     return Promise.resolve()
   }
 
-  start(id: NodeId): void {
+  start(id: NodeId, isCorrupted = false): void {
     const start: HostStart = {
       id,
       cluster: basename(this.#directory),
       settings: this.#settings,
       directory: join(this.#directory, id),
       rejoin: this.#settings.storage === 'memory' && this.#known.has(id),
+      isCorrupted,
       originMs: performance.timeOrigin + this.#begunAt,
     }
     const child = fork(new URL('host.mjs', import.meta.url), [JSON.stringify(start)], {
@@ -82,7 +97,8 @@ export class Processes implements Cluster {
     this.#children.add(child)
     child.on('message', (message: FromHost) => isCurrent() && this.#received(id, running, message))
     child.on('error', (error) => this.fail(error))
-    child.on('exit', () => {
+    child.on('exit', (code) => {
+      if (isCurrent() && code === DISK_FAILED) this.#restartSoon(id, false)
       if (isCurrent()) this.kill(id)
       this.#children.delete(child)
       this.#removeFiles()
@@ -116,13 +132,44 @@ export class Processes implements Cluster {
   }
 
   inject(host: NodeId, fault: FaultName): void {
-    if (fault === 'clock-jump') {
-      this.#dateOffsets.set(host, (this.#dateOffsets.get(host) ?? 0) + CLOCK_JUMP_MS)
-      return this.#announce()
+    const running = this.#running.get(host) as Running
+    const later = (undo: () => unknown): void =>
+      void setTimeout(() => {
+        undo()
+        this.#announce()
+      }, FAULT_MS).unref()
+    switch (fault) {
+      case 'pause':
+        running.child.kill('SIGSTOP')
+        return later(() => running.child.kill('SIGCONT'))
+      case 'corrupt-disk':
+        running.child.once('exit', () => this.#restartSoon(host, true))
+        return this.kill(host)
+      case 'slow-disk':
+      case 'full-disk': {
+        const ailment = { host, fault }
+        this.#disks.add(ailment)
+        later(() => this.#disks.delete(ailment))
+        break
+      }
+      case 'failed-sync':
+        running.isFailing = true
+        break
+      case 'clock-jump':
+        this.#dateOffsets.set(host, (this.#dateOffsets.get(host) ?? 0) + CLOCK_JUMP_MS)
+        break
+      default:
+        this.#clockRates.set(host, CLOCK_RATES[fault])
     }
-    const { child } = this.#running.get(host) as Running
-    child.kill('SIGSTOP')
-    setTimeout(() => child.kill('SIGCONT'), FAULT_MS).unref()
+    this.#announce()
+  }
+
+  #restartSoon(host: NodeId, isCorrupted: boolean): void {
+    setTimeout(() => {
+      if (this.#isClosed || this.#running.has(host)) return
+      this.start(host, isCorrupted)
+      this.#observer.onRestart(host)
+    }, RESTART_MS).unref()
   }
 
   read(host: NodeId, key: string, reads: Reads): Promise<string> {
@@ -138,8 +185,7 @@ export class Processes implements Cluster {
     return {
       name,
       random: createRandom(this.#settings.seed).fork(name),
-      // Without timers, the clients of a closed lab stop, as they do on the simulator.
-      clock: { ...clock, setTimer: (ms, run) => clock.setTimer(ms, () => this.#isClosed || run()) },
+      clock: { ...clock, setTimer: (ms, run) => this.#setTimer(clock, ms, run) },
       dialer: {
         dial: async (host, handlers, options) => {
           const address = this.#running.get(host)?.client
@@ -150,12 +196,28 @@ export class Processes implements Cluster {
     }
   }
 
+  /** Without timers, the clients of a closed lab stop as on the simulator, and do not keep the server running. */
+  #setTimer(clock: Clock, ms: number, run: () => void): Timer {
+    const cancel = (): void => {
+      timer.cancel()
+      this.#timers.delete(timer)
+    }
+    const timer = clock.setTimer(ms, () => {
+      cancel()
+      run()
+    })
+    this.#timers.add(timer)
+    if (this.#isClosed) cancel()
+    return { cancel }
+  }
+
   fail(error: unknown): void {
     this.failure ??= { error }
   }
 
   close(): void {
     this.#isClosed = true
+    for (const timer of this.#timers) timer.cancel()
     for (const host of this.#running.keys()) this.kill(host)
     this.#removeFiles()
   }
@@ -187,7 +249,10 @@ export class Processes implements Cluster {
     for (const [id, running] of this.#running) {
       const blocked = HOST_NAMES.filter((to) => this.#links.isCut(id, to))
       const dateOffsetMs = this.#dateOffsets.get(id) ?? 0
-      const conditions = { peers, blocked, network: this.#network, dateOffsetMs }
+      const clockRate = this.#clockRates.get(id) ?? 1
+      const disk = [...this.#disks].flatMap(({ host, fault }) => (host === id ? [fault] : []))
+      if (running.isFailing === true) disk.push('failed-sync')
+      const conditions = { peers, blocked, network: this.#network, dateOffsetMs, clockRate, disk }
       if (running.peer !== undefined) send(running, { kind: 'conditions', conditions })
     }
   }

@@ -1,6 +1,6 @@
 // The messages of a live lab: between its server and the host processes, and from the server to the page.
 import type { ConsensusStatus, GroupId, NodeId } from '@quorate/core'
-import type { NetworkName, TimedCommand } from '../engine/commands.ts'
+import type { FaultName, NetworkName, TimedCommand } from '../engine/commands.ts'
 import type { Verdict } from '../engine/judge.ts'
 import type { LabState } from '../engine/lab.ts'
 import type { LabSettings, Reads } from '../engine/settings.ts'
@@ -8,6 +8,9 @@ import type { Flight, OnEvent } from '../engine/traffic.ts'
 
 /** How often hosts report, and how often the page asks. */
 export const REPORT_MS = 100
+
+/** The exit code of a host whose storage has failed. */
+export const DISK_FAILED = 3
 
 /** The argument of a host process. */
 export interface HostStart {
@@ -17,6 +20,8 @@ export interface HostStart {
   readonly directory: string
   /** Whether the host has lost its data. */
   readonly rejoin: boolean
+  /** Whether it damages an entry in its files before it opens them. */
+  readonly isCorrupted: boolean
   /** The start of the lab, in milliseconds since 1970. */
   readonly originMs: number
 }
@@ -28,6 +33,9 @@ export interface Conditions {
   readonly blocked: readonly NodeId[]
   readonly network: NetworkName
   readonly dateOffsetMs: number
+  readonly clockRate: number
+  /** The current faults of its disk. */
+  readonly disk: readonly FaultName[]
 }
 
 /** From the server to a host. */

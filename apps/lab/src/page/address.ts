@@ -17,7 +17,7 @@ export interface Scene {
 }
 
 /** No scene begins later: everything before it has to be simulated first. */
-const AT_MS_MAX = 300_000
+export const AT_MS_MAX = 300_000
 
 /** What an address without a scene shows. The network is slow, so that messages can be seen. */
 export const FIRST_SCENE: Scene = {
@@ -27,13 +27,20 @@ export const FIRST_SCENE: Scene = {
   atMs: 0,
 }
 
-/** The address of a scene. */
+/** A scene that does not play begins here: its hosts have started, and elected their leaders. */
+export const STILL_AT_MS = 3_000
+
+/** The address of a scene. One that is too late begins as late as possible, and has its later commands ahead. */
 export function writeScene({ settings, compare, script, atMs }: Scene): string {
   const fields = Object.entries({ ...settings, compare }).map(([name, value]) => [
     name,
     String(value),
   ])
-  const all = [...fields, ['at', String(Math.floor(atMs))], ['do', writeScript(script)]]
+  const all = [
+    ...fields,
+    ['at', String(Math.min(AT_MS_MAX, Math.floor(atMs)))],
+    ['do', writeScript(script)],
+  ]
   // A script has its own encoding, which has no character that separates fields.
   return `#${all.map((field) => field.join('=')).join('&')}`
 }
@@ -71,8 +78,14 @@ export function readScene(hash: string): Scene {
 /** The settings of the one or two stores of a scene. */
 export function storesOf({ settings, compare }: Scene): readonly LabSettings[] {
   if (compare === 'none') return [settings]
-  const other = CHOICES[compare].find((value) => value !== settings[compare])
+  const other = otherOf(settings, compare)
   return [settings, { ...settings, [compare]: other }]
+}
+
+/** Single-decree Paxos is compared with Multi-Paxos, which shows what keeping the first phase saves. */
+function otherOf(settings: LabSettings, setting: ChoiceSetting): string | undefined {
+  if (settings[setting] === 'synod') return 'paxos'
+  return CHOICES[setting].find((value) => value !== settings[setting])
 }
 
 function comparisonOf(value: string): Scene['compare'] {

@@ -1,29 +1,34 @@
 // The page: a scene from its address, one or two stores, and everything that can be done to them.
 import type { JSX } from 'preact'
-import { useEffect, useMemo, useState } from 'preact/hooks'
+import { useEffect, useId, useMemo, useState } from 'preact/hooks'
 import { isQuorateError } from '@quorate/core'
-import type { Command } from '../engine/commands.ts'
+import type { Command, FaultName } from '../engine/commands.ts'
 import type { LabSettings } from '../engine/settings.ts'
 import { settingsOf } from '../engine/settings.ts'
 import type { Scene } from './address.ts'
-import { FIRST_SCENE, readScene, writeScene } from './address.ts'
+import { AT_MS_MAX, FIRST_SCENE, STILL_AT_MS, readScene, writeScene } from './address.ts'
 import { Choices } from './choices.tsx'
 import { Faults } from './faults.tsx'
 import { programOf } from './program.ts'
-import type { Engine, Session } from './session.ts'
+import type { Engine, Shown } from './session.ts'
 import { KeyBrowser } from './key-browser.tsx'
 import { nameOf } from './names.ts'
 import { StorePanel } from './store-panel.tsx'
 import { TimeBar } from './time-bar.tsx'
 import { prefersStill, useSession } from './use-session.ts'
 
+/** A new run. For a reader who wants no motion it begins where there is something to see. */
+function newRun(changes: Partial<Scene> = {}): Scene {
+  return { ...FIRST_SCENE, atMs: prefersStill() ? STILL_AT_MS : 0, ...changes }
+}
+
 /** The scene of the address, or the first one and what is wrong with the address. */
 function sceneHere(): { readonly scene: Scene; readonly problem: string } {
   try {
-    return { scene: readScene(location.hash), problem: '' }
+    return { scene: location.hash === '' ? newRun() : readScene(location.hash), problem: '' }
   } catch (error) {
     if (!isQuorateError(error)) throw error
-    return { scene: FIRST_SCENE, problem: `${error.message}. This is the first scene instead.` }
+    return { scene: newRun(), problem: `${error.message}. This is the first scene instead.` }
   }
 }
 
@@ -55,12 +60,17 @@ export function App({ engine }: { engine: Engine }): JSX.Element {
     const hosts = changes.hosts ?? settings.hosts
     const replicas = Math.min(changes.replicas ?? settings.replicas, hosts)
     say('')
-    open({ ...FIRST_SCENE, settings: settingsOf({ ...settings, ...changes, replicas }), compare })
+    // The network is kept: stores are compared on the same one.
+    const script = session.scene.script
+      .filter(({ atMs, command }) => command.kind === 'network' && atMs <= session.scene.atMs)
+      .slice(-1)
+      .map(({ command }) => ({ atMs: 0, command }))
+    open(newRun({ settings: settingsOf({ ...settings, ...changes, replicas }), compare, script }))
   }
   const act = (command: Command, done: string): void => {
     session.command(command).then(
       (refused) => {
-        say(refused === undefined ? done : `Not done: ${refused}`)
+        say(refused ?? done)
         settled()
       },
       (error: unknown) => say(String(error)),
@@ -78,8 +88,14 @@ export function App({ engine }: { engine: Engine }): JSX.Element {
       first && (
         <>
           <div class="side">
-            <Faults state={first.state} isManaged={scene.settings.managed} act={act} />
-            <Events shown={shown} />
+            <Faults
+              state={{ ...first.state, faults: commonFaults(shown) }}
+              isManaged={scene.settings.managed}
+              act={act}
+            />
+            {shown.map((each, at) => (
+              <Events key={at} shown={each} isNamed={shown.length > 1} />
+            ))}
           </div>
           <KeyBrowser state={first.state} act={act} />
         </>
@@ -93,7 +109,9 @@ export function App({ engine }: { engine: Engine }): JSX.Element {
           session={session}
           nowMs={first?.lab.nowMs ?? 0}
           onSettled={settled}
+          onProblem={(error) => say(String(error))}
           goTo={(atMs) => open({ ...scene, atMs })}
+          reset={() => choose({})}
         />
         <p class="message" role="status" aria-label="What was done">
           {preparing && message === '' ? 'Preparing the scene …' : (session.problem ?? message)}
@@ -107,21 +125,27 @@ export function App({ engine }: { engine: Engine }): JSX.Element {
           ))}
         </div>
         {panels}
-        <Share settings={scene.settings} say={say} settled={settled} />
+        <Share scene={scene} say={say} settled={settled} />
       </main>
     </>
   )
 }
 
-function Events({ shown }: Pick<Session, 'shown'>): JSX.Element {
-  const [first, second] = shown
-  const { happenings = [] } = first?.state ?? {}
+/** The faults that all stores support, so that none is injected into only one of them. */
+function commonFaults(shown: readonly Shown[]): readonly FaultName[] {
+  const all = shown.map(({ state }) => state.faults)
+  return all.reduce((common, own) => common.filter((name) => own.includes(name)))
+}
+
+function Events({ shown, isNamed }: { shown: Shown; isNamed: boolean }): JSX.Element {
+  const { happenings } = shown.state
+  const id = useId()
   // Beside each other, two stores have the same faults and other elections.
-  const whose = second && first ? ` of ${nameOf(first.lab.settings)}` : ''
+  const whose = isNamed ? ` of ${nameOf(shown.lab.settings)}` : ''
   return (
-    <section aria-labelledby="events-title">
-      <h2 id="events-title">Events{whose}</h2>
-      <ol class="events scroll" tabIndex={0} aria-labelledby="events-title">
+    <section aria-labelledby={id}>
+      <h2 id={id}>Events{whose}</h2>
+      <ol class="events scroll" tabIndex={0} aria-labelledby={id}>
         {happenings.map(({ atMs, kind, text }, place) => (
           <li key={place} class={kind}>
             <time>{(atMs / 1_000).toFixed(2)}</time> {text}
@@ -133,12 +157,12 @@ function Events({ shown }: Pick<Session, 'shown'>): JSX.Element {
 }
 
 interface ShareProps {
-  readonly settings: LabSettings
+  readonly scene: Scene
   readonly say: (text: string) => void
   readonly settled: () => void
 }
 
-function Share({ settings, say, settled }: ShareProps): JSX.Element {
+function Share({ scene: { settings, atMs }, say, settled }: ShareProps): JSX.Element {
   const program = programOf(settings)
   const copy = (text: string, success: string): void => {
     navigator.clipboard.writeText(text).then(
@@ -160,7 +184,9 @@ function Share({ settings, say, settled }: ShareProps): JSX.Element {
           type="button"
           onClick={() => {
             settled()
-            copy(location.href, 'The address of this scene is copied')
+            const late =
+              atMs > AT_MS_MAX ? `; it begins at ${AT_MS_MAX / 1_000} s, the latest start` : ''
+            copy(location.href, `The address of this scene is copied${late}`)
           }}
         >
           Copy the address of this scene

@@ -39,6 +39,12 @@ export function Select<T extends string>({
   )
 }
 
+/** A chosen host. After a swap to fewer hosts, it is one that the store has. */
+export function useHost({ hosts }: LabState, first: string): [string, (host: string) => void] {
+  const [host, setHost] = useState(first)
+  return [hosts.some(({ id }) => id === host) ? host : (hosts.at(-1)?.id ?? first), setHost]
+}
+
 /** A list of the hosts. */
 export function HostSelect({
   state,

@@ -4,7 +4,7 @@ import { useState } from 'preact/hooks'
 import type { FaultName, NetworkName } from '../engine/commands.ts'
 import { FAULTS } from '../engine/commands.ts'
 import type { ActProps } from './controls.tsx'
-import { Form, HostSelect, Select } from './controls.tsx'
+import { Form, HostSelect, Select, useHost } from './controls.tsx'
 import { colourOf } from './ring.tsx'
 
 const NETWORK_TEXTS: Readonly<Record<NetworkName, string>> = {
@@ -24,13 +24,13 @@ export function Faults({ state, isManaged, act }: FaultsProps): JSX.Element {
     <section class="faults" aria-labelledby="faults-title">
       <h2 id="faults-title">Break it</h2>
       <ul class="hosts">
-        {state.hosts.map(({ id, state: how, leads }) => {
+        {state.hosts.map(({ id, state: how, leads, notes }) => {
           const isDown = how === 'down'
           const command = { kind: isDown ? 'restart' : 'kill', host: id } as const
           return (
             <li key={id}>
               <b class={`chip ${colourOf(id)} ${how}`}>{id}</b>
-              <span>{isDown ? 'down' : `leads ${leads}`}</span>
+              <span>{isDown ? 'down' : how === 'starting' ? 'starts' : `leads ${leads}`}</span>
               <button
                 type="button"
                 onClick={() => act(command, isDown ? `${id} is started` : `${id} is killed`)}
@@ -38,6 +38,7 @@ export function Faults({ state, isManaged, act }: FaultsProps): JSX.Element {
                 {isDown ? 'Restart' : 'Kill'}
                 <span class="unseen"> {id}</span>
               </button>
+              {notes.length > 0 && <small>{notes.join(', ')}</small>}
             </li>
           )
         })}
@@ -60,10 +61,12 @@ export function Faults({ state, isManaged, act }: FaultsProps): JSX.Element {
 }
 
 function HostFaults({ state, isManaged, act }: FaultsProps): JSX.Element {
-  const [host, setHost] = useState('a')
-  const [name, setName] = useState<FaultName | 'drain'>('pause')
+  const [host, setHost] = useHost(state, 'a')
+  const [wanted, setName] = useState<FaultName | 'drain'>('pause')
   const options = Object.fromEntries<string>(state.faults.map((each) => [each, FAULTS[each]]))
   if (isManaged) options.drain = 'drain its replicas'
+  // Another store may not have the fault that was chosen.
+  const name = wanted in options ? wanted : (state.faults[0] as FaultName)
   const submit = (): void =>
     act(
       name === 'drain' ? { kind: name, host } : { kind: 'fault', host, name },
@@ -79,8 +82,8 @@ function HostFaults({ state, isManaged, act }: FaultsProps): JSX.Element {
 }
 
 function Links({ state, act }: ActProps): JSX.Element {
-  const [from, setFrom] = useState('a')
-  const [to, setTo] = useState('b')
+  const [from, setFrom] = useHost(state, 'a')
+  const [to, setTo] = useHost(state, 'b')
   return (
     <div class="links">
       <Form submit={() => act({ kind: 'cut', from, to }, `The link ${from}–${to} is cut`)}>

@@ -2,7 +2,7 @@
 // committed and applied its log.
 import type { JSX } from 'preact'
 import type { Role } from '@quorate/core'
-import { epochText } from '../engine/happenings.ts'
+import { EPOCH_NAMES, epochText } from '../engine/happenings.ts'
 import type { LabState, ReplicaView } from '../engine/lab.ts'
 import type { Algorithm } from '../engine/settings.ts'
 import { colourOf } from './ring.tsx'
@@ -45,12 +45,13 @@ export function Grid({ state, consensus }: { state: LabState; consensus: Algorit
     <div class="scroll" tabIndex={0} role="group" aria-label="Shards and hosts">
       <table>
         <caption>
-          L leads, F follows, C is a candidate, N learns, × is down. The number is the commit index.
+          L leads, F follows, C is a candidate, N learns, × is down. The number is the commit index,
+          and after a slash the applied index if that is smaller.
         </caption>
         <thead>
           <tr>
             <th scope="col">shard</th>
-            <th scope="col">{consensus === 'raft' ? 'term' : 'ballot'}</th>
+            <th scope="col">{EPOCH_NAMES[consensus]}</th>
             {hosts.map(({ id, state: how }) => (
               <th key={id} scope="col" class={how}>
                 {id}

@@ -3,7 +3,7 @@ import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Reads } from '../engine/settings.ts'
 import type { ActProps } from './controls.tsx'
-import { Form, HostSelect, Select, Text } from './controls.tsx'
+import { Form, HostSelect, Select, Text, useHost } from './controls.tsx'
 
 const LIFETIMES = { 0: 'never', 5000: 'in 5 s', 60000: 'in 1 min' }
 const READS = { linearizable: 'the newest value', local: 'its own copy' }
@@ -44,7 +44,7 @@ function Write({ act }: ActProps): JSX.Element {
 
 function Read({ state, act }: ActProps): JSX.Element {
   const [key, setKey] = useState('greeting')
-  const [host, setHost] = useState('a')
+  const [host, setHost] = useHost(state, 'a')
   const [reads, setReads] = useState<Reads>('linearizable')
   return (
     <Form

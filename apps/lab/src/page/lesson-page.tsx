@@ -65,7 +65,7 @@ export function LessonPage({ lesson, language }: PageProps): JSX.Element {
       )}
       <section aria-labelledby="papers">
         <h2 id="papers">{words.papers}</h2>
-        <ul class="papers">
+        <ul class="papers" lang="en">
           {lesson.papers.map(({ title, source, url }) => (
             <li key={url}>
               <a href={url}>{title}</a>. {source}.
@@ -112,6 +112,7 @@ function StepView({
   }, [])
 
   const choose = (answer: Answer): void => {
+    if (chosen !== undefined) return
     setChosen(answer)
     // What happens now is the answer, and on a telephone it is further down.
     scene.current?.scrollIntoView({
@@ -141,7 +142,7 @@ function StepView({
           <button
             key={answer.text}
             type="button"
-            disabled={chosen !== undefined}
+            aria-disabled={chosen !== undefined}
             class={chosen === undefined ? '' : answer.isRight ? 'right' : 'other'}
             aria-pressed={answer === chosen}
             onClick={() => choose(answer)}

@@ -7,7 +7,7 @@ import type { World } from '../engine/world.ts'
 import type { View } from '../lessons/lesson.ts'
 import { Acceptors } from './acceptors.tsx'
 import { Logs } from './logs.tsx'
-import { Ring } from './ring.tsx'
+import { Legend, Ring } from './ring.tsx'
 import { Shares } from './shares.tsx'
 import { Tokens } from './tokens.tsx'
 import type { Words } from './words.ts'
@@ -36,8 +36,20 @@ export function LessonScene({
   const state = moment.state as LabState
   return (
     <>
-      <Ring state={state} flights={moment.world.flights?.() ?? []} nowMs={state.nowMs} />
-      {view === 'logs' ? <Logs state={state} /> : <Shares state={state} />}
+      <figure>
+        <Ring
+          state={state}
+          flights={moment.world.flights?.() ?? []}
+          nowMs={state.nowMs}
+          words={words}
+        />
+        <Legend purposes={words.purposes} />
+      </figure>
+      {view === 'logs' ? (
+        <Logs state={state} words={words} />
+      ) : (
+        <Shares state={state} words={words} />
+      )}
     </>
   )
 }

@@ -3,12 +3,21 @@
 import type { JSX } from 'preact'
 import type { LabState } from '../engine/lab.ts'
 import { colourOf } from './ring.tsx'
+import type { Words } from './words.ts'
 
 /** So many entries fit beside each other on a telephone. */
 const SHOWN_MAX = 8
 
 /** The logs of one shard. */
-export function Logs({ state, shard = 0 }: { state: LabState; shard?: number }): JSX.Element {
+export function Logs({
+  state,
+  words,
+  shard = 0,
+}: {
+  state: LabState
+  words: Words
+  shard?: number
+}): JSX.Element {
   const { replicas = [], members = [] } = state.shards[shard] ?? {}
   const last = Math.max(0, ...replicas.map(({ lastIndex }) => lastIndex))
   const first = Math.max(1, last - SHOWN_MAX + 1)
@@ -22,10 +31,8 @@ export function Logs({ state, shard = 0 }: { state: LabState; shard?: number }):
         return (
           <li key={id}>
             <b class={`chip ${colourOf(id)} ${how}`}>{id}</b>
-            <span class="role">{view?.role ?? 'down'}</span>
-            <span class="unseen">
-              {view && `${lastIndex} entries stored, ${commitIndex} committed`}
-            </span>
+            <span class="role">{words.roles[view?.role ?? 'down']}</span>
+            <span class="unseen">{view && words.entries(lastIndex, commitIndex)}</span>
             <span class="entries" aria-hidden="true">
               {places.map((index) => (
                 <i

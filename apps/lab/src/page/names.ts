@@ -3,7 +3,7 @@ import type { ChoiceSetting, LabSettings } from '../engine/settings.ts'
 
 /** The name of each value of each choice. */
 export const NAMES: { readonly [S in ChoiceSetting]: Readonly<Record<LabSettings[S], string>> } = {
-  consensus: { raft: 'Raft', paxos: 'Multi-Paxos' },
+  consensus: { raft: 'Raft', paxos: 'Multi-Paxos', synod: 'Single-decree Paxos' },
   storage: { memory: 'memory', disk: 'disk' },
   partitioner: { hash: 'hash ring', ranges: 'key ranges' },
   reads: { linearizable: 'linearizable', local: 'local' },

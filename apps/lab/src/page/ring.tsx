@@ -7,6 +7,8 @@ import type { LabState, ShardView } from '../engine/lab.ts'
 import { HOST_NAMES } from '../engine/settings.ts'
 import type { Flight } from '../engine/traffic.ts'
 import { purposeOf } from '../engine/traffic.ts'
+import type { Words } from './words.ts'
+import { WORDS } from './words.ts'
 
 const SIZE = 400
 const MIDDLE = SIZE / 2
@@ -48,7 +50,7 @@ export function band(from: number, to: number, outer: number, width: number): st
 }
 
 function Arc({ view, count }: { view: ShardView; count: number }): JSX.Element {
-  const { shard, leader, members, replicas } = view
+  const { shard, leader, members, replicas, arrived } = view
   const gap = count > 1 ? 0.12 / count : 0
   const [from, to] = [(shard + gap) / count, (shard + 1 - gap) / count]
   const others = members.filter((host) => host !== leader)
@@ -77,6 +79,13 @@ function Arc({ view, count }: { view: ShardView; count: number }): JSX.Element {
           d={band(from, to, RING - LEADER_BAND - 2 - place * (BAND + 1), BAND)}
         />
       ))}
+      {arrived.map((host, place) => {
+        const radius = RING - LEADER_BAND - 8 - (others.length + arriving.length) * (BAND + 1)
+        const { x, y } = at((from + to) / 2, radius - 9 * place)
+        return (
+          <path key={host} class={`moved ${colourOf(host)}`} d={`M${x} ${y - 5}l5 5-5 5-5-5z`} />
+        )
+      })}
     </g>
   )
 }
@@ -103,7 +112,7 @@ interface DotProps {
 }
 
 /** The ring, the hosts and what is under way between them. */
-export function Ring({ state, flights, nowMs }: RingProps): JSX.Element {
+export function Ring({ state, flights, nowMs, words = WORDS.en }: RingProps): JSX.Element {
   const { hosts, shards, cuts } = state
   const places = useMemo(
     () => new Map(hosts.map(({ id }, place) => [id, at(place / hosts.length, HOSTS_RADIUS)])),
@@ -133,14 +142,14 @@ export function Ring({ state, flights, nowMs }: RingProps): JSX.Element {
     [state],
   )
   const down = hosts.filter((host) => host.state === 'down').map(({ id }) => id)
-  const label = `${hosts.length} hosts, ${shards.length} shards${down.length > 0 ? `; down: ${down.join(', ')}` : ''}`
+  const label = `${words.size(hosts.length, shards.length)}${down.length > 0 ? `; ${words.roles.down}: ${down.join(', ')}` : ''}`
   return (
     <svg class="ring" viewBox={`0 0 ${SIZE} ${SIZE}`} role="img" aria-label={label}>
       {still}
       {flights.slice(-DOTS_MAX).map((flight, place) => (
         <Dot key={place} flight={flight} nowMs={nowMs} places={places} />
       ))}
-      {hosts.map(({ id, state: how, leads }) => {
+      {hosts.map(({ id, state: how, leads, notes }) => {
         const { x, y } = places.get(id) as Point
         return (
           <g key={id} class={`host ${colourOf(id)} ${how}`}>
@@ -149,6 +158,12 @@ export function Ring({ state, flights, nowMs }: RingProps): JSX.Element {
             <text x={x} y={y}>
               {id}
             </text>
+            {notes.length > 0 && (
+              <text class="note" x={x} y={y + HOST_RADIUS + 9}>
+                {notes[0]}
+                {notes.length > 1 && ' …'}
+              </text>
+            )}
           </g>
         )
       })}
@@ -156,8 +171,22 @@ export function Ring({ state, flights, nowMs }: RingProps): JSX.Element {
   )
 }
 
+/** What the colours of messages mean. */
+export function Legend({ purposes }: Pick<Words, 'purposes'>): JSX.Element {
+  return (
+    <figcaption class="legend">
+      {Object.entries(purposes).map(([purpose, text]) => (
+        <span key={purpose} class={purpose}>
+          {text}
+        </span>
+      ))}
+    </figcaption>
+  )
+}
+
 interface RingProps {
   readonly state: LabState
   readonly flights: readonly Flight[]
   readonly nowMs: number
+  readonly words?: Words
 }

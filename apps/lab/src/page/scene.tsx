@@ -3,13 +3,10 @@ import type { JSX } from 'preact'
 import { render } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { createLab } from '../engine/lab.ts'
-import { FIRST_SCENE } from './address.ts'
+import { FIRST_SCENE, STILL_AT_MS } from './address.ts'
 import { Ring } from './ring.tsx'
 import { Checked } from './store-panel.tsx'
 import { prefersStill, useSession } from './use-session.ts'
-
-/** While the scene is paused, it skips this far ahead to show the outcome of an election. */
-const SKIP_MS = 3_000
 
 function Scene(): JSX.Element {
   const session = useSession({ isLive: false, create: createLab })
@@ -17,7 +14,7 @@ function Scene(): JSX.Element {
   const fail = (error: unknown): void => setProblem(String(error))
   useEffect(() => {
     session
-      .open({ ...FIRST_SCENE, atMs: prefersStill() ? SKIP_MS : 0 }, !prefersStill())
+      .open({ ...FIRST_SCENE, atMs: prefersStill() ? STILL_AT_MS : 0 }, !prefersStill())
       .catch(fail)
   }, [])
   const [shown] = session.shown
@@ -27,7 +24,8 @@ function Scene(): JSX.Element {
   const toggle = async (): Promise<void> => {
     const host = down ?? state.shards.find(({ leader }) => leader)?.leader ?? 'a'
     setProblem(await session.command({ kind: down === undefined ? 'kill' : 'restart', host }))
-    if (!session.playing) await session.step(SKIP_MS)
+    // A paused scene skips ahead, to show the outcome of the election.
+    if (!session.playing) await session.step(STILL_AT_MS)
   }
   return (
     <>

@@ -48,6 +48,8 @@ export class Session {
   #scene: Scene
   /** Counts scenes: what belongs to an earlier one stops. */
   #run = 0
+  /** Counts how often playing began: only the last loop of frames continues. */
+  #loop = 0
   /** Simulated milliseconds that are due. */
   #owedMs = 0
   #shownAt = 0
@@ -123,19 +125,21 @@ export class Session {
   }
 
   /**
-   * Does something to every store.
+   * Does something to every store, or to none if the first one refuses.
    *
-   * @returns why it could not be done, in words
+   * @returns what was not done and why, in words
    */
   async command(command: Command): Promise<string | undefined> {
     let refused: string | undefined
     await this.#next(async () => {
-      for (const { lab } of this.shown) {
+      for (const [at, { lab }] of this.shown.entries()) {
         try {
-          await lab.command(command)
+          // Both stores keep one script, so that the address shows the same again.
+          await lab.command(command, at > 0)
         } catch (error) {
           if (!isQuorateError(error)) throw error
-          refused = error.message
+          refused = `Not done${at > 0 ? ' in the second store' : ''}: ${error.message}`
+          break
         }
       }
       this.#refresh(true)
@@ -151,9 +155,10 @@ export class Session {
 
   #play(run: number): void {
     this.problem = undefined
+    const loop = ++this.#loop
     let before = clock()
     const tick = (): void => {
-      if (!this.playing || run !== this.#run) return
+      if (!this.playing || run !== this.#run || loop !== this.#loop) return
       const now = clock()
       // After a pause of the page itself, such as a hidden tab, time goes on from where it was.
       this.#owedMs += Math.min(100, now - before) * this.speed

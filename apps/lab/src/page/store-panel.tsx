@@ -9,13 +9,18 @@ import { Foldable, Select } from './controls.tsx'
 import { Logs } from './logs.tsx'
 import { nameOf } from './names.ts'
 import { SpaceTime } from './space-time.tsx'
-import { Ring } from './ring.tsx'
+import { Legend, Ring } from './ring.tsx'
 import type { Shown } from './session.ts'
+import { Shares } from './shares.tsx'
+import { WORDS } from './words.ts'
+
+const SYNOD_PURPOSES = { ...WORDS.en.purposes, election: 'phase 1', replication: 'phase 2' }
 
 const VERDICTS: Readonly<Record<Verdict['state'], string>> = {
   linearizable: 'Linearizable so far',
   violated: 'Not linearizable',
   undecided: 'Not decided',
+  stopped: 'The run has stopped:',
 }
 
 /** A verdict, with the operations that it rests on. */
@@ -77,7 +82,7 @@ function ShardDetails({ shown }: { shown: Shown }): JSX.Element {
     <>
       <div class="fields">
         <Select label="Of shard" value={String(shard)} set={choose} options={options} />
-        <Logs state={state} shard={shard} />
+        <Logs state={state} shard={shard} words={WORDS.en} />
         <small>The last two digits of each index. Filled: committed. Outlined: only stored.</small>
       </div>
       <SpaceTime shown={shown} shard={shard} />
@@ -103,17 +108,18 @@ export function StorePanel({ shown }: { shown: Shown }): JSX.Element {
     ),
     [shown],
   )
+  const shares = useMemo(() => <Shares state={state} words={WORDS.en} />, [shown])
   return (
     <section class="store" aria-label={name} data-consensus={consensus}>
       <h2>{name}</h2>
       <Checked verdict={verdict} name={name} />
-      <figure>
-        <Ring state={state} flights={lab.flights()} nowMs={lab.nowMs} />
-        <figcaption>
-          <span class="election">elections</span> <span class="replication">log entries</span>{' '}
-          <span class="heartbeat">heartbeats</span> <span class="other">other messages</span>
-        </figcaption>
-      </figure>
+      <div class="picture">
+        <figure>
+          <Ring state={state} flights={lab.flights()} nowMs={lab.nowMs} />
+          <Legend purposes={consensus === 'synod' ? SYNOD_PURPOSES : WORDS.en.purposes} />
+        </figure>
+        {shares}
+      </div>
       {still}
     </section>
   )

@@ -21,16 +21,18 @@ interface TimeBarProps {
   readonly session: Session
   readonly nowMs: number
   readonly onSettled: () => void
+  readonly onProblem: (error: unknown) => void
   /** Replays the run up to an earlier time. */
   readonly goTo: (atMs: number) => void
+  /** Begins a new run, without the faults of this one. */
+  readonly reset: () => void
 }
 
 /** What only simulated time allows. */
-function Stepping({ session, onSettled, goTo }: TimeBarProps): JSX.Element {
-  const { playing, speed, preparing } = session
+function Stepping({ session, onSettled, onProblem, goTo }: TimeBarProps): JSX.Element {
+  const { speed } = session
   return (
     <>
-      {/* Never disabled, so that it keeps the focus while the run is replayed. */}
       <button type="button" onClick={() => goTo(Math.max(1, session.scene.atMs - 1_000))}>
         −1 s
       </button>
@@ -38,8 +40,10 @@ function Stepping({ session, onSettled, goTo }: TimeBarProps): JSX.Element {
         <button
           key={ms}
           type="button"
-          disabled={preparing || playing}
-          onClick={() => void session.step(ms).then(onSettled)}
+          onClick={() => {
+            session.setPlaying(false)
+            session.step(ms).then(onSettled, onProblem)
+          }}
         >
           {label}
         </button>
@@ -61,9 +65,9 @@ function Stepping({ session, onSettled, goTo }: TimeBarProps): JSX.Element {
   )
 }
 
-/** The bar. */
+/** The bar. No button is ever disabled, so that each keeps the focus while a run is replayed. */
 export function TimeBar(props: TimeBarProps): JSX.Element {
-  const { session, nowMs, onSettled, goTo } = props
+  const { session, nowMs, onSettled, goTo, reset } = props
   const { playing, preparing } = session
   const { isLive } = session.engine
   return (
@@ -71,7 +75,7 @@ export function TimeBar(props: TimeBarProps): JSX.Element {
       <button
         type="button"
         class="main"
-        disabled={preparing}
+        aria-disabled={preparing}
         onClick={() => {
           session.setPlaying(!playing)
           onSettled()
@@ -81,8 +85,13 @@ export function TimeBar(props: TimeBarProps): JSX.Element {
         {isLive && ' the view'}
       </button>
       {!isLive && <Stepping {...props} />}
-      <button type="button" disabled={preparing} onClick={() => goTo(0)}>
-        From the start
+      {!isLive && (
+        <button type="button" onClick={() => goTo(0)}>
+          Replay
+        </button>
+      )}
+      <button type="button" onClick={reset}>
+        New run
       </button>
       <output aria-live="off" aria-label="Time since the start" data-now={nowMs}>
         {(nowMs / 1_000).toFixed(3)} s

@@ -1,4 +1,6 @@
 // The page's own words around a lesson, in the languages that lessons are written in.
+import type { Role } from '@quorate/core'
+import type { Purpose } from '../engine/traffic.ts'
 
 /** The languages of the lessons. */
 export type Language = 'en' | 'zh'
@@ -22,6 +24,13 @@ export interface Words {
   readonly accepted: string
   readonly chosen: string
   readonly end: string
+  readonly host: string
+  readonly holds: string
+  readonly leads: string
+  readonly roles: Readonly<Record<Role | 'down', string>>
+  readonly purposes: Readonly<Record<Purpose, string>>
+  readonly size: (hosts: number, shards: number) => string
+  readonly entries: (stored: number, committed: number) => string
   /** The text of the link to the lab, and what follows it. */
   readonly open: readonly [string, string]
 }
@@ -45,6 +54,24 @@ export const WORDS: Readonly<Record<Language, Words>> = {
     accepted: 'accepted',
     chosen: 'chosen',
     end: 'What next',
+    host: 'host',
+    holds: 'holds',
+    leads: 'leads',
+    roles: {
+      leader: 'leader',
+      follower: 'follower',
+      candidate: 'candidate',
+      learner: 'learner',
+      down: 'down',
+    },
+    purposes: {
+      election: 'elections',
+      replication: 'log entries',
+      heartbeat: 'heartbeats',
+      other: 'other messages',
+    },
+    size: (hosts, shards) => `${hosts} hosts, ${shards} shards`,
+    entries: (stored, committed) => `${stored} entries stored, ${committed} committed`,
     open: ['Open this very store in the lab', ', and kill, cut and write as you like.'],
   },
   zh: {
@@ -65,6 +92,19 @@ export const WORDS: Readonly<Record<Language, Words>> = {
     accepted: '已接受',
     chosen: '已选定',
     end: '接下来',
+    host: '主机',
+    holds: '副本数',
+    leads: '领导的分片',
+    roles: {
+      leader: '领导者',
+      follower: '跟随者',
+      candidate: '候选者',
+      learner: '学习者',
+      down: '停机',
+    },
+    purposes: { election: '选举', replication: '日志条目', heartbeat: '心跳', other: '其他消息' },
+    size: (hosts, shards) => `${hosts} 台主机，${shards} 个分片`,
+    entries: (stored, committed) => `已存下 ${stored} 个条目，已提交 ${committed} 个`,
     open: ['在实验室中打开这个存储', '，随意终止主机、切断连接、写入数据。'],
   },
 }
