@@ -91,6 +91,7 @@ export default defineConfig({
     nav: [
       { text: 'Guides', link: '/guides/embed-a-store' },
       { text: 'Lab', link: '/lab/', target: '_self' },
+      { text: 'Learn', link: '/learn' },
       { text: 'Packages', link: '/packages/kv' },
       { text: 'Guarantees', link: '/concepts/guarantees' },
       { text: 'API', link: '/api/' },

@@ -26,6 +26,14 @@ describe.each(LESSONS)('$en.title', ({ en: lesson, zh }) => {
     expect(missing).toEqual([])
   })
 
+  it('is listed in the documentation in both languages', () => {
+    const list = readFileSync(new URL('../../../docs/learn.md', import.meta.url), 'utf8')
+    expect(list).toContain(`"lab/${lesson.name}.html" target="_self">${lesson.title}<`)
+    expect(list).toContain(
+      `"lab/${lesson.name}.zh.html" target="_self" lang="zh-Hans">${zh.title}<`,
+    )
+  })
+
   it('has one right answer to each question, and a text for everything', () => {
     const texts = [...lesson.steps, ...zh.steps].flatMap(
       ({ title, before, question, answers, code }) => [
@@ -37,6 +45,8 @@ describe.each(LESSONS)('$en.title', ({ en: lesson, zh }) => {
       ],
     )
     expect(texts.filter((text) => typeof text !== 'string' || text === '')).toEqual([])
+    const untranslated = zh.whatIfs.filter(({ answer }) => !/\p{Script=Han}/u.test(answer))
+    expect(untranslated).toEqual([])
     const right = lesson.steps.map(({ answers }) => answers.filter(({ isRight }) => isRight).length)
     expect(right).toEqual(lesson.steps.map(() => 1))
   })
@@ -75,6 +85,21 @@ it.each([raftLesson, paxosLesson])('$title: leaders are lost and replaced', asyn
   const indexes = groupIn(states.at(-1)!).replicas.map(({ appliedIndex }) => appliedIndex)
   expect(new Set(indexes).size).toBe(1)
   expect(indexes).toHaveLength(5)
+})
+
+it.each([raftLesson, paxosLesson])('$title: shows what its texts describe', async (lesson) => {
+  const [elected, , replaced, stuck, back] = await seenIn(lesson, (state) => state)
+  for (const { replicas } of [groupIn(elected!), groupIn(replaced!)]) {
+    const others = replicas.filter(({ role }) => role !== 'leader')
+    expect(others.map(({ role }) => role)).toEqual(replicas.slice(1).map(() => 'follower'))
+    expect(new Set(replicas.flatMap((view) => [view.lastIndex, view.commitIndex])).size).toBe(1)
+  }
+  // The version of a key is the index of its entry: the outline has to be y = 2 itself.
+  const outline = groupIn(stuck!).replicas.map(({ lastIndex }) => lastIndex)
+  const version = /version (\d+)/.exec(
+    back!.happenings.find(({ text }) => text.startsWith('"y"'))!.text,
+  )
+  expect(outline).toEqual([Number(version?.[1]), Number(version?.[1])])
 })
 
 it('moves no more replicas than the new host needs, and gives the lost ones to others', async () => {

@@ -129,6 +129,13 @@ export const failoverLesson: Lesson = {
       answer:
         'No replica moves. The host catches up from the leaders, and gets its share of leadership back.',
     },
+    {
+      afterStep: 1,
+      question: 'What if a second host fails before the repair?',
+      plays: [{ ...loseReplica, isOver: (state) => !areLed(state) }, wait(4_000)],
+      answer:
+        'The shards that were on both hosts have one copy left, and show a question mark. They are not repaired from it, since it may lack confirmed writes: they wait until a host returns.',
+    },
   ],
   ending: {
     before:

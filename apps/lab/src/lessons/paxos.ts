@@ -8,6 +8,7 @@ import {
   leaderLost,
   majorityBack,
   majorityLost,
+  staleHostsBack,
   write,
 } from './plays.ts'
 
@@ -60,8 +61,9 @@ export const paxosLesson: Lesson = {
       ],
       ...write,
       after: () => [
-        'Once a majority has accepted it, the entry is decided, whether or not any host knows that yet. The leader is the first to know, answers the client, and tells the others.',
+        'Once a majority has accepted it under the same ballot, the entry is decided, whether or not any host knows that yet. The leader is the first to know, answers the client, and tells the others.',
         'The first phase was not repeated. That is what makes Multi-Paxos fast: a write takes one round of messages.',
+        'The logs have two entries. The first one registers the client, so that a write which it repeats is applied only once.',
       ],
       code: {
         file: 'packages/paxos/src/leader/decide.ts',
@@ -145,6 +147,13 @@ export const paxosLesson: Lesson = {
       plays: [followersLost, write],
       answer:
         'A write is still decided, under the same ballot: the three remaining hosts are a majority.',
+    },
+    {
+      afterStep: 1,
+      question: 'What if hosts that missed a write outnumber those that have it?',
+      plays: [followersLost, write, staleHostsBack],
+      answer:
+        'Two of the three hosts that are up missed x = 1. Unlike in Raft, any of the three may lead: it needs all three promises, and one of them shows the entry.',
     },
   ],
   ending: {

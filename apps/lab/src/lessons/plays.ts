@@ -68,8 +68,9 @@ export function wait(ms: number): Play {
 export function isSettled(state: LabState): boolean {
   const { leader, epoch, replicas } = groupIn(state)
   const up = state.hosts.filter((host) => host.state !== 'down').length
+  const last = replicas.find(({ host }) => host === leader)?.lastIndex
   const isLevel = (view: ReplicaView): boolean =>
-    view.epoch === epoch && view.appliedIndex === replicas[0]?.lastIndex
+    view.epoch === epoch && view.role !== 'candidate' && view.appliedIndex === last
   return leader !== undefined && replicas.length === up && replicas.every(isLevel)
 }
 

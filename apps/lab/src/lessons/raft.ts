@@ -41,6 +41,7 @@ export const raftLesson: Lesson = {
       after: (state) => [
         `Host ${leaderIn(state)} asked first. It began a new term, which is the number of an attempt to lead, and three votes of five, its own included, made it the leader of term ${groupIn(state).epoch}.`,
         'A host gives one vote in a term. Two majorities of five hosts share at least one host, so a term cannot have two leaders.',
+        'The entry in the logs is empty: each leader begins its term with one. Step 3 shows why.',
       ],
       code: {
         file: 'packages/raft/src/election.ts',
@@ -65,13 +66,17 @@ export const raftLesson: Lesson = {
       after: () => [
         'With three of five disks the entry survives the loss of any two hosts. To wait for all five would be no safer in that case, and one broken host would stop every write.',
         'The followers learn with the next message how far the log is committed. Only then do they apply the entry to their data.',
+        'The logs grew by two entries. The first one registers the client, so that a write which it repeats is applied only once.',
       ],
       code: {
         file: 'packages/raft/src/leader/commit.ts',
         text: `  const index = committable(r.membership, r.options, r.matchOf)
-  if (index <= r.commitIndex) return`,
+  if (index <= r.commitIndex) return
+  // Entries of earlier terms on a quorum can still be replaced (Raft, figure 8): only one of this
+  // term commits them, together with itself.
+  if (r.log.epoch(index) !== r.term) {`,
         meaning:
-          '`committable` is the last entry that a majority has on disk. If it is no further than before, nothing is committed.',
+          '`committable` is the last entry that a majority has on disk. It is committed if it is new, and of the leader’s own term.',
       },
     },
     {
@@ -88,6 +93,7 @@ export const raftLesson: Lesson = {
       after: (state, start) => [
         `Host ${leaderIn(start)} sent no heartbeat any more. After a second or two ${leaderIn(state)} asked for votes, and leads term ${groupIn(state).epoch}.`,
         'A host refuses its vote if its own log is further than that of the candidate. x = 1 is on at least three of five disks, and a candidate needs three votes: at least one of them would come from a host that has x = 1, and that host votes only for a log that has it too.',
+        'The new leader has added its empty entry. It commits only entries of its own term by counting copies, and older ones together with them: an older entry can still be replaced, even if a majority has it (figure 8 of the paper).',
       ],
       code: {
         file: 'packages/raft/src/follower/election-timer.ts',
@@ -150,6 +156,13 @@ export const raftLesson: Lesson = {
       answer:
         'The other four elect a leader in a later term. The old one reaches no majority, so it cannot commit anything.',
     },
+    {
+      afterStep: 1,
+      question: 'What if hosts that missed a write outnumber those that have it?',
+      plays: [followersLost, write, staleHostsBack],
+      answer:
+        'Two of the three hosts that are up missed x = 1. Each needs the vote of the third, which refuses it. So the third one leads, and sends them the entry.',
+    },
   ],
   ending: {
     before:
@@ -163,7 +176,7 @@ export const raftLesson: Lesson = {
     {
       title: 'In Search of an Understandable Consensus Algorithm',
       source:
-        'Diego Ongaro and John Ousterhout, USENIX ATC 2014; elections are in section 5.2, replication in 5.3, the rule for votes in 5.4.1',
+        'Diego Ongaro and John Ousterhout, USENIX ATC 2014; elections are in section 5.2, replication in 5.3, the rule for votes in 5.4.1, that for commits in 5.4.2',
       url: 'https://raft.github.io/raft.pdf',
     },
     {

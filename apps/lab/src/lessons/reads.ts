@@ -139,7 +139,7 @@ export const readsLesson: Lesson = {
         groupIn(state).epoch > groupIn(start).epoch,
       after: (state, start) => [
         `${said(state, start)}. No majority confirmed that ${leaderIn(start)} leads, and that was right: ${leaderIn(state)} leads now, in term ${groupIn(state).epoch}, and may have accepted newer writes.`,
-        'So the round of the first step is what makes reads linearizable. A lease can save it: for a short time after a round no other leader can be elected, if no clock runs much too fast.',
+        'So the round of the first step is what makes reads linearizable. A lease can save it: for a short time after a round no other leader can be elected, if all clocks run at nearly the same rate.',
       ],
       code: {
         file: 'packages/core/src/algorithm/read-barriers.ts',

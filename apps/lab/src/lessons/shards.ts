@@ -55,7 +55,7 @@ export const shardsLesson: Lesson = {
         const { shard, leader } = state.shards[shardOfKey()] ?? {}
         return [
           `The hash of “${KEY}” is a place on the ring, and the ring is cut into ${SHARDS} equal arcs. This place is on the arc of shard ${shard}, which is led by host ${leader}.`,
-          'The map has a line for each shard and none for a key, so it is small enough for every client. If it is out of date, the host that was asked answers with a newer one.',
+          'The map has a line for each shard and none for a key, so it is small enough for every client. Each answer carries the version of the map, so a client notices when it has to fetch a newer one.',
         ]
       },
       code: {
@@ -91,7 +91,7 @@ export const shardsLesson: Lesson = {
     },
     {
       title: 'Many writes at once',
-      before: ['Twelve clients write the keys “user-0” to “user-11” at the same time.'],
+      before: ['A client writes the twelve keys “user-0” to “user-11” at the same time.'],
       question: 'Which host puts these writes in order?',
       answers: [
         { text: 'The leader of the whole store.', isRight: false },

@@ -121,6 +121,13 @@ export const synodLesson: Lesson<SynodState, Delivery> = {
       answer:
         'b and c promise ballot 2, so b refuses the late “accept” of P. Blue is chosen, which is safe because red never was.',
     },
+    {
+      afterStep: 2,
+      question: 'What if P stops now, and Q reaches a and c?',
+      plays: [deliver('Q', 'ac'), deliver('Q', 'ac', ({ chosen }) => chosen.Q === 'red')],
+      answer:
+        'a reports red. It was never chosen, but Q cannot know that without b, so it completes the proposal of P.',
+    },
   ],
   ending: {
     before:

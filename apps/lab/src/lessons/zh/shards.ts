@@ -25,7 +25,7 @@ export const shardsZh: LessonText = {
         const { shard, leader } = state.shards[shardOfKey()] ?? {}
         return [
           `“apple”的哈希值是环上的一个位置，而环被切成 12 段等长的弧。这个位置在分片 ${shard} 的弧上，它的领导者是主机 ${leader}。`,
-          '映射表中每个分片占一行，而不是每个键占一行，所以它小到每个客户端都放得下。如果映射表过时了，被询问的主机会答复一张更新的。',
+          '映射表中每个分片占一行，而不是每个键占一行，所以它小到每个客户端都放得下。每个答复都带有映射表的版本号，所以客户端知道何时需要取一张更新的。',
         ]
       },
       meaning:
@@ -43,7 +43,7 @@ export const shardsZh: LessonText = {
     },
     {
       title: '同时写入多个键',
-      before: ['十二个客户端同时写入键“user-0”到“user-11”。'],
+      before: ['一个客户端同时写入十二个键：“user-0”到“user-11”。'],
       question: '哪台主机为这些写入排序？',
       answers: ['整个存储的领导者。', '没有这样的主机：每个分片只为自己的写入排序。'],
       after: () => [

@@ -60,6 +60,10 @@ export const synodZh: LessonText<SynodState> = {
       answer:
         'b 和 c 承诺了编号 2，所以 b 拒绝了 P 迟到的 accept。blue 被选定；这是安全的，因为 red 从未被选定。',
     },
+    {
+      question: '如果 P 现在停机，而 Q 联系上 a 和 c 呢？',
+      answer: 'a 报告了 red。它从未被选定，但没有 b，Q 无从得知，所以 Q 替 P 完成了这个提议。',
+    },
   ],
   ending: {
     before: '让提议者忽略承诺中报告的内容，总是提议自己的值。P 先执行两个阶段，然后轮到 Q。',
