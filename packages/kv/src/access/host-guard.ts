@@ -7,6 +7,7 @@ import { decodeAdmin, encodeAdmin } from '../placement/admin.ts'
 import type { AdminRequest } from '../placement/admin.ts'
 import type { KvReply, KvRequest } from '../routing/wire.ts'
 import type { Access } from './access.ts'
+import { ADMINISTRATION } from './demands.ts'
 import type { UsersSeen } from './requests.ts'
 
 const ASK_TIMEOUT_MS = 2_000
@@ -19,6 +20,8 @@ const OPEN: ReadonlySet<AdminRequest['op']> = new Set([
   'user-records',
   'users-seen',
 ])
+
+const ON_KEYS: ReadonlySet<KvRequest['kind']> = new Set(['command', 'query', 'watch'])
 
 /** What hosts are asked with. */
 export interface HostGuardContext {
@@ -33,25 +36,30 @@ export class HostGuard {
   readonly #context: HostGuardContext
   readonly #known = new Set<NodeId>()
   readonly #asking = new Map<NodeId, Promise<QuorateError | undefined>>()
+  /** Hosts that are being asked, and have sent what may be the request of an unchecked client. */
+  readonly #doubted = new Set<NodeId>()
   readonly #cleanup: readonly Unsubscribe[]
 
   constructor(context: HostGuardContext) {
     this.#context = context
     this.#cleanup = [
-      // It can come back with another release.
-      context.host.on('peer', ({ peer, state }) => {
-        if (state !== 'reachable') this.#known.delete(peer)
-      }),
+      // It can come back with another release or an empty disk, also on a connection that replaces its last one.
+      context.host.on('peer', ({ peer }) => void this.#known.delete(peer)),
       context.access.onChange(() => {
         if (!context.access.isOn) this.#known.clear()
       }),
     ]
   }
 
-  /** Whether a request of a host is answered at once. */
+  /** Whether a request of a host is answered at once. If not, the caller has to await {@link refusal}. */
   isOpen(from: NodeId, request: KvRequest): boolean {
     if (!this.#context.access.isOn || this.#known.has(from)) return true
-    return request.kind === 'admin' && OPEN.has(decodeAdmin(request.payload).op)
+    const op = request.kind === 'admin' ? decodeAdmin(request.payload).op : undefined
+    if (op !== undefined && OPEN.has(op)) return true
+    const needsRights =
+      op === undefined ? ON_KEYS.has(request.kind) : ADMINISTRATION[op] !== 'hosts'
+    if (needsRights) this.#doubted.add(from)
+    return false
   }
 
   /** Why a host gets no answer; `undefined`: it does. */
@@ -73,6 +81,7 @@ export class HostGuard {
     const { version } = access
     const payload = encodeAdmin({ op: 'users-seen', version })
     const reply = await ask(from, { kind: 'admin', timeoutMs: ASK_TIMEOUT_MS, payload })
+    const isDoubted = this.#doubted.delete(from)
     if (!reply.ok) {
       const isOlder = reply.error.code === 'MALFORMED'
       const message = isOlder
@@ -83,8 +92,8 @@ export class HostGuard {
     const { wasOn } = JSON.parse(decodeUtf8(reply.body)) as UsersSeen
     // Asked for no version, it has only promised to check them.
     if (wasOn || version > 0) this.#known.add(from)
-    if (wasOn) return undefined
-    // What it sends now may be the request of a client that it has not checked.
+    if (wasOn && !isDoubted) return undefined
+    // It may have learnt of the users after it sent the request. A repetition is checked there first.
     return new QuorateError('UNAVAILABLE', `host ${from} has only now begun to check its clients`)
   }
 }

@@ -24,6 +24,7 @@ export function handleFor(
     else store.forward(target, request, then)
   }
   const { access } = store
+  if (!access.isOn) respond = checkedLater(store, caller, request, respond)
   // The first user comes while nothing is checked, and is noted too.
   if (!access.isOn && request.kind !== 'admin') return go(respond)
   const refuse = (error: unknown): void => respond(errorReply(store.routes.version, error))
@@ -36,6 +37,10 @@ export function handleFor(
   }
   const refusal = access.check(caller, demand)
   if (refusal !== undefined) return refuse(refusal)
+  // The store may have users that this host does not know of yet, and other hosts would give it their records.
+  if (demand.ofHosts === true) {
+    return refuse(new QuorateError('UNAUTHORIZED', 'only hosts of the cluster may ask for this'))
+  }
   if (demand.isNoted === true) {
     return go((reply) => {
       if (reply.ok) access.note(caller, demand, reply.body)
@@ -61,4 +66,26 @@ export function handleFor(
   const known = owners.of(shard, id)
   if (known !== undefined) return goIfOwn(known)
   owners.find(shard, id).then(goIfOwn, refuse)
+}
+
+/** Withholds what an unchecked request has read if the host has learnt of users since, and they do not allow it. */
+function checkedLater(
+  { access, routes }: Store,
+  caller: KvCaller | undefined,
+  request: KvRequest,
+  respond: Respond,
+): Respond {
+  return (reply) => {
+    if (!access.isOn || !reply.ok) return respond(reply)
+    let refusal: unknown
+    try {
+      const demand = demandOf(request)
+      // A change has been made, such as that of the first user, and a refusal would deny that.
+      const isDone = request.kind === 'command' || demand.isNoted === true
+      refusal = isDone ? undefined : access.check(caller, demand)
+    } catch (error) {
+      refusal = error
+    }
+    respond(refusal === undefined ? reply : errorReply(routes.version, refusal))
+  }
 }

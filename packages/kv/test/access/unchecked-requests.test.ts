@@ -1,0 +1,108 @@
+// Requests of remote clients that a host passes on before it knows of the users, in each order in which it can learn
+// of them.
+import { createEmitter, encodeUtf8, silentLogger, systemClock } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
+import { describe, expect, onTestFinished, test } from 'vitest'
+import { Access } from '../../src/access/access.ts'
+import { HostGuard } from '../../src/access/host-guard.ts'
+import { handleFor } from '../../src/client/guarded.ts'
+import { encodeQuery } from '../../src/machine/query.ts'
+import { encodeAdmin } from '../../src/placement/admin.ts'
+import type { AdminRequest } from '../../src/placement/admin.ts'
+import { okReply } from '../../src/routing/wire.ts'
+import type { KvReply, KvRequest } from '../../src/routing/wire.ts'
+import { storeOf } from '../../src/store/create-kv.ts'
+import type { Store } from '../../src/store/store.ts'
+import type { TestCluster } from '../support/cluster.ts'
+import { ROOT, clusterForUsers } from '../support/users.ts'
+
+const admin = (request: AdminRequest): KvRequest => ({
+  kind: 'admin',
+  timeoutMs: 2_000,
+  payload: encodeAdmin(request),
+})
+const GET: KvRequest = {
+  kind: 'query',
+  timeoutMs: 2_000,
+  shard: 0,
+  epoch: 1,
+  level: { mode: 'quorum', revisionMin: 0 },
+  payload: encodeQuery({ type: 'get', keys: [encodeUtf8('secret')] }),
+}
+const newAccess = (): Access =>
+  new Access({ clock: systemClock(), logger: silentLogger, timeMs: () => 0 })
+const anonymously = (store: Store, target: string, request: KvRequest): Promise<KvReply> =>
+  new Promise((resolve) => handleFor(store, undefined, target, request, resolve))
+
+describe('an anonymous client of a new host', () => {
+  async function start(): Promise<readonly [TestCluster, Store]> {
+    const cluster = await clusterForUsers({ hosts: ['a'], spare: ['d'], shards: 1 })
+    onTestFinished(() => cluster.close())
+    await cluster.kv('a').admin.changeUsers(ROOT)
+    const store = storeOf((await cluster.start('d')).kv)
+    if (!store.host.reachable('a')) await new Promise((resolve) => store.host.on('peer', resolve))
+    expect(store.access.isOn).toBe(false)
+    return [cluster, store]
+  }
+
+  test('adds no admin, though the host knows of the users by the time it is asked', async () => {
+    const [cluster, store] = await start()
+    const change = { ...ROOT, name: 'eve' } as typeof ROOT
+    const reply = anonymously(store, 'a', admin({ op: 'user-change', change, operation: 'o1' }))
+    // As by a map that arrives now, or by the question of another host.
+    store.access.turnOn()
+    expect((await reply).ok).toBe(false)
+    expect(await cluster.kv('a').admin.users()).toHaveLength(1)
+  })
+
+  test('gets no hashes of passwords', async () => {
+    const [, store] = await start()
+    const reply = await anonymously(store, 'a', admin({ op: 'user-records' }))
+    expect(reply.ok || reply.error.code).toBe('UNAUTHORIZED')
+  })
+
+  test.each([GET, admin({ op: 'user-list' })])(
+    'gets no answer of kind $kind that comes after the users',
+    async (request) => {
+      const access = newAccess()
+      const handle: Store['handle'] = (_request, respond) => {
+        access.turnOn()
+        respond(okReply(1, encodeUtf8('secret')))
+      }
+      const store = { access, routes: { version: 1 }, handle } as Store
+      expect(await anonymously(store, '', request)).toMatchObject({ ok: false })
+    },
+  )
+})
+
+describe('a host that says that it checks its clients', () => {
+  function guarded(): { readonly guard: HostGuard; reconnect(): void } {
+    const access = newAccess()
+    access.turnOn()
+    const events = createEmitter<{ peer: object }>(silentLogger)
+    const host = { on: events.on.bind(events) } as Pick<Host, 'on'>
+    const ask = async (): Promise<KvReply> => okReply(1, encodeUtf8('{"wasOn":true}'))
+    return {
+      guard: new HostGuard({ access, host, ask }),
+      reconnect: () => events.emit('peer', { peer: 'd', state: 'reachable' }),
+    }
+  }
+
+  test('repeats what it has sent before, unless no client can be behind that', async () => {
+    const first = guarded().guard
+    expect(first.isOpen('d', GET)).toBe(false)
+    expect(await first.refusal('d')).toMatchObject({ code: 'UNAVAILABLE' })
+    expect(first.isOpen('d', GET)).toBe(true)
+    const second = guarded().guard
+    expect(second.isOpen('d', { kind: 'report', timeoutMs: 1 })).toBe(false)
+    expect(await second.refusal('d')).toBeUndefined()
+  })
+
+  test('is asked again on a connection that replaces its last one', async () => {
+    const { guard, reconnect } = guarded()
+    await guard.refusal('d')
+    expect(guard.isOpen('d', GET)).toBe(true)
+    reconnect()
+    expect(guard.isOpen('d', GET)).toBe(false)
+  })
+})
