@@ -13,6 +13,7 @@ import { Failure, ReplyBuffer, noList } from './protocol/replies.ts'
 import type { Reply, Version } from './protocol/replies.ts'
 import { ProtocolError, RequestParser } from './protocol/requests.ts'
 import type { Arguments, Request, RequestLimits } from './protocol/requests.ts'
+import { SignInTimer } from './sign-in-timer.ts'
 import { crossSlot, failureOf, replyOf } from './store/failures.ts'
 import type { Endpoint } from './store/hosts.ts'
 import type { Watched } from './store/lanes.ts'
@@ -37,6 +38,8 @@ const KEYS_AT_A_TIME = 256
 const JOINED_BYTES_MAX = 67_108_864
 /** Most replies that are due, those of commands that are answered at once among them. */
 const DUE_MAX = 1_024
+/** How long a client whose sign-in has ended may take to read its last replies. */
+const LINGER_MS = 5_000
 
 interface Due {
   /** `undefined` until it is there. */
@@ -71,6 +74,9 @@ export class Client implements Session {
   #isAlone = false
   #isFlushing = false
   #isEnding = false
+  readonly #signInTimer: SignInTimer
+  /** How far the end of its sign-in has come, in this order; without a transaction, two steps are left out. */
+  #expiry: 'due' | 'transaction' | 'refused' | 'closing' | undefined
 
   constructor(server: ServerState, socket: Socket, id: number, limits: RequestLimits) {
     this.server = server
@@ -82,7 +88,14 @@ export class Client implements Session {
     this.connectedMs = server.clock.now()
     this.isTrusted = !server.isLocked
     this.#parser = new RequestParser(this.#isKnown ? limits : STRANGER)
+    this.#signInTimer = new SignInTimer(server.clock, server.signInTtlMs, {
+      isIdle: () => this.#due.length === 0 && !this.#isInTransaction,
+      expire: () => this.#expire(),
+    })
+    socket.on('close', () => this.#signInTimer.stop())
     socket.on('data', (chunk: Buffer) => {
+      if (this.#expiry === 'closing') return
+      this.#signInTimer.touch()
       this.#parser.push(chunk)
       this.#pump()
     })
@@ -108,8 +121,30 @@ export class Client implements Session {
     this.#settle()
   }
 
+  get #isInTransaction(): boolean {
+    return this.queued !== undefined || this.watched !== undefined
+  }
+
+  /** Clients sign in again after a closed connection, but not after an error. */
+  #expire(): void {
+    if (this.caller === undefined || !this.server.users.areNeeded) return
+    this.#expiry = 'due'
+    this.#pump()
+  }
+
+  /**
+   * Ends a sign-in whose time is over, once no command is in flight. A client that connects again in a transaction would
+   * continue it without its watched keys: its next commands are refused first.
+   */
+  #endSignIn(): void {
+    this.caller = undefined
+    this.#expiry = this.#isInTransaction ? 'transaction' : 'closing'
+    if (this.#expiry === 'closing') this.end()
+  }
+
   /** Begins what has arrived, as far as the limits allow. */
   #pump(): void {
+    if (this.#expiry === 'due' && this.#inFlight === 0) this.#endSignIn()
     while (!this.#isEnding && this.#hasRoom()) {
       let request: Request | undefined
       try {
@@ -121,7 +156,8 @@ export class Client implements Session {
         break
       }
       if (request === undefined) {
-        if (this.#socket.readableEnded) this.end()
+        if (this.#expiry === 'refused') this.#expiry = 'closing'
+        if (this.#socket.readableEnded || this.#expiry === 'closing') this.end()
         else this.#socket.resume()
         return
       }
@@ -138,6 +174,7 @@ export class Client implements Session {
   #hasRoom(): boolean {
     return (
       !this.#isAlone &&
+      this.#expiry !== 'due' &&
       this.#due.length < DUE_MAX &&
       this.#inFlight < IN_FLIGHT_MAX &&
       this.#inFlightBytes < IN_FLIGHT_BYTES_MAX &&
@@ -160,6 +197,7 @@ export class Client implements Session {
       return true
     }
     const command = this.server.commands.get(name)
+    if (this.#expiry === 'transaction') this.#expiry = 'refused'
     this.server.totals.commands++
     const refusal = this.#refusal(command, args)
     if (refusal !== undefined || command === undefined) {
@@ -206,7 +244,12 @@ export class Client implements Session {
   ): Promise<Reply> {
     try {
       this.named = await this.server.users.signIn(user, password, this.remote.host)
-      return this.#runAtOnce(command, args)
+      const reply = this.#runAtOnce(command, args)
+      if (this.named !== undefined && this.caller === this.named && !this.#socket.destroyed) {
+        this.#expiry = undefined
+        this.#signInTimer.start()
+      }
+      return reply
     } catch (error) {
       return failureOf(error, this.server.lanes.context.logger)
     } finally {
@@ -325,7 +368,16 @@ export class Client implements Session {
     for (const part of this.#replies.take()) this.#socket.write(part)
     this.#socket.uncork()
     if (!this.#isEnding) this.#pump()
-    else if (this.#due.length === 0) this.#socket.destroySoon()
+    else if (this.#due.length === 0) this.#close()
+  }
+
+  #close(): void {
+    const socket = this.#socket
+    if (this.#expiry !== 'closing') return socket.destroySoon()
+    if (socket.writableEnded) return
+    // A reset could destroy unread replies, and the client would repeat commands that were done.
+    const timer = this.server.clock.setTimer(LINGER_MS, () => socket.destroy())
+    socket.once('close', () => timer.cancel()).end()
   }
 }
 

@@ -43,6 +43,11 @@ export interface RedisOptions {
    * `default`. Default: no client can sign in then, and all are refused.
    */
   readonly signIn?: RedisSignIn | undefined
+  /**
+   * How long a sign-in as a user lasts, in milliseconds. The connection is closed then, or at a pause in the last tenth
+   * of that time, unless `AUTH` is repeated. Default 43,200,000 (12 hours).
+   */
+  readonly signInTtlMs?: number | undefined
   /** Certificates, as Node's `tls.createServer` takes them; clients then connect with TLS alone. */
   readonly tls?: TlsOptions | undefined
   /**
@@ -80,6 +85,7 @@ const OPTIONS: readonly (keyof RedisOptions)[] = [
   'host',
   'password',
   'signIn',
+  'signInTtlMs',
   'tls',
   'advertise',
   'timeoutMs',
@@ -125,6 +131,7 @@ function checkOptions({
   host = '127.0.0.1',
   password,
   timeoutMs = 1,
+  signInTtlMs = 1,
   connectionsMax = 1,
   port = PORT,
   advertise = { host },
@@ -132,6 +139,7 @@ function checkOptions({
   const problem =
     outside('port', port, 0, PORT_MAX) ||
     outside('timeoutMs', timeoutMs, 1) ||
+    outside('signInTtlMs', signInTtlMs, 1) ||
     outside('connectionsMax', connectionsMax, 1) ||
     (typeof advertise.host !== 'string' && 'advertise is { host, port }') ||
     outside('the port of advertise', advertise.port ?? 1, 1, PORT_MAX) ||
@@ -166,7 +174,7 @@ class Listening implements RedisServer {
   #port = 0
 
   constructor(kv: KvStore, options: RedisOptions) {
-    const { password, consistency, timeoutMs = 2_500 } = options
+    const { password, consistency, timeoutMs = 2_500, signInTtlMs = 43_200_000 } = options
     const logger = readableErrors(options.logger ?? silentLogger)
     this.#options = { ...options, logger }
     this.#clock = options.clock ?? systemClock()
@@ -186,6 +194,7 @@ class Listening implements RedisServer {
     const users = new Users(kv, options.signIn)
     this.#state = {
       users,
+      signInTtlMs,
       lanes: new Lanes({ kv, users, clock: this.#clock, timeoutMs, consistency, logger }),
       clock: this.#clock,
       cursors: cursors(random),

@@ -84,6 +84,11 @@ export class Link {
     return this.#open
   }
 
+  /** Why the host has refused the last attempt to connect, if it was for the client's credentials. */
+  get refusal(): QuorateError | undefined {
+    return this.#refusal
+  }
+
   /** Connects unless it is connected, connecting or waiting to. */
   dial(): void {
     if (this.#closed || this.#open || this.#dialing !== undefined || this.#redial !== undefined)

@@ -9,6 +9,7 @@ import type {
   Connection,
   ConnectionHandlers,
   Lifecycle,
+  Random,
   Timer,
   Unsubscribe,
 } from '@quorate/core'
@@ -35,7 +36,9 @@ const OPTIONS: OptionNames<ServeKvOptions> = {
   inFlightBytesMax: true,
   connectionsMax: true,
   callerOf: true,
+  signInTtlMs: true,
 }
+const SIGN_IN_TTL_MS = 43_200_000
 const HELLO_TIMEOUT_MS = 5_000
 const FRAME_TARGET_BYTES = 262_144
 
@@ -61,6 +64,11 @@ export interface ServeKvOptions {
    * in, and is refused while the store has users. Default: the user that has the identity as its name.
    */
   readonly callerOf?: ((connection: Connection) => KvCaller | undefined) | undefined
+  /**
+   * While the store has users, a connection ends within the last tenth of this many milliseconds. Its client connects
+   * again by itself, with its credentials. Default 43,200,000 (12 hours).
+   */
+  readonly signInTtlMs?: number | undefined
 }
 
 /** A store that is served to clients. */
@@ -75,10 +83,15 @@ export interface KvServer extends Closeable {
  * Serves a store to clients. Resolves once connections are accepted.
  *
  * @throws QuorateError what the listener throws, such as `PORT_IN_USE`; `INVALID_OPTIONS` for an
- * option that there is not
+ * option that there is not, or a `signInTtlMs` that is not a positive integer
  */
 export async function serveKv(options: ServeKvOptions): Promise<KvServer> {
   checkOptionNames('serveKv', options, OPTIONS)
+  const { signInTtlMs = SIGN_IN_TTL_MS } = options
+  if (!Number.isSafeInteger(signInTtlMs) || signInTtlMs < 1) {
+    const message = `signInTtlMs of serveKv must be a positive integer, got ${signInTtlMs}`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
   const server = new Server(storeOf(options.kv), options)
   await server.start()
   return server
@@ -89,6 +102,7 @@ class Server implements KvServer {
   readonly inFlightMax: number
   readonly inFlightBytesMax: number
   readonly #options: ServeKvOptions
+  readonly #random: Random
   readonly #clients = new Set<ClientConnection>()
   #lifecycle: Lifecycle = 'opening'
   #closing: Promise<void> | undefined
@@ -97,6 +111,7 @@ class Server implements KvServer {
   constructor(store: Store, options: ServeKvOptions) {
     this.store = store
     this.#options = options
+    this.#random = store.host.random.fork(`sign-ins/${store.host.id}`)
     this.inFlightMax = options.inFlightMax ?? 16_384
     this.inFlightBytesMax = options.inFlightBytesMax ?? 67_108_864
   }
@@ -139,6 +154,11 @@ class Server implements KvServer {
     return this.close()
   }
 
+  /** How long the next sign-in lasts. They differ, so that a client does not lose all of its hosts at once. */
+  signInMs(): number {
+    return (this.#options.signInTtlMs ?? SIGN_IN_TTL_MS) * (1 - this.#random.fraction() / 10)
+  }
+
   forget(client: ClientConnection): void {
     this.#clients.delete(client)
   }
@@ -177,11 +197,14 @@ class ClientConnection implements ConnectionHandlers {
   readonly #clock: Clock
   readonly #out = new FrameWriter()
   #helloTimer: Timer | undefined
+  #signInTimer: Timer | undefined
   #greeted = false
   #closed = false
   #flushing = false
   #isLeaving = false
   #inFlightBytes = 0
+  /** Polls of watches among the requests in flight. */
+  #polls = 0
   inFlight = 0
 
   constructor(server: Server, connection: Connection, clock: Clock, caller: KvCaller | undefined) {
@@ -209,13 +232,24 @@ class ClientConnection implements ConnectionHandlers {
   onClose(): void {
     this.#closed = true
     this.#helloTimer?.cancel()
+    this.#signInTimer?.cancel()
     this.#server.forget(this)
   }
 
-  /** Ends the connection once current requests are answered: the client has to sign in again. */
+  /**
+   * Ends the connection once current requests are answered: the client has to sign in again. Watches would keep it
+   * waiting for seconds, and continue on the next connection.
+   */
   leave(): void {
     this.#isLeaving = true
-    if (this.inFlight === 0) this.end('sign in again')
+    if (this.inFlight === this.#polls) this.end('sign in again')
+  }
+
+  #expireLater(): void {
+    this.#signInTimer = this.#clock.setTimer(this.#server.signInMs(), () => {
+      if (this.#server.store.access.isOn) this.leave()
+      else this.#expireLater()
+    })
   }
 
   /** Ends the connection, with what has been answered so far. */
@@ -242,6 +276,7 @@ class ClientConnection implements ConnectionHandlers {
     }
     this.#greeted = true
     this.#helloTimer?.cancel()
+    if (this.caller !== undefined) this.#expireLater()
     this.#out.welcome({
       host: store.host.id,
       cluster: store.host.cluster,
@@ -266,10 +301,13 @@ class ClientConnection implements ConnectionHandlers {
       const error = new QuorateError('UNAVAILABLE', 'this connection ends: sign in again')
       return this.#answer(id, errorReply(store.routes.version, error))
     }
+    const polls = request.kind === 'watch' ? 1 : 0
     this.inFlight++
+    this.#polls += polls
     this.#inFlightBytes += bytes
     const respond = (reply: KvReply): void => {
       this.inFlight--
+      this.#polls -= polls
       this.#inFlightBytes -= bytes
       this.#answer(id, sendable(request, reply, store.host.limits.frameBytesMax))
       if (this.#isLeaving) this.leave()

@@ -13,6 +13,8 @@ import type { Users } from '../users.ts'
 export interface ServerState {
   /** The users of the store. */
   readonly users: Users
+  /** How long a sign-in lasts. */
+  readonly signInTtlMs: number
   readonly lanes: Lanes
   readonly clock: Clock
   readonly cursors: Cursors
