@@ -1,6 +1,6 @@
 // The limits of a log, and the checks of arguments that both clients and hosts make.
 import { isQuorateError, QuorateError, rejectUnknownOptions } from '@quorate/core'
-import type { TopicOptions, TopicSettings } from './log.ts'
+import type { RetentionChange, TopicOptions, TopicSettings } from './log.ts'
 
 /** Most encoded bytes in one append, and in one command. */
 export const BATCH_BYTES_MAX = 1_000_000
@@ -67,6 +67,21 @@ export function topicSettings(options: TopicOptions, hosts: number): TopicSettin
       268_435_456,
     ),
   }
+}
+
+/** Checks new limits of retention. */
+export function retentionChange(given: RetentionChange): RetentionChange {
+  if (typeof given !== 'object' || given === null) {
+    throw new QuorateError('INVALID_OPTIONS', 'retention must be an object such as { ms: 60000 }')
+  }
+  rejectUnknownOptions(given, ['bytes', 'ms'], 'retention')
+  const limit = (name: 'bytes' | 'ms'): number | null | undefined => {
+    const value = given[name]
+    return value === undefined || value === null
+      ? value
+      : checkInteger(`retention.${name}`, value, 1)
+  }
+  return { bytes: limit('bytes'), ms: limit('ms') }
 }
 
 /** The error for a topic that does not exist; without a name, for one that was deleted while in use. */

@@ -9,7 +9,7 @@ export interface Retention {
   readonly ms?: number | undefined
 }
 
-/** The settings of a topic, fixed for its life. */
+/** The settings of a topic. All but `retention` are fixed for its life. */
 export interface TopicOptions {
   /** The number of partitions, 1 to 256. Default 1. */
   readonly partitions?: number | undefined
@@ -39,6 +39,20 @@ export interface TopicSettings {
   readonly tombstoneMs: number
   /** The size at which a segment file is closed. */
   readonly segmentBytes: number
+}
+
+/** New limits of retention. `null` removes a limit; one that is left out stays. */
+export interface RetentionChange {
+  /** As in {@link Retention}. */
+  readonly bytes?: number | null | undefined
+  /** As in {@link Retention}. */
+  readonly ms?: number | null | undefined
+}
+
+/** What changes in a topic. */
+export interface TopicChange {
+  /** When records are deleted. */
+  readonly retention: RetentionChange
 }
 
 /** An existing topic. */
@@ -129,6 +143,14 @@ export interface PartitionLag {
   readonly behind: number
 }
 
+/** A consumer group of a topic. */
+export interface ConsumerGroup {
+  /** Its name. */
+  readonly name: string
+  /** Its progress in each partition. */
+  readonly partitions: readonly PartitionLag[]
+}
+
 /** What a handler knows about a batch. */
 export interface BatchContext {
   /** The partition of all its records. */
@@ -179,6 +201,12 @@ export interface Log extends Closeable {
    * @throws QuorateError `CONFLICT` if it exists with other settings, `INVALID_OPTIONS`, `LIMIT_EXCEEDED`
    */
   createTopic(name: string, options?: TopicOptions & CallOptions): Promise<Topic>
+  /**
+   * Changes the retention of a topic. Each leader follows once its host has applied the change.
+   *
+   * @throws QuorateError `INVALID_OPTIONS`; `TIMEOUT` unless all hosts run, `NOT_SUPPORTED` if one is of an earlier release
+   */
+  changeTopic(name: string, change: TopicChange & CallOptions): Promise<Topic>
   /** Deletes a topic with its records and groups. Hosts stop its partitions as they learn of it. */
   deleteTopic(name: string, options?: CallOptions): Promise<void>
   /** All topics, in order of name. */
@@ -214,6 +242,8 @@ export interface Log extends Closeable {
   consume(topic: string, group: string, handler: BatchHandler, options?: ConsumeOptions): Consumer
   /** The progress of a group in each partition. */
   lag(topic: string, group: string, options?: CallOptions): Promise<readonly PartitionLag[]>
+  /** The consumer groups of a topic, in order of name. */
+  groups(topic: string, options?: CallOptions): Promise<readonly ConsumerGroup[]>
   /** Deletes the offsets of a group. Members that still run start again as a new group. */
   deleteGroup(topic: string, group: string, options?: CallOptions): Promise<void>
 }

@@ -1,12 +1,13 @@
 // The calls of a log over any channel: the broker of the same process, or connections to hosts.
 import type { AbortOptions, CallOptions } from '@quorate/core'
 import { checkId, QuorateError, rejectUnknownOptions } from '@quorate/core'
-import { checkInteger, checkTopicName, topicSettings } from '../checks.ts'
+import { checkInteger, checkTopicName, retentionChange, topicSettings } from '../checks.ts'
 import type {
   AppendOptions,
   BatchHandler,
   ConsumeOptions,
   Consumer,
+  ConsumerGroup,
   Log,
   NewRecord,
   PartitionLag,
@@ -15,6 +16,7 @@ import type {
   ReadOptions,
   StoredRecord,
   Topic,
+  TopicChange,
   TopicOptions,
 } from '../log.ts'
 import { Resource } from '../resource.ts'
@@ -54,6 +56,16 @@ export class LogClient extends Resource implements Log {
       this.#requester.ask('createTopic', { name, options }, limit),
     )
     await this.#producer.forget(name, head.id)
+    return head
+  }
+
+  async changeTopic(name: string, change: TopicChange & CallOptions): Promise<Topic> {
+    rejectUnknownOptions(change, [...CALL, 'retention'], 'changeTopic')
+    const { retention: given, ...options } = change
+    const retention = retentionChange(given)
+    const { head } = await this.#withTopic('changeTopic', name, options, ({ id }, signal) =>
+      this.#requester.ask('changeTopic', { topic: id, retention }, signal),
+    )
     return head
   }
 
@@ -126,6 +138,26 @@ export class LogClient extends Resource implements Log {
       ).head
       return { partition: address.partition, committed, behind }
     })
+  }
+
+  async groups(topic: string, options: CallOptions = {}): Promise<readonly ConsumerGroup[]> {
+    const partitions = await this.#eachPartition(
+      'groups',
+      topic,
+      options,
+      async (address, signal) => {
+        const { head } = await this.#requester.ask('groups', address, signal)
+        return { ...head, committed: new Map(head.committed) }
+      },
+    )
+    const names = new Set(partitions.flatMap(({ committed }) => [...committed.keys()]))
+    return [...names].toSorted().map((name) => ({
+      name,
+      partitions: partitions.map(({ first, next, committed: offsets }, partition) => {
+        const committed = offsets.get(name)
+        return { partition, committed, behind: next - Math.max(first, committed ?? 0) }
+      }),
+    }))
   }
 
   async deleteGroup(topic: string, group: string, options: CallOptions = {}): Promise<void> {

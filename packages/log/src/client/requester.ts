@@ -10,7 +10,7 @@ import type { Op, Replies, Requests } from '../wire/requests.ts'
 const BACKOFF_MS_MAX = 250
 const TRANSIENT: readonly ErrorCode[] = ['OUTCOME_UNKNOWN', 'TIMEOUT', 'CLOSED']
 /** Requests whose callers must learn of an unknown outcome. */
-const WRITES: readonly Op[] = ['append', 'createTopic', 'deleteTopic', 'deleteGroup']
+const WRITES: readonly Op[] = ['append', 'createTopic', 'changeTopic', 'deleteTopic', 'deleteGroup']
 
 /** Carries requests to a broker, each at most once. */
 export interface Channel {

@@ -1,10 +1,12 @@
 // Answers one attempt of a client: from the catalog, or at the leader of a partition. Clients do the retries.
 import type { NodeId, Random } from '@quorate/core'
 import { isQuorateError, membersOf, QuorateError } from '@quorate/core'
-import { missingTopic, topicSettings } from '../checks.ts'
+import { missingTopic, retentionChange, topicSettings } from '../checks.ts'
 import { pack } from '../wire/message.ts'
 import type { PartitionRequest, Request } from '../wire/requests.ts'
 import { ATTEMPT_MS, POLL_MS, readRequest } from '../wire/requests.ts'
+import type { Authorize } from './actions.ts'
+import { OPERATIONS } from './actions.ts'
 import type { CatalogCommand } from './catalog.ts'
 import { retryableIfLocal } from './local-failure.ts'
 import type { HostContext } from './partitions.ts'
@@ -26,13 +28,20 @@ export class Broker {
     this.#stopServing = context.host.serve(this.#service, (bytes) => {
       const { head, body } = readRequest(bytes)
       if ('partition' in head) return this.#answerHere(head, body)
+      // The other host only asks whether this release knows the command.
+      if (head.op === 'changeTopic') return pack({})
       throw new QuorateError('MALFORMED', 'only requests for partitions are forwarded')
     })
     this.#partitions = new Partitions(context)
   }
 
-  async send(bytes: Uint8Array): Promise<Uint8Array> {
+  /** @param authorize - throws if the client may not make the request */
+  async send(bytes: Uint8Array, authorize?: Authorize): Promise<Uint8Array> {
     const { head, body } = readRequest(bytes)
+    if (authorize !== undefined && !(await this.#isAuthorized(head, authorize))) {
+      if (head.op === 'deleteTopic') return pack({})
+      throw missingTopic()
+    }
     if (!('partition' in head)) return this.#fromCatalog(this.#answerCatalog(head))
     const { host, catalog } = this.context
     if (!catalog.topics.has(head.topic)) await this.#fromCatalog(this.#refresh())
@@ -75,6 +84,40 @@ export class Broker {
     }
   }
 
+  /** Has a request authorized; `false` if the id of its topic is unknown, which a later topic may get. */
+  async #isAuthorized(request: Request, authorize: Authorize): Promise<boolean> {
+    const { catalog } = this.context
+    const operation = OPERATIONS[request.op]
+    if (!('topic' in request)) {
+      await authorize({ operation, topic: 'name' in request ? request.name : undefined })
+      return true
+    }
+    if (!catalog.topics.has(request.topic)) {
+      await authorize({ operation: 'describe' })
+      await this.#fromCatalog(this.#refresh())
+    }
+    const topic = catalog.topics.get(request.topic)?.name
+    if (topic === undefined) return false
+    await authorize({ operation, topic, group: 'group' in request ? request.group : undefined })
+    return true
+  }
+
+  /** A replica of an earlier release would stop at a command that it does not know. */
+  async #checkKnown(request: Request, members: readonly NodeId[]): Promise<void> {
+    const { host } = this.context
+    const ask = async (to: NodeId): Promise<void> => {
+      try {
+        await host.call(to, this.#service, pack(request), { timeoutMs: ATTEMPT_MS })
+      } catch (cause) {
+        if (isQuorateError(cause, 'NOT_SUPPORTED'))
+          throw new QuorateError('NOT_SUPPORTED', `host ${to} cannot change topics; upgrade it`)
+        const message = `a change of a topic needs all hosts, and ${to} does not answer`
+        throw new QuorateError('UNAVAILABLE', message, { cause })
+      }
+    }
+    await Promise.all(members.filter((id) => id !== host.id).map(ask))
+  }
+
   #answerHere(request: PartitionRequest, body: Uint8Array): Promise<Uint8Array> {
     const partition = this.#partitions.find(request)
     if (partition === undefined) throw this.#partitions.unavailable(request)
@@ -101,9 +144,14 @@ export class Broker {
     if (request.op === 'deleteTopic') return propose(request)
     await this.#refresh()
     if (request.op === 'topics') return catalog.query()
+    const members = membersOf(catalogReplica.consensus().membership)
+    if (request.op === 'changeTopic') {
+      const retention = retentionChange(request.retention)
+      await this.#checkKnown(request, members)
+      return propose({ ...request, retention })
+    }
     const { name } = request
     if (request.op === 'createTopic') {
-      const members = membersOf(catalogReplica.consensus().membership)
       return propose({
         op: 'createTopic',
         name,

@@ -1,8 +1,9 @@
 // The replicated list of topics, with the hosts of their partitions. It is small, and every host has it in memory.
 import type { Command, NodeId, StateMachine } from '@quorate/core'
-import type { Topic, TopicSettings } from '../log.ts'
+import { missingTopic } from '../checks.ts'
+import type { RetentionChange, Topic, TopicSettings } from '../log.ts'
 import { Condition } from '../tasks.ts'
-import { concat, pack, refusal, unknownCommand, unpack } from '../wire/message.ts'
+import { concat, pack, packFailure, refusal, unknownCommand, unpack } from '../wire/message.ts'
 
 /** Most partitions of all topics together. */
 const PARTITIONS_MAX = 4_096
@@ -14,6 +15,7 @@ export type CatalogCommand =
       readonly settings: TopicSettings
       readonly members: readonly NodeId[]
     }
+  | { readonly op: 'changeTopic'; readonly topic: number; readonly retention: RetentionChange }
   | { readonly op: 'deleteTopic'; readonly topic: number }
   | { readonly op: 'register'; readonly host: NodeId; readonly disk: string }
 
@@ -77,6 +79,8 @@ export class Catalog implements StateMachine {
     switch (command.op) {
       case 'createTopic':
         return this.#create(index, command)
+      case 'changeTopic':
+        return this.#change(command.topic, command.retention)
       case 'deleteTopic':
         this.topics.delete(command.topic)
         return pack({})
@@ -90,6 +94,15 @@ export class Catalog implements StateMachine {
       default:
         throw unknownCommand()
     }
+  }
+
+  #change(id: number, change: RetentionChange): Uint8Array {
+    const before = this.topics.get(id)
+    if (before === undefined) return packFailure(missingTopic())
+    const { bytes = before.retention.bytes, ms = before.retention.ms } = change
+    const topic = { ...before, retention: { bytes: bytes ?? undefined, ms: ms ?? undefined } }
+    this.topics.set(id, topic)
+    return pack(topic)
   }
 
   #create(

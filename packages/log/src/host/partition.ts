@@ -19,8 +19,9 @@ const PAGE_BYTES = 262_144
 export class Partition {
   readonly replica: Replica
   readonly machine: PartitionMachine
+  /** Its topic, as it was at the start of this replica. */
+  readonly topic: Topic
   readonly #clock: Clock
-  readonly #topic: Topic
   readonly #closing = new AbortController()
   readonly #call: CallOptions = { timeoutMs: ATTEMPT_MS }
   readonly #maintenance = new Mutex()
@@ -28,7 +29,7 @@ export class Partition {
 
   constructor(clock: Clock, topic: Topic, replica: Replica, machine: PartitionMachine) {
     this.#clock = clock
-    this.#topic = topic
+    this.topic = topic
     this.replica = replica
     this.machine = machine
   }
@@ -37,7 +38,7 @@ export class Partition {
     const epoch = this.#leaderEpoch()
     if (request.op === 'append') {
       const timeMs = Math.max(0, Math.floor(this.#clock.wallNow()))
-      return this.#propose({ ...request, count: countRecords(body, this.#topic), timeMs }, body)
+      return this.#propose({ ...request, count: countRecords(body, this.topic), timeMs }, body)
     }
     if (request.op === 'commit' || request.op === 'release' || request.op === 'deleteGroup')
       return this.#propose(request)
@@ -64,6 +65,12 @@ export class Partition {
           const committed = groups.get(request.group)?.offset
           return pack({ committed, behind: next - Math.max(first, committed ?? 0) })
         })
+      case 'groups':
+        return machine.read(() => {
+          const { first, next, groups } = machine.state
+          const committed = [...groups].map(([name, { offset }]) => [name, offset])
+          return pack({ first, next, committed })
+        })
       default:
         if (this.#leaderEpoch() !== epoch)
           throw new QuorateError('NOT_LEADER', 'the leader has changed')
@@ -76,16 +83,14 @@ export class Partition {
     this.replica.readBarrier('quorum', this.#call).catch(ignore)
   }
 
-  /** Applies retention and compaction. */
-  maintain(): Promise<void> {
+  /** Applies the current retention of its topic, and compaction. */
+  maintain(retention: () => Retention): Promise<void> {
     return this.#maintenance.run(async () => {
       const { signal } = this.#closing
       if (signal.aborted || this.replica.status !== 'open') return
       const nowMs = this.#clock.wallNow()
       if (this.replica.consensus().role === 'leader') {
-        const offset = await this.machine.read((view) =>
-          retainedFrom(view, this.#topic.retention, nowMs),
-        )
+        const offset = await this.machine.read((view) => retainedFrom(view, retention(), nowMs))
         // After a failure, the next round or the next leader proposes it again.
         if (offset > this.machine.state.first)
           await this.#propose({ op: 'trim', offset }).catch(ignore)

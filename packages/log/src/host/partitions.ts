@@ -171,12 +171,12 @@ export class Partitions {
 
   /** One partition at a time, which bounds the memory of compaction. */
   async #maintainAlways(): Promise<void> {
-    const { host, maintenanceMs } = this.#context
+    const { host, catalog, maintenanceMs } = this.#context
     while (this.#isOpen) {
       for (const partition of this.#running.values()) {
         const { group } = partition.replica
         await partition
-          .maintain()
+          .maintain(() => catalog.topics.get(partition.topic.id)?.retention ?? {})
           .catch((error: unknown) =>
             host.logger.warn({ group, error }, 'retention or compaction failed'),
           )

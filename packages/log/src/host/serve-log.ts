@@ -1,8 +1,15 @@
 // Accepts remote clients, and passes their requests to the broker within limits on pending ones.
-import type { ClientListener, Closeable, Connection, ConnectionHandlers } from '@quorate/core'
+import type {
+  ClientListener,
+  Closeable,
+  Connection,
+  ConnectionHandlers,
+  MaybePromise,
+} from '@quorate/core'
 import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
 import type { Log } from '../log.ts'
 import { numbered, packFailure, unnumbered } from '../wire/message.ts'
+import type { Authorize, LogAction } from './actions.ts'
 import { brokers } from './create-log.ts'
 
 /** Most bytes of pending requests of one connection, and of all. */
@@ -15,8 +22,15 @@ const REQUEST_BYTES = 4_096
 export interface ServeLogOptions {
   /** A log of `createLog`. */
   readonly log: Log
-  /** Accepts clients, such as `webSocketListener()`. Every client that it admits may use every topic. */
+  /** Accepts clients, such as `webSocketListener()`. */
   readonly listener: ClientListener
+  /**
+   * Called before each request, and refuses it by throwing a `QuorateError`. Default: every client that the listener
+   * admits may use every topic.
+   */
+  readonly authorize?:
+    | ((action: LogAction, connection: Connection) => MaybePromise<void>)
+    | undefined
 }
 
 /**
@@ -25,9 +39,11 @@ export interface ServeLogOptions {
  * @throws QuorateError `INVALID_OPTIONS`, `PORT_IN_USE`
  */
 export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
-  rejectUnknownOptions(options, ['log', 'listener'], 'serveLog')
-  const { log, listener } = options
+  rejectUnknownOptions(options, ['log', 'listener', 'authorize'], 'serveLog')
+  const { log, listener, authorize } = options
   requirePart('the listener of serveLog', listener, ['start'], 'webSocketListener({ … })')
+  if (authorize !== undefined && typeof authorize !== 'function')
+    throw new QuorateError('INVALID_OPTIONS', 'authorize of serveLog must be a function')
   const broker = brokers.get(log)
   if (broker === undefined)
     throw new QuorateError('INVALID_OPTIONS', 'the log of serveLog must be a result of createLog')
@@ -42,12 +58,13 @@ export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
   let serverBytes = 0
   const accept = (connection: Connection): ConnectionHandlers => {
     let connectionBytes = 0
+    const check: Authorize | undefined = authorize && ((action) => authorize(action, connection))
     const answer = async (request: Uint8Array): Promise<Uint8Array> => {
       const cost = request.length + REQUEST_BYTES
       if (connectionBytes >= CONNECTION_BYTES_MAX || serverBytes >= SERVER_BYTES_MAX) return busy
       connectionBytes += cost
       serverBytes += cost
-      const reply = await broker.send(request).catch(packFailure)
+      const reply = await broker.send(request, check).catch(packFailure)
       connectionBytes -= cost
       serverBytes -= cost
       return reply

@@ -1,7 +1,7 @@
 // What clients ask of hosts, and the replies. A host checks every field of a request.
 import { isId, QuorateError } from '@quorate/core'
 import { BATCH_BYTES_MAX, isInteger, isTopicName, LEASE_MS_MAX, LEASE_MS_MIN } from '../checks.ts'
-import type { Topic, TopicOptions } from '../log.ts'
+import type { RetentionChange, Topic, TopicOptions } from '../log.ts'
 import type { Message } from './message.ts'
 import { unpack } from './message.ts'
 
@@ -24,6 +24,7 @@ export interface Member extends Address {
 /** The fields of each request. */
 export interface Requests {
   createTopic: { readonly name: string; readonly options: TopicOptions }
+  changeTopic: { readonly topic: number; readonly retention: RetentionChange }
   deleteTopic: { readonly topic: number }
   topic: { readonly name: string }
   topics: object
@@ -38,6 +39,7 @@ export interface Requests {
   seek: Address & { readonly timeMs: number }
   offsets: Address
   lag: Address & { readonly group: string }
+  groups: Address
   heartbeat: Member & { readonly leaseMs: number; readonly fromNext: boolean }
   commit: Address & { readonly group: string; readonly fence: number; readonly offset: number }
   release: Address & { readonly group: string; readonly fence: number }
@@ -56,6 +58,7 @@ export interface Grant {
 /** The head of each reply. */
 export interface Replies extends Record<keyof Requests, object> {
   createTopic: Topic
+  changeTopic: Topic
   topic: Topic
   topics: { readonly topics: readonly Topic[] }
   append: { readonly offset: number }
@@ -64,6 +67,11 @@ export interface Replies extends Record<keyof Requests, object> {
   seek: { readonly offset: number }
   offsets: { readonly first: number; readonly next: number; readonly bytes: number }
   lag: { readonly committed?: number | undefined; readonly behind: number }
+  groups: {
+    readonly first: number
+    readonly next: number
+    readonly committed: readonly (readonly [group: string, offset: number])[]
+  }
   heartbeat: { readonly grant?: Grant }
 }
 
@@ -73,14 +81,13 @@ export type PartitionRequest = Extract<Request, Address>
 
 type Check = (value: unknown) => boolean
 const isBoolean: Check = (value) => typeof value === 'boolean'
+const isObject: Check = (value) => typeof value === 'object' && value !== null
 const address = { topic: isInteger, partition: isInteger }
 const group = { ...address, group: isId }
 
 const FIELDS: { readonly [O in Op]: Record<keyof Requests[O], Check> } = {
-  createTopic: {
-    name: isTopicName,
-    options: (value) => typeof value === 'object' && value !== null,
-  },
+  createTopic: { name: isTopicName, options: isObject },
+  changeTopic: { topic: isInteger, retention: isObject },
   deleteTopic: { topic: isInteger },
   topic: { name: isTopicName },
   topics: {},
@@ -89,6 +96,7 @@ const FIELDS: { readonly [O in Op]: Record<keyof Requests[O], Check> } = {
   seek: { ...address, timeMs: isInteger },
   offsets: address,
   lag: group,
+  groups: address,
   heartbeat: {
     ...group,
     member: isId,

@@ -29,6 +29,8 @@ export interface Setup {
   readonly maintenanceMs?: number
   readonly algorithm?: 'raft' | 'paxos'
   readonly hosts?: readonly string[]
+  /** The error with which hosts answer a request of another host. */
+  readonly refusal?: (request: Uint8Array) => Error | undefined
 }
 
 export async function simulated(
@@ -38,6 +40,7 @@ export async function simulated(
     hosts = ['a', 'b', 'c'],
     maintenanceMs = 500,
     staysUp = false,
+    refusal,
   }: Setup,
   scenario: (world: World) => Promise<void>,
 ): Promise<void> {
@@ -61,9 +64,15 @@ export async function simulated(
         )
         return replica
       }
+      const serve: typeof host.serve = (service, handler) =>
+        host.serve(service, (request, from) => {
+          const error = refusal?.(request)
+          if (error !== undefined) throw error
+          return handler(request, from)
+        })
       const log = await createLogOn(simFiles(files), newId, {
         host: new Proxy(host, {
-          get: (_, name) => (name === 'createReplica' ? createReplica : Reflect.get(host, name)),
+          get: (_, name) => Reflect.get({ createReplica, serve }, name) ?? Reflect.get(host, name),
         }),
         consensus: (algorithm === 'raft' ? raft : paxos)({
           electionTimeoutMs: 500,

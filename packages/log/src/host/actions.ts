@@ -1,0 +1,39 @@
+// What the requests of remote clients amount to, for a server that decides who may make them.
+import type { MaybePromise } from '@quorate/core'
+import type { Op } from '../wire/requests.ts'
+
+/** What a remote client asks for. One call may be several of these: most begin with `describe`. */
+export interface LogAction {
+  /**
+   * `describe` shows the settings and offsets of topics, `read` their records and groups. `consume` joins a group, moves
+   * its offsets or deletes it.
+   */
+  readonly operation: 'describe' | 'create' | 'change' | 'delete' | 'append' | 'read' | 'consume'
+  /** The name of the topic; only `describe` may have none. */
+  readonly topic?: string | undefined
+  /** The consumer group, if the request names one. */
+  readonly group?: string | undefined
+}
+
+/** Throws if a client may not do something. */
+export type Authorize = (action: LogAction) => MaybePromise<void>
+
+/** A request without a line does not compile. */
+export const OPERATIONS: Readonly<Record<Op, LogAction['operation']>> = {
+  createTopic: 'create',
+  changeTopic: 'change',
+  deleteTopic: 'delete',
+  topic: 'describe',
+  topics: 'describe',
+  offsets: 'describe',
+  append: 'append',
+  fetch: 'read',
+  seek: 'read',
+  lag: 'read',
+  groups: 'read',
+  heartbeat: 'consume',
+  commit: 'consume',
+  release: 'consume',
+  leave: 'consume',
+  deleteGroup: 'consume',
+}

@@ -1,0 +1,65 @@
+// Changes of retention, and the list of consumer groups.
+import { QuorateError } from '@quorate/core'
+import { expect, it } from 'vitest'
+import { simulated } from './support/sim-log.ts'
+
+it('applies a changed retention to running partitions, and keeps it after a restart', () =>
+  simulated({}, async ({ log, pass, cluster, hosts }) => {
+    await log.createTopic('t', { retention: { ms: 5_000, bytes: 1e9 } })
+    await log.append('t', [{ value: 'v' }])
+    const { retention } = await log.changeTopic('t', { retention: { ms: null } })
+    expect(retention).toEqual({ bytes: 1e9 })
+    await pass(10_000)
+    expect(await log.offsets('t')).toMatchObject([{ first: 0, next: 1 }])
+    await log.changeTopic('t', { retention: { ms: 1 } })
+    await pass(2_000)
+    expect(await log.offsets('t')).toMatchObject([{ first: 1, next: 1 }])
+    for (const id of hosts) cluster.crash(id)
+    for (const id of hosts) cluster.start(id)
+    const again = { retention: { ms: 1, bytes: 1e9 }, timeoutMs: 60_000 }
+    expect(await log.createTopic('t', again)).toMatchObject({ retention: again.retention })
+  }))
+
+it('refuses invalid changes', () =>
+  simulated({ hosts: ['a'] }, async ({ log }) => {
+    await log.createTopic('t')
+    for (const change of [
+      {},
+      { retention: { ms: Number.NaN } },
+      { retention: {}, partitions: 2 },
+    ]) {
+      await expect(log.changeTopic('t', change as never)).rejects.toMatchObject({
+        code: 'INVALID_OPTIONS',
+      })
+    }
+    await expect(log.changeTopic('u', { retention: {} })).rejects.toMatchObject({
+      details: { missing: 'topic' },
+    })
+  }))
+
+it('changes nothing while other hosts do not know the command', () => {
+  const earlier = new QuorateError('NOT_SUPPORTED', 'an unknown request')
+  const refusal = (request: Uint8Array): Error | undefined =>
+    new TextDecoder().decode(request).includes('changeTopic') ? earlier : undefined
+  return simulated({ refusal }, async ({ log }) => {
+    await log.createTopic('t')
+    await expect(log.changeTopic('t', { retention: { ms: 1 } })).rejects.toThrow('upgrade it')
+    expect((await log.topics()).map(({ retention }) => retention)).toEqual([{}])
+  })
+})
+
+it('lists the groups of a topic with their lag', () =>
+  simulated({}, async ({ log, pass }) => {
+    await log.createTopic('t', { partitions: 2 })
+    expect(await log.groups('t')).toEqual([])
+    await log.append('t', [{ value: 'v' }], { partition: 1 })
+    const consumers = ['z', 'g'].map((group) => log.consume('t', group, () => {}))
+    await pass(10_000)
+    await Promise.all(consumers.map((consumer) => consumer.close()))
+    await log.append('t', [{ value: 'w' }, { value: 'x' }], { partition: 1 })
+    const partitions = [
+      { partition: 0, committed: 0, behind: 0 },
+      { partition: 1, committed: 1, behind: 2 },
+    ]
+    expect(await log.groups('t')).toEqual(['g', 'z'].map((name) => ({ name, partitions })))
+  }))
