@@ -666,6 +666,9 @@ importers:
       '@quorate/linearizability':
         specifier: workspace:^
         version: link:../linearizability
+      '@quorate/log':
+        specifier: workspace:^
+        version: link:../log
       '@quorate/paxos':
         specifier: workspace:^
         version: link:../paxos

@@ -35,6 +35,7 @@ const GUIDES = [
   'locks',
   'recipes',
   'run-a-cluster',
+  'topics',
   'secure-a-cluster',
   'use-http',
   'deploy',

@@ -60,6 +60,11 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     heading: USE,
+    names: ['topic'],
+    load: () => import('./commands/topic.ts').then(({ addTopic }) => addTopic),
+  },
+  {
+    heading: USE,
     names: ['lock'],
     load: () => import('./commands/lock.ts').then(({ addLock }) => addLock),
   },

@@ -254,6 +254,8 @@ function showOtherDashboards(): void {
 async function refresh(): Promise<void> {
   try {
     const response = await fetch('/api/cluster', { signal: AbortSignal.timeout(TIMEOUT_MS) })
+    // The sign-in has ended: the browser asks for the password when it loads the page.
+    if (response.status === 401 && !response.headers.has('www-authenticate')) location.reload()
     if (!response.ok) throw new Error(`the host answered ${response.status}`)
     const view = (await response.json()) as ClusterView
     element('elsewhere').hidden = true

@@ -42,4 +42,7 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly redisPasswordFile?: string
   readonly httpNames?: readonly string[]
   readonly tokenFile?: string
+  readonly signInTtl?: number
+  readonly topics?: boolean
+  readonly topicHosts?: readonly string[]
 }

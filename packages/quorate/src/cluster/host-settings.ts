@@ -141,6 +141,8 @@ function common(
   | 'credentials'
   | 'clientAuth'
   | 'redis'
+  | 'topics'
+  | 'signInTtlMs'
   | 'httpNames'
   | 'connectionsPerAddressMax'
   | 'lock'
@@ -154,7 +156,9 @@ function common(
   const credentials = { secretFile, tlsCert, tlsKey, tlsCa }
   const { redis: port, redisPasswordFile: passwordFile } = options
   const redis = port === undefined ? undefined : { port, passwordFile }
-  const secured = { credentials, clientAuth, httpNames, redis, connectionsPerAddressMax }
+  const topics = options.topics === true ? { hosts: options.topicHosts } : undefined
+  const served = { redis, topics, signInTtlMs: options.signInTtl }
+  const secured = { credentials, clientAuth, httpNames, ...served, connectionsPerAddressMax }
   const kept = { id, bind, advertise, data, storage, onDamage, rejoin, lock, watchHistory }
   return { ...kept, ...secured, hibernateAfterMs, managed }
 }

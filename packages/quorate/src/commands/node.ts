@@ -13,6 +13,7 @@ import { isWebSocketUrl } from '../server/address.ts'
 import type { RunningHost } from '../server/run-host.ts'
 import { runHost } from '../server/run-host.ts'
 import { untilStopped } from '../server/until-stopped.ts'
+import { SIGN_IN_TTL_MS } from '../users/sign-in.ts'
 import { integer, withOutput } from './options.ts'
 
 /** Adds the options that `demo` and `node` share. */
@@ -117,6 +118,12 @@ export function withHost(command: Command): Command {
       1_000,
     )
     .option(
+      '--sign-in-ttl <ms>',
+      'how long the sign-in of a user lasts; clients then sign in again',
+      integer(1_000, 2 ** 31 - 1),
+      SIGN_IN_TTL_MS,
+    )
+    .option(
       '--no-lock',
       'do not lock the data directory; a second process that opens it corrupts it',
     )
@@ -133,6 +140,12 @@ export function withHost(command: Command): Command {
     .option(
       '--redis-password-file <file>',
       'the password of Redis clients; needed where other machines reach the port and the host has no certificates',
+    )
+    .option('--topics', 'keep topics and serve them to clients, if this is one of the topic hosts')
+    .option(
+      '--topic-hosts <names>',
+      'the hosts that keep topics; the same on all, and fixed once they have started (default: the founding hosts)',
+      parseNames,
     )
 }
 
@@ -212,6 +225,13 @@ async function closeHost(host: RunningHost): Promise<void> {
   } finally {
     setTimeout(() => process.exit(), 1_000).unref()
   }
+}
+
+/** Parses `a,b,c`. */
+function parseNames(text: string): readonly string[] {
+  const names = text.split(',').map((name) => name.trim())
+  for (const name of names) checkId(name, "a host's name in --topic-hosts")
+  return [...new Set(names)]
 }
 
 /** Parses `b=ws://…,c=ws://…`. */

@@ -3,13 +3,14 @@ import { resolve } from 'node:path'
 import type { Command } from 'commander'
 import { InvalidArgumentError, Option } from 'commander'
 import type { ClientDialer } from '@quorate/core'
-import { isQuorateError, QuorateError } from '@quorate/core'
+import { isQuorateError, nearestName, QuorateError } from '@quorate/core'
 import { webSocketDialer } from '@quorate/transport-ws'
 import type { KvClient } from '@quorate/kv'
 import { connect } from '@quorate/kv'
 import { clientAddresses, DEFAULT_DATA } from '../cluster/cluster-file.ts'
 import { exitOf } from '../output/exit-codes.ts'
 import type { OutputOptions } from '../output/report.ts'
+import { printable } from '../output/report.ts'
 import type { CertificateFiles } from '../server/credentials.ts'
 import { readCertificates } from '../server/credentials.ts'
 import type { HostCredentials } from '../cluster/ask-host.ts'
@@ -87,14 +88,25 @@ export async function withConnection<T>(
   options: ClientOptions,
   job: (client: KvClient) => Promise<T>,
 ): Promise<T> {
+  const client = await connected(options, (addresses, dialer) =>
+    connect({ addresses, dialer: withPlainPath(dialer), timeoutMs: options.timeout }),
+  )
+  try {
+    return await job(client)
+  } finally {
+    await client.close()
+  }
+}
+
+/** Opens a client with the addresses and credentials of a command; a failure says what to do. */
+export async function connected<Client>(
+  options: ClientOptions,
+  open: (addresses: readonly string[], dialer: ClientDialer) => Promise<Client>,
+): Promise<Client> {
   const addresses = await clientAddresses(options.connect, options.data)
   const { authorization, ...tls } = await credentialsOf(options)
   const headers = authorization === undefined ? undefined : { authorization }
-  const client = await connect({
-    addresses,
-    dialer: withPlainPath(webSocketDialer({ tls, headers })),
-    timeoutMs: options.timeout,
-  }).catch((error: unknown) => {
+  return open(addresses, webSocketDialer({ tls, headers })).catch((error: unknown) => {
     if (isQuorateError(error, 'UNAUTHORIZED')) throw notSignedIn(error, authorization)
     if (isTurnedAway(error)) throw turnedAway(error as Error)
     if (options.connect !== undefined || exitOf(error) !== 'unavailable') throw error
@@ -105,11 +117,6 @@ export async function withConnection<T>(
       { cause: error },
     )
   })
-  try {
-    return await job(client)
-  } finally {
-    await client.close()
-  }
 }
 
 /** Whether a host runs, but accepts no client at present. */
@@ -153,8 +160,13 @@ function withPlainPath(dialer: ClientDialer): ClientDialer {
 export function refuseUnknown(command: Command): void {
   const [given] = command.args
   if (given === undefined) return
-  const there = command.commands.map((one) => one.name()).join(', ')
-  command.error(`error: unknown command '${given}' of ${command.name()}; its commands are ${there}`)
+  const names = command.commands.map((one) => one.name())
+  const nearest = nearestName(given, names)
+  const hint = nearest === undefined ? '' : `\n(Did you mean ${nearest}?)`
+  const there = `its commands are ${names.join(', ')}`
+  command.error(
+    `error: unknown command '${printable(given)}' of ${command.name()}; ${there}${hint}`,
+  )
 }
 
 /** Parses an integer within bounds, which it shows to the schema of configuration files. */

@@ -36,11 +36,12 @@ export type Api = (
   kv: KvOperations,
   request: IncomingMessage,
   response: ServerResponse,
+  signInTtlMs?: number,
 ) => Promise<void> | undefined
 
 /** Makes the API, for a server that receives these bodies. */
 export function createApi(bodies: Bodies): Api {
-  return (kv, request, response) => {
+  return (kv, request, response, signInTtlMs) => {
     const { path, query } = rawUrl(request.url ?? '/')
     const isKey = path.startsWith(KEYS) && path.length > KEYS.length
     const template = isKey ? '/v1/kv/{key}' : path
@@ -55,6 +56,6 @@ export function createApi(bodies: Bodies): Api {
       return Promise.resolve()
     }
     const key = isKey ? bytesOfUrl(path.slice(KEYS.length)) : new Uint8Array(0)
-    return route.handle({ kv, request, response, query, bodies, key })
+    return route.handle({ kv, request, response, query, bodies, key, signInTtlMs })
   }
 }

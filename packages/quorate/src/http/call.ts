@@ -16,6 +16,8 @@ export interface Call {
   readonly bodies: Bodies
   /** The key in the path; empty where there is none. */
   readonly key: Uint8Array
+  /** How long its sign-in lasts; `undefined`: it has none. */
+  readonly signInTtlMs: number | undefined
 }
 
 /** How long the store may take. */

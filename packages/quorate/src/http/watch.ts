@@ -14,8 +14,9 @@ const SIGN_MS = 15_000
 
 let watches = 0
 
-/** `GET /v1/watch`: the changes of keys, until the client goes. */
-export async function watchKeys({ kv, query, request, response }: Call): Promise<void> {
+/** `GET /v1/watch`: the changes of keys, until the client goes or its sign-in ends. */
+export async function watchKeys(call: Call): Promise<void> {
+  const { kv, query, request, response, signInTtlMs } = call
   query.allow('prefix', 'after')
   const resumed = request.headers['last-event-id']
   const after = (typeof resumed === 'string' ? resumed : undefined) ?? query.text('after')
@@ -31,6 +32,7 @@ export async function watchKeys({ kv, query, request, response }: Call): Promise
   const signs = setInterval(() => {
     if (response.headersSent && !response.writableNeedDrain) response.write(':\n\n')
   }, SIGN_MS)
+  let expiry: NodeJS.Timeout | undefined
   watches++
   try {
     const changes = kv.watch({
@@ -39,25 +41,28 @@ export async function watchKeys({ kv, query, request, response }: Call): Promise
       signal: gone.signal,
       onStart(token) {
         response.writeHead(200, { ...HEADERS, 'content-type': 'text/event-stream' })
+        // The client continues with a new request, which has its credentials and the last id.
+        if (signInTtlMs !== undefined) expiry = setTimeout(() => gone.abort(), signInTtlMs)
         // Node sends the headers of an answer without a body only at its end.
         if (request.method === 'HEAD') response.end()
         else response.write(event('start', token, {}))
       },
     })
     for await (const change of changes) {
-      if (response.writableEnded) return
+      if (response.writableEnded || gone.signal.aborted) break
       if (!response.write(event(change.type, change.token, changeAsJson(change)))) {
         await drained(response, gone.signal)
       }
     }
     response.end()
   } catch (error) {
-    if (gone.signal.aborted) return
+    if (gone.signal.aborted) return void response.end()
     if (!response.headersSent) throw error
     const { code, message } = describe(error)
     response.end(event('failure', undefined, { code, message }))
   } finally {
     clearInterval(signs)
+    clearTimeout(expiry)
     watches--
   }
 }

@@ -21,6 +21,7 @@ import { checkAdmin, refused } from './access.ts'
 import type { Admission } from './hosts-http.ts'
 import { changeHosts, HOSTS_PATH, readObject } from './hosts-http.ts'
 import type { Obstacle } from './monitor.ts'
+import { endPageSignIn, startPageSignIn } from '../users/page-sign-in.ts'
 import type { SignIn } from '../users/sign-in.ts'
 import type { ClusterView } from './view.ts'
 
@@ -89,6 +90,7 @@ class HttpSide {
     const { kv } = this.#context
     // Before a password is looked at: a page of another site must not try any.
     if (path !== HOSTS_PATH) checkOrigin(request, names)
+    if (signIn.isNeeded && endPageSignIn(path, request, response, signIn.ttlMs)) return
     const caller = signIn.isNeeded ? await signIn.callerOf(request) : undefined
     if (signIn.isNeeded && caller === undefined) return sendSignIn(response)
     if (path === HOSTS_PATH) {
@@ -96,9 +98,10 @@ class HttpSide {
       const change = { directory, access: kv.access, caller }
       return changeHosts(change, this.#bodies, request, response)
     }
+    if (caller !== undefined && path === '/') startPageSignIn(request, response)
     // All that follows is done with the rights of the user.
     const store = kv.forCaller(caller && signIn.onConnection(caller))
-    const answered = this.#api(store, request, response)
+    const answered = this.#api(store, request, response, caller && signIn.ttlMs)
     if (answered !== undefined) return answered
     const file = Object.hasOwn(FILES, path) ? FILES[path] : undefined
     if (file !== undefined && reads) return sendFile(response, ...file)

@@ -3,6 +3,7 @@
 import type { Metrics } from '@quorate/core'
 import type { HealthReason, Host, PrometheusMetrics } from '@quorate/runtime'
 import { prometheusMetrics } from '@quorate/runtime'
+import { LOG_NAME } from '../topics/names.ts'
 
 /** Reasons of a host's health that keep it from serving; a full disk still serves reads. */
 const OBSTACLES: readonly HealthReason['code'][] = [
@@ -35,7 +36,10 @@ export function obstaclesOf(host: Host): readonly Obstacle[] {
     const message = 'this host does not reach a majority of its voters'
     return { code: 'NO_QUORUM', group, message }
   })
-  return [...lost, ...health].slice(0, REASONS_MAX)
+  // Topics are turned on host by host: the first one has no quorum for them until the next is restarted.
+  const matters = ({ code, group = '' }: Obstacle): boolean =>
+    code === 'REPLICA_FAILED' || !group.startsWith(`${LOG_NAME}-`)
+  return [...lost, ...health].filter(matters).slice(0, REASONS_MAX)
 }
 
 /** The groups of a host of which it reaches less than a majority of voters, itself included. */

@@ -26,6 +26,8 @@ import { createHttp } from './http.ts'
 import { hostMetrics, obstaclesOf } from './monitor.ts'
 import type { RedisSettings } from './redis.ts'
 import { redisOptions, redisTls } from './redis.ts'
+import type { TopicsSettings } from '../topics/serve-topics.ts'
+import { serveTopics, topicHostsOf } from '../topics/serve-topics.ts'
 import { connectionUsers } from '../users/connections.ts'
 import { SignIn, recoveryFileOf } from '../users/sign-in.ts'
 
@@ -71,6 +73,10 @@ export interface HostSettings {
   readonly clientAuth?: ClientAuth | undefined
   /** The port for Redis clients. Default: none. */
   readonly redis?: RedisSettings | undefined
+  /** Whether topics are kept, and on which hosts. Default: they are not. */
+  readonly topics?: TopicsSettings | undefined
+  /** How long the sign-in of a user lasts. Default 12 hours. */
+  readonly signInTtlMs?: number | undefined
   /** Names under which HTTP is served without TLS, besides that of `advertise`. */
   readonly httpNames?: readonly string[] | undefined
   /** Most clients at a time from one address. Default 1,000. */
@@ -102,7 +108,8 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
   // A wrong name is reported before any file is opened or created.
   const storageOf = choose(storageChoices, storage, '--storage')
   const consensus = choose(consensusChoices, plan.consensus, '--consensus')({ hibernateAfterMs })
-  const { credentials = {}, clientAuth = 'certificate' } = settings
+  const topicHosts = topicHostsOf(settings)
+  const { credentials = {}, clientAuth = 'certificate', signInTtlMs } = settings
   const first = await readCredentials(credentials)
   const { tls } = first
   warnIfOpen(settings, first, logger)
@@ -163,7 +170,12 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
     const names = [...(settings.httpNames ?? []), advertise].map((name) => name.toLowerCase())
     const monitor = { obstacles: () => obstaclesOf(host), metrics: () => measured.text(host) }
     const recoveryFile = recoveryFileOf(settings.data, id)
-    const signIn = new SignIn({ access: kv.access, cluster: plan.cluster, recoveryFile })
+    const signIn = new SignIn({
+      access: kv.access,
+      cluster: plan.cluster,
+      recoveryFile,
+      ttlMs: signInTtlMs,
+    })
     const http = createHttp(
       { kv, directory: hosts, access, signIn, names, monitor, view },
       tls && clientTls(tls, clientAuth),
@@ -179,10 +191,19 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
     const clientAddress = `ws${secure}://${urlHost(advertise)}:${port}/client`
     // An address of this machine alone would lead clients of others astray.
     const told = isWildcard(advertise) ? undefined : clientAddress
-    open.push(await serveKv({ kv, listener, callerOf, advertise: told }))
+    open.push(await serveKv({ kv, listener, callerOf, advertise: told, signInTtlMs }))
+    if (topicHosts !== undefined) {
+      const parts = { host, kv, consensus, members: topicHosts, data: settings.data, rejoin }
+      const clients = { server: http, ...accepted }
+      await serveTopics({ ...parts, clients, callerOf, signInTtlMs: signIn.ttlMs }, open)
+    }
     const redis =
       forRedis &&
-      (await serveRedis(kv, { ...forRedis, signIn: (...given) => signIn.byPassword(...given) }))
+      (await serveRedis(kv, {
+        ...forRedis,
+        signInTtlMs,
+        signIn: (...given) => signIn.byPassword(...given),
+      }))
     if (redis !== undefined) open.push(redis)
     const followed = followCredentials(
       credentials,

@@ -10,6 +10,8 @@ import type { KvAccess, KvCaller, KvSecret } from '@quorate/kv'
 import { PasswordChecks } from './passwords.ts'
 import { isSame, isTokenSecret, tokenParts } from './tokens.ts'
 
+/** How long a sign-in lasts by default: 12 hours. */
+export const SIGN_IN_TTL_MS = 43_200_000
 /** Most passwords that are remembered as right, so that each request of HTTP does not cost a new hash. */
 const RIGHT_MAX = 1_000
 /** Most credentials that are remembered for having read the metrics. */
@@ -25,6 +27,8 @@ export interface SignInContext {
   readonly cluster: string
   /** A file beside the data of the host: its content signs in with every right. Default: none. */
   readonly recoveryFile?: string | undefined
+  /** How long a sign-in lasts, in milliseconds. Default {@link SIGN_IN_TTL_MS}. */
+  readonly ttlMs?: number | undefined
 }
 
 /** The file of an operator, beside the data of a host. */
@@ -46,6 +50,11 @@ export class SignIn {
 
   constructor(context: SignInContext) {
     this.#context = context
+  }
+
+  /** How long a sign-in lasts, in milliseconds. */
+  get ttlMs(): number {
+    return this.#context.ttlMs ?? SIGN_IN_TTL_MS
   }
 
   /** Whether clients have to sign in. */

@@ -56,14 +56,23 @@ export interface Rig {
 }
 
 /** Opens a store and serves it. */
-export async function httpRig(names: readonly string[] = [], recoveryFile?: string): Promise<Rig> {
+export async function httpRig(
+  names: readonly string[] = [],
+  recoveryFile?: string,
+  ttlMs?: number,
+): Promise<Rig> {
   const store = await openStore({ storage: memoryStorage(), shards: 4 })
   const nothing = (): Promise<never> => Promise.reject(new Error('no cluster here'))
   const http = createHttp({
     kv: store.kv,
     names,
     access: accessRule(undefined, 'none'),
-    signIn: new SignIn({ access: store.kv.access, cluster: store.host.cluster, recoveryFile }),
+    signIn: new SignIn({
+      access: store.kv.access,
+      cluster: store.host.cluster,
+      recoveryFile,
+      ttlMs,
+    }),
     monitor: { obstacles: () => [], metrics: () => '' },
     view: nothing,
     directory: { answers: () => false, join: nothing, forget: nothing },

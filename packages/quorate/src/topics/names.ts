@@ -1,0 +1,7 @@
+// The names by which hosts and the command find topics.
+
+/** Where the port for clients serves topics. */
+export const TOPICS_PATH = '/topics'
+
+/** The name of the log, with which the names of its consensus groups begin. */
+export const LOG_NAME = 'log'

@@ -1,0 +1,83 @@
+// Bugs in the end of sign-ins, and in requests of clients that have made none.
+import type { Mutant } from '../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'sign-ins-trusted-afterwards',
+    file: 'packages/kv/src/access/host-guard.ts',
+    find: 'wasOn && !isDoubted',
+    replace: 'wasOn',
+    breaks: 'A request that a host sent before it knew of users is not done.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/access/unchecked-requests.test.ts',
+        name: 'adds no admin',
+      },
+    ],
+  },
+  {
+    id: 'sign-ins-records-passed-on',
+    file: 'packages/kv/src/client/guarded.ts',
+    find: 'if (demand.ofHosts === true) {',
+    replace: 'if (demand.ofHosts === true && access.isOn) {',
+    breaks: 'No client gets the hashes of passwords through a new host.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/access/unchecked-requests.test.ts',
+        name: 'no hashes',
+      },
+    ],
+  },
+  {
+    id: 'sign-ins-endless',
+    file: 'packages/kv/src/client/serve.ts',
+    find: 'if (this.#server.store.access.isOn) this.leave()',
+    replace: 'if (!this.#server.store.access.isOn) this.leave()',
+    breaks: 'A sign-in ends after its time.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/access/sign-ins.test.ts',
+        name: 'ends after its time',
+      },
+    ],
+  },
+  {
+    id: 'sign-ins-redis-without-pause',
+    file: 'packages/resp/src/sign-in-timer.ts',
+    find: 'this.#hasSent = true',
+    replace: 'this.#hasSent = false',
+    breaks: 'A busy Redis client keeps its connection until the end of its sign-in.',
+    killedBy: [
+      {
+        file: 'packages/resp/test/sign-ins.test.ts',
+        name: 'busy one',
+      },
+    ],
+  },
+  {
+    id: 'sign-ins-redis-transaction',
+    file: 'packages/resp/src/client.ts',
+    find: "this.#isInTransaction ? 'transaction' : 'closing'",
+    replace: "'closing'",
+    breaks: 'A Redis client learns that its watched keys are lost.',
+    killedBy: [
+      {
+        file: 'packages/resp/test/sign-ins.test.ts',
+        name: 'refuses what follows',
+      },
+    ],
+  },
+  {
+    id: 'sign-ins-page-endless',
+    file: 'packages/quorate/src/users/page-sign-in.ts',
+    find: '  if (signedInMs(request) !== undefined) return\n',
+    replace: '',
+    breaks: 'Loading the dashboard does not prolong its sign-in.',
+    killedBy: [
+      {
+        file: 'packages/quorate/test/http/sign-ins.test.ts',
+        name: 'browser',
+      },
+    ],
+  },
+]
