@@ -128,7 +128,7 @@ describe('a file', () => {
         choice: choices?.[0],
         integer: bounds?.max,
         addresses: { b: 'wss://b:1' },
-        list: ['ws://a:1'],
+        list: ['a'],
         path: 'x',
         text: name === 'consensus' ? 'paxos' : name === 'storage' ? 'memory' : 'x',
       }
