@@ -225,7 +225,9 @@ export class UserKeeper {
     if (command.type === 'users') throw new QuorateError('MALFORMED', 'users change in another way')
     if (command.type !== 'host' || command.state !== 'active') return propose(timeoutMs)
     return this.#inTurn(timeoutMs, async (leftMs) => {
-      if (this.#context.map().machine.users.users.length > 0) await this.#askPromise(command.id)
+      // A new leader may not have applied the first user yet.
+      const { machine } = await this.#current(leftMs)
+      if (machine.users.users.length > 0) await this.#askPromise(command.id)
       return propose(leftMs)
     })
   }

@@ -202,6 +202,24 @@ describe('a host that has promised to check its clients', () => {
     expect([mark.isThere, keeper.isDue]).toEqual([false, false])
   })
 
+  test('is asked before it joins at a new leader that has not applied the first user yet', async () => {
+    await open({ hosts: ['a'] })
+    const machine = shardMapMachine(await cluster.kv('a').admin.placement())
+    const records = [['root', { grants: [], tokens: [] }]] as const
+    const payload = encodeChange({ type: 'users', base: 0, records, order: 'o1' })
+    const readBarrier = async (): Promise<void> =>
+      void (await machine.apply([{ index: 1, payload }]))
+    const keeper = new UserKeeper({
+      store: storeOf(cluster.kv('a')),
+      mark: { isThere: false },
+      map: () => ({ replica: { readBarrier }, machine }),
+      ask: () => Promise.reject(new QuorateError('MALFORMED', 'it cannot be read')),
+    } as unknown as UserKeeperContext)
+    const joining = { type: 'host', id: 'd', state: 'active' } as const
+    const joined = keeper.admit(joining, 60_000, () => Promise.resolve(new Uint8Array(0)))
+    await expect(joined).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
+  })
+
   test('is asked before it joins, also while the first user is on its way', async () => {
     await open({ hosts: ['a'] })
     const machine = shardMapMachine(await cluster.kv('a').admin.placement())
