@@ -183,6 +183,9 @@ catalogs:
     typescript-7:
       specifier: npm:typescript@7.1.2
       version: 7.1.2
+    uplot:
+      specifier: 1.6.32
+      version: 1.6.32
     vitepress:
       specifier: 1.6.4
       version: 1.6.4
@@ -356,6 +359,9 @@ importers:
       preact:
         specifier: 'catalog:'
         version: 11.3.0
+      uplot:
+        specifier: 'catalog:'
+        version: 1.6.32
 
   docs:
     devDependencies:
@@ -5097,6 +5103,9 @@ packages:
     resolution: {integrity: sha512-pjy2bYhSsufwWlKwPc+l3cN7+wuJlK6uz0YdJEOlQDbl6jo/YlPi4mb8agUkVC8BF7V8NuzeyPNqRksA3hztKQ==}
     engines: {node: '>= 0.8'}
 
+  uplot@1.6.32:
+    resolution: {integrity: sha512-KIMVnG68zvu5XXUbC4LQEPnhwOxBuLyW1AHtpm6IKTXImkbLgkMy+jabjLgSLMasNuGGzQm/ep3tOkyTxpiQIw==}
+
   validate-npm-package-name@5.0.1:
     resolution: {integrity: sha512-OljLrQ9SQdOUqTaQxqL5dEfZWrXExyyWsozYlAWFawPVNuD83igl7uJD2RTkNMbniIYgt8l81eCJGIdQF7avLQ==}
     engines: {node: ^14.17.0 || ^16.13.0 || >=18.0.0}
@@ -9108,6 +9117,8 @@ snapshots:
   universalify@0.1.2: {}
 
   unpipe@1.0.0: {}
+
+  uplot@1.6.32: {}
 
   validate-npm-package-name@5.0.1: {}
 

@@ -68,6 +68,7 @@ catalog:
   # The command `tsc` is version 7, which checks types in a tenth of the time; version 6 has the interface that
   # scripts and typedoc use.
   typescript-7: npm:typescript@7.1.2
+  uplot: 1.6.32
   vitepress: 1.6.4
   vitest: 4.1.12
   ws: 8.23.0

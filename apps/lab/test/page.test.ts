@@ -115,6 +115,12 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       await page.waitForSelector(`output[data-now="${before + 1_000}"]`)
     }
 
+    /** What the stores and events show, once the charts are loaded. */
+    async function textOf(page: Page): Promise<string[]> {
+      await page.waitForSelector('.charts canvas')
+      return page.locator('.stores, .events').allInnerTexts()
+    }
+
     const LED = 'tr[data-shard="0"]:not([data-leader=""])'
 
     it('shows a leader that is killed and replaced, and the next host that joins', async () => {
@@ -124,7 +130,8 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       await page.getByRole('button', { name: `Kill ${leader}` }).click()
       await until(page, `tr[data-shard="0"]:not([data-leader=""]):not([data-leader="${leader}"])`)
       expect(await page.locator(`.host.down`).textContent()).toContain(leader)
-      expect(await page.locator('.charts .mark').count(), 'one in each chart').toBe(2)
+      await page.waitForSelector('.charts canvas')
+      expect(await page.locator('.charts [data-marks="1"]').count(), 'in each chart').toBe(2)
       await page.getByRole('button', { name: `Restart ${leader}` }).click()
       await page.getByRole('button', { name: 'Add a host' }).click()
       await until(page, '.scroll thead th:nth-child(6).up')
@@ -162,6 +169,10 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
         'paused',
       ])
       expect(await page.locator('.events').count()).toBe(2)
+      const scales = await page
+        .locator('.charts figure')
+        .evaluateAll((all) => all.map(({ dataset }) => dataset['most']))
+      expect(scales.slice(2), 'both stores have the same').toEqual(scales.slice(0, 2))
       await page.getByRole('button', { name: 'New run' }).click()
       await page.waitForSelector('main[data-ready=true]:not(:has(.note))')
     })
@@ -187,13 +198,13 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
 
     it('goes back in time, and scrolls back to the first election', async () => {
       const page = await open(`${SMALL}&at=2000`)
-      const before = await page.locator('.stores').innerText()
+      const before = await textOf(page)
       await step(page)
       await page.getByRole('button', { name: '−1 s' }).click()
       await page.waitForFunction(
         () => location.hash.includes('at=2000') && document.querySelector('main[data-ready=true]'),
       )
-      expect(await page.locator('.stores').innerText()).toBe(before)
+      expect(await textOf(page)).toEqual(before)
       await page.getByText('Logs and space-time diagram').click()
       await page.waitForSelector('.space-time [aria-label$="1.000 s to 2.000 s"]')
       await page.getByLabel('Scroll back').press('Home')
@@ -258,10 +269,9 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       await page.getByRole('button', { name: 'Write' }).click()
       await step(page)
       await page.waitForFunction(() => location.hash.includes('at=3000'))
-      const shown = (from: Page) => from.locator('.stores, .events').allInnerTexts()
       const again = await open(new URL(page.url()).hash.slice(1))
       expect(await again.locator('output').innerText()).toBe('3.000 s')
-      expect(await shown(again)).toEqual(await shown(page))
+      expect(await textOf(again)).toEqual(await textOf(page))
     })
 
     it('can be used with the keyboard alone', async () => {

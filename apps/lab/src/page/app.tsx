@@ -121,7 +121,7 @@ export function App({ engine }: { engine: Engine }): JSX.Element {
       <main data-ready={!preparing} data-playing={session.playing}>
         <div class="stores">
           {shown.map((each, at) => (
-            <StorePanel key={at} shown={each} />
+            <StorePanel key={at} shown={each} all={shown} />
           ))}
         </div>
         {panels}

@@ -90,8 +90,8 @@ function ShardDetails({ shown }: { shown: Shown }): JSX.Element {
   )
 }
 
-/** A store. */
-export function StorePanel({ shown }: { shown: Shown }): JSX.Element {
+/** One of all stores. */
+export function StorePanel({ shown, all }: { shown: Shown; all: readonly Shown[] }): JSX.Element {
   const { lab, state, verdict } = shown
   const { consensus } = lab.settings
   const name = nameOf(lab.settings)
@@ -99,7 +99,7 @@ export function StorePanel({ shown }: { shown: Shown }): JSX.Element {
     () => (
       <>
         <Figures load={state.load} operations={verdict.operations} />
-        <Charts seconds={state.load.seconds} script={lab.script} nowMs={state.nowMs} />
+        <Charts shown={shown} all={all} />
         <Grid state={state} consensus={consensus} />
         <Foldable title="Logs and space-time diagram">
           <ShardDetails shown={shown} />

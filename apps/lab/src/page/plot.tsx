@@ -1,0 +1,112 @@
+// One chart over time, drawn by uPlot. The page loads this module after its first scene.
+import type { JSX } from 'preact'
+import { useEffect, useLayoutEffect, useRef } from 'preact/hooks'
+import UPlot from 'uplot'
+
+const HEIGHT = 110
+
+/** One line. */
+export interface Line {
+  readonly label: string
+  /** The name of its colour in the style sheet. */
+  readonly colour: string
+  readonly dash?: number[]
+  readonly values: readonly (number | null)[]
+}
+
+/** What is drawn. */
+export interface PlotProps {
+  readonly seconds: readonly number[]
+  readonly lines: readonly Line[]
+  /** The top of the scale. */
+  readonly most: number
+  /** The times of faults, in seconds. */
+  readonly marks: readonly number[]
+}
+
+const colourOf = (name: string) => (): string =>
+  getComputedStyle(document.documentElement).getPropertyValue(name)
+
+function drawMarks(plot: UPlot, marks: readonly number[]): void {
+  const { ctx, bbox } = plot
+  ctx.save()
+  ctx.strokeStyle = colourOf('--bad')()
+  ctx.lineWidth = devicePixelRatio
+  ctx.setLineDash([3, 2])
+  ctx.beginPath()
+  for (const x of marks.map((second) => plot.valToPos(second, 'x', true))) {
+    ctx.moveTo(x, bbox.top)
+    ctx.lineTo(x, bbox.top + bbox.height)
+  }
+  ctx.stroke()
+  ctx.restore()
+}
+
+function optionsOf(current: () => PlotProps): UPlot.Options {
+  const line = { stroke: colourOf('--line'), width: 1 }
+  const axis = {
+    stroke: colourOf('--soft'),
+    font: '11px system-ui',
+    grid: line,
+    ticks: { show: false },
+  }
+  return {
+    width: 200,
+    height: HEIGHT,
+    // All charts of the page show the values of the second under the pointer.
+    cursor: { sync: { key: 'lab' }, y: false, drag: { x: false } },
+    legend: { markers: { stroke: (_, at) => `var(${current().lines[at - 1]?.colour})` } },
+    scales: {
+      x: { time: false, range: (_, first, last) => [first, Math.max(first + 10, last + 1)] },
+      y: { range: () => [0, current().most * 1.1] },
+    },
+    axes: [
+      { ...axis, size: 20 },
+      { ...axis, size: 42, space: 22 },
+    ],
+    series: [
+      { label: 'second' },
+      ...current().lines.map(({ label, colour, dash = [] }) => ({
+        label,
+        dash,
+        stroke: colourOf(colour),
+        width: 2,
+      })),
+    ],
+    hooks: { draw: [(plot) => drawMarks(plot, current().marks)] },
+  }
+}
+
+/** The chart. Its lines may change their values, but not their number. */
+export function Plot(props: PlotProps): JSX.Element {
+  const place = useRef<HTMLDivElement>(null)
+  const plot = useRef<UPlot>(undefined)
+  const latest = useRef(props)
+  latest.current = props
+  useLayoutEffect(() => {
+    const element = place.current as HTMLDivElement
+    const made = new UPlot(
+      optionsOf(() => latest.current),
+      [[]],
+      element,
+    )
+    plot.current = made
+    const observer = new ResizeObserver(() =>
+      made.setSize({ width: element.clientWidth, height: HEIGHT }),
+    )
+    observer.observe(element)
+    const scheme = matchMedia('(prefers-color-scheme: dark)')
+    const redraw = (): void => made.redraw(true, true)
+    scheme.addEventListener('change', redraw)
+    return () => {
+      scheme.removeEventListener('change', redraw)
+      observer.disconnect()
+      made.destroy()
+    }
+  }, [])
+  // The data changes once a second, and the page is rendered more often.
+  useEffect(() => {
+    plot.current?.setData([[...props.seconds], ...props.lines.map(({ values }) => [...values])])
+  }, [JSON.stringify(props)])
+  return <div ref={place} />
+}
