@@ -11,7 +11,7 @@ it('keep their order where a log is cut before the first entry that is known', (
   // A state record tells where the log begins, and copies of entries fill what is between.
   runs.extendFront(4, 2)
   for (let index = 5; index <= 10; index++) runs.put(index, index < 6 ? 2 : 4)
-  expect(runs.from(4)).toEqual([
+  expect(runs.between(4, 11)).toEqual([
     { from: 4, epoch: 2 },
     { from: 6, epoch: 4 },
     { from: 11, epoch: 5 },

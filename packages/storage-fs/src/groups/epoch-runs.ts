@@ -17,6 +17,8 @@ export class EpochRuns {
 
   /** Sets the epoch from `index` on. */
   push(index: LogIndex, epoch: Epoch): void {
+    // After `put` of the last index, a run of the epoch around it begins here.
+    if (this.#runs.length > 1 && this.#runs.at(-1)?.from === index) this.#runs.pop()
     if (this.#runs.at(-1)?.epoch !== epoch) this.#runs.push({ from: index, epoch })
   }
 
@@ -66,10 +68,9 @@ export class EpochRuns {
     this.#runs = [{ from, epoch }]
   }
 
-  /** The runs from an index on. */
-  from(index: LogIndex): readonly EpochRun[] {
-    const at = this.#find(index)
-    const runs = this.#runs.slice(at)
+  /** The runs from an index to the last one of the log; what they say beyond that means nothing. */
+  between(index: LogIndex, last: LogIndex): readonly EpochRun[] {
+    const runs = this.#runs.slice(this.#find(index), this.#find(last) + 1)
     runs[0] = { from: index, epoch: (runs[0] as EpochRun).epoch }
     return runs
   }
