@@ -22,6 +22,8 @@ import {
   createEmitter,
   createRandom,
   isQuorateError,
+  membersOf,
+  membershipOf,
   noMetrics,
   noTracer,
   QuorateError as Failure,
@@ -261,7 +263,15 @@ class RunningHost implements Host {
     if (this.#replicas.has(group) || this.#busy.has(group)) {
       throw new Failure('CONFLICT', `host ${this.id} already has a replica of group "${group}"`)
     }
-    return this.#occupy(group, () => this.#openReplica(group, options))
+    const members = this.#mayHaveLost(options) ? undefined : options.members
+    return this.#occupy(group, () => this.#openReplica(group, { ...options, members }))
+  }
+
+  /** Whether other members may rely on votes that a repair of the storage has dropped with their group. */
+  #mayHaveLost({ group, members, isNew }: ReplicaOptions): boolean {
+    if (!this.#options.storage.mayLackGroups || !members || isNew || this.stores(group))
+      return false
+    return membersOf(membershipOf(members)).some((id) => id !== this.id)
   }
 
   replica(group: GroupId): HostedReplica | undefined {

@@ -78,7 +78,7 @@ export interface ReplicaOptions {
   readonly members?: MembershipTarget | undefined
   /**
    * Whether this host certainly had no replica of the group before it lost its data: then `members` are allowed on a host
-   * that rejoins. Default `false`.
+   * that rejoins, and count on a storage that was repaired (`mayLackGroups`). Default `false`.
    */
   readonly isNew?: boolean | undefined
   /** When to take snapshots and compact. */

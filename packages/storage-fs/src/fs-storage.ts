@@ -33,13 +33,14 @@ import { encodeGroupState } from './groups/group-state.ts'
 import type { JournalWrite } from './log/journal-context.ts'
 import { Journal } from './log/journal.ts'
 import { noSpace } from './log/journal-errors.ts'
-import { LOCK_FILE, TYPE_DROP, TYPE_STATE } from './format/layout.ts'
+import { LOCK_FILE, REPAIRED_FILE, TYPE_DROP, TYPE_STATE } from './format/layout.ts'
 import type { LogPipe } from './pipe/log-pipe.ts'
 import type { FsStorageOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
 import type { RecoveredLog, RecoveryReport } from './recovery/recovery.ts'
 import { recoverLog } from './recovery/recovery.ts'
 import type { FaultyRange, ScrubFinding } from './scrub/scrubber.ts'
+import { isRepaired } from './repair/repair-mark.ts'
 import { Scrubber } from './scrub/scrubber.ts'
 import { LostSnapshots } from './snapshots/lost-snapshots.ts'
 import type { DamagedSnapshot, SnapshotFallback } from './snapshots/snapshot-sweep.ts'
@@ -111,6 +112,7 @@ class DirectoryStorage implements FsStorage {
   #logger: Logger = silentLogger
   #recovery: RecoveryReport | undefined
   #fallbacks: readonly SnapshotFallback[] = []
+  #isRepaired = false
 
   constructor(directory: string, options: ResolvedOptions, platform: FsPlatform) {
     this.directory = directory
@@ -143,6 +145,10 @@ class DirectoryStorage implements FsStorage {
 
   get damagedSnapshots(): readonly DamagedSnapshot[] {
     return this.#lostSnapshots?.damaged ?? []
+  }
+
+  get mayLackGroups(): boolean {
+    return this.#isRepaired
   }
 
   get spaceLow(): boolean {
@@ -191,11 +197,18 @@ class DirectoryStorage implements FsStorage {
     try {
       this.#store = log.store
       this.#recovery = log.report
+      this.#isRepaired = isRepaired(fs, directory)
       this.#fallbacks = checkSnapshots(fs, this.directory, log.store, log.groups.byNumber.values())
     } catch (error) {
       log.metaFile.close()
       for (const { file } of log.segments) file.close()
       throw error
+    }
+    if (this.#isRepaired) {
+      logger.warn(
+        { path: `${directory}/${REPAIRED_FILE}` },
+        'a repair may have dropped groups, so this host founds no group with others; delete the file once it has all of its groups again',
+      )
     }
     const { tail, cutBytes } = log.report
     if (tail === 'torn')

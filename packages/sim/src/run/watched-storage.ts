@@ -62,6 +62,10 @@ export class WatchedStorage implements MachineStorage {
     return this.#inner.status
   }
 
+  get mayLackGroups(): boolean | undefined {
+    return this.#inner.mayLackGroups
+  }
+
   get spaceLow(): boolean {
     return this.#inner.spaceLow
   }

@@ -63,6 +63,8 @@ export const SNAPSHOT_DIRECTORY = 'snapshots'
 export const META_FILE = 'meta'
 /** Space in reserve. */
 export const BALLAST_FILE = 'ballast'
+/** An empty file that says that a repair may have dropped groups. */
+export const REPAIRED_FILE = 'repaired'
 export const LOCK_FILE = 'LOCK'
 
 /** A segment's file name: its number in ten digits, so that names sort as numbers do. */

@@ -13,6 +13,7 @@ import { replaceMeta } from '../format/meta-file.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { positionAt, segmentReader, walkFrames } from '../format/segment.ts'
 import { openSegments } from '../format/segment-files.ts'
+import { markRepaired } from './repair-mark.ts'
 
 /** What {@link repairStore} did. */
 export interface RepairReport {
@@ -41,6 +42,7 @@ export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): Re
     const position = positionAt(content.header, cut)
     const last = defined(segments.at(-1), 'a log has a segment')
     const removedBytes = positionAt(last.header, last.file.size()) - position
+    markRepaired(fs, directory)
     const kept = [copyAside(fs, folder, target)]
     // The last one first, so that the log never has a gap after an interruption.
     for (const { header, path } of segments.toReversed()) {

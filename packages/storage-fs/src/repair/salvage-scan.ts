@@ -85,7 +85,19 @@ export class SalvageScan {
       this.#scan(read(segment), segment === segments.at(-1))
       before = segment
     }
+    this.#dropReplaced()
     for (const image of this.groups.byNumber.values()) this.#conclude(image)
+  }
+
+  /** Of two groups with one id the earlier one was dropped, though the record of that is lost. */
+  #dropReplaced(): void {
+    const { byNumber } = this.groups
+    const ids = new Set<GroupId>()
+    for (const { identity, number } of [...byNumber.values()].sort((a, b) => b.number - a.number)) {
+      if (identity === undefined) continue
+      if (ids.has(identity.id)) byNumber.delete(number)
+      ids.add(identity.id)
+    }
   }
 
   #scan(content: SegmentBytes, last: boolean): void {

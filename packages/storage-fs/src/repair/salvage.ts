@@ -24,6 +24,7 @@ import {
 } from '../format/layout.ts'
 import type { MetaHardState, MetaSlot } from '../format/meta-file.ts'
 import { readMeta, replaceMeta } from '../format/meta-file.ts'
+import { markRepaired } from './repair-mark.ts'
 import type { LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, hopeless } from './salvage-scan.ts'
 import { interruptedSalvage, keptLogs, keptName } from '../recovery/kept-logs.ts'
@@ -43,7 +44,7 @@ export interface SalvageReport {
   readonly lost: readonly LostStretch[]
   /** What can be kept. */
   readonly groups: readonly SalvagedGroup[]
-  /** Groups with remaining records that cannot be identified; they are dropped. */
+  /** Groups with remaining records that cannot be identified; they are dropped, with their votes. */
   readonly namelessGroups: number
   /** Where the log as it was is kept; `undefined` where nothing was changed. */
   readonly kept: string | undefined
@@ -218,6 +219,7 @@ function rewrite(
   const { store } = last.header
   // Between the two renames there is no log, so the record of its existence must be readable.
   if (meta === undefined) replaceMeta(fs, directory, { store, durable: 0 })
+  markRepaired(fs, directory)
   const kept = folder === log ? `${directory}/${keptName(keptLogs(fs, directory) + 1)}` : folder
   if (kept !== folder) fs.rename(folder, kept)
   fs.syncDir(directory)
