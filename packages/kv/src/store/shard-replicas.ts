@@ -67,8 +67,8 @@ export class ShardReplicas {
       consensus,
       stateMachine: onDisk?.durable() ?? machine,
       members: members && { voters: members },
-      // A host that rejoins is given members only where it cannot have been one.
-      isNew: rejoin,
+      // A host that rejoins is given members only where it cannot have been one, and so is any host after a split.
+      isNew: isSplitOff || rejoin,
       // The first range of a shard comes from the partitioner, and counts only when the shard is founded.
       snapshots: options.range === undefined ? snapshots : { ...snapshots, initial: true },
     })
