@@ -8,10 +8,14 @@ import type {
   SnapshotMeta,
   SnapshotPosition,
   StateMachine,
+  Timer,
 } from '@quorate/core'
 import { abortError, QuorateError } from '@quorate/core'
 import type { SnapshotPolicy } from './host.ts'
 import type { Meters } from './metrics.ts'
+
+/** The pause after a first snapshot that failed. */
+const RETRY_MS = 5_000
 
 /** What a taker needs of its replica. */
 export interface SnapshotTakerContext {
@@ -76,6 +80,7 @@ export class SnapshotTaker {
   /** Whether the first one is due, whatever its size. */
   #isFirstDue: boolean
   #taking: Taking | undefined
+  #retry: Timer | undefined
   #closed = false
 
   /** For a replica whose newest snapshot is at `newest`. */
@@ -96,11 +101,20 @@ export class SnapshotTaker {
   applied(entries: number, bytes: number): void {
     this.#entriesSince += entries
     this.#bytesSince += bytes
-    if (this.#closed || this.#taking !== undefined) return
-    const isDue = isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince)
-    if (!isDue && !this.#isFirstDue) return
-    this.#isFirstDue = false
+    if (this.#closed) return
+    if (this.#isFirstDue) this.#takeFirst()
+    if (this.#taking !== undefined) return
+    if (!isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince)) return
     this.take().catch((error: unknown) => this.#context.onSnapshotFailed(error))
+  }
+
+  /** Repeated by time until there is one: an idle group applies no further entry, and a busy one too many. */
+  #takeFirst(): void {
+    this.#isFirstDue = false
+    this.take().catch((error: unknown) => {
+      this.#context.onSnapshotFailed(error)
+      if (!this.#closed) this.#retry = this.#host.clock.setTimer(RETRY_MS, () => this.#takeFirst())
+    })
   }
 
   /** Takes one now, or waits for the current one; resolves with its index. */
@@ -132,6 +146,7 @@ export class SnapshotTaker {
   /** Starts no more, and cancels the current one. */
   stop(): void {
     this.#closed = true
+    this.#retry?.cancel()
     this.#taking?.abort.abort()
   }
 
