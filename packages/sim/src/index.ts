@@ -15,6 +15,7 @@ export type {
 } from './model/core-cluster.ts'
 export type { CallRecord, Calls } from './model/calls.ts'
 export type {
+  Delays,
   ExplorableCore,
   GroupContext,
   ReplicaModel,

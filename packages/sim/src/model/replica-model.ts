@@ -17,6 +17,7 @@ import type {
   Random,
   SnapshotFetch,
   SnapshotMeta,
+  SnapshotPosition,
   Tracer,
   WriteBatch,
 } from '@quorate/core'
@@ -69,6 +70,20 @@ interface Work {
   readonly entries: readonly Entry[]
 }
 
+/** A finished read of the log whose result the core does not have yet. */
+interface LogRead {
+  readonly id: CallId
+  readonly entries: readonly Entry[] | undefined
+}
+
+/** The results that a replica holds back. Default: none. */
+export interface Delays {
+  /** Entries that were read from the log do not reach the core. */
+  readonly reads?: boolean | undefined
+  /** The state machine applies and restores nothing. */
+  readonly applies?: boolean | undefined
+}
+
 /** A core that an explorer can branch from. Algorithms implement it as a seam for tests. */
 export interface ExplorableCore<M = unknown> extends ConsensusCore<M> {
   /** An independent copy. The randomness may be shared. */
@@ -117,7 +132,8 @@ export class ReplicaModel<M> {
 
   #waiting: readonly Waiting<M>[] = []
   #work: readonly Work[] = []
-  #requests: readonly EntriesRequest[] = []
+  #reads: readonly LogRead[] = []
+  #delays: Delays = {}
   readonly #context: GroupContext<M>
   /** The epoch in which a batch that removes entries was issued. */
   #epochs = new WeakMap<WriteBatch, Epoch>()
@@ -173,7 +189,8 @@ export class ReplicaModel<M> {
     this.pending = []
     this.#waiting = []
     this.#work = []
-    this.#requests = []
+    this.#reads = []
+    this.#delays = {}
     this.wish = undefined
     this.asked = false
     this.handedSeq = this.persistedSeq = 0
@@ -182,6 +199,12 @@ export class ReplicaModel<M> {
   /** Passes one input to the core and carries out the effects. */
   step(input: Input<M>, sink: ReplicaSink<M>): void {
     this.#stepOnce(input, sink)
+    this.#settle(sink)
+  }
+
+  /** Holds back these results until the next call or a crash, and delivers all others. */
+  delay(delays: Delays, sink: ReplicaSink<M>): void {
+    this.#delays = delays
     this.#settle(sink)
   }
 
@@ -201,8 +224,11 @@ export class ReplicaModel<M> {
   }
 
   /** Takes a snapshot of the state machine and keeps `keep` entries of the log before it. */
-  takeSnapshot(keep: number, sink: ReplicaSink<M>): SnapshotMeta {
-    const position = this.running.appliedPosition()
+  takeSnapshot(
+    keep: number,
+    sink: ReplicaSink<M>,
+    position: SnapshotPosition = this.running.appliedPosition(),
+  ): SnapshotMeta {
     const checksum = sink.contentAt(position.index)
     const sizeBytes = position.index
     const id = snapshotId(position.index, position.epoch, sizeBytes, checksum)
@@ -245,7 +271,8 @@ export class ReplicaModel<M> {
     copy.seen = this.seen
     copy.#waiting = this.#waiting
     copy.#work = this.#work
-    copy.#requests = this.#requests
+    copy.#reads = this.#reads
+    copy.#delays = this.#delays
     copy.#epochs = this.#epochs
     return copy
   }
@@ -280,7 +307,9 @@ export class ReplicaModel<M> {
     this.#takeWork(effects)
     if (effects.fetchSnapshot !== undefined) this.wish = effects.fetchSnapshot
     if (effects.takeSnapshot === true) this.asked = true
-    if (effects.readEntries.length > 0) this.#requests = [...this.#requests, ...effects.readEntries]
+    for (const request of effects.readEntries) {
+      this.#reads = [...this.#reads, { id: request.id, entries: this.#readEntries(request) }]
+    }
   }
 
   #takeBatch(effects: Effects<M>): void {
@@ -333,12 +362,11 @@ export class ReplicaModel<M> {
   #settle(sink: ReplicaSink<M>): void {
     // With this limit, a core that endlessly repeats a request causes a failure.
     for (let rounds = 0; rounds < 10_000; rounds++) {
-      const request = this.#requests[0]
-      const work = this.#work[0]
-      if (request !== undefined) {
-        this.#requests = this.#requests.slice(1)
-        const entries = this.#readEntries(request)
-        this.#stepOnce({ type: 'entriesRead', id: request.id as CallId, entries }, sink)
+      const read = this.#delays.reads === true ? undefined : this.#reads[0]
+      const work = this.#delays.applies === true ? undefined : this.#work[0]
+      if (read !== undefined) {
+        this.#reads = this.#reads.slice(1)
+        this.#stepOnce({ type: 'entriesRead', ...read }, sink)
       } else if (work !== undefined && work.seq <= this.persistedSeq) {
         this.#work = this.#work.slice(1)
         this.#stepOnce({ type: 'applied', index: this.#run(work, sink) }, sink)
