@@ -15,7 +15,7 @@ import {
 import { heartbeatReply } from './follower/heartbeats.ts'
 import { tellRemoved, trackMembers } from './leader/membership.ts'
 import { appendNoop, broadcastAppend } from './leader/replication.ts'
-import { barriers } from './leader/rounds.ts'
+import { barriers, electsAlone } from './leader/rounds.ts'
 import { passToRelay } from './leader/transfer.ts'
 import { electionOutcome } from './state/quorums.ts'
 import type { RaftState } from './state/state.ts'
@@ -24,7 +24,9 @@ import type { HeartbeatReply, VoteReply, VoteRequest } from './wire/messages.ts'
 
 /** The election timeout has passed. */
 export function timedOut(r: RaftState): void {
-  if (mayCampaign(r)) campaign(r, false)
+  // The only voter waits for nothing but its disk, and another campaign would wait as long.
+  if (r.role === 'candidate' && r.durableSeq < r.voteSeq && electsAlone(r)) resetElectionDeadline(r)
+  else if (mayCampaign(r)) campaign(r, false)
   else missLeader(r)
 }
 
@@ -161,6 +163,11 @@ export function handleVote(r: RaftState, from: NodeId, m: VoteRequest): void {
     }
     return
   }
+  if (!m.pre && !r.options.preVote && isOutsider(r, m)) {
+    r.mark('raft/election/outsider-ignored')
+    standIn(r)
+    return
+  }
   if (!m.pre && m.term > r.term) becomeFollower(r, m.term, undefined)
   const free = r.vote === candidate || (r.vote === undefined && r.leader === undefined)
   const may = m.pre ? m.term > r.term || (m.term === r.term && free) : m.term === r.term && free
@@ -183,6 +190,16 @@ function shielded(r: RaftState, m: VoteRequest): boolean {
   if (!r.options.checkQuorum) return false
   if (r.role === 'leader') return true
   return r.heardFrom !== m.candidate && r.now < r.heardAt + r.options.electionTimeoutMs
+}
+
+/**
+ * Whether a candidate was removed and lacks the entry that says so. Without pre-vote it raises its term for ever, but
+ * only at the members that it knows: a voter that it does not know would always campaign in a term that is over.
+ * Like all protection from such candidates, this belongs to check-quorum (Ongaro, section 4.2.3).
+ */
+function isOutsider(r: RaftState, m: VoteRequest): boolean {
+  if (!r.options.checkQuorum || isVoter(r.membership, m.candidate)) return false
+  return !upToDate(m.lastIndex, m.lastTerm, r.log.lastIndex, r.log.lastEpoch)
 }
 
 function acceptable(r: RaftState, m: VoteRequest): boolean {

@@ -106,6 +106,28 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('a')
   },
 
+  'a removed voter without pre-vote does not keep a voter that it does not know from being elected'(
+    context,
+  ) {
+    const own = { d: { priority: 0 } }
+    const witnesses = ['b']
+    const options = { preVote: false, hibernateAfterMs: 0 }
+    for (let seed = 1; seed <= 4; seed++) {
+      const group = groupOf(context, { ...abc, witnesses }, options, { own, seed })
+      group.join('d')
+      elect(group, 'a')
+      group.partition(['a', 'b', 'd'], ['c'])
+      const changed = group.changeMembership('a', { voters: ['a', 'b', 'd'], witnesses })
+      live(group, 1_000)
+      expect(group.calls.get(changed).state).toBe('done')
+      // Only d can win from now on, and it waits longer between campaigns than c does.
+      group.crash('a')
+      group.heal()
+      live(group, 15_000)
+      expect(group.leader()).toBe('d')
+    }
+  },
+
   'a voter of priority 0 leads where only its log can win, until another one has it'(context) {
     for (const options of [{}, { preVote: false }, { hibernateAfterMs: 0 }]) {
       const group = groupOf(context, abc, options, { own: { c: { priority: 0 } } })

@@ -62,6 +62,38 @@ function removeBlankWitness(context: ScenarioContext): Group {
 }
 
 export const witnesses: Readonly<Record<string, Scenario>> = {
+  'a former witness that falls back to its previous snapshot is restored again'(context) {
+    const group = groupOf(context, withWitness)
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    group.snapshot('w')
+    change(group, { voters: ['a', 'b', 'c'] })
+    group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['w'] })
+    group.stabilize()
+    // Before the next heartbeat starts its restore, it takes a snapshot of a state without commands.
+    const w = group.replica('w')
+    expect(w.running.appliedPosition().membership.learners).toEqual(['w'])
+    group.snapshot('w', 100)
+    group.persist('w')
+    let previous = w.durable
+    group.watch = () => {
+      if (w.durable.snapshot?.id === previous.snapshot?.id) previous = w.durable
+    }
+    live(group, 2_000)
+    const read = group.read('w')
+    group.stabilize()
+    expect(group.calls.get(read).state).toBe('done')
+    // The snapshot that restored it is damaged.
+    group.crash('w')
+    w.durable = { ...previous, hardState: w.durable.hardState }
+    group.restart('w')
+    expect(group.rejection(group.read('w'))).toBe('NOT_SUPPORTED')
+    live(group, 2_000)
+    const again = group.read('w')
+    group.stabilize()
+    expect(group.calls.get(again).state).toBe('done')
+  },
+
   'a witness that was removed and added again never leads, and no command is lost'(context) {
     const group = groupOf(context, withWitness)
     elect(group, 'a')
@@ -144,8 +176,9 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
         expect(group.rejection(group.read('w', mode))).toBe('NOT_SUPPORTED')
     }
     refuses()
+    group.snapshot('w')
     change(group, { voters: ['a', 'b', 'c'] })
-    // As a learner it would be restored, but before the next heartbeat its log is compacted.
+    // As a learner it would be restored, but before the next heartbeat it takes another snapshot.
     group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['w'] })
     group.stabilize()
     expect(group.replica('w').running.status().membership.learners).toEqual(['w'])

@@ -71,16 +71,16 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-witness-compacted',
     file: `${src}/state/witness.ts`,
-    find: 'if (r.lacksCommands || r.configs.firstAsWitness(r.id) > r.applied) return',
-    replace: 'if (r.now >= 0) return',
+    find: 'r.lacksCommands || r.configs.firstAsWitness(r.id) <= index',
+    replace: 'r.lacksCommands',
     breaks: 'A replica remembers that it was a witness when its log forgets it.',
     killedBy: witnesses('a witness refuses reads, also once its log has forgotten'),
   },
   {
     id: 'raft-faults-witness-forgotten-at-start',
     file: `${src}/follower/snapshot.ts`,
-    find: '  rememberWitness(r)\n',
-    replace: '',
+    find: 'if (hidesMissingCommands(r, index))',
+    replace: 'if (hidesMissingCommands(r, index) && compactTo > 0)',
     breaks: 'A replica remembers that it was a witness when a snapshot makes a start forget it.',
     killedBy: witnesses('a former witness remembers what it lacks'),
   },
@@ -388,9 +388,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-nobody-stands-in',
     file: `${src}/election.ts`,
-    find: `    standIn(r)
-`,
-    replace: '',
+    find: '    standIn(r)\n    return false',
+    replace: '    return false',
     breaks: 'A voter of priority 0 leads where only its log can win.',
     killedBy: [
       {

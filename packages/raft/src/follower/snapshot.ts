@@ -1,7 +1,7 @@
 // A follower's snapshots: which one to fetch, and what it replaces. The driver moves their bytes.
 import type { LogIndex, NodeId, SnapshotMeta } from '@quorate/core'
 import type { RaftState } from '../state/state.ts'
-import { compactConfigs, keepsState, lacksCommands, rememberWitness } from '../state/witness.ts'
+import { hidesMissingCommands, keepsState, lacksCommands } from '../state/witness.ts'
 import type { SnapshotOffer } from '../wire/messages.ts'
 import { acknowledge } from './append.ts'
 import { refilling, resetElectionDeadline, upToDate } from './election-timer.ts'
@@ -129,15 +129,15 @@ export function snapshotTaken(r: RaftState, taken: SnapshotMeta, compactTo: LogI
     r.mark('raft/snapshot/useless')
     return
   }
+  if (hidesMissingCommands(r, index)) return r.mark('raft/snapshot/lacks-commands')
   // The members in force at that index follow from the log, not from the driver.
   const snapshot: SnapshotMeta = { ...taken, epoch, membership: r.configs.at(index).membership }
   r.snapshot = snapshot
   r.out.snapshot = snapshot
-  rememberWitness(r)
   const to = Math.min(compactTo, index)
   if (to >= r.log.firstIndex) {
     r.out.compactTo = to
     r.log.compactTo(to)
-    compactConfigs(r, to)
+    r.configs.compactTo(to)
   }
 }

@@ -14,7 +14,7 @@ export const NO_PAYLOAD: Uint8Array = new Uint8Array(0)
  *
  * A leader leaves commands out only after it has committed a membership that names the witness. Any
  * replica that can win an election has that entry, even if it does not know that it is committed,
- * so the log itself is proof. The flag preserves it when the entry is compacted.
+ * so the log itself is proof. The flag preserves it when another replica's snapshot replaces the entry.
  */
 export function lacksCommands(r: RaftState): boolean {
   return r.lacksCommands || r.configs.hasWitness(r.id)
@@ -29,22 +29,12 @@ export function knowsRole(r: RaftState): boolean {
 }
 
 /**
- * Records in the hard state that commands are missing. After a start, memberships before that of
- * the newest snapshot are unknown, even if the log has earlier entries.
+ * Whether a snapshot of the state at an index would lack commands without saying so. Its members are all that tells: the
+ * log before it is dropped, and a storage may fall back to it after a restore has cleared the flag.
  */
-export function rememberWitness(r: RaftState): void {
-  if (r.lacksCommands || r.configs.firstAsWitness(r.id) > r.applied) return
-  r.lacksCommands = true
-  r.out.hardStateChanged = true
-}
-
-/**
- * Removes memberships before an index, but records whether one of them named this replica as a
- * witness.
- */
-export function compactConfigs(r: RaftState, index: number): void {
-  rememberWitness(r)
-  r.configs.compactTo(index)
+export function hidesMissingCommands(r: RaftState, index: LogIndex): boolean {
+  const lacks = r.lacksCommands || r.configs.firstAsWitness(r.id) <= index
+  return lacks && !r.configs.at(index).membership.witnesses.includes(r.id)
 }
 
 /** The entries with an empty no-op in the place of each command after an index. */
