@@ -6,16 +6,19 @@ import { adopt, adoptionArrived, isWhole } from './adopt.ts'
 import { becomeFollower } from './follower/become-follower.ts'
 import { promisedLate } from './leader/replication.ts'
 import { prepareAll } from './prepare.ts'
-import { missing } from './state/capability.ts'
+import { leadsAlone, missing } from './state/capability.ts'
 import { wellFormed } from './state/log.ts'
-import { knowsAll, prepareQuorum } from './state/quorums.ts'
+import { inspectQuorum, knowsAll, prepareQuorum } from './state/quorums.ts'
 import type { PaxosState } from './state/state.ts'
 import { reaches } from './wire/floor.ts'
 import type { Promise1b } from './wire/messages.ts'
 
 /** A proposer repeats messages that may have been lost, and finally stops. */
 export function tickPreparing(r: PaxosState): void {
-  if (r.now >= r.prepareDeadline) {
+  // The only voter waits for nothing but its disk, and another attempt would wait as long.
+  if (r.now >= r.prepareDeadline && r.durableSeq < r.promiseSeq && leadsAlone(r)) {
+    r.prepareDeadline = r.now + r.options.electionTimeoutMs
+  } else if (r.now >= r.prepareDeadline) {
     r.mark('paxos/prepare/gave-up')
     becomeFollower(r, r.promised, undefined)
     // The attempt may fail again for the same reason: other voters get time to try first.
@@ -50,6 +53,8 @@ export function handlePromise(r: PaxosState, from: NodeId, m: Promise1b): void {
 /** Counts its own promise, now that it is durable. */
 export function ownPromiseDurable(r: PaxosState): void {
   if (r.role !== 'preparing' || r.durableSeq < r.promiseSeq || r.promises.has(r.id)) return
+  // Its `prepare` has left only now, and the acceptors need as long for their disks.
+  r.prepareDeadline = r.now + r.options.electionTimeoutMs
   const { accepted, decided, amnesiac: blank } = r
   const length = r.log.lastIndex
   const standing = { accepted, length, decided, blank, floor: missing(r) }
@@ -63,12 +68,15 @@ function tally(r: PaxosState): void {
   const whole = all.filter(isWhole)
   const forgetful = all.filter(({ blank }) => blank).length
   const countsAmnesiacs = knowsAll(voters.length, forgetful, r.options)
+  // Every accept quorum includes one of these logs, as with two voters: an entry that all of them lack is not decided.
+  const showsAll = whole.length >= inspectQuorum(voters.length, r.options)
   const gave = (id: NodeId): true | undefined => {
     const standing = r.promises.get(id)
     if (standing === undefined) return undefined
     if (standing.blank) return countsAmnesiacs ? true : undefined
     const { floor } = standing
     if (floor === undefined || whole.some((each) => reaches(each, floor))) return true
+    if (showsAll) return true
     r.mark('paxos/prepare/below-lost-entry')
     return undefined
   }

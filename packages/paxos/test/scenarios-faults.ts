@@ -58,6 +58,25 @@ function withKeptState(
 }
 
 export const faultScenarios: Readonly<Record<string, Scenario>> = {
+  'two voters go on where one cannot read an entry that the other never got'(context) {
+    const unreadable = new Map<NodeId, LogIndex>()
+    const group = groupOf(context, ['a', 'b'], withUnreadable(paxos(awake), unreadable))
+    elect(group, 'b')
+    group.propose('b', encodeUtf8('x'))
+    group.stabilize()
+    group.crash('a')
+    group.propose('b', encodeUtf8('y'))
+    group.stabilize()
+    group.crash('b')
+    unreadable.set('b', 2)
+    for (const id of group.ids) group.restart(id)
+    live(group, 5_000)
+    const call = group.propose('a', encodeUtf8('z'))
+    live(group, 500)
+    expect(group.calls.get(call).state).toBe('done')
+    expect(group.replica('b').appliedIndex).toBe(2)
+  },
+
   'what was decided outlives damage in the logs of two voters of five'(context) {
     const unreadable = new Map<NodeId, LogIndex>()
     const voters = ['a', 'b', 'c', 'd', 'e']

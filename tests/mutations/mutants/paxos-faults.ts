@@ -461,8 +461,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-faults-fetch-keeps-a-candidate',
     file: `${src}/promises.ts`,
-    find: '  if (r.now >= r.prepareDeadline) {',
-    replace: '  if (r.now >= r.prepareDeadline && r.fetch === undefined) {',
+    find: 'if (r.now >= r.prepareDeadline) {',
+    replace: 'if (r.now >= r.prepareDeadline && r.fetch === undefined) {',
     breaks:
       'A candidate that fetches a snapshot gives up too where the voter whose log it adopts has failed.',
     killedBy: [{ file: scenarios, name: 'the voter whose log is adopted fails' }],
