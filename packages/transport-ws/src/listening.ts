@@ -130,6 +130,8 @@ export class Listening {
       server.once('error', onError)
       server.listen({ port, host, exclusive: true }, () => {
         server.off('error', onError)
+        // A connection that the system could not accept; an error without a listener would end the process.
+        server.on('error', (error) => this.#context.onRejected(error.message, ''))
         resolve()
       })
     })

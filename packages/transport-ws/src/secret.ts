@@ -27,7 +27,8 @@ export function sharedKeys(
     throw new QuorateError('INVALID_OPTIONS', `give one to ${KEYS_MAX} secrets`)
   }
   return secrets.map((each) => {
-    const bytes = typeof each === 'string' ? new TextEncoder().encode(each) : each.slice()
+    // The `slice` of a Buffer is a view, and a caller may clear its secret after use.
+    const bytes = typeof each === 'string' ? new TextEncoder().encode(each) : new Uint8Array(each)
     if (bytes.length < SECRET_BYTES_MIN) {
       throw new QuorateError(
         'INVALID_OPTIONS',

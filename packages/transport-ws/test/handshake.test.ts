@@ -191,6 +191,13 @@ describe('with a secret,', () => {
     expect(again.acceptor!.peer!.seals!.receive.check(new Uint8Array(TAG_BYTES))).toBe(false)
   })
 
+  test('one in a Buffer is copied, so that its owner may clear it', () => {
+    const secret = Buffer.from(SECRET)
+    const keys = sharedKeys(secret)
+    secret.fill(0)
+    expect(keys).toEqual(sharedKeys(SECRET))
+  })
+
   test('short ones, none and too many are refused before anything is opened', () => {
     for (const bad of ['short', [], [1, 2, 3, 4, 5].map((n) => `${n} of the secrets`)]) {
       const failure = catching(() => sharedKeys(bad))

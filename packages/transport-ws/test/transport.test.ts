@@ -1,8 +1,8 @@
 // The transport between hosts over real sockets of the loopback: connecting, refusing, lanes,
 // coming back.
-import { createServer, type AddressInfo, type Socket } from 'node:net'
+import { createServer, Server, type AddressInfo, type Socket } from 'node:net'
 import { isQuorateError } from '@quorate/core'
-import { afterEach, expect, test } from 'vitest'
+import { afterEach, expect, test, vi } from 'vitest'
 import { WebSocketServer } from 'ws'
 import { webSockets } from '../src/index.ts'
 import { sparseWarnings } from '../src/sparse-log.ts'
@@ -41,6 +41,17 @@ test('three hosts connect to each other once, and frames arrive under the sender
       others.flatMap((other) => [`${other} reachable`, `${other}:to ${id}`]).toSorted(),
     )
   }
+})
+
+test('a connection that the system cannot accept is logged, and the port stays open', async () => {
+  const listen = vi.spyOn(Server.prototype, 'listen')
+  const a = await host('a', { peers: { b: '' } })
+  const server = listen.mock.contexts[0] as Server
+  listen.mockRestore()
+  server.emit('error', new Error('accept ENOBUFS'))
+  expect(a.log.lines.join()).toContain('a connection was rejected')
+  await host('b', { peers: { a: a.url } })
+  await a.inbox.until('b reachable')
 })
 
 test('frames of every size arrive whole and in order', async () => {
