@@ -1,0 +1,107 @@
+// Both algorithms with disks that are slower than several heartbeats, late results, and faults that overlap.
+// COMPOUND_SEED repeats one random run, COMPOUND_SEEDS sets their number.
+import type { CallId, ConsensusFactory, NodeId } from '@quorate/core'
+import { encodeUtf8 } from '@quorate/core'
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { CoreCluster } from '@quorate/sim'
+import { describe, expect, test } from 'vitest'
+import type { Group } from './compound-faults.ts'
+import { CompoundRun, expectService, live } from './compound-faults.ts'
+
+const three = ['a', 'b', 'c']
+const five = [...three, 'd', 'e']
+const firstSeed = Number(process.env['COMPOUND_SEED'] ?? 1)
+const seeds = 'COMPOUND_SEED' in process.env ? 1 : Number(process.env['COMPOUND_SEEDS'] ?? 20)
+
+/** Whether a new group commits a write within 20 s, where each sync takes so long and serves all waiting batches. */
+function writesWith(group: Group, syncMs: number): boolean {
+  const syncs = new Map<NodeId, { readonly until: number; readonly batches: number }>()
+  let call: CallId | undefined
+  while (group.now < 20_000) {
+    group.advance(50)
+    for (const [id, { until, batches }] of syncs) {
+      if (until > group.now) continue
+      syncs.delete(id)
+      group.persist(id, batches)
+    }
+    for (let [flight] = group.messages; flight; [flight] = group.messages) group.deliver(flight)
+    const leader = group.leader()
+    if (leader !== undefined) call ??= group.propose(leader, encodeUtf8('x'))
+    if (call !== undefined && group.calls.get(call).state === 'done') return true
+    for (const id of group.ids) {
+      const batches = group.replica(id).pending.length
+      if (batches > 0 && !syncs.has(id)) syncs.set(id, { until: group.now + syncMs, batches })
+    }
+  }
+  return false
+}
+
+describe.each<[string, ConsensusFactory]>([
+  ['raft', raft({ hibernateAfterMs: 0 })],
+  ['paxos', paxos({ hibernateAfterMs: 0 })],
+])('%s', (_name, consensus) => {
+  const groupOf = (voters: readonly NodeId[]): Group =>
+    new CoreCluster({ consensus, members: { voters } })
+
+  test('elects a leader where a sync takes most of an election timeout', () => {
+    expect(writesWith(groupOf(three), 700)).toBe(true)
+  })
+
+  test('elects the only voter where a sync takes several election timeouts', () => {
+    expect(writesWith(groupOf(['a']), 3_000)).toBe(true)
+  })
+
+  test('elects another voter where the disk of a candidate does not answer', () => {
+    const group = groupOf(three)
+    while (group.replica('a').pending.length === 0) {
+      group.wake('a')
+      for (let [flight] = group.messages; flight; [flight] = group.messages) group.deliver(flight)
+    }
+    for (let beats = 0; beats < 100; beats++) {
+      group.advance(100)
+      for (const flight of group.matching()) group.deliver(flight)
+      group.stabilize(['b', 'c'])
+    }
+    expect(['b', 'c']).toContain(group.leader())
+  })
+
+  test('answers no stale lease read after a transfer that timed out while its target campaigned', () => {
+    const group = groupOf(three)
+    live(group, 3_000)
+    const old = group.leader() as NodeId
+    const [target, third] = three.filter((id) => id !== old) as [NodeId, NodeId]
+    const transfer = group.transfer(old, target)
+    group.persist(old)
+    for (const flight of group.matching({ to: target })) group.deliver(flight)
+    group.persist(target)
+    expect(group.replica(target).running.status().role).toBe('candidate')
+    // The target is paused with its requests in flight, while the third voter goes on confirming the old leader.
+    group.partition([old, third], [target])
+    for (const flight of group.matching({ from: target, to: old })) group.drop(flight)
+    for (let beats = 0; beats < 12; beats++) {
+      group.wake(old)
+      group.stabilize([old, third])
+    }
+    expect(group.rejection(transfer)).toBe('TIMEOUT')
+    group.partition([old], [target, third])
+    group.stabilize()
+    expect(group.leader()).toBe(target)
+    const write = group.propose(target, encodeUtf8('new'))
+    group.stabilize()
+    expect(group.calls.get(write).state).toBe('done')
+    expect(group.calls.get(group.read(old, 'lease')).state).toBe('open')
+    group.heal()
+    expectService(group)
+  })
+
+  test('survives late results, repeated damage, and a lost disk beside it', () => {
+    for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
+      try {
+        new CompoundRun(consensus, seed % 2 === 0 ? three : five, seed).run(120)
+      } catch (cause) {
+        throw new Error(`COMPOUND_SEED=${seed} fails; seeds ${firstSeed} to ${seed}`, { cause })
+      }
+    }
+  })
+})

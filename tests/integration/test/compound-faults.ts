@@ -1,0 +1,188 @@
+// Groups of cores under faults that overlap: results that arrive late, a log that is damaged again before it is
+// repaired, and a lost disk beside it. The model checks every guarantee after every step.
+import type { ConsensusFactory, LogIndex, NodeId, Random, SnapshotPosition } from '@quorate/core'
+import { createRandom, encodeUtf8 } from '@quorate/core'
+import { CoreCluster } from '@quorate/sim'
+import { expect } from 'vitest'
+
+export type Group = CoreCluster<unknown>
+
+/** So small that entries leave memory at once, and are read from the log for peers and for the state machine. */
+const limits = {
+  messageBytesMax: 8,
+  inflightMessagesMax: 2,
+  applyBytesMax: 8,
+  logWindowBytesMax: 64,
+}
+
+/** Lets time pass with a network and disks that answer at once. */
+export function live(group: Group, ms: number): void {
+  for (let passed = 0; passed < ms; passed += 50) {
+    group.advance(50)
+    group.stabilize()
+  }
+}
+
+/** Waits until a write succeeds and every replica has applied it. */
+export function expectService(group: Group): void {
+  for (let tries = 0; tries < 60; tries++) {
+    live(group, 500)
+    const leader = group.leader()
+    if (leader === undefined) continue
+    const call = group.propose(leader, encodeUtf8(`last ${group.now}`))
+    live(group, 500)
+    const isEverywhere = group.ids.every(
+      (id) => group.replica(id).appliedIndex === group.history.length,
+    )
+    if (group.calls.get(call).state === 'done' && isEverywhere) return
+  }
+  expect.fail('the group does not recover')
+}
+
+/** One random run. */
+export class CompoundRun {
+  readonly #random: Random
+  readonly #group: Group
+  /** The entries that a cannot read from its next start on. */
+  #faulty: LogIndex[] = []
+  readonly #slowDisks = new Set<NodeId>()
+  /** The positions of snapshots that are being written. */
+  readonly #snapshots = new Map<NodeId, SnapshotPosition>()
+  #commands = 0
+
+  constructor(consensus: ConsensusFactory, voters: readonly NodeId[], seed: number) {
+    this.#random = createRandom(seed)
+    const create: ConsensusFactory['create'] = (init) => {
+      const faulty = this.#faulty
+        .filter((index) => init.id === 'a' && index >= init.recovered.firstIndex)
+        .map((index) => ({ first: index, last: index }))
+      const tail = init.recovered.tail.filter(({ index }) => index > (faulty.at(-1)?.last ?? 0))
+      const membershipEntries = init.recovered.membershipEntries.filter(
+        ({ index }) => !faulty.some(({ first }) => first === index),
+      )
+      const recovered = { ...init.recovered, faulty, tail, membershipEntries }
+      return consensus.create({ ...init, recovered })
+    }
+    const members = { voters }
+    const group = new CoreCluster({ consensus: { ...consensus, create }, members, seed, limits })
+    // The model does not know of the damage, and would object where unreadable entries are replaced.
+    const checkKept = group.history.checkKept.bind(group.history)
+    group.history.checkKept = (id, ...rest) => {
+      if (id !== 'a' || this.#faulty.length === 0) checkKept(id, ...rest)
+    }
+    group.watch = (event) => {
+      if (event.type !== 'persisted' || event.id !== 'a') return
+      const { truncateFrom = Number.POSITIVE_INFINITY } = event.batch
+      this.#faulty = this.#faulty.filter((index) => index < truncateFrom)
+    }
+    this.#group = group
+  }
+
+  /** Faults in random order, and then none: the group has to serve again. */
+  run(faults: number): void {
+    const group = this.#group
+    live(group, 2_000)
+    for (let left = faults; left > 0; left--) {
+      this.#fault(this.#pick(group.ids))
+      this.#flow()
+    }
+    group.heal()
+    for (const id of group.ids) {
+      if (group.replica(id).up) group.delay(id, {})
+      else group.restart(id)
+    }
+    expectService(group)
+  }
+
+  #fault(id: NodeId): void {
+    const [group, random] = [this.#group, this.#random]
+    if (!group.replica(id).up) return group.restart(id)
+    const leader = group.leader() ?? id
+    const write = (): unknown => group.propose(leader, encodeUtf8(`${this.#commands++}`))
+    const delay = (): void =>
+      group.delay(id, { reads: random.below(2) === 0, applies: random.below(2) === 0 })
+    this.#pick([
+      write,
+      write,
+      write,
+      delay,
+      delay,
+      () => group.read(id, this.#pick(['quorum', 'lease', { maxStalenessMs: 500 }] as const)),
+      () => group.transfer(leader, id),
+      () => group.refill(id),
+      () => this.#crash(id),
+      () =>
+        group.partition(
+          [id],
+          group.ids.filter((other) => other !== id),
+        ),
+      () => group.heal(),
+      () => this.#slowDisks.delete(id) || this.#slowDisks.add(id),
+      () => this.#snapshot(id),
+      () => this.#snapshot(id),
+      () => this.#damage(),
+      // Three voters do not outlive two faulty disks.
+      () => group.ids.length > 3 && this.#loseDisk(),
+    ])()
+  }
+
+  /** Begins a snapshot, or finishes the one that was begun earlier. */
+  #snapshot(id: NodeId): void {
+    const position = this.#snapshots.get(id)
+    this.#snapshots.delete(id)
+    if (position === undefined) {
+      this.#snapshots.set(id, this.#group.replica(id).running.appliedPosition())
+    } else if (position.index > 0) this.#group.snapshot(id, this.#random.below(3), position)
+  }
+
+  #crash(id: NodeId): void {
+    this.#snapshots.delete(id)
+    if (this.#group.replica(id).up) this.#group.crash(id)
+  }
+
+  #damage(): void {
+    const { entries } = this.#group.replica('a').durable
+    if (entries.length === 0) return
+    this.#crash('a')
+    this.#faulty = [...new Set([...this.#faulty, this.#pick(entries).index])].sort((x, y) => x - y)
+    this.#group.restart('a')
+  }
+
+  #loseDisk(): void {
+    this.#crash('b')
+    const durable = { firstIndex: 1, baseEpoch: 0, entries: [] }
+    Object.assign(this.#group.replica('b'), { durable, bootstrap: undefined, finished: [] })
+    this.#group.restart('b')
+  }
+
+  /** A few steps without time, or up to two election timeouts. */
+  #flow(): void {
+    const [group, random] = [this.#group, this.#random]
+    const beats = this.#pick([0, 0, 1, 3, 20])
+    for (let steps = random.below(10); steps > 0; steps--) this.#step()
+    for (let beat = 0; beat < beats; beat++) {
+      group.advance(100)
+      for (let steps = 0; steps < 200 && this.#step();) steps++
+    }
+  }
+
+  #step(): boolean {
+    const group = this.#group
+    const up = group.ids.filter((id) => group.replica(id).up)
+    const writer = up.find((id) => !this.#slowDisks.has(id) && group.replica(id).pending.length > 0)
+    const [flight] = group.messages
+    const asked = up.find((id) => group.replica(id).asked)
+    const wishing = up.find((id) => group.replica(id).wish !== undefined)
+    if (writer !== undefined && (flight === undefined || this.#random.below(2) === 0)) {
+      group.persist(writer, 1)
+    } else if (flight !== undefined) group.deliver(flight)
+    else if (asked !== undefined) group.snapshot(asked)
+    else if (wishing !== undefined) group.fetchSnapshot(wishing)
+    else return false
+    return true
+  }
+
+  #pick<T>(from: readonly T[]): T {
+    return from[this.#random.below(from.length)] as T
+  }
+}

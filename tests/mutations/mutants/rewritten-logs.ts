@@ -1,0 +1,58 @@
+// What a host believes about a log that a repair or a collection has rewritten.
+import type { Mutant } from '../src/mutant.ts'
+
+const storage = 'packages/storage-fs/src'
+const logs = ['packages/storage-fs/test/rewritten-log.test.ts']
+const hosts = (name: string) => [{ file: 'tests/integration/test/repaired-store.test.ts', name }]
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'rewritten-logs-epoch-after-the-end',
+    file: `${storage}/groups/epoch-runs.ts`,
+    find: 'this.#find(last) + 1',
+    replace: 'this.#find(last) + 2',
+    breaks:
+      'A replica with unreadable entries knows the term of its last one, and votes for no older log.',
+    killedBy: [...logs, ...hosts('votes for no log')],
+  },
+  {
+    id: 'rewritten-logs-salvage-unmarked',
+    file: `${storage}/repair/salvage.ts`,
+    find: '  markRepaired(fs, directory)\n',
+    replace: '',
+    breaks: 'A salvage says that it may have dropped groups.',
+    killedBy: logs,
+  },
+  {
+    id: 'rewritten-logs-cut-unmarked',
+    file: `${storage}/repair/cut.ts`,
+    find: '    markRepaired(fs, directory)\n',
+    replace: '',
+    breaks: 'A cut says that it may have dropped groups.',
+    killedBy: logs,
+  },
+  {
+    id: 'rewritten-logs-dropped-group-returns',
+    file: `${storage}/repair/salvage-scan.ts`,
+    find: 'if (ids.has(identity.id)) byNumber.delete(number)',
+    replace: 'if (ids.has(identity.id)) ids.delete(`${number}`)',
+    breaks: 'A dropped group does not come back beside the one that has its id.',
+    killedBy: logs,
+  },
+  {
+    id: 'rewritten-logs-founded-again',
+    file: 'packages/runtime/src/create-host.ts',
+    find: '.some((id) => id !== this.id)',
+    replace: '.every((id) => id !== this.id)',
+    breaks: 'A host has no vote in a group that a repair has dropped.',
+    killedBy: hosts('has no vote'),
+  },
+  {
+    id: 'rewritten-logs-only-member-waits',
+    file: 'packages/runtime/src/create-host.ts',
+    find: '.some((id) => id !== this.id)',
+    replace: '.some((id) => id === this.id)',
+    breaks: 'A host on a repaired storage founds a group of which it is the only member.',
+    killedBy: hosts('the only member'),
+  },
+]

@@ -1,0 +1,56 @@
+// Groups that wait for ever: for an election on slow or damaged disks or beside a removed replica, or for their first snapshot.
+import type { Mutant } from '../src/mutant.ts'
+
+const both = (name: string) => [{ file: 'tests/integration/test/compound-faults.test.ts', name }]
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'stalled-groups-two-syncs-in-one-timeout',
+    file: 'packages/paxos/src/promises.ts',
+    find: '  r.prepareDeadline = r.now + r.options.electionTimeoutMs\n  const { accepted,',
+    replace: '  const { accepted,',
+    breaks: 'Paxos elects a leader where a sync takes more than half an election timeout.',
+    killedBy: both('most of an election timeout'),
+  },
+  {
+    id: 'stalled-groups-only-acceptor-gives-up',
+    file: 'packages/paxos/src/promises.ts',
+    find: '&& leadsAlone(r)',
+    replace: '&& leadsAlone(r) && r.now < 0',
+    breaks: 'The only voter of Paxos leads however slow its disk is.',
+    killedBy: both('the only voter'),
+  },
+  {
+    id: 'stalled-groups-only-voter-gives-up',
+    file: 'packages/raft/src/election.ts',
+    find: '&& electsAlone(r)',
+    replace: '&& electsAlone(r) && r.now < 0',
+    breaks: 'The only voter of Raft leads however slow its disk is.',
+    killedBy: both('the only voter'),
+  },
+  {
+    id: 'stalled-groups-outsider-raises-term',
+    file: 'packages/raft/src/election.ts',
+    find: '!r.options.preVote && isOutsider(r, m)',
+    replace: 'm.transfer && isOutsider(r, m)',
+    breaks: 'A removed replica without pre-vote prevents no election.',
+    killedBy: [{ file: 'packages/raft/test/scenarios.test.ts', name: 'a removed voter without' }],
+  },
+  {
+    id: 'stalled-groups-pair-waits-for-lost-entry',
+    file: 'packages/paxos/src/promises.ts',
+    find: 'whole.length >= inspectQuorum(',
+    replace: 'whole.length > inspectQuorum(',
+    breaks:
+      'Two voters of Paxos have a leader where one cannot read an entry that the other never got.',
+    killedBy: [{ file: 'packages/paxos/test/scenarios.test.ts', name: 'two voters go on' }],
+  },
+  {
+    id: 'stalled-groups-first-snapshot-once',
+    file: 'packages/runtime/src/snapshot-taker.ts',
+    find: 'setTimer(RETRY_MS, () => this.#takeFirst())',
+    replace: 'setTimer(RETRY_MS, ignore)',
+    breaks: 'A first snapshot that failed is tried again.',
+    killedBy: ['packages/runtime/test/first-snapshot.test.ts'],
+  },
+]
