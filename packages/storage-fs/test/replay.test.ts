@@ -31,7 +31,7 @@ it('finds entries of a salvaged log whose first segment, with the state of their
   const state = { ...rest, id: 'g', algorithm, first: 6, retained: 6, last: 7, baseEpoch: 2 }
   image.setState(state, 800)
   expect([image.table.missing(), image.table.position(6), image.last]).toEqual([[], 600, 7])
-  expect(image.epochs.from(5)).toEqual([
+  expect(image.epochs.between(5, 7)).toEqual([
     { from: 5, epoch: 2 },
     { from: 7, epoch: 3 },
   ])

@@ -30,7 +30,7 @@ async function used(): Promise<CrashFs> {
 }
 
 it.each([
-  ['a salvage', salvage],
+  ['a salvage', async (fs: CrashFs) => salvage(fs)],
   ['a collection', collect],
 ])('the epochs end with that of the last entry after %s', async (_what, rewrite) => {
   const fs = await used()

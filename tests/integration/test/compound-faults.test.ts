@@ -97,11 +97,11 @@ describe.each<[string, ConsensusFactory]>([
 
   test('survives late results, repeated damage, and a lost disk beside it', () => {
     for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
-      try {
-        new CompoundRun(consensus, seed % 2 === 0 ? three : five, seed).run(120)
-      } catch (cause) {
-        throw new Error(`COMPOUND_SEED=${seed} fails; seeds ${firstSeed} to ${seed}`, { cause })
-      }
+      const run = new CompoundRun(consensus, seed % 2 === 0 ? three : five, seed)
+      expect(
+        () => run.run(120),
+        `COMPOUND_SEED=${seed}, seeds ${firstSeed} to ${seed}`,
+      ).not.toThrow()
     }
   })
 })
