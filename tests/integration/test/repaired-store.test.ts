@@ -20,14 +20,14 @@ import { CoreCluster, crashFs } from '@quorate/sim'
 import type { FsStorage } from '@quorate/storage-fs'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
 import { memoryNetwork } from '@quorate/transport-memory'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { dumpStoreOn } from '../../../packages/storage-fs/src/repair/inspect.ts'
 import type { DumpedRecord } from '../../../packages/storage-fs/src/repair/inspect.ts'
 import { salvageStoreOn } from '../../../packages/storage-fs/src/repair/salvage.ts'
 import { live } from './compound-faults.ts'
 
 const consensus = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 50 })
-const patient = { timeoutMs: 20_000 }
+const patient = { timeoutMs: 15_000 }
 
 function storageOn(fs: CrashFs): FsStorage {
   const platform = { fs, pace: async () => {}, newStore: () => new Uint8Array(16) }
@@ -114,6 +114,13 @@ describe('a host on a repaired store', () => {
     salvage(cluster.disk('b'))
     await using _b = await start('b')
     await a.admin.split('m', patient)
+    await vi.waitFor(
+      async () => {
+        const { shards } = await a.admin.placement(patient)
+        expect(shards.filter(({ range, forgetting }) => range && !forgetting)).toHaveLength(2)
+      },
+      { timeout: patient.timeoutMs },
+    )
     expect((await a.get('z', patient))?.text()).toBe('v')
   })
 })

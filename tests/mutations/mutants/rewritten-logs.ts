@@ -55,4 +55,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host on a repaired storage founds a group of which it is the only member.',
     killedBy: hosts('the only member'),
   },
+  {
+    id: 'rewritten-logs-split-waits',
+    file: 'packages/kv/src/store/create-kv.ts',
+    find: 'isNew: isSplitOff || options.rejoin',
+    replace: 'isNew: options.rejoin',
+    breaks: 'A host on a repaired storage founds a range that is split off afterwards.',
+    killedBy: hosts('split off afterwards'),
+  },
 ]

@@ -9,6 +9,22 @@ const tls = 'packages/transport-ws/test/tls.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'transport-faults-secret-shared',
+    file: 'packages/transport-ws/src/secret.ts',
+    find: 'new Uint8Array(each)',
+    replace: 'each.slice()',
+    breaks: 'A caller may clear the Buffer that held its secret.',
+    killedBy: ['packages/transport-ws/test/handshake.test.ts'],
+  },
+  {
+    id: 'transport-faults-accept-ends-process',
+    file: 'packages/transport-ws/src/listening.ts',
+    find: "server.on('error', (error) => this.#context.onRejected",
+    replace: "server.off('error', (error) => this.#context.onRejected",
+    breaks: 'A connection that the system cannot accept does not end the process.',
+    killedBy: [{ file: 'packages/transport-ws/test/transport.test.ts', name: 'cannot accept' }],
+  },
+  {
     id: 'transport-faults-answer-behind-data',
     file: `${ws}/liveness.ts`,
     find: 'this.#answered || mayFollow',
