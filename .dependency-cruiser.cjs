@@ -179,6 +179,8 @@ module.exports = {
           '^packages/quorate/test/free-port\\.ts$',
           // The replay of the specifications compares stored votes and promises.
           '^packages/(?:raft|paxos)/src/state/hard-state\\.ts$',
+          // Repairs of simulated files have no public entry.
+          '^packages/storage-fs/src/repair/(?:inspect|salvage)\\.ts$',
         ],
       },
     },

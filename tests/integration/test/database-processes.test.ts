@@ -54,7 +54,7 @@ class Processes {
     const child = fork(join(this.root, 'host.mjs'), args, { execArgv: [] })
     this.#children.set(id, child)
     const [ports] = await Promise.race([once(child, 'message'), once(child, 'exit')])
-    expect(ports, `host ${id} has ended`).toHaveProperty('peers')
+    if (ports?.peers === undefined) throw new Error(`host ${id} has ended`)
     this.#peers[id] = ports.peers
     this.#clients[id] = ports.clients
     for (const other of Object.keys(this.#peers)) {

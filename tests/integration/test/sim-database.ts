@@ -3,7 +3,6 @@ import { createRandom } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { KvDatabase, KvDatabaseRange } from '@quorate/kv'
 import type { MachineFiles } from '@quorate/sim'
-import type { Schedule } from './sim-kv-plan.ts'
 
 /** The content of each host's database; its files are what outlives a process. */
 const contents = new WeakMap<MachineFiles['fs'], Map<string, Uint8Array>>()
@@ -38,8 +37,8 @@ export function simDatabase({ fs, pace }: MachineFiles): KvDatabase {
 }
 
 /** Four of five hosts get a database, with a cache for no page, a few, or all. */
-export function drawDatabases({ seed, members, spares }: Schedule): ReadonlyMap<NodeId, number> {
+export function drawDatabases(seed: number, hosts: readonly NodeId[]): ReadonlyMap<NodeId, number> {
   const random = createRandom(seed).fork('databases')
-  const chosen = [...members, ...spares].filter(() => random.below(5) > 0)
+  const chosen = hosts.filter(() => random.below(5) > 0)
   return new Map(chosen.map((id) => [id, [0, 50_000, 50_000_000][random.below(3)] ?? 0]))
 }

@@ -61,7 +61,8 @@ export async function runSchedule(
   const differing: string[] = []
   const loggerOf = (): Logger => comparisonLogger(marks, differing)
   const options = { algorithm, storage, balanceLeaders: true, compareEveryMs, loggerOf }
-  const databases = hasDatabases ? drawDatabases(schedule) : undefined
+  const hosts = [...schedule.members, ...schedule.spares]
+  const databases = hasDatabases ? drawDatabases(schedule.seed, hosts) : undefined
   const store = await simKv({ ...schedule, ...options, databases })
   const result = await new Run(store, schedule, marks).run()
   if (result.failure !== undefined || differing.length === 0) return result

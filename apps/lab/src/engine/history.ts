@@ -1,7 +1,7 @@
 // How a store served its clients in each second of the last minute, for the page's charts.
 
 /** So many seconds are kept. */
-export const SECONDS_KEPT = 60
+const SECONDS_KEPT = 60
 
 /** One second of a store's service. */
 export interface ServedSecond {

@@ -1,5 +1,6 @@
 // A shard on disk against one in memory, under random commands, slow writes, crashes, captures and restores.
 // KV_DISK_SEED repeats one run.
+import { deepStrictEqual, rejects } from 'node:assert'
 import { createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { expect, test } from 'vitest'
@@ -51,7 +52,7 @@ class Run {
     else await this.#giveAndTake()
   }
 
-  /** Removes all keys: only the roots of the two trees and the history are left in the database. */
+  /** Removes all keys. */
   async end(): Promise<void> {
     const twins = this.#twins
     this.#readHeld(Infinity)
@@ -60,9 +61,6 @@ class Run {
       await twins.run(Array.from({ length: 1_000 }, (_, at) => remove(keyOf(first + at))))
     }
     await twins.flush()
-    expect(twins.shard.info().keys).toBe(0)
-    const pages = [...twins.shard.history.capture()].length
-    expect(twins.records()).toHaveLength(2 + pages)
   }
 
   #ops(): Op[] {
@@ -99,7 +97,7 @@ class Run {
       encodeQuery({ type: 'get', keys: [start] }),
       encodeQuery({ type: 'middle' }),
     ]) {
-      expect(shard.query(query).join()).toBe(log.machine.query(query).join())
+      deepStrictEqual(shard.query(query).join(), log.machine.query(query).join())
     }
   }
 
@@ -113,7 +111,8 @@ class Run {
   }
 
   #readHeld(count: number): void {
-    for (const held of this.#held.splice(0, count)) expect(digest(held.blocks)).toBe(held.digest)
+    for (const held of this.#held.splice(0, count))
+      deepStrictEqual(digest(held.blocks), held.digest)
   }
 
   async #crash(): Promise<void> {
@@ -128,7 +127,7 @@ class Run {
     const blocks = [...(twins.log.machine.snapshot() as Iterable<Uint8Array>)]
     const ending = this.#random.below(4)
     const restored = twins.durable.restore(received(ending === 0 ? blocks.slice(0, -1) : blocks))
-    if (ending === 0) await expect(restored).rejects.toMatchObject({ code: 'MALFORMED' })
+    if (ending === 0) await rejects(restored, { code: 'MALFORMED' })
     else await restored
     if (ending <= 1) return this.#crash()
     await twins.flush()
@@ -182,4 +181,8 @@ test.each(SEEDS)('a shard on disk does what one in memory does, KV_DISK_SEED=%i'
   const run = new Run(createRandom(seed), twins, seed % 2 === 0 ? 12_000 : 960)
   for (let step = 0; step < STEPS; step++) await run.step()
   await run.end()
+  // Only the roots of the two trees and the history are left in the database.
+  const pages = [...twins.shard.history.capture()].length
+  expect(twins.shard.info().keys).toBe(0)
+  expect(twins.records()).toHaveLength(2 + pages)
 })

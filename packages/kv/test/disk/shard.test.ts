@@ -196,7 +196,7 @@ describe('damage', () => {
           .catch(() => {})
         await durable.apply([])
       }
-      await expect(readAll(), key).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+      await expect(readAll()).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
     }
   })
 

@@ -1,7 +1,7 @@
 // A shard on a fake database beside one in memory: both get the same commands, and must give the same bytes.
+import { deepStrictEqual } from 'node:assert'
 import { crc32c } from '@quorate/core'
 import type { DurableStateMachine } from '@quorate/core'
-import { expect } from 'vitest'
 import { CheckedDatabase } from '../../src/disk/database.ts'
 import { DiskShard } from '../../src/disk/disk-shard.ts'
 import { PageCache } from '../../src/disk/page-cache.ts'
@@ -55,7 +55,7 @@ export class Twins {
   async apply(payload: Uint8Array): Promise<Uint8Array> {
     const expected = this.log.raw(payload)
     const [result] = await this.durable.apply([{ index: this.log.payloads.length, payload }])
-    expect(crc32c(result as Uint8Array)).toBe(crc32c(expected))
+    deepStrictEqual(crc32c(result as Uint8Array), crc32c(expected))
     return expected
   }
 
@@ -73,9 +73,9 @@ export class Twins {
   }
 
   expectEqual(): void {
-    expect(this.shard.info()).toEqual(this.log.machine.info())
-    expect(this.shard.nextExpiryMs).toBe(this.log.machine.nextExpiryMs)
-    expect(digest(this.shard.snapshot())).toBe(digest(this.log.machine.snapshot()))
+    deepStrictEqual(this.shard.info(), this.log.machine.info())
+    deepStrictEqual(this.shard.nextExpiryMs, this.log.machine.nextExpiryMs)
+    deepStrictEqual(digest(this.shard.snapshot()), digest(this.log.machine.snapshot()))
   }
 }
 
