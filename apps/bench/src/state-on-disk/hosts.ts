@@ -1,4 +1,4 @@
-// Three hosts of a store with default settings, in memory or in LevelDB, each a process that runs the suite's own bundle.
+// Three hosts of a store with the guide's settings for little memory, in memory or in LevelDB, each a process that runs the suite's own bundle.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
@@ -20,6 +20,13 @@ const CLIENT_PORT = 25_210
 const MEMORY_BYTES_MAX = 1_000_000_000
 /** Whether the system can enforce that. */
 export const isLimited: boolean = spawnSync('prlimit', ['--version']).status === 0
+
+const limits = {
+  logWindowBytesMax: 2_097_152,
+  applyBytesMax: 2_097_152,
+  inflightBytesMax: 2_097_152,
+}
+const snapshots = { everyBytes: 16_777_216, keepEntries: 250 }
 
 const address = (port: number): string => `ws://127.0.0.1:${port}`
 export const addresses: readonly string[] = members.map((_, at) => address(CLIENT_PORT + at))
@@ -44,6 +51,7 @@ export async function runHost({ id, directory, state, rejoin }: HostSetup): Prom
   })
   const host = await createHost({
     id,
+    limits,
     storage: fsStorage(join(directory, 'log')),
     transport,
     rejoin,
@@ -51,6 +59,7 @@ export async function runHost({ id, directory, state, rejoin }: HostSetup): Prom
   const kv = await createKv({
     host,
     consensus: raft(),
+    snapshots,
     partitioner: hashRing({ members: [...members], shards: SHARDS, replicas: 3 }),
     database: state === 'disk' ? new ClassicLevel(join(directory, 'state')) : undefined,
     rejoin,
