@@ -145,7 +145,7 @@ export interface PartitionLag {
 
 /** A consumer group of a topic. */
 export interface ConsumerGroup {
-  /** Its name. */
+  /** As its members gave it to `consume`. */
   readonly name: string
   /** Its progress in each partition. */
   readonly partitions: readonly PartitionLag[]

@@ -57,9 +57,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'rewritten-logs-split-waits',
-    file: 'packages/kv/src/store/create-kv.ts',
-    find: 'isNew: isSplitOff || options.rejoin',
-    replace: 'isNew: options.rejoin',
+    file: 'packages/kv/src/store/shard-replicas.ts',
+    find: 'isNew: isSplitOff || rejoin',
+    replace: 'isNew: rejoin',
     breaks: 'A host on a repaired storage founds a range that is split off afterwards.',
     killedBy: hosts('split off afterwards'),
   },

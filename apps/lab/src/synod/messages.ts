@@ -7,7 +7,6 @@ import type { SynodAcceptor, SynodBallot, SynodMessage, SynodProposal } from '@q
 /** A message of the instance that chooses the entry at `slot`. */
 export type SlotMessage = SynodMessage<Entry> & { readonly slot: LogIndex }
 
-/** All messages. */
 export type Message =
   | SlotMessage
   /** Asks whether the sender may lead an epoch. */

@@ -38,7 +38,10 @@ export interface KvDatabase {
   /** Deletes a range of keys. */
   clear(range: KvDatabaseRange): Promise<void>
   /** Lists a range of keys. */
-  keys(range: KvDatabaseRange): { all(): Promise<string[]> }
+  keys(range: KvDatabaseRange): {
+    /** Reads all of them. */
+    all(): Promise<string[]>
+  }
 }
 
 const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'view' } as const

@@ -68,7 +68,6 @@ export function storedValues(records: Records): ValueFormat<Stored> {
 
 const writer = new ByteWriter(8_192)
 
-/** The pages of one tree. */
 export class TreePages<V> implements Pages<V> {
   /** The memory of the nodes that have changed since the tree was saved, roughly. */
   changedBytes = 0

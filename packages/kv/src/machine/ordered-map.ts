@@ -29,7 +29,6 @@ export interface Branch<V> {
   readonly children: (TreeNode<V> | PageId)[]
 }
 
-/** A node of a tree. */
 export type TreeNode<V> = Leaf<V> | Branch<V>
 
 /** Where the nodes of a tree are that are not in memory. */

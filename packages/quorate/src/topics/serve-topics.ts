@@ -10,7 +10,6 @@ import { LOG_NAME, TOPICS_PATH } from './names.ts'
 import type { TopicAccessContext } from './topic-access.ts'
 import { TopicAccess } from './topic-access.ts'
 
-/** The settings of topics. */
 export interface TopicsSettings {
   /** The hosts that keep them. Default: the founding hosts. */
   readonly hosts?: readonly string[] | undefined
