@@ -38,11 +38,12 @@ export class ShardReplicas {
     const { host, name, partitioner } = store
     const record = (token?: string): HostMark =>
       new HostMark(store, this.#options.consensus, 'disk', token)
-    const map = initialShardMap(partitioner, [])
     const mark = {
       isThere: record().isThere,
       names: (token: string) => record(token).isThere,
       async make(token: string) {
+        const map = initialShardMap(partitioner, [])
+        // A crash between the two must not leave a log that has a database and knows no token.
         await record(token).make(map)
         await record().make(map)
       },
