@@ -62,14 +62,14 @@ export class ByteWriter {
 
   /** Eight bytes, little-endian, an integer from 0 to 2^53 − 1. */
   uint53(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, () => `not a 53-bit integer: ${value}`)
+    checkUint53(value)
     this.uint32(value % SPLIT)
     this.uint32(Math.floor(value / SPLIT))
   }
 
   /** One to eight bytes, LEB128, an integer from 0 to 2^53 − 1. */
   varint(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, () => `not a 53-bit integer: ${value}`)
+    checkUint53(value)
     let rest = value
     while (rest >= 0x80) {
       this.uint8((rest % 0x80) | 0x80)
@@ -206,7 +206,9 @@ export class ByteReader {
 
   /** A varint length, then UTF-8, which must be well-formed. */
   text(): string {
-    return decodeUtf8(this.bytes())
+    const length = this.varint()
+    const at = this.#take(length)
+    return shortAscii(this.#bytes, at, length) ?? decodeUtf8(this.#bytes.subarray(at, at + length))
   }
 
   /** Throws unless everything has been read. */
@@ -228,7 +230,11 @@ export function isBytes(value: unknown): value is Uint8Array {
 
 /** The UTF-8 bytes of a text. Lone surrogates become U+FFFD; check keys with `isWellFormed` first. */
 export function encodeUtf8(text: string): Uint8Array {
-  return encoder.encode(text)
+  // The encoder allocates outside the heap, which costs more than copying a short key.
+  if (text.length > 64 || !isAscii(text)) return encoder.encode(text)
+  const bytes = new Uint8Array(text.length)
+  for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at)
+  return bytes
 }
 
 /**
@@ -237,20 +243,23 @@ export function encodeUtf8(text: string): Uint8Array {
  * @throws QuorateError `MALFORMED` where they are not well-formed UTF-8
  */
 export function decodeUtf8(bytes: Uint8Array): string {
-  // TextDecoder costs about a microsecond a call; ids are short and ASCII.
-  if (bytes.length < 32) {
-    let text = ''
-    let at = 0
-    for (; at < bytes.length && (bytes[at] as number) < 0x80; at++) {
-      text += String.fromCharCode(bytes[at] as number)
-    }
-    if (at === bytes.length) return text
-  }
   try {
-    return decoder.decode(bytes)
+    return shortAscii(bytes, 0, bytes.length) ?? decoder.decode(bytes)
   } catch (cause) {
     throw new QuorateError('MALFORMED', 'text that is not well-formed UTF-8', { cause })
   }
+}
+
+/** TextDecoder costs about a microsecond a call; ids are short and ASCII. */
+function shortAscii(bytes: Uint8Array, start: number, length: number): string | undefined {
+  if (length >= 32) return undefined
+  let text = ''
+  for (let at = start; at < start + length; at++) {
+    const byte = bytes[at] as number
+    if (byte >= 0x80) return undefined
+    text += String.fromCharCode(byte)
+  }
+  return text
 }
 
 /** Orders byte strings as unsigned bytes, a prefix before what it begins. */
@@ -266,6 +275,10 @@ export function compareBytes(a: Uint8Array, b: Uint8Array): number {
 /** Whether two byte strings are equal. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0
+}
+
+function checkUint53(value: number): void {
+  if (!Number.isSafeInteger(value) || value < 0) assert(false, `not a 53-bit integer: ${value}`)
 }
 
 function isAscii(text: string): boolean {

@@ -98,7 +98,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
 
 /** The text of a key for messages: its UTF-8, or its bytes in hexadecimal. */
 export function shownKey(bytes: Uint8Array): string {
-  const head = bytes.subarray(0, 64)
+  const head = bytes.length > 64 ? bytes.subarray(0, 64) : bytes
   try {
     return JSON.stringify(decodeUtf8(head))
   } catch {

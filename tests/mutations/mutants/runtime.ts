@@ -290,7 +290,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-leaks-a-proposal',
     file: `${src}/proposals.ts`,
-    find: 'if (batch?.last === proposal.sequence) this.#batches.delete(proposal.batch)',
+    find: 'if (batch?.last === proposal.id) this.#batches.delete(proposal.batch)',
     replace: 'if (batch?.last === -1) this.#batches.delete(proposal.batch)',
     breaks: 'A proposal that has ended leaves nothing behind.',
     killedBy: [soak],

@@ -1,9 +1,9 @@
 // A permanent connection to one host: it dials, runs the handshake, matches answers with requests,
 // and dials again after a loss. Requests that were pending then may have been applied.
-import { QuorateError, isQuorateError } from '@quorate/core'
+import { CallTable, QuorateError, isQuorateError } from '@quorate/core'
 import type { ClientDialer, Clock, Connection, NodeId, Random, Timer } from '@quorate/core'
 import { deadlines } from '../routing/deadlines.ts'
-import type { Deadlines } from '../routing/deadlines.ts'
+import type { Deadlines, Expiring } from '../routing/deadlines.ts'
 import { errorOf, errorReply } from '../routing/wire.ts'
 import type { KvReply, KvRequest } from '../routing/wire.ts'
 import { FrameWriter, eachRecord, readReplyRecord, readWelcome } from './frames.ts'
@@ -41,10 +41,9 @@ export interface LinkContext {
   onFailed(error: unknown): void
 }
 
-interface Pending {
-  readonly deadline: number
+interface Pending extends Expiring {
+  readonly id: number
   respond(reply: KvReply): void
-  expire(): void
 }
 
 /** A connection to one host. */
@@ -54,7 +53,7 @@ export class Link {
   host: NodeId | undefined
   readonly #context: LinkContext
   readonly #out = new FrameWriter()
-  readonly #pending = new Map<number, Pending>()
+  readonly #pending = new CallTable<Pending>()
   readonly #deadlines: Deadlines
   readonly #abort = new AbortController()
   /** Requests for the time after the handshake. */
@@ -194,11 +193,13 @@ export class Link {
   #write(request: KvRequest, target: string, respond: (reply: KvReply) => void): void {
     const id = ++this.#lastId
     const pending: Pending = {
+      id,
+      place: undefined,
       deadline: this.#context.clock.now() + request.timeoutMs,
       respond,
       expire: () => this.#settle(id, unknown(`${this.address} gave no answer in time`)),
     }
-    this.#pending.set(id, pending)
+    this.#pending.add(pending)
     this.#deadlines.add(pending)
     this.#out.request(id, target, request)
     this.#unsent.push(id)
@@ -222,7 +223,7 @@ export class Link {
   #settle(id: number, reply: KvReply): void {
     const pending = this.#pending.get(id)
     if (pending === undefined) return
-    this.#pending.delete(id)
+    this.#pending.remove(pending)
     this.#deadlines.remove(pending)
     pending.respond(reply)
   }
@@ -255,7 +256,7 @@ export class Link {
     this.#out.take()
     const unsent = new Set(this.#unsent)
     this.#unsent = []
-    for (const id of this.#pending.keys()) {
+    for (const { id } of this.#pending.matching()) {
       const why = `the connection to ${this.address} was lost: ${reason}`
       this.#settle(id, unsent.has(id) ? unavailable(why) : unknown(why))
     }

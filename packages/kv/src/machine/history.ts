@@ -97,7 +97,7 @@ export function changeHistory(limits: HistoryLimits, revision = 0): History {
     if (bytesBefore - bytes > limits.bytesMax) older.restore([])
     else if (oldBytesBefore - oldBytes > limits.bytesMax) {
       older.restore([...older.pages.map(withoutBefore), pageOf(after, packed, false)])
-    } else older.add(pageOf(after, packed, true))
+    } else older.add(pageOf(after, packed, true, bytesBefore - bytes + oldBytesBefore - oldBytes))
   }
 
   return {

@@ -25,27 +25,28 @@ export function pageOf(
   after: number,
   groups: Iterable<readonly Change[]>,
   hasBefore: boolean,
+  expectedBytes = 1_024,
 ): HistoryPage {
-  const writer = new ByteWriter(1_024)
+  const writer = new ByteWriter(expectedBytes)
   let changes = 0
   let oldBytes = 0
   let last = after
-  for (const change of flat(groups)) {
-    writeChange(writer, change, hasBefore)
-    if (hasBefore) oldBytes += valueLength(change.before)
-    last = change.revision
-    changes++
+  for (const group of groups) {
+    for (const change of group) {
+      writeChange(writer, change, hasBefore)
+      if (hasBefore) oldBytes += valueLength(change.before)
+      last = change.revision
+      changes++
+    }
   }
   return { after, last, changes, bytes: writer.finish(), oldBytes }
 }
 
 /** The page without what keys held before. */
 export function withoutBefore(page: HistoryPage): HistoryPage {
-  return page.oldBytes === 0 ? page : pageOf(page.after, groupsOf(page), false)
-}
-
-function* flat(groups: Iterable<readonly Change[]>): Generator<Change> {
-  for (const group of groups) yield* group
+  return page.oldBytes === 0
+    ? page
+    : pageOf(page.after, groupsOf(page), false, page.bytes.length - page.oldBytes)
 }
 
 /** The changes of a page, together where one command made them. */

@@ -8,6 +8,15 @@ export interface Expiring {
   readonly deadline: number
   /** Called once that time has come; it must end the wait. */
   expire(): void
+  /** Set by the {@link Deadlines} that hold it. */
+  place?: Place | undefined
+}
+
+/** A link of a list in the order of arrival. A `Set` would keep ended waits in memory: see `CallTable`. */
+interface Place {
+  readonly wait: Expiring
+  previous: Place | undefined
+  next: Place | undefined
 }
 
 /** The deadlines of many waits. */
@@ -23,54 +32,80 @@ export interface Deadlines {
 
 /** Makes an empty set of deadlines. */
 export function deadlines(clock: Clock): Deadlines {
-  const waits = new Set<Expiring>()
+  let first: Place | undefined
+  let last: Place | undefined
+  let size = 0
   let timer: Timer | undefined
   let wakeAt = Number.POSITIVE_INFINITY
 
+  const unlink = (wait: Expiring): void => {
+    const { place } = wait
+    if (place === undefined) return
+    const { previous, next } = place
+    if (previous === undefined) first = next
+    else previous.next = next
+    if (next === undefined) last = previous
+    else next.previous = previous
+    wait.place = place.previous = place.next = undefined
+    size--
+  }
+  const stop = (): void => {
+    timer?.cancel()
+    timer = undefined
+    wakeAt = Number.POSITIVE_INFINITY
+  }
   const schedule = (at: number): void => {
     timer?.cancel()
     wakeAt = at
     timer = clock.setTimer(at - clock.now(), sweep)
   }
+  /** Ends the waits that are due, also those that this adds; returns the earliest deadline of the others. */
+  const expireBy = (now: number): number => {
+    for (;;) {
+      const due: Place[] = []
+      let earliest = Number.POSITIVE_INFINITY
+      for (let place = first; place !== undefined; place = place.next) {
+        if (place.wait.deadline <= now) due.push(place)
+        else if (place.wait.deadline < earliest) earliest = place.wait.deadline
+      }
+      if (due.length === 0) return earliest
+      for (const place of due) {
+        const { wait } = place
+        // An earlier one may have ended it, or given it more time.
+        if (wait.place !== place || wait.deadline > now) continue
+        unlink(wait)
+        wait.expire()
+      }
+    }
+  }
   const sweep = (): void => {
     timer = undefined
     wakeAt = Number.POSITIVE_INFINITY
-    const now = clock.now()
-    let next = Number.POSITIVE_INFINITY
-    for (const wait of waits) {
-      if (wait.deadline <= now) {
-        waits.delete(wait)
-        wait.expire()
-      } else if (wait.deadline < next) {
-        next = wait.deadline
-      }
-    }
-    if (waits.size > 0 && next < wakeAt) schedule(next)
+    const next = expireBy(clock.now())
+    if (next < wakeAt) schedule(next)
   }
 
   return {
     add(wait) {
-      waits.add(wait)
+      if (wait.place === undefined) {
+        const place: Place = { wait, previous: last, next: undefined }
+        if (last === undefined) first = place
+        else last.next = place
+        wait.place = last = place
+        size++
+      }
       if (wait.deadline < wakeAt) schedule(wait.deadline)
     },
     remove(wait) {
-      waits.delete(wait)
-      if (waits.size > 0) return
-      timer?.cancel()
-      timer = undefined
-      wakeAt = Number.POSITIVE_INFINITY
+      unlink(wait)
+      if (size === 0) stop()
     },
     get size() {
-      return waits.size
+      return size
     },
     expireAll() {
-      for (const wait of waits) {
-        waits.delete(wait)
-        wait.expire()
-      }
-      timer?.cancel()
-      timer = undefined
-      wakeAt = Number.POSITIVE_INFINITY
+      expireBy(Number.POSITIVE_INFINITY)
+      stop()
     },
   }
 }

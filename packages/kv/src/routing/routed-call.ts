@@ -89,6 +89,7 @@ export type Prepare = (ready: () => void, refused: (error: QuorateError) => void
 export class RoutedCall<T> implements Expiring {
   /** The time of the next check of the call, at the latest its deadline. */
   deadline: number
+  place: Expiring['place'] = undefined
   readonly #until: number
   readonly #context: CallContext
   readonly #spec: CallSpec<T>
