@@ -21,6 +21,15 @@ export interface StorePlan {
   readonly kv: Omit<KvOptions, 'host'>
 }
 
+/** With a database, the log of 16 shards must not take the memory that it saves. */
+const DATABASE_LIMITS = {
+  logWindowBytesMax: 2_097_152,
+  applyBytesMax: 2_097_152,
+  inflightBytesMax: 2_097_152,
+}
+/** A restart reads the whole log, and truncating it copies no state. */
+const DATABASE_SNAPSHOTS = { everyBytes: 16_777_216, keepEntries: 250 }
+
 /**
  * Plans a store that has been checked.
  *
@@ -32,17 +41,31 @@ export function planStore(options: StoreOptions, layout: Layout | undefined): St
   const { consensus = raft(), rejoin, partitioner = ringOf(layout as Layout) } = options
   // `managed: undefined` is no choice: a store that has moved shards would look for them where they began.
   const managed = options.kv?.managed ?? {}
+  const hasDatabase = options.kv?.database !== undefined
   return {
     host: {
       ...options.host,
+      ...(hasDatabase && { limits: withDefaults(options.host?.limits, DATABASE_LIMITS) }),
       cluster: options.host?.cluster ?? layout?.plan.cluster,
       id: idOf(options),
       storage: options.storage ?? storageOf(options, layout),
       transport: options.transport ?? transportOf(options, layout),
       rejoin,
     },
-    kv: { ...options.kv, managed, consensus, partitioner, rejoin },
+    kv: {
+      ...options.kv,
+      ...(hasDatabase && { snapshots: withDefaults(options.kv?.snapshots, DATABASE_SNAPSHOTS) }),
+      managed,
+      consensus,
+      partitioner,
+      rejoin,
+    },
   }
+}
+
+function withDefaults<T extends object>(given: T | undefined, defaults: T): T {
+  const set = Object.entries(given ?? {}).filter(([, value]) => value !== undefined)
+  return { ...defaults, ...Object.fromEntries(set) }
 }
 
 function ringOf({
