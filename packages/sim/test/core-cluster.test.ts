@@ -34,6 +34,29 @@ describe('a cluster of cores', () => {
     expect(group.replica('1').running.status()).toMatchObject({ lastIndex: 1, epoch: 1 })
   })
 
+  it('counts a copy that a fault destroyed after it was stored, and no other', () => {
+    const applyAfter = (fault: (group: CoreCluster<ToyMessage>) => void): void => {
+      const group = cluster()
+      group.campaign('1')
+      group.stabilize()
+      group.partition(['1', '2'])
+      for (const id of group.ids) group.delay(id, { applies: true })
+      group.propose('1', encodeUtf8('a'))
+      group.propose('1', encodeUtf8('b'))
+      group.stabilize()
+      fault(group)
+      // The log of 2 ends before both commands.
+      const { durable } = group.replica('2')
+      group.replica('2').durable = { ...durable, entries: durable.entries.slice(0, 1) }
+      group.delay('1', {})
+      expect(group.history.length).toBe(3)
+    }
+    applyAfter((group) => group.loseDisk('2'))
+    applyAfter((group) => group.damage('2', 2))
+    expect(() => applyAfter((group) => group.damage('2', 3))).toThrow('commit-durable: command 2/')
+    expect(() => applyAfter((group) => group.loseDisk('3'))).toThrow('commit-durable: command 2/')
+  })
+
   it('keeps messages from crossing a partition, one way or both', () => {
     const group = cluster()
     group.partition(['1'], ['2', '3'])

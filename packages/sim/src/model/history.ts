@@ -200,19 +200,23 @@ export class History {
    *
    * @param images - what each replica's disk holds
    * @param others - memberships that may have been in force at the leader that committed it
+   * @param destroyedAt - the entries that a replica had stored when a fault of its disk took them. They count: no leader
+   * can know of a fault that follows an acknowledgement, and it has the same effect as one that follows the commit
    */
   checkDurable(
     entry: Entry,
     images: ReadonlyMap<NodeId, LogImage>,
     others: () => Iterable<Membership>,
+    destroyedAt: (id: NodeId) => readonly Entry[] = () => [],
   ): void {
+    const isCopy = (id: NodeId, held: Entry | undefined): boolean =>
+      held?.index === entry.index && (this.#same(held, entry) || this.#standsFor(id, held, entry))
     const holds = (id: NodeId): boolean => {
       const image = images.get(id)
       if (image === undefined) return false
       if ((image.snapshot?.index ?? 0) >= entry.index) return true
-      const held = entryAt(image, entry.index)
-      if (held === undefined) return false
-      return this.#same(held, entry) || this.#standsFor(id, held, entry)
+      if (isCopy(id, entryAt(image, entry.index))) return true
+      return destroyedAt(id).some((held) => isCopy(id, held))
     }
     const reached = (membership: Membership): boolean =>
       [membership.voters, membership.outgoing].every(

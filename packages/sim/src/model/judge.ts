@@ -12,7 +12,8 @@ export class Judge<M> {
   /** An entry was applied for the first time anywhere. */
   committed(history: History, entry: Entry, replicas: ReadonlyMap<NodeId, ReplicaModel<M>>): void {
     const images = new Map([...replicas.values()].map(({ id, durable }) => [id, durable]))
-    history.checkDurable(entry, images, () => membershipsOf(replicas))
+    const destroyedAt = (id: NodeId): readonly Entry[] => replicas.get(id)?.destroyed ?? []
+    history.checkDurable(entry, images, () => membershipsOf(replicas), destroyedAt)
   }
 
   /** A batch became durable. */

@@ -90,8 +90,19 @@ export function applyBatch(image: LogImage, batch: WriteBatch): LogImage {
   return { hardState, snapshot, firstIndex, baseEpoch, entries }
 }
 
-/** What a replica starts from when its disk holds this image. */
-export function recover(image: LogImage): DurableState {
+/** The log before its first unreadable entry. Damage within the snapshot has no effect. */
+export function intactPart(image: LogImage, faulty: readonly LogIndex[]): LogImage {
+  const first = faulty.find((index) => index > (image.snapshot?.index ?? 0))
+  if (first === undefined) return image
+  return { ...image, entries: image.entries.slice(0, first - image.firstIndex) }
+}
+
+/**
+ * What a replica starts from when its disk holds this image.
+ *
+ * @param faulty - the entries that cannot be read, in order
+ */
+export function recover(image: LogImage, faulty: readonly LogIndex[] = []): DurableState {
   const epochs: EpochRun[] = [{ from: image.firstIndex - 1, epoch: image.baseEpoch }]
   let epoch = image.baseEpoch
   for (const entry of image.entries) {
@@ -105,8 +116,10 @@ export function recover(image: LogImage): DurableState {
     firstIndex: image.firstIndex,
     lastIndex: lastIndexOf(image),
     epochs,
-    tail: image.entries,
-    membershipEntries: image.entries.filter((entry) => entry.kind === 'membership'),
-    faulty: [],
+    tail: image.entries.filter(({ index }) => index > (faulty.at(-1) ?? 0)),
+    membershipEntries: image.entries.filter(
+      ({ kind, index }) => kind === 'membership' && !faulty.includes(index),
+    ),
+    faulty: faulty.map((index) => ({ first: index, last: index })),
   }
 }

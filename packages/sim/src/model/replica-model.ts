@@ -23,7 +23,7 @@ import type {
 } from '@quorate/core'
 import { snapshotId } from '@quorate/core'
 import type { LogImage } from './log-image.ts'
-import { applyBatch, emptyImage, entryAt, lastIndexOf, recover } from './log-image.ts'
+import { applyBatch, emptyImage, entryAt, intactPart, lastIndexOf, recover } from './log-image.ts'
 import { InvariantViolation, hold } from './violation.ts'
 
 /** What all replicas of a simulated group have in common. */
@@ -50,7 +50,7 @@ export interface ReplicaSink<M> {
   applied(replica: ReplicaModel<M>, entry: Entry): void
   /** The state machine was replaced by a snapshot. */
   installed(replica: ReplicaModel<M>, snapshot: SnapshotMeta): void
-  /** A batch became durable. */
+  /** A batch became durable; `before` is the intact part of the log that it was written to. */
   persisted(replica: ReplicaModel<M>, before: LogImage, batch: WriteBatch): void
   /** All effects of a step have been acted on. */
   settled(replica: ReplicaModel<M>): void
@@ -103,6 +103,10 @@ export class ReplicaModel<M> {
   readonly bootstrap: Membership | undefined
   /** What its disk holds. */
   durable: LogImage = emptyImage
+  /** The entries on its disk that cannot be read, in order. Empty it while the replica is down for damage that passes. */
+  faulty: readonly LogIndex[] = []
+  /** The durable entries that damage or the loss of a disk took from its log. */
+  destroyed: readonly Entry[] = []
   /** The content of its disk once all batches are durable. */
   written: LogImage = emptyImage
   /** Batches issued and not durable yet, in order. */
@@ -134,6 +138,7 @@ export class ReplicaModel<M> {
   #work: readonly Work[] = []
   #reads: readonly LogRead[] = []
   #delays: Delays = {}
+  #hasLostDisk = false
   readonly #context: GroupContext<M>
   /** The epoch in which a batch that removes entries was issued. */
   #epochs = new WeakMap<WriteBatch, Epoch>()
@@ -163,7 +168,7 @@ export class ReplicaModel<M> {
 
   /** Starts the core from what the disk holds. */
   start(sink: ReplicaSink<M>): void {
-    if (this.core !== undefined) throw new TypeError(`replica ${this.id} is up already`)
+    this.#checkDown()
     const { consensus, group, limits } = this.#context
     this.written = this.durable
     this.appliedIndex = this.handedIndex = this.durable.snapshot?.index ?? 0
@@ -171,8 +176,8 @@ export class ReplicaModel<M> {
     this.core = consensus.create({
       id: this.id,
       group,
-      recovered: recover(this.durable),
-      bootstrap: this.bootstrap,
+      recovered: recover(this.durable, this.faulty),
+      bootstrap: this.#hasLostDisk ? undefined : this.bootstrap,
       appliedIndex: this.appliedIndex,
       now: this.now,
       random: this.#context.randomOf(this.id, this.starts++),
@@ -196,6 +201,27 @@ export class ReplicaModel<M> {
     this.handedSeq = this.persistedSeq = 0
   }
 
+  /** Makes a durable entry unreadable. Only while it is down. */
+  damage(index: LogIndex): void {
+    this.#checkDown()
+    if (entryAt(this.durable, index) === undefined) {
+      throw new TypeError(`replica ${this.id} has no entry ${index} on its disk`)
+    }
+    this.faulty = [...new Set([...this.faulty, index])].sort((a, b) => a - b)
+    const kept = intactPart(this.durable, this.faulty).entries.length
+    this.destroyed = [...this.destroyed, ...this.durable.entries.slice(kept)]
+  }
+
+  /** Replaces its disk by an empty one; it starts without members from now on. Only while it is down. */
+  loseDisk(): void {
+    this.#checkDown()
+    this.destroyed = [...this.destroyed, ...this.durable.entries]
+    this.written = this.durable = emptyImage
+    this.faulty = []
+    this.finished = []
+    this.#hasLostDisk = true
+  }
+
   /** Passes one input to the core and carries out the effects. */
   step(input: Input<M>, sink: ReplicaSink<M>): void {
     this.#stepOnce(input, sink)
@@ -212,9 +238,12 @@ export class ReplicaModel<M> {
   persist(sink: ReplicaSink<M>): void {
     const batch = this.pending[0]
     if (batch === undefined) throw new TypeError(`replica ${this.id} has nothing to persist`)
-    const before = this.durable
+    const before = intactPart(this.durable, this.faulty)
     this.pending = this.pending.slice(1)
-    this.durable = applyBatch(before, batch)
+    this.durable = applyBatch(this.durable, batch)
+    const { truncateFrom = Number.POSITIVE_INFINITY } = batch
+    const { firstIndex } = this.durable
+    this.faulty = this.faulty.filter((index) => index >= firstIndex && index < truncateFrom)
     this.persistedSeq = batch.seq
     sink.persisted(this, before, batch)
     const released = this.#waiting.filter((waiting) => waiting.seq <= batch.seq)
@@ -257,6 +286,9 @@ export class ReplicaModel<M> {
     const copy = new ReplicaModel(this.id, this.bootstrap, this.#context)
     copy.core = (this.core as ExplorableCore<M> | undefined)?.clone()
     copy.durable = this.durable
+    copy.faulty = this.faulty
+    copy.destroyed = this.destroyed
+    copy.#hasLostDisk = this.#hasLostDisk
     copy.written = this.written
     copy.pending = this.pending
     copy.now = this.now
@@ -285,6 +317,10 @@ export class ReplicaModel<M> {
   /** Calls `visit` with each message that waits for a write, and how many writes it waits for. */
   eachWaiting(visit: (to: NodeId, message: M, writes: number) => void): void {
     for (const { to, message, seq } of this.#waiting) visit(to, message, seq - this.persistedSeq)
+  }
+
+  #checkDown(): void {
+    if (this.core !== undefined) throw new TypeError(`replica ${this.id} is up already`)
   }
 
   #finish(snapshot: SnapshotMeta): void {

@@ -6,7 +6,7 @@
  * one index and epoch differ. `state-machine-safety`: two replicas applied different entries at one
  * index. `apply-order`: entries were delivered with a gap or twice. `commit-monotone`: the commit
  * index fell, or trails what was delivered. `epoch-monotone`: the epoch fell while a core ran.
- * `commit-durable`: an entry was applied that no quorum holds durably. `commit-kept`: a replica
+ * `commit-durable`: an entry was applied that no quorum has stored. `commit-kept`: a replica
  * removed an entry from its disk in the epoch in which it was committed, or in a later one.
  * `leader-completeness`: a leader lacks an entry committed earlier. `ordering-law`: effects that
  * the contract of `Effects` forbids. `read-freshness`: a read barrier passed before something
