@@ -37,6 +37,27 @@ function writesWith(group: Group, syncMs: number): boolean {
   return false
 }
 
+/** Lets time pass in small steps until a condition holds, and stops right at the event that makes it hold. */
+function liveUntil(group: Group, isDone: () => boolean): void {
+  for (let steps = 0; steps < 10_000 && !isDone(); steps++) {
+    const up = group.ids.filter((id) => group.replica(id).up)
+    const writer = up.find((id) => group.replica(id).pending.length > 0)
+    const wishing = up.find((id) => group.replica(id).wish !== undefined)
+    const [flight] = group.messages
+    if (writer !== undefined) group.persist(writer, 1)
+    else if (wishing !== undefined) group.fetchSnapshot(wishing)
+    else if (flight === undefined) group.advance(50)
+    else group.deliver(flight)
+  }
+  expect(isDone()).toBe(true)
+}
+
+function put(group: Group, text: string): void {
+  const call = group.propose(group.leader() as NodeId, encodeUtf8(text))
+  live(group, 200)
+  expect(group.calls.get(call).state).toBe('done')
+}
+
 describe.each<[string, ConsensusFactory]>([
   ['raft', raft({ hibernateAfterMs: 0 })],
   ['paxos', paxos({ hibernateAfterMs: 0 })],
@@ -92,6 +113,76 @@ describe.each<[string, ConsensusFactory]>([
     expect(group.calls.get(write).state).toBe('done')
     expect(group.calls.get(group.read(old, 'lease')).state).toBe('open')
     group.heal()
+    expectService(group)
+  })
+
+  test('keeps an entry that was committed with a copy which its voter has dropped after damage', () => {
+    const group = groupOf(five)
+    live(group, 3_000)
+    const leader = group.leader() as NodeId
+    const [damaged, holder] = five.filter((id) => id !== leader) as [NodeId, NodeId]
+    put(group, 'x')
+    put(group, 'y')
+    const { index } = group.snapshot(leader)
+    group.snapshot(holder)
+    // The voter stores with the next entry that the earlier ones are committed.
+    live(group, 1_000)
+    group.partition([leader, damaged, holder])
+    for (const id of [leader, holder]) group.delay(id, { applies: true })
+    const call = group.propose(leader, encodeUtf8('z'))
+    for (const flight of group.matching()) group.deliver(flight)
+    for (const id of [damaged, holder]) group.persist(id)
+    for (const flight of group.matching()) group.deliver(flight)
+    group.damage(damaged, index)
+    group.restart(damaged)
+    // The leader's own copy completes the quorum, and the snapshot replaces the damaged log.
+    liveUntil(group, () => group.replica(damaged).durable.snapshot !== undefined)
+    expect(group.replica(damaged).durable.entries).toEqual([])
+    group.delay(leader, {})
+    expect(group.calls.get(call).state).toBe('done')
+
+    for (const id of [leader, holder, damaged]) group.crash(id)
+    for (const flight of group.matching()) group.drop(flight)
+    group.restart(damaged)
+    group.heal()
+    live(group, 20_000)
+    expect(group.leader(), 'three voters without the entry').toBeUndefined()
+    for (const id of [leader, holder]) group.restart(id)
+    expectService(group)
+  })
+
+  test('keeps what a leader committed between damage that passed and new damage', () => {
+    const group = groupOf(three)
+    live(group, 3_000)
+    const old = group.leader() as NodeId
+    const [twice, behind] = three.filter((id) => id !== old) as [NodeId, NodeId]
+    put(group, 'x')
+    put(group, 'y')
+    // It records the loss with the next epoch that it sees, and can read its log again at the next start.
+    group.crash(old)
+    group.damage(twice, group.history.length - 1)
+    group.restart(twice)
+    const { hardState } = group.replica(twice).durable
+    liveUntil(group, () => group.replica(twice).durable.hardState !== hardState)
+    for (const id of [twice, behind]) group.crash(id)
+    for (const flight of group.matching()) group.drop(flight)
+    group.replica(twice).faulty = []
+    for (const id of [old, twice]) group.restart(id)
+    group.replica(old).running.avoidLeading?.(true)
+    live(group, 10_000)
+    expect(group.leader()).toBe(twice)
+    group.restart(behind)
+    live(group, 2_000)
+    group.crash(behind)
+    put(group, 'z')
+
+    group.crash(old)
+    group.damage(twice, group.history.length)
+    for (const id of [twice, behind]) group.restart(id)
+    group.replica(twice).running.avoidLeading?.(true)
+    live(group, 20_000)
+    expect(group.leader(), 'two voters without the entry').toBeUndefined()
+    group.restart(old)
     expectService(group)
   })
 

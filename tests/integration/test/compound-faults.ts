@@ -1,6 +1,6 @@
 // Groups of cores under faults that overlap: results that arrive late, a log that is damaged again before it is
 // repaired, and a lost disk beside it. The model checks every guarantee after every step.
-import type { ConsensusFactory, LogIndex, NodeId, Random, SnapshotPosition } from '@quorate/core'
+import type { ConsensusFactory, NodeId, Random, SnapshotPosition } from '@quorate/core'
 import { createRandom, encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect } from 'vitest'
@@ -43,8 +43,6 @@ export function expectService(group: Group): void {
 export class CompoundRun {
   readonly #random: Random
   readonly #group: Group
-  /** The entries that a cannot read from its next start on. */
-  #faulty: LogIndex[] = []
   readonly #slowDisks = new Set<NodeId>()
   /** The positions of snapshots that are being written. */
   readonly #snapshots = new Map<NodeId, SnapshotPosition>()
@@ -52,30 +50,7 @@ export class CompoundRun {
 
   constructor(consensus: ConsensusFactory, voters: readonly NodeId[], seed: number) {
     this.#random = createRandom(seed)
-    const create: ConsensusFactory['create'] = (init) => {
-      const faulty = this.#faulty
-        .filter((index) => init.id === 'a' && index >= init.recovered.firstIndex)
-        .map((index) => ({ first: index, last: index }))
-      const tail = init.recovered.tail.filter(({ index }) => index > (faulty.at(-1)?.last ?? 0))
-      const membershipEntries = init.recovered.membershipEntries.filter(
-        ({ index }) => !faulty.some(({ first }) => first === index),
-      )
-      const recovered = { ...init.recovered, faulty, tail, membershipEntries }
-      return consensus.create({ ...init, recovered })
-    }
-    const members = { voters }
-    const group = new CoreCluster({ consensus: { ...consensus, create }, members, seed, limits })
-    // The model does not know of the damage, and would object where unreadable entries are replaced.
-    const checkKept = group.history.checkKept.bind(group.history)
-    group.history.checkKept = (id, ...rest) => {
-      if (id !== 'a' || this.#faulty.length === 0) checkKept(id, ...rest)
-    }
-    group.watch = (event) => {
-      if (event.type !== 'persisted' || event.id !== 'a') return
-      const { truncateFrom = Number.POSITIVE_INFINITY } = event.batch
-      this.#faulty = this.#faulty.filter((index) => index < truncateFrom)
-    }
-    this.#group = group
+    this.#group = new CoreCluster({ consensus, members: { voters }, seed, limits })
   }
 
   /** Faults in random order, and then none: the group has to serve again. */
@@ -121,6 +96,7 @@ export class CompoundRun {
       () => this.#snapshot(id),
       () => this.#snapshot(id),
       () => this.#damage(),
+      () => this.#endDamage(),
       // Three voters do not outlive two faulty disks.
       () => group.ids.length > 3 && this.#loseDisk(),
     ])()
@@ -144,14 +120,22 @@ export class CompoundRun {
     const { entries } = this.#group.replica('a').durable
     if (entries.length === 0) return
     this.#crash('a')
-    this.#faulty = [...new Set([...this.#faulty, this.#pick(entries).index])].sort((x, y) => x - y)
+    this.#group.damage('a', this.#pick(entries).index)
+    this.#group.restart('a')
+  }
+
+  /** What could not be read at one start is read at the next. */
+  #endDamage(): void {
+    const replica = this.#group.replica('a')
+    if (replica.faulty.length === 0) return
+    this.#crash('a')
+    replica.faulty = []
     this.#group.restart('a')
   }
 
   #loseDisk(): void {
     this.#crash('b')
-    const durable = { firstIndex: 1, baseEpoch: 0, entries: [] }
-    Object.assign(this.#group.replica('b'), { durable, bootstrap: undefined, finished: [] })
+    this.#group.loseDisk('b')
     this.#group.restart('b')
   }
 

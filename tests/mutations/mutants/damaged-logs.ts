@@ -1,0 +1,40 @@
+// Voters that cannot read entries which they acknowledged, and the model that judges them.
+import type { Mutant } from '../src/mutant.ts'
+
+const groups = (name: string) => [{ file: 'tests/integration/test/compound-faults.test.ts', name }]
+const model = [{ file: 'packages/sim/test/core-cluster.test.ts', name: 'a fault destroyed' }]
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'damaged-logs-record-outlives-loss',
+    file: 'packages/raft/src/recover.ts',
+    find: 'if (r.lostIndex > 0) clearLost(r)',
+    replace: 'if (r.lostIndex < 0) clearLost(r)',
+    breaks: 'A voter of Raft whose earlier damage has passed records the loss of later entries.',
+    killedBy: groups('damage that passed'),
+  },
+  {
+    id: 'damaged-logs-snapshot-ends-floor',
+    file: 'packages/paxos/src/follower/snapshot.ts',
+    find: '  if (r.relearn !== undefined) relearned(r, before)',
+    replace: '  if (r.relearn !== undefined) relearned(r, before)\n  r.floor = undefined',
+    breaks: 'A voter of Paxos remembers what it accepted when a snapshot replaces its damaged log.',
+    killedBy: groups('dropped after damage'),
+  },
+  {
+    id: 'damaged-logs-snapshot-ends-record',
+    file: 'packages/raft/src/follower/snapshot.ts',
+    find: 'r.log.lastEpoch, r.lostIndex, r.lostTerm)) {',
+    replace: 'r.log.lastEpoch, 0, 0)) {',
+    breaks: 'A voter of Raft remembers what it stored when a snapshot replaces its damaged log.',
+    killedBy: groups('dropped after damage'),
+  },
+  {
+    id: 'damaged-logs-intact-entries-excused',
+    file: 'packages/sim/src/model/replica-model.ts',
+    find: '...this.durable.entries.slice(kept)]',
+    replace: '...this.durable.entries.slice(0 * kept)]',
+    breaks: 'The model excuses no missing copy of an entry before the damage.',
+    killedBy: model,
+  },
+]
