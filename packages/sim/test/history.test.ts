@@ -39,6 +39,18 @@ describe('the past of a group', () => {
     expect(() => history.applied('c', command(1, 2, 'x'), 2)).toThrow('state-machine-safety')
   })
 
+  it('allows a witness no-ops for commands until a snapshot after its last time as one', () => {
+    const voters = ['a', 'b', 'c', 'w']
+    const learning = membershipOf({ voters: ['a', 'b', 'c'], learners: ['w'] }, 2)
+    const payload = encode(membershipCodec, membershipOf({ voters, witnesses: ['w'] }, 3))
+    const history = past({ index: 1, epoch: 1, kind: 'membership', payload }, command(2, 1))
+    const noop: Entry = { index: 2, epoch: 1, kind: 'noop', payload: new Uint8Array(0) }
+    history.restored('w', learning)
+    history.applied('w', noop, 1)
+    history.restored('w', { ...learning, version: 5 })
+    expect(() => history.applied('w', noop, 1)).toThrow('state-machine-safety')
+  })
+
   it('has one leader in each epoch', () => {
     const history = past()
     history.led('a', 1, image())

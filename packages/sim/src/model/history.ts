@@ -189,10 +189,13 @@ export class History {
     this.restored(id, snapshot.membership)
   }
 
-  /** A replica has the state of a snapshot: if it keeps state under its membership, it is no witness any more. */
-  restored(id: NodeId, { voters, learners, witnesses }: Membership): void {
+  /** A replica has the state of a snapshot: if it keeps state under that membership and all later ones, it is no witness any more. */
+  restored(id: NodeId, { version, voters, learners, witnesses }: Membership): void {
     const keepsState = [...voters, ...learners].includes(id) && !witnesses.includes(id)
-    if (keepsState) this.#witnesses.delete(id)
+    const becomesWitness = this.#memberships.some(
+      ({ membership }) => membership.version > version && membership.witnesses.includes(id),
+    )
+    if (keepsState && !becomesWitness) this.#witnesses.delete(id)
   }
 
   /**
