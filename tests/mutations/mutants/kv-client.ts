@@ -204,7 +204,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-expiry-hides-handover',
     file: 'packages/kv/src/machine/shard-machine.ts',
-    find: '        if (changes.length > 0) this.#record(changes.splice(0))\n',
+    find: '        if (changes.length > 0 && revision > before) this.#record(changes.splice(0))\n',
     replace: '',
     breaks: 'A watch that goes on after an expiry is told of the keys that came with it.',
     killedBy: ['packages/kv/test/machine/range-transfer.test.ts'],

@@ -92,6 +92,8 @@ export class Rebalancer {
   readonly #stop = new AbortController()
   /** Current range transfers, by the source shard; they take longer than a check. */
   readonly #rangeTransfers = new Map<ShardId, Promise<void>>()
+  /** The shard at which the search for the next range transfer begins. */
+  #nextTransfer = 0
 
   constructor(context: RebalancerContext) {
     this.#context = context
@@ -246,7 +248,11 @@ export class Rebalancer {
       change: (command: ShardMapChange) => this.#change(command),
       isStopped: () => this.#closed,
     }
-    for (const [shard, held] of shards.entries()) {
+    // In turn: transfers that wait for a quorum must not take all room from one whose keys no shard serves meanwhile.
+    const first = this.#nextTransfer
+    for (const at of shards.keys()) {
+      const shard = (first + at) % shards.length
+      const held = shards[shard] as ShardPlacement
       const { handover, forgetting } = held
       if (this.#rangeTransfers.has(shard) || this.#rangeTransfers.size >= RANGE_TRANSFERS_MAX)
         continue
@@ -262,6 +268,7 @@ export class Rebalancer {
         })
         .finally(() => this.#rangeTransfers.delete(shard))
       this.#rangeTransfers.set(shard, ended)
+      this.#nextTransfer = shard + 1
     }
   }
 

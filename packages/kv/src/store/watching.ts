@@ -97,7 +97,9 @@ export class Watching {
     { to, last }: { readonly to: ShardId; readonly last: boolean },
     revision: number,
   ): boolean {
-    if (!this.#positions.has(to)) {
+    // Only a split begins a shard. The target of a merge may have been split off from a shard in which this watch is
+    // behind: it is read from that split on, as this revision says nothing about it.
+    if (!last && !this.#positions.has(to)) {
       this.#positions.set(to, revision)
       this.#start(to)
     }

@@ -8,6 +8,7 @@ import { decodeCommand, encodeCommand, stampCommand } from '../../src/machine/co
 import type { Op } from '../../src/machine/command.ts'
 import type { RangeTransferCommand } from '../../src/machine/range-transfer-command.ts'
 import type { Change } from '../../src/machine/change.ts'
+import type { History } from '../../src/machine/history.ts'
 import { hexOf } from '../../src/machine/key-range.ts'
 import type { KeyRange } from '../../src/machine/key-range.ts'
 import { decodeAnswer, encodeQuery } from '../../src/machine/query.ts'
@@ -388,7 +389,8 @@ describe('keys on their way from one shard to another', () => {
     expect(told).toMatchObject([{ key: 'z', value: undefined }])
   })
 
-  test('are told to a watch that goes on after an expiry by the same command', () => {
+  /** The history of a shard whose key expires by the command with which it gets keys that were given at a revision. */
+  function ownedWithExpiry(revision: number): History {
     const log = new Log(shardMachine({ shard: 0, range: { start: '', end: 'm' } }))
     log.run(log.open(), 1, [put('a', '1', 10)])
     // A host of the first release stamps the time on these commands, too.
@@ -400,10 +402,21 @@ describe('keys on their way from one shard to another', () => {
     if (!received.ok) throw new Error(received.message)
     log.timeMs += 1_000
     const own = { type: 'own', handover: 7, token: received.revision, next: 2, from: 1 } as const
-    expect(step({ ...own, revision: 500 }).ok).toBe(true)
+    expect(step({ ...own, revision }).ok).toBe(true)
+    return log.machine.history
+  }
+
+  test('are in one page of a watch with an expiry that has the same revision', () => {
+    const groups: (readonly Change[])[] = []
+    ownedWithExpiry(1).read(0, (group) => groups.push(group) > 0)
+    expect(groups.at(-1)).toMatchObject([{ key: 'a' }, { handover: { from: 1 } }])
+  })
+
+  test('are told to a watch that goes on after an expiry by the same command', () => {
+    const history = ownedWithExpiry(500)
     const after = (revision: number): Change[] => {
       const told: Change[] = []
-      log.machine.history.read(revision, (group) => told.push(...group) > 0)
+      history.read(revision, (group) => told.push(...group) > 0)
       return told
     }
     const [, expiry, handover] = after(0)

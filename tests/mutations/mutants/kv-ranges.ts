@@ -1,0 +1,29 @@
+// Several splits and merges at once: in which order a watch comes to them, and which of them is worked on.
+import type { Mutant } from '../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'kv-ranges-watch-begins-at-merge',
+    file: 'packages/kv/src/store/watching.ts',
+    find: '!last && !this.#positions.has(to)',
+    replace: '!this.#positions.has(to)',
+    breaks: 'A watch shows every change of a range that was split off, in order.',
+    killedBy: ['packages/kv/test/watch-ranges.test.ts'],
+  },
+  {
+    id: 'kv-ranges-revision-in-two-pages',
+    file: 'packages/kv/src/machine/shard-machine.ts',
+    find: 'revision > before',
+    replace: 'revision >= before',
+    breaks: 'A page of a watch does not end between an expiry and a merge of the same revision.',
+    killedBy: [{ file: 'packages/kv/test/machine/range-transfer.test.ts', name: 'same revision' }],
+  },
+  {
+    id: 'kv-ranges-stuck-transfers-first',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: 'this.#nextTransfer = shard + 1',
+    replace: 'this.#nextTransfer = 0',
+    breaks: 'Ranges without a quorum do not keep the transfer of another one from its end.',
+    killedBy: ['packages/kv/test/placement/stuck-transfers.test.ts'],
+  },
+]
