@@ -17,6 +17,7 @@ import {
   loggerTo,
   ManualClock,
 } from './rig.ts'
+import type { TestHost } from './rig.ts'
 
 afterEach(closeHosts)
 
@@ -154,6 +155,32 @@ test('a shared secret lets hosts in that hold it, and no others', async () => {
   await naive.log.until((lines) => lines.some((line) => line.includes('asks for one')))
   const logs = [a!, b!, stranger, naive].flatMap(({ log }) => log.lines).join('\n')
   expect(logs).not.toContain(secret.slice(0, 12))
+})
+
+test('secrets are replaced at runtime, and only the new one lets a host in', async () => {
+  const [old, next] = ['the secret of the first year', 'the secret of the second year']
+  const [a, b] = (await cluster(['a', 'b'], { secret: old })) as [TestHost, TestHost]
+  const connections = (): number => b.inbox.lines.filter((line) => line === 'a reachable').length
+  await b.inbox.until('a reachable')
+  for (const [step, secret] of [[old, next], [next, old], [next]].entries()) {
+    for (const each of [a, b]) {
+      // With one host a step ahead, the open connection stays and a new one is made.
+      each.transport.reload({ secret })
+      const before = connections()
+      await a.inbox.until(
+        (lines) => lines.filter((line) => line === 'b reachable').length === before,
+      )
+      a.transport.send('b', bytes(`${step} ${each.id}`))
+      await b.inbox.until(`a:${step} ${each.id}`)
+      expect(connections()).toBe(before)
+      a.transport.setPeer('b', undefined)
+      a.transport.setPeer('b', b.url)
+      await b.inbox.until(() => connections() > before)
+    }
+  }
+  const late = await host('o', { secret: old, peers: { a: a.url } })
+  a.transport.setPeer('o', '')
+  await late.log.until((lines) => lines.some((line) => line.includes('no secret in common')))
 })
 
 test('close while the port is being bound gives the port back', async () => {

@@ -195,6 +195,37 @@ describe('a backup', () => {
     await Promise.all([full.close(), empty.close()])
   })
 
+  it('is restored into a store whose ranges are split and merged meanwhile', async () => {
+    await using full = await testCluster({ hosts: ['a'], shards: 5, replicas: 1 })
+    const keys = Array.from({ length: 4_000 }, (_, n) => `${n % 10}/${n}`)
+    await full.kv('a').batch(keys.map((key) => ({ type: 'put', key, value: key })))
+    const chunks = await taken(full.kv('a'))
+    const partitioner = rangeTable({ members: ['x'], splits: [], replicas: 1 })
+    const managed = { intervalMs: 5, ranges: false } as const
+    await using empty = await testCluster({ hosts: ['x'], kv: { partitioner, managed } })
+    const kv = empty.kv('x')
+    const changes = [
+      [() => kv.admin.split('5'), 2],
+      [() => kv.admin.split('2'), 3],
+      [() => kv.admin.merge('3'), 2],
+    ] as const
+    let reads = 0
+    // The first read only checks. In the second, each change runs beside the writes of the next state of a shard.
+    const changing = async function* (): AsyncGenerator<Uint8Array> {
+      let states = reads++ === 0 ? Number.POSITIVE_INFINITY : 0
+      for (const chunk of chunks) {
+        yield chunk
+        if (chunk[0] !== END) continue
+        const [before, next] = [changes[states - 1], changes[states++]]
+        if (before !== undefined) await changed(kv, before[1])
+        await next?.[0]()
+      }
+    }
+    expect(await kv.restore(changing)).toMatchObject({ entries: keys.length })
+    expect((await kv.admin.placement()).shards).toHaveLength(3)
+    expect(await content(kv)).toEqual(await content(full.kv('a')))
+  })
+
   it('goes on where the host that it reads from is gone', () =>
     withClusters(
       async (full, empty) => {
