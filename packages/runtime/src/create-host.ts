@@ -202,6 +202,10 @@ class RunningHost implements Host {
     return this.#status
   }
 
+  get mayLackGroups(): boolean | undefined {
+    return this.#options.storage.mayLackGroups
+  }
+
   on<Name extends keyof HostEvents>(
     name: Name,
     listener: (event: HostEvents[Name]) => void,
@@ -269,8 +273,7 @@ class RunningHost implements Host {
 
   /** Whether other members may rely on votes that a repair of the storage has dropped with their group. */
   #mayHaveLost({ group, members, isNew }: ReplicaOptions): boolean {
-    if (!this.#options.storage.mayLackGroups || !members || isNew || this.stores(group))
-      return false
+    if (!this.mayLackGroups || !members || isNew || this.stores(group)) return false
     return membersOf(membershipOf(members)).some((id) => id !== this.id)
   }
 

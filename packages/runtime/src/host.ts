@@ -193,6 +193,8 @@ export interface Host extends Closeable, EventSource<HostEvents> {
    * lack it: it is younger than the others.
    */
   stored?(): readonly GroupId[]
+  /** Whether a repair of its storage may have dropped groups: one that it does not store may then have been here. */
+  readonly mayLackGroups?: boolean | undefined
   /** Its health, for a readiness probe; checks every replica. */
   health(): HostHealth
   /**

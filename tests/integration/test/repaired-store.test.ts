@@ -112,7 +112,9 @@ describe('a host on a repaired store', () => {
     await before.close()
     await cluster.stop('b')
     salvage(cluster.disk('b'))
-    await using _b = await start('b')
+    await using b = await start('b')
+    // It starts its replica once it has read the map: ranges that are not in that one are new.
+    await vi.waitUntil(() => b.replica(0), { timeout: patient.timeoutMs })
     await a.admin.split('m', patient)
     await vi.waitFor(
       async () => {

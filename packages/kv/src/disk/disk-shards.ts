@@ -15,14 +15,17 @@ const REJOIN = "or delete this host's log and database and start it with rejoin"
 
 /** What the shards in a database need of their store. */
 export interface DiskShardsContext {
-  readonly host: Pick<Host, 'id' | 'cluster' | 'stores' | 'clock' | 'random'>
+  readonly host: Pick<Host, 'id' | 'cluster' | 'stores' | 'mayLackGroups' | 'clock' | 'random'>
   readonly name: string
   /** The name of a shard's group. */
   group(shard: ShardId): string
   /** The record in the log that the store has a database, and of its token: hosts of two stores can have one name. */
   readonly mark: {
     readonly isThere: boolean
+    /** Whether it names any token. */
+    readonly hasToken: boolean
     names(token: string): boolean
+    /** Makes what is missing of it. */
     make(token: string): Promise<void>
   }
 }
@@ -78,6 +81,10 @@ export class DiskShards {
     if (owner !== undefined && owner !== own) {
       throw refused(this.#context, `was given the database of ${owner}: give each host its own`)
     }
+    // A repair may have dropped the record, and the database may be the only copy of the keys: unless what is left
+    // names another one, it is this log's.
+    const isRepaired = host.mayLackGroups === true && owner !== undefined
+    if (isRepaired && (mark.names(token) || !mark.hasToken)) await mark.make(token)
     if (owner === undefined && mark.isThere) {
       const what = 'has its keys in another database than this empty one: check its directory'
       throw refused(this.#context, `${what}, ${REJOIN}`)

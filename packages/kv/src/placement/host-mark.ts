@@ -1,12 +1,13 @@
 // A durable record of what a host must not forget about itself: that it has left the map's group, or
 // has lost its data, as it would found groups again otherwise; or that it has to check its clients. It is
 // stored as a group with one member, since only groups are durable.
-import { crc32c, decodeUtf8, encodeUtf8, isId } from '@quorate/core'
+import { crc32c, decodeUtf8, encodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
 import type { Store } from '../store/store.ts'
 import type { ShardMap } from './shard-map.ts'
 
 const TIMEOUT_MS = 10_000
+const READ_TIMEOUT_MS = 3_000
 
 type MarkKind = 'left' | 'lost' | 'bare' | 'users' | 'disk' | 'whole' | `w${number}`
 
@@ -59,6 +60,13 @@ export class HostMark {
     return this.#store.host.stores(this.#group)
   }
 
+  /** Whether there is a record of its kind with another token. */
+  get hasOther(): boolean {
+    const { name, host } = this.#store
+    const ofKind = new RegExp(`^${name}-${this.#kind}-[0-9a-f]{8}$`)
+    return (host.stored?.() ?? []).some((group) => group !== this.#group && ofKind.test(group))
+  }
+
   /** Makes the record, with the known hosts. */
   async make({ map, hosts }: ShardMap): Promise<void> {
     const known: Known = { map: map?.hosts ?? [], hosts: Object.keys(hosts) }
@@ -73,11 +81,19 @@ export class HostMark {
     await this.#store.host.dropReplica(this.#group)
   }
 
-  /** The hosts that were known when it was made. */
-  async known(): Promise<Known> {
+  /**
+   * The hosts that were known when it was made; `undefined` where they cannot be read. A group of one member has no
+   * other from which to fetch a damaged entry, and so never has a leader again.
+   */
+  async known(): Promise<Known | undefined> {
     return this.#with(async (replica, machine) => {
-      await replica.readBarrier('quorum', { timeoutMs: TIMEOUT_MS })
-      return machine.known
+      try {
+        await replica.readBarrier('quorum', { timeoutMs: READ_TIMEOUT_MS })
+        return machine.known
+      } catch (error) {
+        if (isQuorateError(error, 'TIMEOUT')) return undefined
+        throw error
+      }
     })
   }
 

@@ -20,6 +20,8 @@ export class Loss {
   readonly #context: LossContext
   /** The host may have had each shard below this number. */
   #before: number
+  /** A repair may have dropped each shard below this number, together with the records that this host has had it. */
+  #beforeRepair: number
   /** How many shards the store had when this host last had all of its own after a split. */
   #begun: number
   /** Whether there is the record `whole`; the disk is not asked, as its storage may be closed by now. */
@@ -29,18 +31,21 @@ export class Loss {
     this.#context = context
     const { store, lost, whole } = context
     this.#before = lost.isThere ? Number.POSITIVE_INFINITY : 0
+    this.#beforeRepair = store.host.mayLackGroups === true ? Number.POSITIVE_INFINITY : 0
     this.#isWhole = whole.isThere
     this.#begun = Math.max(0, ...HostMark.wholeCounts(store))
   }
 
   /** Whether this host, a founder of a shard, may have had a replica of it that it has no more. */
   mayHaveHeld(shard: ShardId, map: ShardMap): boolean {
+    if (this.#mayBeDropped(shard, map)) return true
     return shard < this.#before || (shard < this.#heldBelow(map) && !this.#stores(shard))
   }
 
   /** A quorum has confirmed a map: shards that are not in it yet are new. */
   confirmed({ shards }: ShardMap): void {
     this.#before = Math.min(this.#before, shards.length)
+    this.#beforeRepair = Math.min(this.#beforeRepair, shards.length)
   }
 
   /**
@@ -82,6 +87,13 @@ export class Loss {
     if (!this.#isWhole) return 0
     const firstSplit = shards.findIndex(({ founders }) => founders !== undefined)
     return Math.max(this.#begun, firstSplit < 0 ? shards.length : firstSplit)
+  }
+
+  /** Whether a repair may have dropped this host's votes in a shard that other hosts have too. */
+  #mayBeDropped(shard: ShardId, { shards }: ShardMap): boolean {
+    if (shard >= this.#beforeRepair || this.#stores(shard)) return false
+    const { voters = [], move } = shards[shard] ?? {}
+    return [...voters, ...(move?.to ?? [])].some((id) => id !== this.#context.store.host.id)
   }
 
   #stores(shard: ShardId): boolean {

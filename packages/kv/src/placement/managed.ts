@@ -100,14 +100,18 @@ export async function managedPlacement(
   // A host that has lost its votes in the map's group does not vote there until it is readmitted,
   // nor does one that has left it.
   const founds = isFounder && !hasLeft && !hasLost && !hasLostMap
+  // A repair may have dropped the records too. The host then founds no group that has other first members.
+  const isRepaired = host.mayLackGroups === true
+  if (isRepaired && founds && mapHosts.length === 1 && !host.stores(group)) throw mapDropped(store)
   if (host.stores(group) || (isFounder && !hasLeft)) {
     held = await startMap(founds ? mapHosts : undefined)
   }
-  const known = hasLeft ? await left.known() : { map: mapHosts, hosts: [] }
+  // Without that record it asks its peers for the hosts of the map.
+  const known = (hasLeft ? await left.known() : undefined) ?? { map: mapHosts, hosts: [] }
   // A log without entries is not enough: this host may have learned the map from others, and have dropped
   // replicas since.
   const state = held?.replica.consensus()
-  const isNew = isFounder && !hasLeft && !hasLostMap
+  const isNew = isFounder && !hasLeft && !hasLostMap && !isRepaired
   // After a loss only a quorum knows the map, and whether clients have to sign in.
   const isFresh = isNew && !hasLost && state?.lastIndex === 0 && state.epoch === 0
   const intervalMs = options.intervalMs ?? 1_000
@@ -201,6 +205,14 @@ interface HeldMap {
   readonly replica: Replica
   readonly machine: ShardMapMachine
   rebalancer?: Rebalancer
+}
+
+/** Nothing on the disk says whether a store that began on one host has got others, which would have the map. */
+function mapDropped({ name, host }: Store): QuorateError {
+  const message =
+    `a repair may have dropped the shard map of store "${name}" on host ${host.id}: if the store has other hosts, start ` +
+    'this one with rejoin; if not, delete the file "repaired" in its data directory, and the map is made from the options'
+  return new QuorateError('STORAGE_CORRUPT', message)
 }
 
 function hostsOfMap(

@@ -39,13 +39,15 @@ export class ShardReplicas {
     const record = (token?: string): HostMark =>
       new HostMark(store, this.#options.consensus, 'disk', token)
     const mark = {
-      isThere: record().isThere,
+      get isThere() {
+        return record().isThere
+      },
+      hasToken: record().hasOther,
       names: (token: string) => record(token).isThere,
       async make(token: string) {
         const map = initialShardMap(partitioner, [])
         // A crash between the two must not leave a log that has a database and knows no token.
-        await record(token).make(map)
-        await record().make(map)
+        for (const one of [record(token), record()]) if (!one.isThere) await one.make(map)
       },
     }
     const group = (shard: ShardId): string => store.group(shard)

@@ -79,6 +79,10 @@ export interface TestCluster extends AsyncDisposable {
   replaceDisk(id: string): void
   /** Takes a group from the disk of a host that does not run, as a repair does with what it cannot read. */
   loseGroup(id: string, group: string): Promise<void>
+  /** Repairs the disk of a host that does not run: these groups are dropped, and the storage says that some may be. */
+  repair(id: string, dropped: RegExp): Promise<void>
+  /** Makes all entries of a group unreadable on the disk of a host that does not run. */
+  damage(id: string, group: string): void
   client(addresses?: readonly string[], name?: string): Promise<KvClient>
   /** The host that leads a shard, once there is one that all running hosts agree on. */
   leader(shard: number): Promise<string>
@@ -98,6 +102,7 @@ class Cluster implements TestCluster {
   readonly ids: readonly string[]
   readonly #options: ClusterOptions
   readonly #disks = new Map<string, MemoryDisk>()
+  readonly #repaired = new Set<MemoryDisk | undefined>()
   readonly #clients: KvClient[] = []
   #starts = 0
 
@@ -116,11 +121,24 @@ class Cluster implements TestCluster {
     this.#disks.delete(id)
   }
 
-  async loseGroup(id: string, group: string): Promise<void> {
+  loseGroup(id: string, group: string): Promise<void> {
+    return this.#drop(id, new RegExp(`^${group}$`))
+  }
+
+  repair(id: string, dropped: RegExp): Promise<void> {
+    this.#repaired.add(this.#disks.get(id))
+    return this.#drop(id, dropped)
+  }
+
+  damage(id: string, group: string): void {
+    this.#disks.get(id)?.damage(group, { first: 1, last: Number.MAX_SAFE_INTEGER })
+  }
+
+  async #drop(id: string, dropped: RegExp): Promise<void> {
     const storage = memoryStorage({ disk: this.#disks.get(id) })
     const [clock, logger, metrics] = [systemClock(), silentLogger, noMetrics]
     await storage.open({ cluster: 'quorate', host: id, clock, logger, metrics })
-    await storage.drop(group)
+    for (const group of storage.groups()) if (dropped.test(group.id)) await storage.drop(group.id)
     await storage.close()
   }
 
@@ -138,10 +156,12 @@ class Cluster implements TestCluster {
         wallNow: () => clock.wallNow() + wallOffsetMs(id),
       },
       transport: this.network.transport() as Transport,
-      storage: Object.defineProperty(
+      storage: Object.defineProperties(
         memoryStorage({ disk, fault: () => this.#options.fault?.(id) }),
-        'spaceLow',
-        { get: () => this.#options.spaceLow?.(id) === true },
+        {
+          spaceLow: { get: () => this.#options.spaceLow?.(id) === true },
+          mayLackGroups: { value: this.#repaired.has(disk) },
+        },
       ),
       random: createRandom(seed).fork(`${id}/${this.#starts++}`),
       rejoin: own.rejoin,
