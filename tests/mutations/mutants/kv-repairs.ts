@@ -26,6 +26,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: records('has moved away'),
   },
   {
+    id: 'kv-repairs-served-without-users',
+    file: `${placement}/managed.ts`,
+    find: 'isMapDropped: isRepaired && state?.lastIndex === 0',
+    replace: 'isMapDropped: false',
+    breaks: 'A host whose repair has dropped the users shows no key to an anonymous client.',
+    killedBy: [{ file: 'packages/kv/test/access/empty-host.test.ts', name: 'dropped the users' }],
+  },
+  {
     id: 'kv-repairs-map-founded-alone',
     file: `${placement}/managed.ts`,
     find: 'mapHosts.length === 1',

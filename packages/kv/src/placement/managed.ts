@@ -122,6 +122,7 @@ export async function managedPlacement(
     initial,
     usersMark,
     isFresh,
+    isMapDropped: isRepaired && state?.lastIndex === 0,
     loss: new Loss({ store, consensus, lost, whole }),
     intervalMs,
     startReplica,

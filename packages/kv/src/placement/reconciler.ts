@@ -41,6 +41,8 @@ export interface ReconcilerContext {
    * and a shard that seems to be new may have been here, moved away and been removed.
    */
   readonly isFresh: boolean
+  /** Whether a repair has dropped the map: only a quorum knows then whether clients have to sign in. */
+  readonly isMapDropped: boolean
   /** What this host may have had before it lost its data. */
   readonly loss: Loss
   /** The placement of a new store. */
@@ -394,8 +396,9 @@ export class Reconciler implements Administration {
     const founders = this.#founders(shard)
     const { store } = this.#context
     const isStored = store.host.stores(store.group(shard))
-    if (founders !== undefined && !this.#isConfirmed && !isStored) {
-      // It may have been here, moved away and been dropped: with nothing of it, this host waits.
+    // It may have been here, moved away and been dropped: with nothing of it, this host waits.
+    const isUnknown = founders !== undefined && !this.#isConfirmed && !isStored
+    if (isUnknown || (this.#context.isMapDropped && !this.#isConfirmed)) {
       this.#unconfirmed.add(shard)
       return
     }
