@@ -59,6 +59,17 @@ describe("a host's clock", () => {
     expect(oscillator.suspend(1)).toBe(false)
   })
 
+  it('runs again, with the right date, when a suspended machine is restarted', async () => {
+    const timeline = new Timeline(await createTurn())
+    const oscillator = new HostOscillator(timeline, 0, 0)
+    const date = oscillator.wallNow()
+    oscillator.suspend(4_000)
+    await timeline.run(1_000)
+    oscillator.resume()
+    await timeline.run(1_500)
+    expect([oscillator.now(), oscillator.wallNow() - date]).toEqual([500, 1_500])
+  })
+
   it('runs what was deferred at the end of the turn, and nothing of a process that is over', async () => {
     const timeline = new Timeline(await createTurn())
     const scope = { over: false, enter: (run: () => void) => void (scope.over || run()) }

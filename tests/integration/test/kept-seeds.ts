@@ -261,6 +261,12 @@ export const keptSeeds: readonly KeptSeed[] = [
     seed: 61_000_228,
     found: 'a member that was told of entries, but not of the members, and could not tell the next',
   },
+  {
+    algorithm: 'raft',
+    seed: 81_001_504,
+    found:
+      'a simulated machine that was restarted while suspended, and ran with both clocks stopped',
+  },
 ]
 
 /** Seeds that found something in the log on disk, or in what a cluster does with it. */

@@ -66,6 +66,14 @@ export class HostOscillator {
     return true
   }
 
+  /** Ends a suspension early, as a restart of the machine does. */
+  resume(): void {
+    const { standsForMs } = this
+    if (standsForMs === 0) return
+    this.#anchorMs = this.#resumesAtMs = this.#timeline.nowMs
+    this.#wallOffsetMs -= standsForMs
+  }
+
   /** Changes how fast it runs. */
   setRate(rate: number): void {
     this.#localMs = this.now()

@@ -154,6 +154,7 @@ export class SimHost {
   /** Starts a process. */
   start(): void {
     if (this.#process !== undefined || this.destroyed) return
+    this.oscillator.resume()
     const { timeline, network } = this.#context
     const process = new Process(timeline)
     this.#process = process
