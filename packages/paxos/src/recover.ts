@@ -39,6 +39,8 @@ export function recover(init: ConsensusInit, options: ResolvedOptions): PaxosSta
   if (configs.at(hard.decided).membership.version !== r.config) {
     r.accepted = 0
     r.floor = lostOfApplied(r)
+    // Stored with the first batch: after a snapshot, no later start would see that the ballot was of other members.
+    r.out.hardStateChanged = true
   }
   r.snapshot = recovered.snapshot
   r.stamp = init.random.fork('stamp').uint32()
@@ -57,7 +59,9 @@ export function recover(init: ConsensusInit, options: ResolvedOptions): PaxosSta
 
 /** It has lost accepted entries, and for decided ones it does not know the configuration. */
 function lose(r: PaxosState, init: ConsensusInit, hard: HardState, faultyFrom: LogIndex): void {
-  const lost = { accepted: r.accepted, length: init.recovered.lastIndex }
+  // The state machine may be ahead of the whole log, where earlier damage is repaired only in part.
+  const length = Math.max(init.recovered.lastIndex, init.appliedIndex)
+  const lost = { accepted: r.accepted, length }
   if (r.floor === undefined || reaches(lost, r.floor)) r.floor = lost
   const { decided } = hard
   if (faultyFrom > decided) return

@@ -7,7 +7,7 @@ import { raft } from '@quorate/raft'
 import { CoreCluster } from '@quorate/sim'
 import { describe, expect, test } from 'vitest'
 import type { Group } from './compound-faults.ts'
-import { CompoundRun, expectService, live } from './compound-faults.ts'
+import { CompoundRun, expectService, live, liveUntil, put } from './compound-faults.ts'
 
 const three = ['a', 'b', 'c']
 const five = [...three, 'd', 'e']
@@ -35,27 +35,6 @@ function writesWith(group: Group, syncMs: number): boolean {
     }
   }
   return false
-}
-
-/** Lets time pass in small steps until a condition holds, and stops right at the event that makes it hold. */
-function liveUntil(group: Group, isDone: () => boolean): void {
-  for (let steps = 0; steps < 10_000 && !isDone(); steps++) {
-    const up = group.ids.filter((id) => group.replica(id).up)
-    const writer = up.find((id) => group.replica(id).pending.length > 0)
-    const wishing = up.find((id) => group.replica(id).wish !== undefined)
-    const [flight] = group.messages
-    if (writer !== undefined) group.persist(writer, 1)
-    else if (wishing !== undefined) group.fetchSnapshot(wishing)
-    else if (flight === undefined) group.advance(50)
-    else group.deliver(flight)
-  }
-  expect(isDone()).toBe(true)
-}
-
-function put(group: Group, text: string): void {
-  const call = group.propose(group.leader() as NodeId, encodeUtf8(text))
-  live(group, 200)
-  expect(group.calls.get(call).state).toBe('done')
 }
 
 describe.each<[string, ConsensusFactory]>([

@@ -23,6 +23,28 @@ export function live(group: Group, ms: number): void {
   }
 }
 
+/** Lets time pass in small steps until a condition holds, and stops right at the event that makes it hold. */
+export function liveUntil(group: Group, isDone: () => boolean): void {
+  for (let steps = 0; steps < 10_000 && !isDone(); steps++) {
+    const up = group.ids.filter((id) => group.replica(id).up)
+    const writer = up.find((id) => group.replica(id).pending.length > 0)
+    const wishing = up.find((id) => group.replica(id).wish !== undefined)
+    const [flight] = group.messages
+    if (writer !== undefined) group.persist(writer, 1)
+    else if (wishing !== undefined) group.fetchSnapshot(wishing)
+    else if (flight === undefined) group.advance(50)
+    else group.deliver(flight)
+  }
+  expect(isDone()).toBe(true)
+}
+
+/** Commits a command. */
+export function put(group: Group, text: string): void {
+  const call = group.propose(group.leader() as NodeId, encodeUtf8(text))
+  live(group, 200)
+  expect(group.calls.get(call).state).toBe('done')
+}
+
 /** Waits until a write succeeds and every replica has applied it. */
 export function expectService(group: Group): void {
   for (let tries = 0; tries < 60; tries++) {

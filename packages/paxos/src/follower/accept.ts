@@ -3,7 +3,7 @@
 // one are refused.
 import type { Entry, LogIndex, NodeId } from '@quorate/core'
 import { defined } from '@quorate/core'
-import { missing } from '../state/capability.ts'
+import { lostOfApplied, missing } from '../state/capability.ts'
 import { append, follows, replaceSuffix, wellFormed } from '../state/log.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Accept, Decide } from '../wire/messages.ts'
@@ -123,7 +123,7 @@ function takeDecided(r: PaxosState, decided: LogIndex): void {
 function comeIntoStep(r: PaxosState, entries: readonly Entry[], reached: LogIndex): void {
   replaceSuffix(r, entries, reached)
   r.accepted = r.promised
-  r.floor = undefined
+  r.floor = lostOfApplied(r)
   r.acceptedSeq = r.seq + 1
   r.out.hardStateChanged = true
   r.event('in-step', { index: r.log.lastIndex })

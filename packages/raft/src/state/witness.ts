@@ -21,6 +21,15 @@ export function lacksCommands(r: RaftState): boolean {
 }
 
 /**
+ * Whether the log names this replica as a witness, and its last membership does not. The hard state then says that it
+ * lacks commands: a state machine that keeps its own state outlives the log's proof where that becomes unreadable, and
+ * neither the members of a later snapshot nor later entries tell.
+ */
+export function isFormerWitness(r: RaftState): boolean {
+  return r.configs.hasWitness(r.id) && !r.membership.witnesses.includes(r.id)
+}
+
+/**
  * Whether {@link lacksCommands} is conclusive. The founding members are in no entry, so a founding witness that lost its
  * disk learns its role only from the first membership in the log.
  */

@@ -1,0 +1,153 @@
+// Replicas whose state machine keeps its state on disk, and so starts ahead of the hard state or of a damaged log.
+import type { ConsensusFactory, LogIndex, MembershipTarget, NodeId } from '@quorate/core'
+import { encodeUtf8 } from '@quorate/core'
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { CoreCluster } from '@quorate/sim'
+import { expect, test } from 'vitest'
+import type { Group } from './compound-faults.ts'
+import { expectService, live, liveUntil, put } from './compound-faults.ts'
+
+const awake = { hibernateAfterMs: 0 }
+
+interface KeptGroup {
+  readonly group: Group
+  /** Restarts a replica with all that it has applied; `damaged` is an entry that it cannot read then. */
+  readonly restart: (id: NodeId, damaged?: LogIndex) => void
+}
+
+/** A group that `a` leads, with one command in each message. */
+function keptGroup(factory: ConsensusFactory, members: MembershipTarget): KeptGroup {
+  const kept = new Map<NodeId, LogIndex>()
+  const create: ConsensusFactory['create'] = (init) => {
+    const appliedIndex = kept.get(init.id)
+    if (appliedIndex === undefined) return factory.create(init)
+    kept.delete(init.id)
+    Object.assign(group.replica(init.id), { appliedIndex, handedIndex: appliedIndex })
+    return factory.create({ ...init, appliedIndex })
+  }
+  const limits = { messageBytesMax: 1 }
+  const group: Group = new CoreCluster({ consensus: { ...factory, create }, members, limits })
+  // The model takes a state that is ahead of a damaged log for entries delivered before their commit.
+  const settled = group.settled.bind(group)
+  group.settled = (replica) => {
+    if (replica.handedIndex <= replica.running.status().lastIndex) settled(replica)
+  }
+  live(group, 3_000)
+  group.transfer(group.leader() as NodeId, 'a')
+  live(group, 500)
+  expect(group.leader()).toBe('a')
+  const restart = (id: NodeId, damaged?: LogIndex): void => {
+    kept.set(id, group.replica(id).appliedIndex)
+    if (damaged === undefined) group.crash(id)
+    else group.damage(id, damaged)
+    for (const flight of group.matching({ to: id })) group.drop(flight)
+    group.restart(id)
+  }
+  return { group, restart }
+}
+
+function dropAll(group: Group): void {
+  for (const flight of group.matching()) group.drop(flight)
+}
+
+test('paxos forgets the accepted ballot of a configuration whose end only its state machine has kept', () => {
+  const { group, restart } = keptGroup(paxos(awake), { voters: ['a', 'b', 'c', 'd', 'e'] })
+  const versionAt = (id: NodeId): number => group.replica(id).running.status().membership.version
+  group.changeMembership('a', { voters: ['a', 'b', 'e'] })
+  liveUntil(group, () => versionAt('a') === 2)
+  dropAll(group)
+  // a and b begin the next configuration. The others decide the stop-sign again, in a larger ballot than theirs.
+  group.partition(['a', 'b'], ['c', 'd', 'e'])
+  liveUntil(group, () => versionAt('e') === 2)
+  expect(group.replica('e').pending).toHaveLength(1)
+  restart('e')
+  for (const id of ['c', 'd']) group.crash(id)
+  group.snapshot('e')
+  group.persist('e')
+  restart('e')
+
+  live(group, 3_000)
+  const leader = group.leader() as NodeId
+  const call = group.propose(leader, encodeUtf8('x'))
+  liveUntil(group, () => group.calls.get(call).state === 'done')
+  group.crash(leader)
+  dropAll(group)
+  group.heal()
+  live(group, 5_000)
+  put(group, 'y')
+  const committed = group.replica('e').durable.entries.map(({ payload }) => payload)
+  expect(committed).toEqual([encodeUtf8('x'), encodeUtf8('y')])
+})
+
+test('paxos starts again when it is in step with a leader, and its log is still behind its state', () => {
+  const { group, restart } = keptGroup(paxos(awake), { voters: ['a', 'b', 'c'] })
+  const lengthAtC = (): number => group.replica('c').durable.entries.length
+  // c stays out of step with b, and fetches from a what that one decides.
+  group.partition(['a', 'b'])
+  group.transfer('a', 'b')
+  live(group, 500)
+  for (const text of '123456') put(group, text)
+  group.replica('a').running.avoidLeading?.(true)
+  live(group, 200)
+  group.partition(['a', 'b'], ['a', 'c'])
+  liveUntil(group, () => group.replica('c').appliedIndex === 6)
+  restart('c', 3)
+  group.partition(['a', 'b'], ['b', 'c'])
+  liveUntil(group, () => lengthAtC() === 4)
+  // The second damage must not shorten the record of the first.
+  restart('c', 4)
+  liveUntil(group, () => lengthAtC() === 5)
+  restart('c')
+  expectService(group)
+})
+
+test('raft starts again when its state is ahead of a log that was damaged twice', () => {
+  const { group, restart } = keptGroup(raft(awake), { voters: ['a', 'b', 'c'] })
+  const lengthAtC = (): number => group.replica('c').durable.entries.length
+  const first = lengthAtC()
+  group.partition(['a', 'b'])
+  for (const text of '123456') put(group, text)
+  group.transfer('a', 'b')
+  live(group, 500)
+  // c learns the next term first, so that no entry of the earlier one ends its record of lost entries.
+  group.heal()
+  const { hardState } = group.replica('c').durable
+  liveUntil(group, () => group.replica('c').durable.hardState !== hardState)
+  restart('c', first)
+  liveUntil(group, () => group.replica('c').appliedIndex === first + 5)
+  restart('c', first + 2)
+  liveUntil(group, () => lengthAtC() === first + 2)
+  restart('c')
+  expectService(group)
+})
+
+test('raft restores a former witness whose log has lost the entries that named it as one', () => {
+  const { group, restart } = keptGroup(raft(awake), { voters: ['a', 'b', 'c'] })
+  const voters = ['a', 'b', 'c']
+  const change = (target: MembershipTarget): void => {
+    const call = group.changeMembership('a', target)
+    live(group, 1_000)
+    expect(group.calls.get(call).state).toBe('done')
+  }
+  group.join('w')
+  change({ voters: [...voters, 'w'], witnesses: ['w'] })
+  put(group, 'x')
+  change({ voters })
+  // It returns with its data, and has applied a no-op in the place of x.
+  group.changeMembership('a', { voters, learners: ['w'] })
+  const { lastIndex } = group.replica('a').running.status()
+  group.stabilize()
+  expect(group.replica('w').appliedIndex).toBe(lastIndex)
+  group.snapshot('a')
+  restart('w', 1)
+
+  let isRestored = false
+  group.watch = (event) => {
+    if (event.type === 'installed' && event.id === 'w') isRestored = true
+  }
+  live(group, 3_000)
+  change({ voters: [...voters, 'w'] })
+  expect(isRestored).toBe(true)
+  expectService(group)
+})
