@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return r.lacksCommands || r.configs.hasWitness(r.id)',
     replace: 'return r.membership.witnesses.includes(r.id)',
     breaks: 'A log without commands never becomes the log of the group.',
-    killedBy: witnesses('a witness that was removed and added again never leads'),
+    killedBy: witnesses('a former witness that is made a full voter is restored first'),
   },
   {
     id: 'raft-faults-witness-compacted',
@@ -74,7 +74,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.lacksCommands || r.configs.firstAsWitness(r.id) <= index',
     replace: 'r.lacksCommands',
     breaks: 'A replica remembers that it was a witness when its log forgets it.',
-    killedBy: witnesses('a witness refuses reads, also once its log has forgotten'),
+    killedBy: witnesses('a former witness that falls back to its previous snapshot'),
   },
   {
     id: 'raft-faults-witness-forgotten-at-start',
@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (hidesMissingCommands(r, index))',
     replace: 'if (hidesMissingCommands(r, index) && compactTo > 0)',
     breaks: 'A replica remembers that it was a witness when a snapshot makes a start forget it.',
-    killedBy: witnesses('a former witness remembers what it lacks'),
+    killedBy: witnesses('a former witness that falls back to its previous snapshot'),
   },
   {
     id: 'raft-faults-lease-comes-back',
