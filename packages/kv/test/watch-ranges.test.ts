@@ -1,8 +1,10 @@
 // A watch that resumes after splits and merges reads its shards in any order, and still shows every change of a key in
 // the order of the writes.
+import { createRandom } from '@quorate/core'
+import type { Random } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import type { Kv } from '../src/index.ts'
+import type { Kv, KvEvent } from '../src/index.ts'
 import { testCluster } from './support/cluster.ts'
 import { eventually } from './support/eventually.ts'
 
@@ -13,6 +15,17 @@ async function settled(kv: Kv, ranges: number): Promise<void> {
     const isBusy = shards.some(({ handover, forgetting }) => handover ?? forgetting)
     return !isBusy && shards.filter(({ range }) => range).length === ranges
   })
+}
+
+async function tokenOfNow(kv: Kv): Promise<string> {
+  const stop = new AbortController()
+  let after = ''
+  const onStart = (token: string): void => {
+    after = token
+    stop.abort()
+  }
+  for await (const _event of kv.watch({ signal: stop.signal, onStart }));
+  return after
 }
 
 test.each([
@@ -26,13 +39,7 @@ test.each([
     await using cluster = await testCluster({ hosts: ['a'], kv: { partitioner, managed } })
     const kv = cluster.kv('a')
     for (let n = 0; n < writes; n++) await kv.put('z', 'before the watch')
-    const stop = new AbortController()
-    let after = ''
-    const onStart = (token: string): void => {
-      after = token
-      stop.abort()
-    }
-    for await (const _event of kv.watch({ signal: stop.signal, onStart }));
+    const after = await tokenOfNow(kv)
     // More than one poll returns, so that the watch comes to the merge before it comes to the split.
     for (let n = 0; n < 4; n++) await kv.put('h', `${n}`.padEnd(400_000))
     await kv.admin.split('g')
@@ -47,5 +54,59 @@ test.each([
       if (seen.includes('3') && seen.includes('5')) break
     }
     expect(seen).toEqual(['0', '1', '2', '3', '4', '5'])
+  },
+)
+
+const KEYS = ['b', 'f', 'j', 'n', 'r', 'v']
+
+/** Splits a range at a random key, or merges the two that meet there. */
+async function splitOrMerge(kv: Kv, starts: Set<string>, random: Random): Promise<void> {
+  const [before = '', at = ''] = KEYS.slice(random.below(KEYS.length - 1))
+  if (starts.delete(at)) await kv.admin.merge(before)
+  else {
+    starts.add(at)
+    await kv.admin.split(at)
+  }
+  await settled(kv, starts.size + 1)
+}
+
+test.each([1, 5, 10, 11])(
+  'a watch that lags behind random splits and merges shows each write once and in order, seed %i',
+  async (seed) => {
+    const random = createRandom(seed)
+    const starts = new Set(['j', 'r'])
+    const partitioner = rangeTable({ members: ['a'], splits: [...starts], replicas: 1 })
+    const managed = { intervalMs: 5, ranges: false } as const
+    const history = { bytesMax: 64_000_000 }
+    await using cluster = await testCluster({ hosts: ['a'], kv: { partitioner, managed, history } })
+    const kv = cluster.kv('a')
+    const written = new Map(KEYS.map((key) => [key, [] as number[]]))
+    const seen = new Map(KEYS.map((key) => [key, [] as number[]]))
+    let after = await tokenOfNow(kv)
+    let watch = kv.watch({ after })[Symbol.asyncIterator]()
+    let behind = 0
+    const read = async (count: number): Promise<void> => {
+      for (let left = count; left > 0; left--, behind--) {
+        const event = (await watch.next()).value as KvEvent
+        seen.get(event.keyText())?.push(event.version)
+        after = event.token ?? after
+        if (random.below(4) > 0) continue
+        await watch.return?.()
+        watch = kv.watch({ after })[Symbol.asyncIterator]()
+      }
+    }
+    for (let round = 0; round < 14; round++) {
+      for (let left = random.below(8); left > 0; left--, behind++) {
+        const key = KEYS[random.below(KEYS.length)] as string
+        // Two large values fill a page, so that the watch is further in some shards than in others.
+        const { version } = await kv.put(key, new Uint8Array(random.below(2) * 270_000))
+        written.get(key)?.push(version)
+      }
+      await splitOrMerge(kv, starts, random)
+      if (random.below(4) === 0) await read(random.below(behind + 1))
+    }
+    await read(behind)
+    await watch.return?.()
+    expect(seen).toEqual(written)
   },
 )
