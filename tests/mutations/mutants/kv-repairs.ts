@@ -42,6 +42,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: records('until it rejoins'),
   },
   {
+    id: 'kv-repairs-only-host-waits-for-map',
+    file: `${placement}/managed.ts`,
+    find: 'hasLost || rejoin === true',
+    replace: 'hasLost || hasLostMap || rejoin === true',
+    breaks: 'The only host of a store does not wait without an error for a map that it has lost.',
+    killedBy: records('names the remedy'),
+  },
+  {
     id: 'kv-repairs-damaged-record-stops-start',
     file: `${placement}/host-mark.ts`,
     find: "isQuorateError(error, 'TIMEOUT')",

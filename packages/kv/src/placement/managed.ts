@@ -102,7 +102,9 @@ export async function managedPlacement(
   const founds = isFounder && !hasLeft && !hasLost && !hasLostMap
   // A repair may have dropped the records too. The host then founds no group that has other first members.
   const isRepaired = host.mayLackGroups === true
-  if (isRepaired && founds && mapHosts.length === 1 && !host.stores(group)) throw mapDropped(store)
+  const beganAlone = isFounder && mapHosts.length === 1 && !hasLeft
+  const rejoins = hasLost || rejoin === true
+  if (isRepaired && beganAlone && !rejoins && !host.stores(group)) throw mapDropped(store)
   if (host.stores(group) || (isFounder && !hasLeft)) {
     held = await startMap(founds ? mapHosts : undefined)
   }
@@ -212,7 +214,7 @@ interface HeldMap {
 function mapDropped({ name, host }: Store): QuorateError {
   const message =
     `a repair may have dropped the shard map of store "${name}" on host ${host.id}: if the store has other hosts, start ` +
-    'this one with rejoin; if not, delete the file "repaired" in its data directory, and the map is made from the options'
+    'this one with rejoin; if not, delete the file "repaired" in its data directory, and it serves the shards that its options name'
   return new QuorateError('STORAGE_CORRUPT', message)
 }
 

@@ -74,6 +74,7 @@ async function grown(): Promise<TestCluster> {
   const kv = { consensus, partitioner, managed }
   const cluster = await testCluster({ hosts: ['a'], spare: ['b', 'c'], kv })
   await cluster.kv('a').put('k', 'v', patient)
+  await recorded(cluster, 'a', 'whole')
   for (const id of ['b', 'c']) await (await cluster.start(id)).kv.admin.join(id, patient)
   await eventually(async () => {
     const { shards, map } = await cluster.kv('a').admin.placement()
@@ -91,13 +92,30 @@ test('a host does not found a shard again that it began alone and that others ha
   expect((await cluster.kv('a').get('k', patient))?.text()).toBe('v')
 })
 
-test('a host that began a store alone and has lost its map does not start until it rejoins', async () => {
-  await using cluster = await grown()
-  await cluster.repair('a', /^kv-/)
-  const refusal = { code: 'STORAGE_CORRUPT', message: expect.stringMatching(/with rejoin/) }
-  await expect(cluster.start('a')).rejects.toMatchObject(refusal)
-  const { kv } = await cluster.start('a', { rejoin: true })
-  expect((await kv.get('k', patient))?.text()).toBe('v')
+test.each([/^kv-/, /^kv-map$/])(
+  'a host that began a store alone and has lost %s does not start until it rejoins',
+  async (dropped) => {
+    await using cluster = await grown()
+    await cluster.repair('a', dropped)
+    const refusal = { code: 'STORAGE_CORRUPT', message: expect.stringMatching(/with rejoin/) }
+    await expect(cluster.start('a')).rejects.toMatchObject(refusal)
+    const { kv } = await cluster.start('a', { rejoin: true })
+    expect((await kv.get('k', patient))?.text()).toBe('v')
+  },
+)
+
+test('the only host of a store that has lost the map names the remedy, and serves after it', async () => {
+  const kv = { consensus, managed }
+  await using cluster = await testCluster({ hosts: ['a'], shards: 1, replicas: 1, kv })
+  await cluster.kv('a').put('k', 'v', patient)
+  await recorded(cluster, 'a', 'whole')
+  await cluster.kill('a')
+  await cluster.repair('a', /^kv-map$/)
+  const refusal = { code: 'STORAGE_CORRUPT', message: expect.stringMatching(/delete the file/) }
+  await expect(cluster.start('a').then(() => 'started')).rejects.toMatchObject(refusal)
+  cluster.forgetRepair('a')
+  await cluster.start('a')
+  expect((await cluster.kv('a').get('k', patient))?.text()).toBe('v')
 })
 
 test('the only host of a store founds a shard that it has lost, as no other has it', async () => {

@@ -81,6 +81,8 @@ export interface TestCluster extends AsyncDisposable {
   loseGroup(id: string, group: string): Promise<void>
   /** Repairs the disk of a host that does not run: these groups are dropped, and the storage says that some may be. */
   repair(id: string, dropped: RegExp): Promise<void>
+  /** The storage of a host that does not run says no more that it was repaired. */
+  forgetRepair(id: string): void
   /** Makes all entries of a group unreadable on the disk of a host that does not run. */
   damage(id: string, group: string): void
   client(addresses?: readonly string[], name?: string): Promise<KvClient>
@@ -128,6 +130,10 @@ class Cluster implements TestCluster {
   repair(id: string, dropped: RegExp): Promise<void> {
     this.#repaired.add(this.#disks.get(id))
     return this.#drop(id, dropped)
+  }
+
+  forgetRepair(id: string): void {
+    this.#repaired.delete(this.#disks.get(id))
   }
 
   damage(id: string, group: string): void {
