@@ -35,6 +35,32 @@ export interface PlanOptions {
   readonly replicas: number
   /** Most concurrent moves to or from one host. */
   readonly movesPerHostMax: number
+  /** Shards that get no move, and whose current moves do not count for their hosts. Default none. */
+  readonly skipped?: ReadonlySet<ShardId> | undefined
+}
+
+/**
+ * The moves to begin now. A shard that has lost its majority may never change its members, so its move takes no room
+ * from others. It gets what they leave: an operator may have made its last replica the whole group.
+ */
+export function nextMoves(
+  placement: ShardMap,
+  options: PlanOptions & { readonly movesMax: number },
+): readonly PlannedMove[] {
+  const { shards } = placement
+  const { dead, failed, movesMax } = options
+  const within = (skipped: ReadonlySet<ShardId>): readonly PlannedMove[] => {
+    const counted = shards.filter(({ move }, shard) => move !== undefined && !skipped.has(shard))
+    const room = movesMax - counted.length
+    return room > 0 ? planMoves(placement, { ...options, skipped }).slice(0, room) : []
+  }
+  const stuck = new Set<ShardId>()
+  for (const [shard, { voters }] of shards.entries()) {
+    const lost = voters.filter((id) => dead.has(id) || failed?.get(shard)?.has(id))
+    if (lost.length > 0 && lost.length * 2 >= voters.length) stuck.add(shard)
+  }
+  const planned = within(stuck)
+  return planned.length > 0 || stuck.size === 0 ? planned : within(new Set())
 }
 
 /** The next moves, the most urgent first; current moves count as done. */
@@ -102,8 +128,8 @@ class Plan {
     this.#voters = placement.shards.map(({ voters, move }) => move?.to ?? voters)
     for (const id of Object.keys(placement.hosts)) this.#load.set(id, 0)
     for (const voters of this.#voters) for (const id of voters) this.#count(this.#load, id, 1)
-    for (const { voters, move } of placement.shards) {
-      if (move !== undefined) this.#occupy(voters, move.to)
+    for (const [shard, { voters, move }] of placement.shards.entries()) {
+      if (move !== undefined && !options.skipped?.has(shard)) this.#occupy(voters, move.to)
     }
   }
 
@@ -120,6 +146,7 @@ class Plan {
     for (const { shard, held } of affected) {
       const isPlanned = this.moves.some((move) => move.shard === shard)
       if (isPlanned || isBusy(held) || held.voters.length === 0) continue
+      if (this.#options.skipped?.has(shard)) continue
       const from = held.voters.find((id) => leaves(id, shard))
       if (from === undefined) continue
       const target = this.#leastLoaded(held.voters)

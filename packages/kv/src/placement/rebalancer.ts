@@ -7,7 +7,7 @@ import type { Store } from '../store/store.ts'
 import type { AdminRequest, GroupView } from './admin.ts'
 import { THE_MAP, encodeAdmin } from './admin.ts'
 import type { Reconciler } from './reconciler.ts'
-import { planLeaders, planMoves } from './planner.ts'
+import { nextMoves, planLeaders } from './planner.ts'
 import { decodeChangeResult, encodeChange } from './shard-map-machine.ts'
 import { Failures } from './failures.ts'
 import { forgetGiven, transferRange } from './range-transfer.ts'
@@ -353,15 +353,13 @@ export class Rebalancer {
 
   async #plan(placement: ShardMap, dead: ReadonlySet<NodeId>): Promise<void> {
     const { options, replicas, store } = this.#context
-    const underWay = placement.shards.filter(({ move }) => move !== undefined).length
-    const room = (options.movesMax ?? 4) - underWay
-    if (room <= 0 || placement.paused) return
-    const movesPerHostMax = options.movesPerHostMax ?? 2
+    if (placement.paused) return
+    const { movesMax = 4, movesPerHostMax = 2 } = options
     const suspects = store.suspects()
     const { unsound } = this.#failures
     const away = { dead, failed: this.#failed(), unsound, suspects }
-    const planned = planMoves(placement, { ...away, replicas, movesPerHostMax })
-    for (const { shard, epoch, to, reason, dead: failed } of planned.slice(0, room)) {
+    const planned = nextMoves(placement, { ...away, replicas, movesMax, movesPerHostMax })
+    for (const { shard, epoch, to, reason, dead: failed } of planned) {
       await this.#change({ type: 'plan', shard, epoch, to, reason, dead: failed })
     }
   }
