@@ -1,0 +1,22 @@
+// Many calls share one signal: an abort ends exactly those that still wait, in whichever order the others ended.
+import { getEventListeners } from 'node:events'
+import { expect, test } from 'vitest'
+import { offAbort, onAbort } from '../src/index.ts'
+
+test('an abort calls the listeners that remain, whichever were removed', () => {
+  const all = [0, 1, 2, 3]
+  for (let removed = 0; removed < 2 ** all.length; removed++) {
+    const controller = new AbortController()
+    const { signal } = controller
+    const called: number[] = []
+    const listeners = all.map((at) => (): void => void called.push(at))
+    const remaining = all.filter((at) => (removed & (1 << at)) === 0)
+    for (const listener of listeners) onAbort(signal, listener)
+    for (const [at, listener] of listeners.entries()) {
+      if (!remaining.includes(at)) offAbort(signal, listener)
+    }
+    expect(getEventListeners(signal, 'abort')).toHaveLength(Math.min(1, remaining.length))
+    controller.abort()
+    expect(called).toEqual(remaining)
+  }
+})

@@ -1,0 +1,19 @@
+// For how long a replica has failed: since its host first reported it, however often that is asked.
+import { encodeUtf8 } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { Failures } from '../../src/placement/failures.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+
+test('a failure lasts from its first report until one without it', async () => {
+  const clock = new ManualClock()
+  let shards = [3]
+  const ask = () => Promise.resolve(encodeUtf8(JSON.stringify({ shards, isUnsound: true })))
+  const failures = new Failures(clock, { ask })
+  const lasting: number[][] = []
+  for (shards of [[3], [3, 4], [3, 4], [4], [3, 4]]) {
+    await failures.look(['a'])
+    lasting.push([...failures.lasting(2_000).keys()])
+    clock.advance(1_000)
+  }
+  expect(lasting).toEqual([[], [], [3], [4], [4]])
+})

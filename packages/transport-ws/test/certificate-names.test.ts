@@ -1,0 +1,35 @@
+// Which certificate a host dials with, and which host that one names. Each check ends on either verdict.
+import type { PeerCertificate } from 'node:tls'
+import { afterEach, expect, test } from 'vitest'
+import { speaksFor } from '../src/tls.ts'
+import { authority } from './certificates.ts'
+import { closeHosts, host } from './rig.ts'
+
+afterEach(closeHosts)
+
+test.each([
+  ['DNS:b', true],
+  ['URI:https://example.org/b, DNS:b', true],
+  ['URI:quorate://c/b, DNS:z', true],
+  ['URI:quorate://c/z, DNS:b', false],
+  ['URI:quorate://other/b, DNS:b', false],
+])('whether %s names host b of cluster c', (subjectaltname, isNamed) => {
+  expect(speaksFor({ subjectaltname } as PeerCertificate, 'c', 'b', undefined)).toBe(isNamed)
+})
+
+test('a host dials with the certificate of its last reload', async () => {
+  const ca = await authority('the authority')
+  const tlsOf = async (id: string) => ({
+    ca: ca.cert,
+    ...(await ca.issue({ uri: `quorate://c/${id}` })),
+  })
+  const a = await host('a', { tls: await tlsOf('a'), peers: { b: '' } })
+  const b = await host('b', { tls: await tlsOf('another') })
+  b.transport.reload({ tls: await tlsOf('b') })
+  b.transport.setPeer('a', a.url)
+  await Promise.race([
+    b.inbox.until('a reachable'),
+    b.log.until((lines) => lines.some((line) => line.includes('handshake failed'))),
+  ])
+  expect(b.inbox.lines).toEqual(['a reachable'])
+})
