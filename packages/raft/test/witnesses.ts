@@ -156,6 +156,49 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  'a former witness that gets the log on an empty disk serves no read from it'(context) {
+    const voters = ['a', 'b', 'c']
+    const group = groupOf(context, { voters }, {}, { limits: { messageBytesMax: 1 } })
+    elect(group, 'a')
+    group.join('w')
+    change(group, withWitness)
+    put(group, 'a', 'x')
+    change(group, { voters })
+    group.crash('w')
+    group.loseDisk('w')
+    change(group, { voters, learners: ['w'] })
+    group.restart('w')
+    // It reads when it has the entry that made it a learner at first, and not the next, which made it a witness.
+    const w = group.replica('w')
+    const read = group.read('w')
+    for (let steps = 0; steps < 1_000 && group.calls.get(read).state === 'open'; steps++) {
+      group.advance(10)
+      group.persist('w')
+      for (const flight of group.matching()) {
+        const isLater =
+          flight.message.type === 'append' && w.running.status().membership.version > 0
+        if (flight.to === 'w' && isLater) group.drop(flight)
+        else group.deliver(flight)
+      }
+    }
+    const { state, index = 0 } = group.calls.get(read)
+    expect(state).toBe('done')
+    let servedBy: string | undefined
+    group.watch = (event) => {
+      if (event.type === 'installed' && event.id === 'w') servedBy ??= 'snapshot'
+      if (event.type === 'applied' && event.id === 'w' && event.entry.index >= index)
+        servedBy ??= 'log'
+    }
+    // The rest arrives between two heartbeats.
+    group.step('a', { type: 'peerReachable', peer: 'w' })
+    group.stabilize()
+    expect(w.running.status().commitIndex).toBeGreaterThanOrEqual(index)
+    live(group, 2_000)
+    expect(servedBy).toBe('snapshot')
+    put(group, 'a', 'y')
+    expect(w.appliedIndex).toBe(group.replica('a').appliedIndex)
+  },
+
   'a witness that did not catch up in time is added by the same call again'(context) {
     const group = groupOf(context, { voters: ['a', 'b', 'c'] })
     elect(group, 'a')

@@ -1,5 +1,11 @@
 // Replicas whose state machine keeps its state on disk, and so starts ahead of the hard state or of a damaged log.
-import type { ConsensusFactory, LogIndex, MembershipTarget, NodeId } from '@quorate/core'
+import type {
+  ConsensusFactory,
+  ConsensusStatus,
+  LogIndex,
+  MembershipTarget,
+  NodeId,
+} from '@quorate/core'
 import { encodeUtf8 } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
@@ -31,7 +37,7 @@ function keptGroup(factory: ConsensusFactory, members: MembershipTarget): KeptGr
   // The model takes a state that is ahead of a damaged log for entries delivered before their commit.
   const settled = group.settled.bind(group)
   group.settled = (replica) => {
-    if (replica.handedIndex <= replica.running.status().lastIndex) settled(replica)
+    if (replica.handedIndex <= replica.running.status().commitIndex) settled(replica)
   }
   live(group, 3_000)
   group.transfer(group.leader() as NodeId, 'a')
@@ -151,3 +157,63 @@ test('raft restores a former witness whose log has lost the entries that named i
   expect(isRestored).toBe(true)
   expectService(group)
 })
+
+test('raft applies no entry before the term in which it learned of the commit is durable', () => {
+  const voters = ['a', 'b', 'c', 'd', 'e']
+  const { group, restart } = keptGroup(raft({ ...awake, checkQuorum: false }), { voters })
+  const statusAt = (id: NodeId): ConsensusStatus => group.replica(id).running.status()
+  const first = statusAt('a').lastIndex + 1
+  // Figure 8 of the paper: b leads a term without x and y, and a commits them in the next.
+  for (const id of ['c', 'd', 'e']) group.replica(id).running.avoidLeading?.(true)
+  live(group, 200)
+  group.partition(['a', 'e'], ['b', 'c', 'd'])
+  for (const text of 'xy') group.propose('a', encodeUtf8(text))
+  liveUntil(group, () => statusAt('b').role === 'leader')
+  dropAll(group)
+  group.partition(['a', 'c', 'd'])
+  group.propose('b', encodeUtf8('z'))
+  liveUntil(group, () => statusAt('a').commitIndex > first)
+  group.partition(['a', 'c', 'd', 'e'])
+  // The disk of e is slow.
+  group.advance(100)
+  for (let [flight] = group.messages; flight !== undefined; [flight] = group.messages) {
+    group.deliver(flight)
+  }
+  expect(statusAt('e').commitIndex).toBeGreaterThan(first)
+  restart('e', first)
+  // e has forgotten the term of a, and repairs its log from b.
+  group.partition(['a', 'c', 'd'], ['b', 'e'])
+  live(group, 500)
+  expect(statusAt('e').leader).toBe('b')
+  restart('e')
+
+  group.heal()
+  expectService(group)
+  expect(group.replica('e').durable.entries).toEqual(group.replica('a').durable.entries)
+})
+
+test.each([
+  ['raft', raft(awake)],
+  ['paxos', paxos(awake)],
+])(
+  '%s takes no snapshot of repaired entries before it knows again that they are committed',
+  (_, factory) => {
+    const { group, restart } = keptGroup(factory as ConsensusFactory, { voters: ['a', 'b', 'c'] })
+    const index = group.replica('a').appliedIndex + 1
+    group.partition(['a', 'b'])
+    group.propose('a', encodeUtf8('x'))
+    liveUntil(group, () => group.replica('a').appliedIndex === index)
+    dropAll(group)
+    group.partition(['a', 'c'])
+    liveUntil(group, () => group.replica('c').appliedIndex === index)
+    group.crash('a')
+    restart('c', index)
+    // b has the entry, and does not know that it is committed.
+    group.heal()
+    liveUntil(group, () => group.replica('c').running.status().lastIndex >= index)
+    expect(group.replica('c').running.status().commitIndex).toBeLessThan(index)
+    group.snapshot('c')
+    group.restart('a')
+    expectService(group)
+  },
+)

@@ -52,4 +52,28 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A former witness stores that it lacks commands with the entry that ends its role.',
     killedBy: groups('former witness'),
   },
+  {
+    id: 'kept-state-applied-before-term',
+    file: 'packages/raft/src/apply.ts',
+    find: ' || awaitsTerm(r)',
+    replace: '',
+    breaks: 'A replica of Raft repairs no applied entry from a leader of an earlier term.',
+    killedBy: groups('before the term'),
+  },
+  {
+    id: 'kept-state-snapshot-past-commit',
+    file: 'packages/raft/src/follower/snapshot.ts',
+    find: 'if (index > r.commitIndex) return\n',
+    replace: '\n',
+    breaks: 'A replica of Raft goes on after a snapshot during the repair of its log.',
+    killedBy: groups('raft takes no snapshot'),
+  },
+  {
+    id: 'kept-state-snapshot-past-decided',
+    file: 'packages/paxos/src/follower/snapshot.ts',
+    find: 'if (index > r.decided) return\n',
+    replace: '\n',
+    breaks: 'A replica of Paxos goes on after a snapshot during the repair of its log.',
+    killedBy: groups('paxos takes no snapshot'),
+  },
 ]

@@ -415,10 +415,10 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-group-read-commits-at-follower',
     file: `${src}/leader/reads.ts`,
-    find: `  r.out.read(read.id, readableFrom(r, m.index))
+    find: `  pass(r, read.id, m.index)
 `,
     replace: `  r.commitIndex = Math.max(r.commitIndex, Math.min(m.index, r.log.lastIndex))
-  r.out.read(read.id, readableFrom(r, m.index))
+  pass(r, read.id, m.index)
 `,
     breaks: 'The answer to a read commits nothing.',
     killedBy: [

@@ -11,6 +11,14 @@ const pairs = (name: string): Mutant['killedBy'] => [{ file: `${tests}/pairs.tes
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'raft-membership-read-served-without-commands',
+    file: `${src}/leader/reads.ts`,
+    find: '  r.readIndex = Math.max(r.readIndex, index)\n',
+    replace: '',
+    breaks: 'A read that passed before a replica knew that it was a witness waits for a snapshot.',
+    killedBy: witnesses('serves no read'),
+  },
+  {
     id: 'raft-membership-witness-in-no-entry',
     file: `${src}/leader/membership.ts`,
     find: '    if (leaving.some((id) => witnesses.includes(id))) appendMembership(r, r.membership)\n',

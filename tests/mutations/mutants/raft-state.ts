@@ -177,8 +177,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-state-refill-applies-on',
     file: `${src}/apply.ts`,
-    find: 'if (!refilling(r)) deliverUpTo',
-    replace: 'deliverUpTo',
+    find: 'if (refilling(r) || ',
+    replace: 'if (',
     breaks: 'Nothing is applied while a replica waits to be refilled.',
     killedBy: [
       {

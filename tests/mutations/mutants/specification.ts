@@ -65,8 +65,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'specification-raft-refill-applies',
     file: 'packages/raft/src/apply.ts',
-    find: 'if (!refilling(r)) deliverUpTo',
-    replace: 'deliverUpTo',
+    find: 'if (refilling(r) || ',
+    replace: 'if (',
     breaks: 'A replica applies nothing while it waits for its refill.',
     killedBy: replayOf('raft'),
   },

@@ -104,6 +104,8 @@ export function snapshotTaken(r: PaxosState, taken: SnapshotMeta, compactTo: num
     r.mark('paxos/snapshot/useless')
     return
   }
+  // A state machine that keeps its own state may be ahead of what a repaired log is known to have decided.
+  if (index > r.decided) return
   // The members in force at that index follow from the log, not from the driver.
   const { membership } = r.configs.at(index)
   const snapshot: SnapshotMeta = { ...taken, epoch, membership }

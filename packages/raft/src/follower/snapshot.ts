@@ -129,6 +129,8 @@ export function snapshotTaken(r: RaftState, taken: SnapshotMeta, compactTo: LogI
     r.mark('raft/snapshot/useless')
     return
   }
+  // A state machine that keeps its own state may be ahead of what a repaired log is known to have committed.
+  if (index > r.commitIndex) return
   if (hidesMissingCommands(r, index)) return r.mark('raft/snapshot/lacks-commands')
   // The members in force at that index follow from the log, not from the driver.
   const snapshot: SnapshotMeta = { ...taken, epoch, membership: r.configs.at(index).membership }

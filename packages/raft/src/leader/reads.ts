@@ -1,7 +1,7 @@
 // Read barriers (Ongaro, section 6.4): a leader records its commit index, confirms its leadership,
 // and only then answers the read. Followers send their reads to it; a lease or a bound on staleness
 // saves the round.
-import type { CallId, NodeId, ReadMode } from '@quorate/core'
+import type { CallId, LogIndex, NodeId, ReadMode } from '@quorate/core'
 import { expireReads, forwardRead, forwardedWakeAt, tickForwarded } from '@quorate/core/algorithm'
 import { askLeader, nextToken } from '../follower/forwarded-reads.ts'
 import { readableFrom } from '../follower/refill.ts'
@@ -24,7 +24,7 @@ export function readBarrier(r: RaftState, id: CallId, mode: ReadMode): void {
   }
   if (typeof mode === 'object' && mode.maxStalenessMs >= staleness(r) && knowsRole(r)) {
     r.mark('raft/read/fresh-enough')
-    r.out.read(id, readableFrom(r, r.fresh.index))
+    pass(r, id, r.fresh.index)
     return
   }
   if (r.reads.size >= r.limits.pendingCallsMax) {
@@ -68,7 +68,13 @@ export function handleReadReply(r: RaftState, m: ReadReply): void {
     return
   }
   // The index is only the one to wait for: entries of this log up to it need not be committed.
-  r.out.read(read.id, readableFrom(r, m.index))
+  pass(r, read.id, m.index)
+}
+
+/** Passes a read with an index that a leader has named. */
+function pass(r: RaftState, id: CallId, index: LogIndex): void {
+  r.readIndex = Math.max(r.readIndex, index)
+  r.out.read(id, readableFrom(r, index))
 }
 
 /** Repeats overdue requests, and rejects reads whose deadline has passed. */

@@ -100,6 +100,8 @@ export class RaftState {
 
   /** The latest term seen. */
   term: Epoch
+  /** The batch that makes it durable. */
+  termSeq = 0
   /** The candidate that got this replica's vote in it. */
   vote: NodeId | undefined
   /** The members before the first entry. */
@@ -195,6 +197,8 @@ export class RaftState {
   /** Rounds up to this one do not renew the lease. */
   leaseAfterRound = 0
   readonly reads: PendingReads = pendingReads()
+  /** The largest index with which a read has passed on the word of a leader. */
+  readIndex: LogIndex = 0
   /** When those that were sent to a leader are looked through for answers that are overdue. */
   retryReadsAt: number = Number.POSITIVE_INFINITY
   /** Whether it is to lead only where no other can. */

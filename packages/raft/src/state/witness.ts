@@ -60,7 +60,23 @@ export function withoutCommands(entries: readonly Entry[], after: LogIndex): rea
  * membership change, and a state machine must not apply a command without all earlier ones.
  */
 export function applicable(r: RaftState, entries: readonly Entry[]): readonly Entry[] {
-  return withoutCommands(entries, r.lacksCommands ? 0 : r.configs.firstAsWitness(r.id))
+  return withoutCommands(entries, commandsUpTo(r))
+}
+
+/** The last entry that the state machine gets with its command; infinity where it gets all. */
+function commandsUpTo(r: RaftState): LogIndex {
+  return r.lacksCommands ? 0 : r.configs.firstAsWitness(r.id)
+}
+
+/**
+ * How far entries may be delivered. A read may have passed before the log showed that this replica was a witness, and is
+ * served as soon as its index is applied: only a snapshot may bring the state there. One follows, since a leader
+ * answers only members that keep state, and such a member is restored before it gets another role.
+ */
+export function deliverableUpTo(r: RaftState): LogIndex {
+  if (r.applying >= r.readIndex) return Number.POSITIVE_INFINITY
+  const last = commandsUpTo(r)
+  return last < r.readIndex ? last : Number.POSITIVE_INFINITY
 }
 
 /**
