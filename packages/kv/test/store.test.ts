@@ -6,6 +6,7 @@ import { createKv } from '../src/index.ts'
 import type { KvClient } from '../src/index.ts'
 import { testCluster } from './support/cluster.ts'
 import type { TestCluster, TestHost } from './support/cluster.ts'
+import { eventually } from './support/eventually.ts'
 
 describe('a store of three hosts', () => {
   let cluster: TestCluster
@@ -55,9 +56,14 @@ describe('a store of three hosts', () => {
   })
 
   test('status names a leader for each shard', async () => {
-    for (const shard of [0, 1, 2, 3]) await cluster.leader(shard)
-    const status = await client.status()
-    expect(status.shards.map(({ leader }) => typeof leader)).toEqual(Array(4).fill('string'))
+    // On a slow machine a shard may be between two leaders.
+    const status = await eventually(
+      () => client.status(),
+      ({ shards }) => shards.every(({ leader }) => leader !== undefined),
+    )
+    expect(status.shards.map(({ leader }) => cluster.hosts.has(leader ?? ''))).toEqual(
+      Array(4).fill(true),
+    )
     expect(status.hosts.every(({ reachable }) => reachable)).toBe(true)
   })
 

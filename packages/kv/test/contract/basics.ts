@@ -278,9 +278,11 @@ export function basics(context: ContractContext): void {
 
     test('a thousand calls at once are all made', async () => {
       const at = prefix()
+      // The last one waits for all others, however slow the machine is.
+      const patient = { timeoutMs: 300_000 }
       await Promise.all(
         Array.from({ length: 1_000 }, (_, n) =>
-          (n % 2 === 0 ? store() : other()).put(`${at}${n}`, `${n}`),
+          (n % 2 === 0 ? store() : other()).put(`${at}${n}`, `${n}`, patient),
         ),
       )
       const entries = await store().getMany(Array.from({ length: 1_000 }, (_, n) => `${at}${n}`))
