@@ -219,16 +219,18 @@ export class CoreDriver
   #perform(effects: Effects): void {
     if (!this.running) return
     if (effects.persist !== undefined) this.#storage.write(effects.persist)
-    this.#send(effects.send)
+    if (effects.send.length > 0) this.#send(effects.send)
     if (effects.sendAfterPersist.length > 0) this.#gate(effects.sendAfterPersist)
     if (effects.persist?.snapshot !== undefined)
       this.checkpointer?.recorded(effects.persist.snapshot)
     if (effects.install !== undefined) this.#install(effects.install)
     this.#apply.apply(effects.apply)
-    this.#owner.onAnswers(effects)
+    const { reads, completed, rejected, readEntries } = effects
+    // Most steps have none, and a loop over an empty list allocates.
+    if (reads.length + completed.length + rejected.length > 0) this.#owner.onAnswers(effects)
     if (effects.fetchSnapshot !== undefined) this.#fetcherOf().want(effects.fetchSnapshot)
     if (effects.takeSnapshot) this.orderSnapshot()
-    for (const request of effects.readEntries) this.#readEntries(request)
+    if (readEntries.length > 0) for (const request of readEntries) this.#readEntries(request)
     if (effects.statusChanged) this.#owner.onStatusChanged()
   }
 

@@ -3,7 +3,7 @@
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
-import type { TransactionBody } from './command.ts'
+import type { Op, TransactionBody } from './command.ts'
 
 /** Bytes of the result of a `get` besides its value. */
 const GET_BYTES = 16
@@ -24,12 +24,17 @@ export function readsTooMuchOfItself(body: TransactionBody): boolean {
   return exceeds(body, () => 0, true)
 }
 
+function isGet({ type }: Op): boolean {
+  return type === 'get'
+}
+
 function exceeds(
   { success, failure }: TransactionBody,
   storedBytes: (key: RawKey) => number,
   countsRewrites: boolean,
 ): boolean {
   for (const ops of [success, failure]) {
+    if (!ops.some(isGet)) continue
     let bytes = 0
     let longest = 0
     const written = new Map<RawKey, number>()

@@ -2,7 +2,6 @@
 // snapshots.
 import { QuorateError } from '@quorate/core'
 import type { ByteReader, ByteWriter } from '@quorate/core'
-import { rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { FoundValue } from './result.ts'
 
@@ -45,7 +44,8 @@ export interface ReadChange {
 export function writeChange(writer: ByteWriter, change: Change, hasBefore: boolean): void {
   const { revision, key, value, before, handover } = change
   writer.varint(revision)
-  writer.bytes(rawKeyBytes(key))
+  writer.varint(key.length)
+  for (let at = 0; at < key.length; at++) writer.uint8(key.charCodeAt(at))
   if (handover === undefined) {
     const plain = value === undefined ? 0 : 1
     writer.uint8(hasBefore ? plain + WITH_BEFORE : plain)

@@ -264,8 +264,10 @@ function readList<T>(
 ): T[] {
   const count = reader.count(itemBytesMin)
   if (count > kvLimits.opsMax) throw malformed(`more than ${kvLimits.opsMax} items`)
-  const items: T[] = []
-  for (let at = 0; at < count; at++) items.push(read(reader))
+  if (count === 0) return []
+  // Most lists have one item, and the first `push` would make room for seventeen.
+  const items = [read(reader)]
+  for (let at = 1; at < count; at++) items.push(read(reader))
   return items
 }
 

@@ -156,6 +156,13 @@ class Space implements Keyspace {
   ): TransactionOutcome {
     const succeeded = body.comparisons.every((comparison) => this.#holds(comparison))
     const ops = succeeded ? body.success : body.failure
+    const only = ops[0]
+    if (ops.length === 1 && only?.type === 'put') {
+      // The most frequent command cannot fail, so it needs no staging.
+      const stored = storedOf(only.value, revision, expiryOf(only.ttlMs, timeMs))
+      this.#commit(rawKey(only.key), stored, revision, changes)
+      return { ok: true, succeeded, results: [{ type: 'put' }] }
+    }
     const staged = new Map<RawKey, Stored | undefined>()
     const results: OpResult[] = []
     for (const op of ops) {

@@ -56,9 +56,12 @@ const CODES: readonly ErrorCode[] = [
   'CROSS_SHARD',
 ]
 
-/** Starts the answer of a successful command. */
+const shared = new ByteWriter(256)
+
+/** Starts the answer of a successful command; the writer is valid until the next one is begun. */
 export function beginResult(revision: number, succeeded: boolean, count: number): ByteWriter {
-  const writer = new ByteWriter(16)
+  const writer = shared
+  writer.reset()
   writer.uint8(RESULT_VERSION)
   writer.uint8(succeeded ? 1 : 0)
   writer.varint(revision)
