@@ -28,7 +28,7 @@ export interface ClientSocket {
   readonly bufferedAmount: number
   /**
    * Sends one binary message. `written` runs when there may be room for more, and again later for as
-   * long as it answers that frames still wait.
+   * long as it returns true.
    */
   send(message: Uint8Array<ArrayBuffer>, written: () => boolean): void
   close(code: number, reason: string): void
@@ -113,11 +113,12 @@ export class ClientConnection implements Connection {
     this.#flush(SOCKET_BYTES_MAX)
   }
 
-  /** The socket may have room: sends more of what waits. Returns whether anything does. */
+  /** The socket may have room: sends more of what waits. Returns whether anything does, or a new frame would. */
   readonly #onRoom = (): boolean => {
-    const waits = !this.#closing && this.#queue.waits('fast')
+    if (this.#closing) return false
+    const waits = this.#queue.waits('fast')
     if (waits) this.#schedule()
-    return waits
+    return waits || this.#socket.bufferedAmount >= SOCKET_BYTES_MAX
   }
 
   #flush(socketBytesMax: number): void {

@@ -29,7 +29,7 @@ export interface WebSocketDialerOptions {
    * Not in a browser.
    */
   readonly checkIntervalMs?: number | undefined
-  /** Certificates for `wss://`, besides those that the system trusts. Not in a browser. */
+  /** Certificates for `wss://`; `ca` replaces the authorities that Node trusts. Not in a browser. */
   readonly tls?: SecureContextOptions | undefined
   /** Sent when it connects, for `authenticate` of the listener. Not in a browser. */
   readonly headers?: Readonly<Record<string, string>> | undefined

@@ -184,14 +184,17 @@ class SlowSocket {
 }
 
 describe('a page that sends faster than its line takes it', () => {
-  const sending = async (): Promise<{ clock: ManualClock; connection: Connection }> => {
+  const sending = async (
+    frames = 30,
+    bytes = 100_000,
+  ): Promise<{ clock: ManualClock; connection: Connection }> => {
     const kept = platform.WebSocket
     platform.WebSocket = SlowSocket
     const clock = new ManualClock()
     const connection = await browserDialer({ clock }).dial('ws://127.0.0.1', new Caller())
     platform.WebSocket = kept
-    for (let count = 0; count < 30; count++) {
-      expect(connection.send(new Uint8Array(100_000))).toBe('queued')
+    for (let count = 0; count < frames; count++) {
+      expect(connection.send(new Uint8Array(bytes))).toBe('queued')
     }
     await Promise.resolve()
     return { clock, connection }
@@ -209,6 +212,19 @@ describe('a page that sends faster than its line takes it', () => {
     }
     expect(socket.sentBytes).toBeGreaterThan(3_000_000)
     expect(clock.timers).toBe(0)
+  })
+
+  test('sends a frame that comes while the socket is still full of an earlier one', async () => {
+    const { clock, connection } = await sending(1, 2_000_000)
+    const socket = SlowSocket.last
+    clock.advance(50)
+    const { sentBytes } = socket
+    expect(connection.send(new Uint8Array(10))).toBe('queued')
+    await Promise.resolve()
+    socket.take(sentBytes)
+    clock.advance(50)
+    await Promise.resolve()
+    expect(socket.sentBytes).toBeGreaterThan(sentBytes)
   })
 
   test('leaves no timer behind when the connection ends meanwhile', async () => {

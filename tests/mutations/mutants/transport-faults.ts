@@ -55,6 +55,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: client, name: 'has all of it sent' }],
   },
   {
+    id: 'transport-faults-full-socket-unwatched',
+    file: `${ws}/client-connection.ts`,
+    find: 'return waits || this.#socket.bufferedAmount >= SOCKET_BYTES_MAX',
+    replace: 'return waits',
+    breaks: 'A page sends a frame that comes while its socket is full, without a further one.',
+    killedBy: [{ file: client, name: 'still full of an earlier one' }],
+  },
+  {
     id: 'transport-faults-certificates-unread',
     file: `${ws}/transport.ts`,
     find: '      if (this.#listening === undefined) checkUsable(tls)\n      else',
