@@ -1,6 +1,7 @@
 // The files of snapshots: on a full disk the reserve is there for all of one, no attempt leaves a file open,
 // and what will never be resumed or read does not stay for good.
 import type { LogStorage } from '@quorate/core'
+import { crc32c } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
@@ -57,6 +58,24 @@ describe('on a disk without a byte left', () => {
     expect(again.offset).toBe(0)
     await again.write(new Uint8Array(5000))
     expect((await again.finish()).sizeBytes).toBe(5000)
+    await storage.close()
+  })
+
+  it('a transfer continues at its offset after a write that found no room', async () => {
+    const { fs, storage, log } = await onFullDisk(0)
+    fs.freeBytes = 1000
+    const bytes = new Uint8Array(300_000).fill(7)
+    const announced = { id: 'theirs', sizeBytes: bytes.length, checksum: crc32c(bytes) }
+    const writer = await log.snapshotWriter({
+      index: 9,
+      epoch: 1,
+      membership: MEMBERSHIP,
+      ...announced,
+    })
+    await expect(writer.write(bytes)).rejects.toMatchObject({ code: 'NO_SPACE' })
+    fs.freeBytes = 1e6
+    await writer.write(bytes.subarray(writer.offset))
+    expect(await writer.finish()).toMatchObject(announced)
     await storage.close()
   })
 })

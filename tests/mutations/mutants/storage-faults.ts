@@ -240,6 +240,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [snapshots],
   },
   {
+    id: 'storage-faults-checksum-ahead-of-offset',
+    file: `${src}/snapshots/snapshot-writer.ts`,
+    find: 'this.#crc = crc32c(part, this.#crc)',
+    replace: 'if (from === 0) this.#crc = crc32c(chunk, this.#crc)',
+    breaks: 'A transfer continues at its offset once a full disk has room again.',
+    killedBy: [snapshots],
+  },
+  {
     id: 'storage-faults-transfers-stay',
     file: `${src}/snapshots/snapshot-writer.ts`,
     find: '    else if (id !== undefined) fs.unlink(`${folder}/${name}`)\n',

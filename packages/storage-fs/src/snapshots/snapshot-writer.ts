@@ -97,10 +97,11 @@ export class FsSnapshotWriter implements SnapshotWriter {
 
   async write(chunk: Uint8Array): Promise<void> {
     this.#assertOpen()
-    this.#crc = crc32c(chunk, this.#crc)
     let from = 0
     while (from < chunk.length) {
       const part = chunk.subarray(from, from + CHUNK_BYTES - this.#buffered)
+      // Part by part: after a flush that failed, the caller may continue at `offset`.
+      this.#crc = crc32c(part, this.#crc)
       this.#buffer.set(part, this.#buffered)
       this.#buffered += part.length
       from += part.length
@@ -108,7 +109,7 @@ export class FsSnapshotWriter implements SnapshotWriter {
     }
   }
 
-  /** Writes the buffer as a chunk. A failure ends this snapshot and nothing else. */
+  /** Writes the buffer as a chunk. A failure affects only this snapshot. */
   async #flush(): Promise<void> {
     const chunk = this.#buffer.subarray(0, this.#buffered)
     const { owner } = this.#home
