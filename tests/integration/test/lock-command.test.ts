@@ -28,13 +28,33 @@ it('runs a program with a growing token, and ends with its exit code', async () 
   expect(missing.err).toContain('no-such-program cannot be run')
 })
 
-it('runs nothing while another has the lock, and ends the program where the lock is lost', async () => {
-  const program = node('console.log("runs"); setInterval(() => {}, 1000)')
-  const holder = startCommand('lock', ...options, '--ttl', '1000', 'long', ...program)
+const endless = node('console.log("runs"); setInterval(() => {}, 1000)')
+
+/** Starts a holder; resolves once its program runs, or it has ended. */
+async function hold(name: string, ttlMs: number) {
+  const holder = startCommand('lock', ...options, '--ttl', String(ttlMs), name, ...endless)
   const exited = once(holder, 'exit')
-  await once(createInterface({ input: holder.stdout }), 'line')
-  const other = await runCommand('lock', ...options, '--wait', '0', 'long', ...program)
+  await Promise.race([exited, once(createInterface({ input: holder.stdout }), 'line')])
+  return { holder, exited }
+}
+
+it('runs nothing while another has the lock', async () => {
+  const { holder, exited } = await hold('held', 600_000)
+  const other = await runCommand(
+    'lock',
+    ...options,
+    '--wait',
+    '0',
+    'held',
+    ...node('console.log(1)'),
+  )
+  holder.kill('SIGTERM')
+  await exited
   expect([other.code, other.out]).toEqual([4, ''])
-  await runCommand('del', ...options, 'quorate.lock/{long}/holder')
+})
+
+it('ends the program where the lock is lost', async () => {
+  const { exited } = await hold('lost', 1_000)
+  await runCommand('del', ...options, 'quorate.lock/{lost}/holder')
   expect(await exited).toEqual([6, null])
 })
