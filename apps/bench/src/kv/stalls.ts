@@ -55,8 +55,10 @@ async function compare(
     const part = Array.from({ length: Math.min(1_000, keys - from) }, (_, at) => from + at)
     await client.batch(part.map((n) => ({ type: 'put', key: keyOf(n), value: VALUE })))
   }
-  const quiet = await writing(client, keys, () => passing(1_000))
-  const disturbed = await writing(client, keys, async () => {
+  const put = (n: number): Promise<unknown> =>
+    client.put(keyOf(n % keys), VALUE, { timeoutMs: 30_000 })
+  const quiet = await writing(put, () => passing(1_000))
+  const disturbed = await writing(put, async () => {
     for (let n = 0; n < rounds; n++) await disturb(client, keys)
   })
   return [
@@ -89,13 +91,16 @@ async function calm(admin: KvAdmin): Promise<void> {
 }
 
 /** Writes until something else is done, and tells how long writes took. */
-async function writing(client: KvClient, keys: number, work: () => Promise<void>): Promise<object> {
+export async function writing(
+  put: (n: number) => Promise<unknown>,
+  work: () => Promise<void>,
+): Promise<object> {
   const latencies: number[] = []
   let stop = false
   const writers = Array.from({ length: WRITERS }, async (_, writer) => {
     for (let n = writer; !stop; n += WRITERS * 7) {
       const started = performance.now()
-      await client.put(keyOf(n % keys), VALUE, { timeoutMs: 30_000 })
+      await put(n)
       latencies.push(performance.now() - started)
       // As fast as a client would ask, not as fast as the store can.
       await passing(1)
