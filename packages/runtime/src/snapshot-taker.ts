@@ -12,6 +12,7 @@ import type {
 } from '@quorate/core'
 import { abortError, QuorateError } from '@quorate/core'
 import type { SnapshotPolicy } from './host.ts'
+import { inTurns } from './in-turns.ts'
 import type { Meters } from './metrics.ts'
 
 /** The pause after a first snapshot that failed. */
@@ -174,7 +175,7 @@ export class SnapshotTaker {
     if (captured === undefined) return this.#lastIndex
     const writer = await this.#context.log.snapshotWriter(captured.position)
     try {
-      for await (const chunk of captured.chunks) {
+      for await (const chunk of inTurns(this.#host.clock, captured.chunks)) {
         this.#check(signal)
         await writer.write(chunk)
       }

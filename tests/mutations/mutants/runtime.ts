@@ -396,6 +396,14 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'runtime-snapshot-in-one-turn',
+    file: `${src}/snapshot-taker.ts`,
+    find: 'of inTurns(this.#host.clock, captured.chunks))',
+    replace: 'of captured.chunks)',
+    breaks: 'A large snapshot does not stop the other work of its host.',
+    killedBy: ['packages/runtime/test/snapshot-turns.test.ts'],
+  },
 ]
 
 /** Well-known bugs that have no place in these sources. */

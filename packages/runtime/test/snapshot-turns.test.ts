@@ -1,0 +1,43 @@
+// Large snapshots leave turns to the other work of their host.
+import type { LogStorage, SnapshotPosition } from '@quorate/core'
+import { systemClock } from '@quorate/core'
+import { expect, it } from 'vitest'
+import { SnapshotTaker } from '../src/snapshot-taker.ts'
+import { listMachine } from './fixtures/list-machine.ts'
+import { silentMeters } from './fixtures/meters.ts'
+
+const CHUNKS = Array.from({ length: 20 }, () => new Uint8Array(65_536))
+
+it('writes one chunk of all snapshots of a host in a turn, after the first of each', async () => {
+  let turn = 0
+  const count = (): void => {
+    turn++
+    next = setImmediate(count)
+  }
+  let next = setImmediate(count)
+  const turnsOfWrites: number[] = []
+  const writer = {
+    write: () => Promise.resolve(void turnsOfWrites.push(turn)),
+    finish: () => Promise.resolve({ index: 1, sizeBytes: 0 }),
+    close: () => Promise.resolve(),
+  }
+  const host = { clock: systemClock(), meters: silentMeters() }
+  const take = (): Promise<number> =>
+    new SnapshotTaker(
+      host,
+      {
+        log: { snapshotWriter: () => Promise.resolve(writer) } as unknown as LogStorage,
+        stateMachine: { ...listMachine(), snapshot: () => CHUNKS },
+        between: (job) => job(),
+        position: () => ({ index: 1 }) as SnapshotPosition,
+        exclusive: (job) => job(),
+        onSnapshotTaken: () => {},
+        onSnapshotFailed: () => {},
+      },
+      {},
+      0,
+    ).take()
+  await Promise.all([take(), take(), take()]).finally(() => clearImmediate(next))
+  expect(turnsOfWrites).toHaveLength(3 * CHUNKS.length)
+  expect(new Set(turnsOfWrites).size).toBe(1 + 3 * (CHUNKS.length - 1))
+})
