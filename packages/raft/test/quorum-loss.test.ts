@@ -93,6 +93,28 @@ test('no plan is made from a replica that cannot carry the group', () => {
   expect(codeOf(() => bestSurvivor(new Map([['c', blank]])))).toBe('INVALID_ARGUMENT')
 })
 
+test('a log that is repaired in part carries the group only if its state is known not to be ahead', () => {
+  const group = groupOf({ tracer: noTracer }, five, {}, { limits: { messageBytesMax: 1 } })
+  elect(group, 'a')
+  for (const text of 'xyz') put(group, 'a', text)
+  const c = group.replica('c')
+  const { appliedIndex } = c
+  group.damage('c', 2)
+  group.restart('c')
+  for (let steps = 0; c.durable.entries.length !== appliedIndex - 1; steps++) {
+    expect(steps).toBeLessThan(1_000)
+    const [flight] = group.messages
+    if (flight === undefined) group.advance(10)
+    else group.deliver(flight)
+    group.persist('c')
+  }
+  // The new members would take the place of z, which a state on disk contains.
+  const state = stateOf(group, 'c')
+  expect(() => planQuorumLoss('c', state)).toThrow('repaired only in part')
+  expect(() => planQuorumLoss('c', state, appliedIndex)).toThrow('repaired only in part')
+  expect(planQuorumLoss('c', state, state.lastIndex).lastIndex).toBe(appliedIndex - 1)
+})
+
 test('of equal logs the first by id survives, and a damaged one never', () => {
   const group = lost(five)
   const states = new Map(['c', 'b', 'a'].map((id) => [id, stateOf(group, id)]))

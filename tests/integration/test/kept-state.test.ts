@@ -196,7 +196,7 @@ test.each([
   ['raft', raft(awake)],
   ['paxos', paxos(awake)],
 ])(
-  '%s takes no snapshot of repaired entries before it knows again that they are committed',
+  '%s takes a snapshot of repaired entries before a leader has said again that they are committed',
   (_, factory) => {
     const { group, restart } = keptGroup(factory as ConsensusFactory, { voters: ['a', 'b', 'c'] })
     const index = group.replica('a').appliedIndex + 1
@@ -215,5 +215,40 @@ test.each([
     group.snapshot('c')
     group.restart('a')
     expectService(group)
+  },
+)
+
+test.each([
+  ['raft', raft(awake)],
+  ['paxos', paxos(awake)],
+])(
+  '%s leads with a repaired log, and gives a peer the snapshot that a commit needs',
+  (_, factory) => {
+    const { group, restart } = keptGroup(factory as ConsensusFactory, { voters: ['a', 'b', 'c'] })
+    const c = group.replica('c')
+    group.partition(['a', 'c'])
+    for (const text of '123') put(group, text)
+    // Like every checkpoint, it cannot be fetched.
+    const checkpoint = group.snapshot('c')
+    put(group, 'x')
+    const index = c.appliedIndex
+    // a forgets that x is committed, repairs the log of c, and fails before it commits again.
+    group.crash('a')
+    group.restart('a')
+    restart('c', index)
+    liveUntil(group, () => c.running.status().lastIndex >= index && c.pending.length === 0)
+    group.crash('a')
+    dropAll(group)
+    expect(c.running.status().commitIndex).toBeLessThan(index)
+
+    group.heal()
+    const b = group.replica('b')
+    liveUntil(group, () => {
+      if (b.wish?.snapshot.id === checkpoint.id) group.failFetch('b')
+      if (c.asked) group.snapshot('c')
+      return b.appliedIndex >= index
+    })
+    live(group, 3_000)
+    put(group, 'y')
   },
 )

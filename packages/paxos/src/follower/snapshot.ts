@@ -3,10 +3,11 @@
 import type { NodeId, SnapshotMeta } from '@quorate/core'
 import { activate } from '../activate.ts'
 import { giveWay } from '../adopt.ts'
+import { decide } from '../leader/decide.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Offer } from '../wire/messages.ts'
 import { report } from './accept.ts'
-import { relearned } from './learn.ts'
+import { advanceDecided, relearned } from './learn.ts'
 import { pullGoesOn, startPull } from './pull.ts'
 import { FAILURES_MAX, refillInstalled, refillsFrom } from './refill.ts'
 
@@ -104,8 +105,10 @@ export function snapshotTaken(r: PaxosState, taken: SnapshotMeta, compactTo: num
     r.mark('paxos/snapshot/useless')
     return
   }
-  // A state machine that keeps its own state may be ahead of what a repaired log is known to have decided.
-  if (index > r.decided) return
+  // A state machine that keeps its own state may be ahead of what a repaired log is known to have decided. It is proof,
+  // as at a start, and the next decision may depend on a peer that needs this snapshot.
+  if (r.role === 'leader' && index > r.decided) decide(r, index)
+  else advanceDecided(r, index)
   // The members in force at that index follow from the log, not from the driver.
   const { membership } = r.configs.at(index)
   const snapshot: SnapshotMeta = { ...taken, epoch, membership }

@@ -3,7 +3,7 @@ import type { LogIndex, NodeId, SnapshotMeta } from '@quorate/core'
 import type { RaftState } from '../state/state.ts'
 import { hidesMissingCommands, keepsState, lacksCommands } from '../state/witness.ts'
 import type { SnapshotOffer } from '../wire/messages.ts'
-import { acknowledge } from './append.ts'
+import { acknowledge, advanceCommit } from './append.ts'
 import { refilling, resetElectionDeadline, upToDate } from './election-timer.ts'
 import { FAILURES_MAX, refillInstalled, refillsFrom } from './refill.ts'
 
@@ -129,8 +129,9 @@ export function snapshotTaken(r: RaftState, taken: SnapshotMeta, compactTo: LogI
     r.mark('raft/snapshot/useless')
     return
   }
-  // A state machine that keeps its own state may be ahead of what a repaired log is known to have committed.
-  if (index > r.commitIndex) return
+  // A state machine that keeps its own state may be ahead of what a repaired log is known to have committed. It is proof,
+  // as at a start, and the next commit may depend on a peer that needs this snapshot.
+  advanceCommit(r, index)
   if (hidesMissingCommands(r, index)) return r.mark('raft/snapshot/lacks-commands')
   // The members in force at that index follow from the log, not from the driver.
   const snapshot: SnapshotMeta = { ...taken, epoch, membership: r.configs.at(index).membership }
