@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-consensus-raft-stale-read-in-refill',
     file: 'packages/raft/src/leader/reads.ts',
-    find: 'r.out.read(id, readableFrom(r, r.fresh.index))',
+    find: 'pass(r, id, r.fresh.index)',
     replace: 'r.out.read(id, r.fresh.index)',
     breaks:
       'A read with `maxStalenessMs` is answered from a state that a refill is about to replace.',
