@@ -110,9 +110,8 @@ test('a log that is repaired in part carries the group only if its state is know
   }
   // The new members would take the place of z, which a state on disk contains.
   const state = stateOf(group, 'c')
-  expect(() => planQuorumLoss('c', state)).toThrow('repaired only in part')
   expect(() => planQuorumLoss('c', state, appliedIndex)).toThrow('repaired only in part')
-  expect(planQuorumLoss('c', state, state.lastIndex).lastIndex).toBe(appliedIndex - 1)
+  expect(planQuorumLoss('c', state).lastIndex).toBe(appliedIndex - 1)
 })
 
 test('of equal logs the first by id survives, and a damaged one never', () => {

@@ -95,8 +95,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kept-state-survivor-behind-state',
     file: 'packages/raft/src/quorum-loss.ts',
-    find: 'appliedIndex ?? hard.lostIndex',
-    replace: 'appliedIndex ?? 0',
+    find: 'appliedIndex > state.lastIndex',
+    replace: 'appliedIndex < 0',
     breaks: 'No survivor carries a group with a log that may be behind its state.',
     killedBy: [{ file: 'packages/raft/test/quorum-loss.test.ts', name: 'repaired in part' }],
   },

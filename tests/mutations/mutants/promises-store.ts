@@ -121,8 +121,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-store-moves-per-host-forgets-running',
     file: 'packages/kv/src/placement/planner.ts',
-    find: 'if (move !== undefined) this.#occupy(voters, move.to)',
-    replace: 'if (move !== undefined) this.#occupy(voters, voters)',
+    find: 'has(shard)) this.#occupy(voters, move.to)',
+    replace: 'has(shard)) this.#occupy(voters, voters)',
     breaks: 'Moves that are under way do not count for `movesPerHostMax`.',
     killedBy: [
       {
