@@ -27,7 +27,7 @@ test.each([1, 2, 3])('holds the same calls as a Map, seed %i', (seed) => {
         model.delete(call.id)
       }
       const asked = id - random.below(200)
-      if (table.get(asked) !== model.get(asked)) expect.fail(`call ${asked} differs`)
+      expect(table.get(asked)).toBe(model.get(asked))
     }
     expect(table.size).toBe(model.size)
     expect([...table.matching()]).toEqual([...model.values()])

@@ -18,7 +18,8 @@ function setUp() {
   }
   const passTo = (time: number): void => {
     now = time
-    for (const [callback, at] of [...timers]) if (at <= now && timers.delete(callback)) callback()
+    for (const [callback, at] of new Map(timers))
+      if (at <= now && timers.delete(callback)) callback()
   }
   const all = deadlines(clock)
   const ended: string[] = []

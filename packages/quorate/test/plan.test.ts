@@ -4,7 +4,7 @@ import { hashRing } from '@quorate/ring'
 import { expect, it } from 'vitest'
 import { planStore } from '../src/store/plan.ts'
 
-const common = { data: 'unused', partitioner: hashRing({ members: ['a'], replicas: 1 }) }
+const common = { data: 'unused', partitioner: hashRing({ members: ['a'], shards: 1, replicas: 1 }) }
 const database = {} as NonNullable<KvOptions['database']>
 
 it('keeps the defaults of a store in memory', () => {

@@ -73,7 +73,7 @@ export class Cores<M> extends CoreCluster<M> {
   }
 
   /** Restarts a replica on an empty disk. */
-  loseDisk(id: NodeId): void {
+  override loseDisk(id: NodeId): void {
     this.crash(id)
     Object.assign(this.replica(id), {
       durable: this.#emptyDisk,
