@@ -2,8 +2,10 @@
 // go, come back and are given another role.
 import type { CallId, Effects, NodeId } from '@quorate/core'
 import { decodeUtf8, encode, encodeUtf8, membershipCodec, membershipOf } from '@quorate/core'
+import type { FlightMessage } from '@quorate/sim'
 import { expect, vi } from 'vitest'
 import { hardStateCodec, noHardState } from '../src/state/hard-state.ts'
+import type { RaftMessage } from '../src/wire/messages.ts'
 import { liveWithout } from './refills.ts'
 import type { Group, Scenario, ScenarioContext } from './scenarios.ts'
 import { elect, forget, groupOf, live, put } from './scenarios.ts'
@@ -197,6 +199,66 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(servedBy).toBe('snapshot')
     put(group, 'a', 'y')
     expect(w.appliedIndex).toBe(group.replica('a').appliedIndex)
+  },
+
+  'a replica that becomes a witness again while a read waits for its restore goes on applying'(
+    context,
+  ) {
+    const voters = ['a', 'b', 'c']
+    const group = groupOf(context, { voters }, {}, { limits: { messageBytesMax: 1 } })
+    elect(group, 'a')
+    group.join('w')
+    change(group, withWitness)
+    put(group, 'a', 'x')
+    change(group, { voters })
+    // The leader keeps its whole log when it takes the snapshot that restores w.
+    const snapshot = group.snapshot.bind(group)
+    group.snapshot = (id) => snapshot(id, 1_000)
+    change(group, { voters, learners: ['w'] })
+    put(group, 'a', 'y')
+    group.loseDisk('w')
+    group.restart('w')
+    // Of all that w sends, only its read arrives before it is made a witness. The answer is slow.
+    const w = group.replica('w')
+    const read = group.read('w')
+    const answers = (): FlightMessage<RaftMessage>[] =>
+      group.matching({ where: ({ type }) => type === 'readReply' })
+    const passUntil = (
+      isDone: () => boolean,
+      isLost: (m: FlightMessage<RaftMessage>) => boolean,
+    ): void => {
+      for (let steps = 0; !isDone(); steps++) {
+        expect(steps).toBeLessThan(1_000)
+        for (const id of group.ids) group.persist(id)
+        const [flight] = group.matching({ where: ({ type }) => type !== 'readReply' })
+        if (flight === undefined) group.advance(10)
+        else if (isLost(flight)) group.drop(flight)
+        else group.deliver(flight)
+      }
+    }
+    passUntil(
+      () => answers().length > 0,
+      ({ from, message }) => from === 'w' && message.type !== 'read',
+    )
+    group.changeMembership('a', withWitness)
+    passUntil(
+      () => w.running.status().membership.version > 0,
+      () => false,
+    )
+    for (const flight of answers()) group.deliver(flight)
+    const { state, index = 0 } = group.calls.get(read)
+    expect(state).toBe('done')
+    let servedBy: string | undefined
+    group.watch = (event) => {
+      if (event.type === 'installed' && event.id === 'w') servedBy ??= 'snapshot'
+      if (event.type === 'applied' && event.id === 'w' && event.entry.index >= index)
+        servedBy ??= 'log'
+    }
+    live(group, 3_000)
+    put(group, 'a', 'z')
+    expect(w.running.status().membership.witnesses).toEqual(['w'])
+    expect(w.appliedIndex).toBe(group.replica('a').appliedIndex)
+    expect(servedBy).toBe('snapshot')
   },
 
   'a witness that did not catch up in time is added by the same call again'(context) {

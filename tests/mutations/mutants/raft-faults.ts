@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-witness-not-restored',
     file: `${src}/follower/heartbeats.ts`,
-    find: 'if (r.refill === undefined && mustRestore(r)) beginRefill(r, undefined)',
+    find: 'if (r.refill === undefined && needsSnapshot(r)) beginRefill(r, undefined)',
     replace: 'if (r.now < 0) beginRefill(r, undefined)',
     breaks: 'A former witness that is made a full member gets the state that it lacks.',
     killedBy: witnesses('a former witness that is made a full voter is restored first'),

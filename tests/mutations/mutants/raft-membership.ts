@@ -19,6 +19,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: witnesses('serves no read'),
   },
   {
+    id: 'raft-membership-witness-waits-for-no-snapshot',
+    file: `${src}/state/witness.ts`,
+    find: 'return Number.isFinite(deliverableUpTo(r)) && isMember(r.membership, r.id)',
+    replace: 'return false',
+    breaks: 'A witness that a read keeps from applying requests the snapshot that it waits for.',
+    killedBy: witnesses('witness again while a read waits'),
+  },
+  {
     id: 'raft-membership-witness-in-no-entry',
     file: `${src}/leader/membership.ts`,
     find: '    if (leaving.some((id) => witnesses.includes(id))) appendMembership(r, r.membership)\n',

@@ -1,7 +1,7 @@
 // A follower's side of heartbeats: their handling and the answers.
 import type { NodeId } from '@quorate/core'
 import type { RaftState } from '../state/state.ts'
-import { mustRestore } from '../state/witness.ts'
+import { needsSnapshot } from '../state/witness.ts'
 import type { Heartbeat, HeartbeatReply } from '../wire/messages.ts'
 import { advanceCommit } from './append.ts'
 import { leaderPriority } from './election-timer.ts'
@@ -17,7 +17,7 @@ export function handleHeartbeat(r: RaftState, from: NodeId, m: Heartbeat): void 
   if (r.amnesiac && m.vouch === r.incarnation) becomeReadmitted(r, from)
   advanceCommit(r, Math.min(m.commit, committableHere(r)))
   noteFreshness(r, m)
-  if (r.refill === undefined && mustRestore(r)) beginRefill(r, undefined)
+  if (r.refill === undefined && needsSnapshot(r)) beginRefill(r, undefined)
   // The leader counts entries as stored here that a damaged disk has lost, and would not send them again.
   if (m.commit > r.log.lastIndex) r.out.send(from, { type: 'wake', term: r.term })
   if (m.hibernate && r.commitIndex === r.log.lastIndex && m.leaderCommit === r.commitIndex) {

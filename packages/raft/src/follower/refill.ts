@@ -3,7 +3,7 @@
 // snapshot is installed.
 import type { CallId, LogIndex, SnapshotMeta } from '@quorate/core'
 import type { RaftState } from '../state/state.ts'
-import { lacksCommands, mustRestore } from '../state/witness.ts'
+import { lacksCommands, needsSnapshot } from '../state/witness.ts'
 import { becomeFollower } from './become-follower.ts'
 import { refilling, resetElectionDeadline, retryMs, wakeFollower } from './election-timer.ts'
 
@@ -46,7 +46,7 @@ export function beginRefill(r: RaftState, id: CallId | undefined): void {
 export function tickRefill(r: RaftState): void {
   const { refill } = r
   if (refill === undefined || r.now < refillWakeAt(r)) return
-  if (refill.id === undefined && !mustRestore(r)) {
+  if (refill.id === undefined && !needsSnapshot(r)) {
     // It has become a witness again, or left the group.
     r.mark('raft/refill/not-needed')
     r.refill = undefined

@@ -70,8 +70,7 @@ function commandsUpTo(r: RaftState): LogIndex {
 
 /**
  * How far entries may be delivered. A read may have passed before the log showed that this replica was a witness, and is
- * served as soon as its index is applied: only a snapshot may bring the state there. One follows, since a leader
- * answers only members that keep state, and such a member is restored before it gets another role.
+ * served as soon as its index is applied: only a snapshot may bring the state there. See {@link needsSnapshot}.
  */
 export function deliverableUpTo(r: RaftState): LogIndex {
   if (r.applying >= r.readIndex) return Number.POSITIVE_INFINITY
@@ -93,4 +92,13 @@ export function keepsState(r: RaftState, membership: Membership): boolean {
  */
 export function mustRestore(r: RaftState): boolean {
   return lacksCommands(r) && keepsState(r, r.membership)
+}
+
+/**
+ * Whether this replica requests a snapshot by itself: to be restored, or because a read keeps it from applying. A leader
+ * that has not seen the loss of its disk may make it a witness after that read has passed.
+ */
+export function needsSnapshot(r: RaftState): boolean {
+  if (mustRestore(r)) return true
+  return Number.isFinite(deliverableUpTo(r)) && isMember(r.membership, r.id)
 }
