@@ -221,8 +221,10 @@ export class CoreDriver
     if (effects.persist !== undefined) this.#storage.write(effects.persist)
     if (effects.send.length > 0) this.#send(effects.send)
     if (effects.sendAfterPersist.length > 0) this.#gate(effects.sendAfterPersist)
-    if (effects.persist?.snapshot !== undefined)
+    if (effects.persist?.snapshot !== undefined) {
+      this.#taker.recorded(effects.persist.snapshot)
       this.checkpointer?.recorded(effects.persist.snapshot)
+    }
     if (effects.install !== undefined) this.#install(effects.install)
     this.#apply.apply(effects.apply)
     const { reads, completed, rejected, readEntries } = effects

@@ -77,6 +77,7 @@ export class SnapshotTaker {
   readonly #policy: SnapshotPolicy
   #entriesSince = 0
   #bytesSince = 0
+  /** The index of the group's snapshot. One that the core has ignored, as during a refill, can be taken again. */
   #lastIndex: LogIndex
   /** Whether the first one is due, whatever its size. */
   #isFirstDue: boolean
@@ -107,6 +108,11 @@ export class SnapshotTaker {
     if (this.#taking !== undefined) return
     if (!isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince)) return
     this.take().catch((error: unknown) => this.#context.onSnapshotFailed(error))
+  }
+
+  /** The core has made a snapshot the group's. */
+  recorded({ index }: SnapshotMeta): void {
+    this.#lastIndex = index
   }
 
   /** Repeated by time until there is one: an idle group applies no further entry, and a busy one too many. */
@@ -181,7 +187,6 @@ export class SnapshotTaker {
       }
       this.#check(signal)
       const snapshot = await writer.finish()
-      this.#lastIndex = snapshot.index
       const { meters, clock } = this.#host
       meters.snapshotBytesTaken.add(snapshot.sizeBytes)
       meters.snapshotSecondsTaken.record((clock.now() - started) / 1_000)

@@ -441,6 +441,18 @@ describe('the state machine', () => {
     expect(taken).toBe(1)
   })
 
+  it('is taken again at the same index until the core has recorded it', async () => {
+    const { clock, replica, core } = await setUp()
+    commitAtOnce(core)
+    await Promise.all([replica.propose(encodeUtf8('1')), clock.settle()])
+    const take = () => Promise.all([replica.takeSnapshot(), clock.settle()])
+    await take()
+    core.on('snapshotTaken', ({ snapshot }) => ({ persist: batch(1, { snapshot }) }))
+    await take()
+    await take()
+    expect(core.inputs.filter(({ type }) => type === 'snapshotTaken')).toHaveLength(2)
+  })
+
   it('is given up with the replica, or by its caller', async () => {
     const { clock, storage, replica, core } = await setUp()
     commitAtOnce(core)

@@ -14,6 +14,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file, name: 'is copied only when a follower needs it' }],
   },
   {
+    id: 'checkpoints-ignored-snapshot-counts',
+    file: 'packages/runtime/src/snapshot-taker.ts',
+    find: 'const snapshot = await writer.finish()\n',
+    replace: 'const snapshot = await writer.finish()\nthis.#lastIndex = snapshot.index\n',
+    breaks: 'A peer gets a snapshot also where the core has ignored one of the same index.',
+    killedBy: [{ file: 'packages/runtime/test/driver.test.ts', name: 'again at the same index' }],
+  },
+  {
     id: 'checkpoints-during-transfer',
     file: checkpointer,
     find: 'hold.until = now + HOLD_MS + (now - hold.since)',
