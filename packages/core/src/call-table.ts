@@ -5,8 +5,14 @@ const SLOTS_MIN = 8
 /** An empty table with more slots gives them back. */
 const SLOTS_KEPT_MAX = 1_024
 
+/** A call in a {@link CallTable}. */
+export interface NumberedCall {
+  /** A whole number from 0. */
+  readonly id: number
+}
+
 /** Pending calls by their `id`, for ids that are counted upwards. */
-export class CallTable<Call extends { readonly id: number }> {
+export class CallTable<Call extends NumberedCall> {
   /** Each call is at the remainder of its id. */
   #slots: (Call | undefined)[] = slotsOf(SLOTS_MIN)
   /** Calls that were still pending when a later one needed their slot. */
