@@ -1,14 +1,15 @@
-// Where the time of a durable put goes: for each host and the client, the CPU time per put of the main
+// Where the time of a durable put or a linearizable get goes: for each host and the client, the CPU time per call of the main
 // thread and of all others, and the write system calls and wake-ups a second. Linux only.
 //
 //   bench where-time-goes [--seconds 6] [--clients 1,64,256] [--shards 16] [--consensus raft] [--dir DIRECTORY]
-//                         [--profile FUNCTIONS]
+//                         [--call put|get] [--profile FUNCTIONS] [--idle SECONDS]
 import { mkdtemp, readFile, readdir, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { closedLoop } from './durable-puts/load.ts'
-import { hottest } from './durable-puts/profile.ts'
+import { collections, hottest, warmSamples } from './durable-puts/profile.ts'
 import { quorateHosts, startQuorate } from './durable-puts/quorate.ts'
 import { round } from './record.ts'
 
@@ -19,11 +20,16 @@ const { values } = parseArgs({
     shards: { type: 'string', default: '16' },
     consensus: { type: 'string', default: 'raft' },
     dir: { type: 'string', default: tmpdir() },
+    call: { type: 'string', default: 'put' },
+    idle: { type: 'string', default: '0' },
     profile: { type: 'string' },
     port: { type: 'string', default: '17400' },
   },
 })
 const VALUE_BYTES = 256
+const READ_KEYS = Array.from({ length: 1_000 }, (_, at) => `bench/read/${at}`)
+if (!['put', 'get'].includes(values.call)) throw new Error('--call is put or get')
+const isGet = values.call === 'get'
 
 /** What a process has used so far. */
 interface Used {
@@ -71,41 +77,62 @@ const processes = new Map([
   ['client', process.pid],
 ])
 const look = (): Promise<Used[]> => Promise.all([...processes.values()].map(used))
+
+/** The percent of a core that each host uses without clients. */
+async function idleFor(ms: number): Promise<number[]> {
+  const before = await look()
+  await setTimeout(ms)
+  return (await look()).slice(0, quorateHosts.length).map((to, at) => {
+    const from = before[at] as Used
+    return round((100 * (to.mainMs + to.othersMs - from.mainMs - from.othersMs)) / ms)
+  })
+}
+
 const rows: Record<string, string | number>[] = []
 try {
+  if (isGet) await Promise.all(READ_KEYS.map((key) => store.put(key, new Uint8Array(VALUE_BYTES))))
   for (const clients of values.clients.split(',').map(Number)) {
-    let puts = 0
-    const put = async (key: string, value: Uint8Array): Promise<void> => {
-      await store.put(key, value)
-      puts++
+    let [begun, calls] = [0, 0]
+    const call = async (key: string, value: Uint8Array): Promise<void> => {
+      await (isGet
+        ? store.get(READ_KEYS[begun++ % READ_KEYS.length] as string)
+        : store.put(key, value))
+      calls++
     }
     const before = await look()
     const started = performance.now()
     const seconds = Number(values.seconds)
     const label = String(clients)
-    const run = await closedLoop(put, { clients, seconds, valueBytes: VALUE_BYTES, label })
+    const run = await closedLoop(call, { clients, seconds, valueBytes: VALUE_BYTES, label })
     const after = await look()
     const wallSeconds = (performance.now() - started) / 1_000
-    rows.push({ clients, process: 'all', 'puts/s': round(run.perSecond), p99: round(run.p99Ms) })
+    rows.push({ clients, process: 'all', 'calls/s': round(run.perSecond), p99: round(run.p99Ms) })
     for (const [at, name] of [...processes.keys()].entries()) {
       const [from, to] = [before[at] as Used, after[at] as Used]
       rows.push({
         clients,
         process: name,
-        'main µs/put': round(((to.mainMs - from.mainMs) * 1_000) / puts),
-        'others µs/put': round(((to.othersMs - from.othersMs) * 1_000) / puts),
-        'writes/put': round((to.writes - from.writes) / puts),
+        'main µs/call': round(((to.mainMs - from.mainMs) * 1_000) / calls),
+        'others µs/call': round(((to.othersMs - from.othersMs) * 1_000) / calls),
+        'writes/call': round((to.writes - from.writes) / calls),
         'writes/s': round((to.writes - from.writes) / wallSeconds),
-        'waits/put': round((to.waits - from.waits) / puts),
+        'waits/call': round((to.waits - from.waits) / calls),
       })
     }
+  }
+  if (Number(values.idle) > 0) {
+    console.log('percent of a core when idle:', await idleFor(Number(values.idle) * 1_000))
   }
 } finally {
   await store.stop()
   // Node names a profile after its process and thread; the main thread is 0.
   const profile = (await readdir(directory)).find((name) => name.includes(`.${store.pids[0]}.0.`))
   if (profile !== undefined) {
-    console.table(await hottest(join(directory, profile), Number(values.profile)))
+    const samples = await warmSamples(join(directory, profile))
+    console.table(hottest(samples, Number(values.profile)))
+    const pauses = collections(samples)
+    const longest = pauses.slice(0, 10).join(', ')
+    console.log(`${pauses.length} garbage collections; the longest in ms: ${longest}`)
   }
   await rm(directory, { recursive: true, force: true })
 }
