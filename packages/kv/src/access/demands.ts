@@ -70,6 +70,7 @@ export const COMMANDS: Readonly<Record<KvCommand['type'], 'session' | 'steps' | 
   install: 'hosts',
   own: 'hosts',
   forget: 'hosts',
+  keep: 'hosts',
 }
 
 /** Which administrative requests any user may make, which an admin, and which only hosts. */

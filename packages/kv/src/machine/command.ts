@@ -104,6 +104,7 @@ const KINDS = [
   'install',
   'own',
   'forget',
+  'keep',
 ] as const
 /** The first kind that is a step of a range transfer. */
 const RANGE_TRANSFER_AT = KINDS.indexOf('yield')

@@ -41,7 +41,7 @@ export interface OwnershipState {
   readonly outgoing: Outgoing | undefined
   /** What it receives. */
   readonly incoming: Incoming | undefined
-  /** The last range transfer by which it got keys. */
+  /** The last range transfer by which it got keys, or in which it kept its own. */
   readonly received: number
 }
 
@@ -91,6 +91,8 @@ export function stepOwnership(
       return owned(state, command, revision, keys)
     case 'forget':
       return forgotten(state, command, keys)
+    case 'keep':
+      return kept(state, command, isOutdated)
   }
 }
 
@@ -106,6 +108,7 @@ function yielded(
   // A copy that arrives after the transfer has ended: the range may have been merged back since, and
   // no shard waits for it any more.
   if (isOutdated) return refused('the shard has changed since')
+  if (state.received === handover) return refused('the transfer was abandoned')
   if (state.outgoing !== undefined || state.incoming !== undefined) {
     return refused('another handover is not complete')
   }
@@ -115,6 +118,17 @@ function yielded(
   keys.serve(left)
   const outgoing = { ...range, handover, revision }
   return { ok: true, state: { ...state, owned: left, outgoing }, epoch: next, done: true }
+}
+
+function kept(
+  state: OwnershipState,
+  { handover, next }: RangeTransferCommand & { readonly type: 'keep' },
+  isOutdated: boolean,
+): StepOutcome {
+  if (state.received === handover) return { ok: true, state, done: true }
+  // A `yield` has raised the epoch: only the earlier of the two has an effect.
+  if (isOutdated) return refused('the shard has changed since')
+  return { ok: true, state: { ...state, received: handover }, epoch: next, done: true }
 }
 
 function installed(

@@ -49,6 +49,8 @@ export type RangeTransferCommand = { readonly handover: number } & (
       readonly revision: number
     } /** To the shard that gave: removes at most `max` of the entries that it serves no more. */
   | { readonly type: 'forget'; readonly max: number }
+  /** To the shard that gives, instead of `yield`: it never gives the range in this transfer, and has epoch `next`. */
+  | { readonly type: 'keep'; readonly next: number }
 )
 
 /** Appends what follows the header. */
@@ -85,6 +87,9 @@ export function writeRangeTransfer(writer: ByteWriter, command: RangeTransferCom
     case 'forget':
       writer.varint(command.max)
       break
+    case 'keep':
+      writer.varint(command.next)
+      break
   }
 }
 
@@ -115,6 +120,8 @@ export function readRangeTransfer(
     }
     case 'forget':
       return { type, handover, max: reader.varint() }
+    case 'keep':
+      return { type, handover, next: reader.varint() }
   }
 }
 

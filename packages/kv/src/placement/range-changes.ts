@@ -18,10 +18,12 @@ export type RangeChange =
   | { readonly type: 'handed'; readonly shard: ShardId; readonly handover: number }
   /** The source shard has deleted them. */
   | { readonly type: 'forgotten'; readonly shard: ShardId; readonly handover: number }
+  /** The source shard keeps the keys of a split, and the new shard is removed. */
+  | { readonly type: 'abandoned'; readonly shard: ShardId; readonly handover: number }
   /** A shard without keys is needed no more, not even for its sessions. */
   | { readonly type: 'retire'; readonly shard: ShardId; readonly epoch: number }
 
-const TYPES: readonly string[] = ['split', 'merge', 'handed', 'forgotten', 'retire']
+const TYPES: readonly string[] = ['split', 'merge', 'handed', 'forgotten', 'abandoned', 'retire']
 
 /** Whether a change is one of these. */
 export function isRangeChange(change: { readonly type: string }): change is RangeChange {
@@ -32,7 +34,8 @@ export function isRangeChange(change: { readonly type: string }): change is Rang
 export function isWholeChange(change: RangeChange): boolean {
   const whole = (value: unknown): boolean => Number.isSafeInteger(value) && Number(value) >= 0
   if (!whole(change.shard)) return false
-  if (change.type === 'handed' || change.type === 'forgotten') return whole(change.handover)
+  if (change.type === 'handed' || change.type === 'forgotten' || change.type === 'abandoned')
+    return whole(change.handover)
   if (!whole(change.epoch)) return false
   return change.type !== 'split' || (isRangeJson({ start: change.at }) && change.at.length > 0)
 }
@@ -41,6 +44,11 @@ export function isWholeChange(change: RangeChange): boolean {
 export function isBusy(held: ShardPlacement): boolean {
   const { move, handover, receiving, forgetting } = held
   return [move, handover, receiving, forgetting].some((one) => one !== undefined)
+}
+
+/** The epoch of a shard that has kept the keys of a split: above the one that a late `yield` of that split names. */
+export function epochAfterKeep({ epoch }: ShardPlacement): number {
+  return epoch + 2
 }
 
 /** The placement after a change, or in words why it does not apply. */
@@ -55,6 +63,7 @@ export function rangeChanged(
   if (change.type === 'handed' || change.type === 'forgotten') {
     return ended(placement, change, held)
   }
+  if (change.type === 'abandoned') return abandoned(placement, change, held)
   if (isBusy(held)) return `shard ${shard} is being changed already`
   if (held.epoch !== change.epoch) return `shard ${shard} has epoch ${held.epoch}`
   if (change.type === 'retire') {
@@ -131,6 +140,21 @@ function ended(
   return withShards(placement, [
     [shard, giver],
     [handover.to, { ...taker, epoch: taker.epoch + 1, ...ranged(all) }],
+  ])
+}
+
+function abandoned(
+  placement: ShardMap,
+  { shard, handover: id }: RangeChange & { readonly type: 'abandoned' },
+  held: ShardPlacement,
+): ShardMap | string {
+  const { handover, ...rest } = held
+  if (handover?.id !== id) return `handover ${id} is not under way`
+  const receiver = placement.shards[handover.to]
+  if (receiver === undefined || receiver.range !== undefined) return `handover ${id} is no split`
+  return withShards(placement, [
+    [shard, { ...rest, epoch: epochAfterKeep(held) }],
+    [handover.to, { epoch: receiver.epoch, voters: [] }],
   ])
 }
 

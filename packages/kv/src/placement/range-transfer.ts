@@ -9,10 +9,14 @@ import type { ByteRange, SentEntry } from '../machine/range-transfer-command.ts'
 import { rangeBytes, rangeFromJson } from '../machine/key-range.ts'
 import type { ShardInfo } from '../machine/query.ts'
 import type { Router } from '../routing/router.ts'
+import { epochAfterKeep } from './range-changes.ts'
 import type { ShardHandover, ShardPlacement } from './shard-map.ts'
 import type { ShardMapChange } from './shard-map-machine.ts'
+import type { StalledSplits } from './stalled-splits.ts'
 
 const CALL: CallOptions = { timeoutMs: 5_000 }
+/** Short, since other transfers wait while neither shard of a split answers. */
+const PROBE: CallOptions = { timeoutMs: 1_000 }
 const KEYS_PER_PAGE = 2_048
 const PAGE_BYTES = 262_144
 const FORGET_MAX = 1_024
@@ -42,11 +46,14 @@ export interface RangeTransferContext {
   limitRate(bytes: number, isUrgent: boolean): Promise<void>
   /** Whether every host refuses a `yield` that names an epoch which the shard has left behind. */
   refusesOutdated(): Promise<boolean>
+  /** Whether every host knows the steps that abandon a split. */
+  canAbandon(): Promise<boolean>
+  readonly stalled: StalledSplits
   change(command: ShardMapChange): Promise<void>
   isStopped(): boolean
 }
 
-/** Completes a range transfer from any point. */
+/** Completes a range transfer from any point, or abandons a split whose new shard does not answer. */
 export async function transferRange(
   context: RangeTransferContext,
   shard: ShardId,
@@ -54,10 +61,9 @@ export async function transferRange(
   receiver: ShardPlacement,
 ): Promise<void> {
   const { handover } = held
-  if (handover !== undefined) {
-    await new RangeTransfer(context, shard, handover).run(held.epoch + 1, receiver.epoch + 1)
-    await context.change({ type: 'handed', shard, handover: handover.id })
-  }
+  if (handover === undefined) return
+  const type = await new RangeTransfer(context, shard, handover).run(held, receiver)
+  await context.change({ type, shard, handover: handover.id })
 }
 
 /** Makes a shard delete transferred keys. */
@@ -93,15 +99,25 @@ class RangeTransfer {
     this.#range = rangeBytes(rangeFromJson(transfer))
   }
 
-  /** Ends with the receiver serving the keys. */
-  async run(giverEpoch: number, receiverEpoch: number): Promise<void> {
-    const { router } = this.#context
+  /** Ends with the receiver serving the keys, or with the giver keeping them. */
+  async run(giver: ShardPlacement, receiver: ShardPlacement): Promise<'handed' | 'abandoned'> {
+    const { router, stalled } = this.#context
     const { id, to } = this.#transfer
-    if ((await this.#info(to)).ownership.received === id) return
+    const [giverEpoch, receiverEpoch] = [giver.epoch + 1, receiver.epoch + 1]
+    try {
+      const { received } = (await this.#info(to)).ownership
+      stalled.forget(to)
+      if (received === id) return 'handed'
+    } catch (error) {
+      if (receiver.range === undefined && (await this.#keep(giver))) return 'abandoned'
+      throw error
+    }
     const receive = { type: 'receive', handover: id, ...this.#range } as const
     const { revision: token } = await router.propose(receive, router.routes.route(to), CALL)
     this.#token = token
-    this.#isGiven = (await this.#info(this.#from)).ownership.outgoing?.handover === id
+    const source = (await this.#info(this.#from)).ownership
+    if (source.received === id) return 'abandoned'
+    this.#isGiven = source.outgoing?.handover === id
     if (!this.#isGiven) {
       for (let pass = 0; pass < PASSES_MAX; pass++) {
         if ((await this.#copy()) <= CHANGES_LEFT_MAX) break
@@ -118,10 +134,30 @@ class RangeTransfer {
     const { revision } = outgoing
     const own = { type: 'own', handover: id, token, next: receiverEpoch, revision } as const
     await router.propose({ ...own, from: this.#from }, router.routes.route(to), CALL)
+    return 'handed'
   }
 
-  async #info(shard: ShardId): Promise<ShardInfo> {
-    return this.#context.router.query(shard, { type: 'info' }, CALL, 'the status of a shard')
+  /** Lets the giver keep the keys if only the receiver has been silent for too long; resolves with whether it keeps them. */
+  async #keep(giver: ShardPlacement): Promise<boolean> {
+    const { router, stalled, canAbandon } = this.#context
+    const { id, to } = this.#transfer
+    const source = await this.#info(this.#from, PROBE).catch(() => undefined)
+    if (source === undefined) {
+      stalled.forget(to)
+      return false
+    }
+    const { received, outgoing } = source.ownership
+    if (received === id) return true
+    if (outgoing?.handover === id || !stalled.stalls(to) || !(await canAbandon())) return false
+    const next = epochAfterKeep(giver)
+    const keep = { type: 'keep', handover: id, epoch: giver.epoch, next } as const
+    await router.propose(keep, router.routes.route(this.#from), CALL)
+    stalled.forget(to)
+    return true
+  }
+
+  async #info(shard: ShardId, options: CallOptions = CALL): Promise<ShardInfo> {
+    return this.#context.router.query(shard, { type: 'info' }, options, 'the status of a shard')
   }
 
   /** Makes the receiver's entries those of the giver; resolves with how many differed. */

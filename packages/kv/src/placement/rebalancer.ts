@@ -17,6 +17,7 @@ import { rateLimiter } from './rate-limiter.ts'
 import type { RateLimiter } from './rate-limiter.ts'
 import type { RangeOptions } from './range-planner.ts'
 import { Ranges } from './ranges.ts'
+import { StalledSplits } from './stalled-splits.ts'
 import { Successors } from './successors.ts'
 import type { ShardMap, ShardMove, ShardPlacement } from './shard-map.ts'
 import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
@@ -37,7 +38,8 @@ export interface MoverOptions {
   readonly suspectAfterMs?: number | undefined
   /**
    * A host that was not reached for this many milliseconds is replaced, and so is a replica that
-   * has stopped permanently on a reachable host. Default 300,000 (5 min).
+   * has stopped permanently on a reachable host. A split is abandoned if its new shard has no leader
+   * for so long while the old one has. Default 300,000 (5 min).
    */
   readonly replaceAfterMs?: number | undefined
   /** Most concurrent moves. Default 4. */
@@ -83,6 +85,7 @@ export class Rebalancer {
   readonly #ranges: Ranges | undefined
   readonly #successors: Successors
   readonly #failures: Failures
+  readonly #stalled: StalledSplits
   #timer: Timer | undefined
   #looking: Promise<void> | undefined
   #leading = false
@@ -112,6 +115,7 @@ export class Rebalancer {
     this.#ranges =
       ranges === false ? undefined : new Ranges({ store, options: ranges ?? {}, change })
     this.#failures = new Failures(store.host.clock, context.reconciler)
+    this.#stalled = new StalledSplits(store.host.clock, options.replaceAfterMs ?? REPLACE_AFTER_MS)
     this.#successors = new Successors(store.host.clock, (id) => this.#reachable(id))
     this.#schedule()
   }
@@ -140,6 +144,7 @@ export class Rebalancer {
     if (leads && !this.#leading) {
       this.#seen.clear()
       this.#failures.reset()
+      this.#stalled.reset()
       this.#ranges?.reset()
     }
     this.#leading = leads
@@ -245,7 +250,14 @@ export class Rebalancer {
         this.#copied.add(bytes)
       },
       refusesOutdated: () => this.#context.reconciler.allHave('outdated-yields'),
-      change: (command: ShardMapChange) => this.#change(command),
+      canAbandon: () => this.#context.reconciler.allHave('abandoned-splits'),
+      stalled: this.#stalled,
+      change: async (command: ShardMapChange) => {
+        await this.#change(command)
+        if (command.type !== 'abandoned') return
+        const message = 'a split was abandoned, since its new shard had no leader; split again'
+        store.host.logger.warn({ shard: command.shard }, message)
+      },
       isStopped: () => this.#closed,
     }
     // In turn: transfers that wait for a quorum must not take all room from one whose keys no shard serves meanwhile.

@@ -329,6 +329,7 @@ function readChange(bytes: Uint8Array): OrderedChange | undefined {
     case 'merge':
     case 'handed':
     case 'forgotten':
+    case 'abandoned':
     case 'retire':
       return isWholeChange(value) ? value : undefined
     default:

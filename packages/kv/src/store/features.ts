@@ -13,12 +13,24 @@ import type { KvReply, KvRequest } from '../routing/wire.ts'
  * - `outdated-yields`: a `yield` that names an older epoch is refused when it is applied;
  * - `lifetimes`: transactions can change and keep the lifetime of a key;
  * - `histories`: snapshots can have the history for watches;
- * - `long-values`: values can exceed `kvLimits.valueBytesMax`.
+ * - `long-values`: values can exceed `kvLimits.valueBytesMax`;
+ * - `abandoned-splits`: a split can be abandoned.
  */
-export type Feature = 'outdated-yields' | 'lifetimes' | 'histories' | 'long-values'
+export type Feature =
+  | 'outdated-yields'
+  | 'lifetimes'
+  | 'histories'
+  | 'long-values'
+  | 'abandoned-splits'
 
 /** What this release has. */
-const FEATURES: readonly Feature[] = ['outdated-yields', 'lifetimes', 'histories', 'long-values']
+const FEATURES: readonly Feature[] = [
+  'outdated-yields',
+  'lifetimes',
+  'histories',
+  'long-values',
+  'abandoned-splits',
+]
 
 const TIMEOUT_MAX_MS = 1_000
 const LOOK_EVERY_MS = 250

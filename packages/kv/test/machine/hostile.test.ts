@@ -46,6 +46,7 @@ const command: fc.Arbitrary<KvCommand> = fc.oneof(
     revision: number,
   }),
   fc.record({ type: type('forget'), ...step, max: number }),
+  fc.record({ type: type('keep'), ...step, next: number }),
   fc.record({
     type: type('transaction'),
     ...header,
@@ -68,6 +69,7 @@ const CHANGES = [
   'merge',
   'handed',
   'forgotten',
+  'abandoned',
   'retire',
   'map-plan',
   'map-complete',

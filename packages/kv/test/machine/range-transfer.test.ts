@@ -19,6 +19,7 @@ import type { ShardMachine } from '../../src/machine/shard-machine.ts'
 import { transferRange, forgetGiven } from '../../src/placement/range-transfer.ts'
 import type { RangeTransferContext } from '../../src/placement/range-transfer.ts'
 import type { ShardPlacement } from '../../src/placement/shard-map.ts'
+import { StalledSplits } from '../../src/placement/stalled-splits.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { EVERYTHING, Log, bytes, inChunks, put, remove, snapshotBytes } from '../support/machine.ts'
 
@@ -199,6 +200,8 @@ async function toTheEnd(
     commandBytesMax: 1_047_552,
     limitRate: () => Promise.resolve(),
     refusesOutdated: () => Promise.resolve(true),
+    canAbandon: () => Promise.resolve(false),
+    stalled: new StalledSplits({ now: () => 0 }, 0),
     change: () => Promise.resolve(),
     isStopped: () => false,
     ...own,

@@ -1,0 +1,40 @@
+import type { Mutant } from '../src/mutant.ts'
+
+const ownership = 'packages/kv/src/machine/ownership.ts'
+const transfer = 'packages/kv/src/placement/range-transfer.ts'
+const killedBy = ['packages/kv/test/placement/abandoned-splits.test.ts']
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'kv-abandoned-splits-never',
+    file: transfer,
+    find: "receiver.range === undefined && (await this.#keep(giver))) return 'abandoned'",
+    replace: "receiver.range !== undefined && (await this.#keep(giver))) return 'abandoned'",
+    breaks: 'A split whose new shard has no leader never ends, and the old shard cannot be moved.',
+    killedBy,
+  },
+  {
+    id: 'kv-abandoned-splits-yield-after-keep',
+    file: ownership,
+    find: "  if (state.received === handover) return refused('the transfer was abandoned')\n",
+    replace: '',
+    breaks: 'A late yield gives keys to a shard that has been removed.',
+    killedBy,
+  },
+  {
+    id: 'kv-abandoned-splits-keep-after-yield',
+    file: ownership,
+    find: 'has an effect.\n  if (isOutdated) return',
+    replace: 'has an effect.\n  if (isOutdated && next === 0) return',
+    breaks: 'A split is abandoned although the old shard serves its keys no more.',
+    killedBy,
+  },
+  {
+    id: 'kv-abandoned-splits-during-outage',
+    file: transfer,
+    find: '      stalled.forget(to)\n      return false',
+    replace: '      return false',
+    breaks: 'A split is abandoned because its hosts were down for a while.',
+    killedBy,
+  },
+]
