@@ -89,7 +89,7 @@ function weigh(r: PaxosState, over: boolean): void {
 }
 
 /** An active member has no leader. */
-function stirred(r: PaxosState): void {
+export function stirred(r: PaxosState): void {
   if (r.role === 'leader') wakeLeader(r)
   else wakeFollower(r)
 }

@@ -1,9 +1,9 @@
 // The common part of all messages: they count only if both sides are in the same configuration, and
 // a replica in an older one catches up first.
 import type { NodeId } from '@quorate/core'
-import { assertNever } from '@quorate/core'
+import { assertNever, isMember } from '@quorate/core'
 import { handlePulled } from './arrivals.ts'
-import { handleAnswer, handleAsk } from './election.ts'
+import { handleAnswer, handleAsk, stirred } from './election.ts'
 import { handleAccept, handleDecide } from './follower/accept.ts'
 import { sendAnswer } from './follower/asking.ts'
 import { handlePull } from './follower/donate.ts'
@@ -40,6 +40,9 @@ export function receive(r: PaxosState, from: NodeId, m: PaxosMessage): void {
   } else if (m.config > 0) {
     r.mark('paxos/receive/earlier-membership')
     sendAnswer(r, from, 0)
+  } else if (m.type === 'wake' && isMember(r.membership, from)) {
+    // The sender has lost its disk, and does not know that it is a member.
+    stirred(r)
   }
 }
 

@@ -345,8 +345,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-faults-made-anew-in-silence',
     file: `${src}/core.ts`,
-    find: 'if (r.config === 0) startPull(r, peer)',
-    replace: 'if (r.config < 0) startPull(r, peer)',
+    find: 'if (r.config === 0) seekGroup(r, peer)',
+    replace: 'if (r.config < 0) seekGroup(r, peer)',
     breaks: 'A replica without members asks whom it can reach.',
     killedBy: [{ file: scenarios, name: 'a replica made anew in a group that sleeps' }],
   },

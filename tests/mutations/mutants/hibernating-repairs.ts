@@ -1,0 +1,17 @@
+// Replicas that stay empty or damaged because their group hibernates.
+import type { Mutant } from '../src/mutant.ts'
+
+const killer = (name: string) => [
+  { file: 'tests/integration/test/hibernating-repairs.test.ts', name },
+]
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'hibernating-repairs-empty-acceptor-ignored',
+    file: 'packages/paxos/src/receive.ts',
+    find: "m.type === 'wake' && isMember(r.membership, from)",
+    replace: "m.type === 'wake' && isMember(r.membership, from) && r.now < 0",
+    breaks: 'A replica of Paxos that has lost its disk wakes its group.',
+    killedBy: killer('readmits an empty replica'),
+  },
+]
