@@ -8,6 +8,10 @@ import type { PaxosState } from '../state/state.ts'
 // the election timeout.
 const RELUCTANCE = 0.2
 
+// Longer than the three after which a request is overdue. In between, a host that sends a message becomes the donor: the
+// members that this replica knows may all be gone.
+const NEXT_DONOR_BEATS = 5
+
 /** A message of a leader with a quorum has arrived, or a ballot was promised: resets the timer. */
 export function becomeContent(r: PaxosState): void {
   r.contentUntil = r.now + r.options.electionTimeoutMs
@@ -19,7 +23,7 @@ export function becomeContent(r: PaxosState): void {
 /** Sets the time at which a follower misses its leader. */
 export function actLater(r: PaxosState): void {
   if (r.relearn !== undefined) {
-    r.actAt = r.now + 3 * r.options.heartbeatIntervalMs
+    r.actAt = r.now + NEXT_DONOR_BEATS * r.options.heartbeatIntervalMs
     return
   }
   if (r.watching) {
@@ -27,7 +31,7 @@ export function actLater(r: PaxosState): void {
     return
   }
   if (joining(r)) {
-    r.actAt = r.now + 3 * r.options.heartbeatIntervalMs
+    r.actAt = r.now + NEXT_DONOR_BEATS * r.options.heartbeatIntervalMs
     return
   }
   if (r.role !== 'follower' || !mayPrepare(r)) {
