@@ -76,4 +76,29 @@ describe.each<[string, ConsensusFactory]>([
     for (const flight of group.matching()) group.drop(flight)
     expectRepair(group, empty)
   })
+
+  test('repairs a damaged log whose readable part names only former members', () => {
+    const group = started()
+    const removed = [group.leader() as NodeId, group.leader() === 'a' ? 'b' : 'a']
+    const damaged = three.find((id) => !removed.includes(id)) as NodeId
+    const { lastIndex } = group.replica(damaged).running.status()
+    for (const id of ['d', 'e']) group.join(id)
+    group.changeMembership(group.leader() as NodeId, { voters: [damaged, 'd', 'e'] })
+    live(group, 5_000)
+    for (const id of removed) group.crash(id)
+    group.transfer(group.leader() as NodeId, 'd')
+    live(group, 1_000)
+    put(group, 'moved')
+    expect(hibernate(group)[0]).toBe('d')
+    group.damage(damaged, lastIndex + 1)
+    // Its host is connected before the replica is open, so that the first messages are lost.
+    for (const id of ['d', 'e']) {
+      group.step(id, { type: 'peerUnreachable', peer: damaged })
+      group.step(id, { type: 'peerReachable', peer: damaged })
+    }
+    live(group, 100)
+    group.restart(damaged)
+    expect(group.replica(damaged).running.status().membership.voters).toEqual(three)
+    expectRepair(group, damaged)
+  })
 })

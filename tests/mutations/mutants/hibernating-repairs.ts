@@ -14,4 +14,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica of Paxos that has lost its disk wakes its group.',
     killedBy: killer('readmits an empty replica'),
   },
+  {
+    id: 'hibernating-repairs-raft-ignores-connection',
+    file: 'packages/raft/src/core.ts',
+    find: '  wakeLeader(r)\n',
+    replace: '  if (r.now < 0) wakeLeader(r)\n',
+    breaks: 'A leader of Raft resumes heartbeats for a member that connects again.',
+    killedBy: killer('names only former members'),
+  },
+  {
+    id: 'hibernating-repairs-paxos-ignores-connection',
+    file: 'packages/paxos/src/core.ts',
+    find: '  wakeLeader(r)\n',
+    replace: '  if (r.now < 0) wakeLeader(r)\n',
+    breaks: 'A leader of Paxos resumes heartbeats for a member that connects again.',
+    killedBy: killer('names only former members'),
+  },
 ]

@@ -355,6 +355,13 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/leader/replication.ts`,
     find: 'if (p.next > r.log.lastIndex) sendProbe(r, p)',
     replace: 'if (p.next < 0) sendProbe(r, p)',
+    also: [
+      {
+        file: `${src}/core.ts`,
+        find: '  wakeLeader(r)\n',
+        replace: '  if (r.now < 0) wakeLeader(r)\n',
+      },
+    ],
     breaks: 'A leader that sleeps notices a peer that comes back without its state.',
     killedBy: [{ file: scenarios, name: 'an idle group outlives' }],
   },
@@ -371,6 +378,13 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/election-timer.ts`,
     find: '  if (joining(r)) {',
     replace: '  if (r.now < 0) {',
+    also: [
+      {
+        file: `${src}/receive.ts`,
+        find: '    stirred(r)\n',
+        replace: '    if (r.now < 0) stirred(r)\n',
+      },
+    ],
     breaks: 'A member without its state does not stop before it knows that it is a member.',
     killedBy: [{ file: scenarios, name: 'a member that lost its disk asks again' }],
   },

@@ -125,6 +125,13 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/leader/acknowledgements.ts`,
     find: '  wakeLeader(r)\n',
     replace: '',
+    also: [
+      {
+        file: `${src}/core.ts`,
+        find: '  wakeLeader(r)\n',
+        replace: '  if (r.now < 0) wakeLeader(r)\n',
+      },
+    ],
     breaks: 'A leader that sleeps wakes for a peer that lost its state.',
     killedBy: returning('an idle group outlives'),
   },
