@@ -40,7 +40,11 @@ export interface StateMachine {
    * by its `return`.
    */
   snapshot(): AsyncIterable<Uint8Array> | Iterable<Uint8Array>
-  /** Replaces the state by what a snapshot of any replica holds. If it throws, the replica stops. */
+  /**
+   * Replaces the state by what a snapshot of any replica holds. If it throws, the replica stops.
+   *
+   * Contract. Queries may run while it is pending. They must see the old state or the new one, or wait for the new one.
+   */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
 }
 
