@@ -43,7 +43,7 @@ export interface StateMachine {
   /**
    * Replaces the state by what a snapshot of any replica holds. If it throws, the replica stops.
    *
-   * Contract. Queries may run while it is pending. They must see the old state or the new one, or wait for the new one.
+   * `Replica.query` waits while it is pending. A program that reads the state in another way can see a part of it.
    */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
 }

@@ -56,6 +56,8 @@ type Item =
 export class ApplyLane {
   /** The last index that the state machine contains. */
   appliedIndex: LogIndex
+  /** Whether the state machine may have only a part of a snapshot. */
+  isRestoring: boolean = false
   /** Which entries are this replica's own; `undefined` while it has proposed none. */
   origin: Origin | undefined
   readonly #context: ApplyLaneContext
@@ -228,10 +230,12 @@ export class ApplyLane {
   }
 
   #restore(snapshot: SnapshotMeta, bytes: AsyncIterable<Uint8Array>): Promise<void> {
+    this.isRestoring = true
     return restoreState(this.#stateMachine, snapshot, bytes).then(
       () => {
         if (this.#stopped) return
         this.appliedIndex = snapshot.index
+        this.isRestoring = false
         this.#handlers.onInstalled(snapshot)
       },
       (error: unknown) => {

@@ -129,6 +129,11 @@ export class CoreDriver
     return this.#apply.appliedIndex
   }
 
+  /** Whether the state machine may have only a part of a snapshot. */
+  get isRestoring(): boolean {
+    return this.#apply.isRestoring
+  }
+
   /** Entries of this origin are the replica's own: their results are reported. */
   recognise(origin: Origin): void {
     this.#apply.origin = origin
