@@ -96,5 +96,6 @@ async function* tracedScan<T>(
 function fail(span: KvSpan, error: unknown): void {
   const code = isQuorateError(error) ? error.code : 'Error'
   span.setAttribute('error.type', code)
-  span.setStatus({ code: ERROR, message: error instanceof Error ? error.message : String(error) })
+  // Not the message of the error: it names the key, and that of a codec may show the value.
+  span.setStatus({ code: ERROR, message: code })
 }

@@ -1,6 +1,6 @@
 // The operations of a store, on top of a router: what a caller passes is checked and becomes
 // transactions and queries of single shards.
-import { QuorateError, abortError } from '@quorate/core'
+import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Codec, Key, ShardId } from '@quorate/core'
 import { boundBytes, keyBytes, prefixEnd, rawKey, shownKey } from '../key.ts'
 import type {
@@ -398,7 +398,17 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
 
   async status(options: CallOptions = {}): Promise<KvStatus> {
     checkCallOptions('status', options, CALL)
-    return this.#context.status(options)
+    const { signal } = options
+    if (signal === undefined) return this.#context.status(options)
+    if (signal.aborted) throw abortError(signal, 'status')
+    return new Promise((resolve, reject) => {
+      const end = (): void => reject(abortError(signal, 'status'))
+      onAbort(signal, end)
+      this.#context
+        .status(options)
+        .finally(() => offAbort(signal, end))
+        .then(resolve, reject)
+    })
   }
 
   withCodec<T>(codec: Codec<T>): KvStore<T, T> {

@@ -77,8 +77,10 @@ export function comparisonOf<In>(
 export function conditionOf<In>(
   expected: Expected<In>,
 ): { readonly version: number } | { readonly value: In } {
-  if ('absent' in expected) return { version: 0 }
-  return 'value' in expected ? { value: expected.value } : { version: expected.version }
+  // Programs without types can pass `absent: false`, or `undefined` beside a version.
+  if ('absent' in expected && expected.absent) return { version: 0 }
+  if ('value' in expected) return { value: expected.value }
+  return { version: (expected as { readonly version: number }).version }
 }
 
 function checkedBy(by: number): number {
