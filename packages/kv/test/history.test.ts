@@ -57,6 +57,23 @@ describe('history', () => {
     expect([history.compacted, history.bare]).toEqual([0, 90])
   })
 
+  test.each([
+    { changesMax: 4, bytesMax: 9_999 },
+    { changesMax: 99, bytesMax: 4 * 76 },
+  ])('is full with exactly %j', (limits) => {
+    const history = changeHistory(limits)
+    for (let revision = 1; revision <= 5; revision++) history.add(group(revision))
+    expect([history.compacted, history.bare]).toEqual([1, 1])
+  })
+
+  test('is bounded in changes where it is long, too', () => {
+    const history = changeHistory({ changesMax: 3_000, bytesMax: 4_194_304 })
+    for (let revision = 1; revision <= 6_000; revision++) history.add(group(revision))
+    const held = revisions(history, history.compacted).length
+    // It drops whole pages.
+    expect([held > 2_000, held <= 3_000, held + history.compacted]).toEqual([true, true, 6_000])
+  })
+
   test('begins anew at a snapshot', () => {
     const history = changeHistory({ changesMax: 5, bytesMax: 100_000 })
     history.add(group(1))

@@ -28,3 +28,20 @@ test('a key that is written between any two answers is read with the first', asy
   )
   expect([0, 1, 2, 3].map((key) => versions.get(key))).toEqual([1, 1, 1, 13])
 })
+
+test('keys that all change between any two answers end with TIMEOUT, in the time of the call', async () => {
+  let now = 0
+  const times: unknown[] = []
+  const router = {
+    clock: { now: () => now },
+    async query(_shard: number, _query: unknown, { timeoutMs }: { readonly timeoutMs: number }) {
+      if (times.push(timeoutMs) > 9) throw new Error('it does not end')
+      now += 40
+      return { revision: now, found: [{ version: now }] }
+    },
+  } as unknown as Router
+  const reader = { router, shard: 0, options: { timeoutMs: 100 }, requestBytesMax: 99, found() {} }
+  const reading = readKeys(reader, [Uint8Array.of(0), Uint8Array.of(1)])
+  await expect(reading).rejects.toMatchObject({ code: 'TIMEOUT' })
+  expect(times).toEqual([100, 60, 20])
+})

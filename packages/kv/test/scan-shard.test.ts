@@ -1,6 +1,9 @@
 // Scans of a single shard, for work that runs next to its data.
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
+import { mergedScan } from '../src/store/scan.ts'
+import { collect } from './contract/context.ts'
+import { EVERYTHING } from './support/machine.ts'
 import type { KvOperations, ScanOptions } from '../src/index.ts'
 import { testCluster } from './support/cluster.ts'
 
@@ -32,3 +35,24 @@ test('is refused for sorted ranges, where a split would hide keys', async () => 
     code: 'INVALID_OPTIONS',
   })
 })
+
+test.each([false, true])(
+  '70 shards are merged in order, 32 asked at a time, reverse: %s',
+  async (reverse) => {
+    const shards = Array.from({ length: 70 }, (_, shard) => shard)
+    let [asking, most] = [0, 0]
+    const page = async (shard: number) => {
+      most = Math.max(most, ++asking)
+      await Promise.resolve()
+      asking--
+      const keys = [0, 70].map((base) => Uint8Array.of(base + ((shard * 33) % 70)))
+      const entries = keys.map((key) => ({ key, version: 1, value: key }))
+      return { entries: reverse ? entries.toReversed() : entries, more: false }
+    }
+    const found = await collect(
+      mergedScan({ shards, range: { ...EVERYTHING, reverse }, limit: 999, page }),
+    )
+    const expected = Array.from({ length: 140 }, (_, at) => (reverse ? 139 - at : at))
+    expect([found.map(({ key }) => key[0]), most]).toEqual([expected, 32])
+  },
+)

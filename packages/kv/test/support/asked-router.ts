@@ -63,12 +63,12 @@ export class AskedRouter {
   })
   readonly router: Router = this.routerOf(this.routes)
 
-  routerOf(routes: RouteTable): Router {
+  routerOf(routes: RouteTable, limits: { callsMax?: number } = { callsMax: 3 }): Router {
     return createRouter({
       clock: this.clock,
       random: createRandom(1),
       routes,
-      callsMax: 3,
+      ...limits,
       shardOf: () => 0,
       refresh: () => void this.refreshes++,
       exchange: {

@@ -1,0 +1,367 @@
+// A client against hosts that the test plays, on a clock that it moves: whom it dials and when, and what it reports.
+import { getEventListeners } from 'node:events'
+import { QuorateError, createRandom, encodeUtf8, silentLogger } from '@quorate/core'
+import type { ClientDialer, ErrorCode, SendOutcome } from '@quorate/core'
+import { hashRing, redisSlotHash } from '@quorate/ring'
+import { beforeEach, describe, expect, test } from 'vitest'
+import { FrameWriter, eachRecord, readRequestRecord } from '../../src/client/frames.ts'
+import type { RequestRecord, Welcome } from '../../src/client/frames.ts'
+import { connect } from '../../src/index.ts'
+import type { ConnectOptions, KvClient } from '../../src/index.ts'
+import { fingerprint } from '../../src/routing/fingerprint.ts'
+import { encodeMap } from '../../src/routing/routes.ts'
+import type { ClusterMap } from '../../src/routing/routes.ts'
+import type { KvReply } from '../../src/routing/wire.ts'
+import { ok, refusal, result } from '../support/asked-router.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+import { outcomeOf, pass, settled } from '../support/outcome.ts'
+
+/** One shard on a and b; the address of a host is its name. */
+const mapOf = (leader: string, known = ['a', 'b'], version = 1): ClusterMap => ({
+  version,
+  shards: [{ epoch: 1, leader, members: ['a', 'b'] }],
+  addresses: new Map(known.map((host) => [host, host])),
+})
+const ABSENT = ok(Uint8Array.of(1, 0, 1, 1, 0))
+const STATUS = ok(encodeUtf8('{"name":"kv","shards":[]}'))
+
+type Request = RequestRecord & { readonly at: string; reply(reply: KvReply): void }
+
+/** The network of one client, and the hosts on it. */
+class Hosts implements ClientDialer {
+  readonly clock = new ManualClock()
+  readonly dials: { readonly address: string; readonly atMs: number }[] = []
+  readonly requests: Request[] = []
+  /** Ends the open connection to an address. */
+  readonly open = new Map<string, () => void>()
+  /** What an address does with a client; by default it welcomes it. */
+  readonly does: Record<string, Partial<Welcome> | Error | 'nothing' | undefined> = {}
+  map = mapOf('a')
+  outcome: SendOutcome = 'queued'
+  frames = 0
+
+  readonly dial: ClientDialer['dial'] = async (address, handlers) => {
+    this.dials.push({ address, atMs: this.clock.time })
+    const does = this.does[address]
+    if (does instanceof Error) throw does
+    const send = (write: (writer: FrameWriter) => void): void => {
+      const writer = new FrameWriter()
+      write(writer)
+      handlers.onFrame(writer.take())
+    }
+    const close = (): void => {
+      if (this.open.delete(address)) handlers.onClose('gone')
+    }
+    this.open.set(address, close)
+    let isGreeted = false
+    const take = (record: Uint8Array): void => {
+      if (isGreeted) {
+        const read = readRequestRecord(record)
+        const reply = (answer: KvReply): void => send((writer) => writer.reply(read.id, answer))
+        this.requests.push({ ...read, at: address, reply })
+      } else if (does !== 'nothing') send((writer) => writer.welcome(this.#welcome(address, does)))
+      isGreeted = true
+    }
+    return {
+      close,
+      send: (frame) => {
+        this.frames++
+        if (this.outcome === 'queued') eachRecord(frame, take)
+        return this.outcome
+      },
+    }
+  }
+
+  #welcome(host: string, own: Partial<Welcome> | undefined): Welcome {
+    const usual = { cluster: 'c', commandBytesMax: 1_047_552, inFlightMax: 9, map: this.map }
+    return { host, fingerprint: fingerprint({ shards: 1, shardOf: () => 0 }), ...usual, ...own }
+  }
+
+  connect(options: Partial<ConnectOptions> = {}): Promise<KvClient> {
+    const { clock } = this
+    return connect({ addresses: ['a'], dialer: this, clock, random: createRandom(1), ...options })
+  }
+
+  /** Takes the one request that has been sent after some time. */
+  async next(afterMs = 0): Promise<Request> {
+    await pass(this.clock, afterMs)
+    expect(this.requests).toHaveLength(1)
+    return this.requests.pop() as Request
+  }
+}
+
+let hosts: Hosts
+beforeEach(() => {
+  hosts = new Hosts()
+})
+
+describe('connecting', () => {
+  test.each([undefined, 300])(
+    'with timeoutMs %s ends then, and leaves nothing',
+    async (timeoutMs) => {
+      hosts.does['a'] = 'nothing'
+      const outcome = outcomeOf(hosts.connect({ timeoutMs }))
+      await pass(hosts.clock, (timeoutMs ?? 10_000) - 1, 1_000)
+      expect(outcome.state).toBe('waits')
+      await pass(hosts.clock, 1)
+      expect([outcome.state, hosts.open.size, hosts.clock.pending]).toEqual(['UNAVAILABLE', 0, 0])
+    },
+  )
+
+  test('with a signal that is aborted already is ABORTED, and dials no host', async () => {
+    const connecting = hosts.connect({ signal: AbortSignal.abort('enough') })
+    await expect(connecting).rejects.toMatchObject({ code: 'ABORTED', cause: 'enough' })
+    expect(hosts.dials).toEqual([])
+  })
+
+  test('leaves no timer and no listener on its signal once a host has answered', async () => {
+    const { signal } = new AbortController()
+    const client = await hosts.connect({ signal })
+    expect([hosts.clock.pending, getEventListeners(signal, 'abort')]).toEqual([0, []])
+    const closing = client.close()
+    expect([client.lifecycle, client.close() === closing]).toEqual(['closing', true])
+  })
+
+  test('needs one host that answers, and logs the others', async () => {
+    hosts.does['x'] = new Error('no way')
+    hosts.does['y'] = 'nothing'
+    const lines: unknown[] = []
+    const logger = { ...silentLogger, debug: (fields: unknown) => void lines.push(fields) }
+    const client = await hosts.connect({ addresses: ['x', 'y', 'b', 'a', 'a'], logger })
+    await settled()
+    expect([client.hosts, hosts.dials.length]).toEqual([['a', 'b'], 4])
+    expect(lines).toMatchObject([{ address: 'x' }])
+    await client[Symbol.asyncDispose]()
+    expect([client.hosts, hosts.open.size, hosts.clock.pending]).toEqual([[], 0, 0])
+  })
+
+  test.each<ErrorCode>([
+    'CLUSTER_MISMATCH',
+    'INVALID_OPTIONS',
+    'NOT_SUPPORTED',
+    'UNAUTHORIZED',
+    'WIRE_VERSION_MISMATCH',
+  ])('ends at once with %s', async (code) => {
+    hosts.does['a'] = new QuorateError(code, 'no')
+    const outcome = outcomeOf(hosts.connect())
+    await settled()
+    expect(outcome.state).toBe(code)
+  })
+
+  test.each([{ cluster: 'other' }, { fingerprint: 1 }])('uses no host with %j', async (other) => {
+    hosts.does['b'] = other
+    const lines: unknown[] = []
+    const logger = { ...silentLogger, warn: (fields: unknown) => void lines.push(fields) }
+    const client = await hosts.connect({ addresses: ['a', 'b'], logger })
+    await settled()
+    expect([client.hosts, [...hosts.open.keys()]]).toEqual([['a'], ['a']])
+    expect(lines).toMatchObject([{ address: 'b' }])
+  })
+
+  test('gives a host five seconds for the handshake', async () => {
+    hosts.does['a'] = 'nothing'
+    const outcome = outcomeOf(hosts.connect())
+    await pass(hosts.clock, 4_999)
+    hosts.does['a'] = undefined
+    expect(hosts.open.size).toBe(1)
+    await pass(hosts.clock, 1)
+    expect(hosts.open.size).toBe(0)
+    await pass(hosts.clock, 50)
+    expect(outcome.state).toBe('done')
+  })
+
+  test('finds the hash of Redis by itself, and takes the limits of the host', async () => {
+    const ring = hashRing({ members: ['a'], shards: 4, hash: redisSlotHash })
+    const shards = [0, 1, 2, 3].flatMap(() => hosts.map.shards)
+    const map = { ...hosts.map, shards }
+    hosts.does['a'] = { fingerprint: fingerprint(ring), map, commandBytesMax: 500 }
+    const client = await hosts.connect()
+    const keys = 'abcdefgh'.split('')
+    expect(keys.map((key) => client.shardOf(key))).toEqual(keys.map((key) => ring.shardOf(key)))
+    const write = outcomeOf(client.put('k', 'v'.repeat(500)))
+    await settled()
+    expect(write.error).toMatchObject({ code: 'LIMIT_EXCEEDED', details: { limit: 500 } })
+  })
+})
+
+describe('a lost host', () => {
+  test('is dialled after pauses that grow to two seconds, and are short again once it was back', async () => {
+    const client = await hosts.connect()
+    hosts.does['a'] = new Error('down')
+    hosts.open.get('a')?.()
+    await pass(hosts.clock, 12_000, 25)
+    const times = hosts.dials.map(({ atMs }) => atMs)
+    const pauses = times.slice(1).map((atMs, at) => atMs - (times[at] as number))
+    expect(pauses.length).toBeGreaterThan(8)
+    for (const [at, pauseMs] of pauses.entries()) {
+      const fullMs = Math.min(2_000, 50 * 2 ** at)
+      expect(Math.abs(pauseMs - 0.75 * fullMs)).toBeLessThanOrEqual(fullMs / 4 + 25)
+    }
+    hosts.does['a'] = undefined
+    await pass(hosts.clock, 2_000)
+    hosts.open.get('a')?.()
+    expect(client.hosts).toEqual([])
+    await pass(hosts.clock, 50)
+    expect(client.hosts).toEqual(['a'])
+  })
+
+  test('that refuses the credentials ends calls with that, until it accepts them again', async () => {
+    const client = await hosts.connect()
+    hosts.does['a'] = hosts.does['b'] = new QuorateError('UNAUTHORIZED', 'no')
+    hosts.open.get('a')?.()
+    await pass(hosts.clock, 50)
+    const refused = [outcomeOf(client.get('k')), outcomeOf(client.status())]
+    await settled()
+    expect(refused.map(({ state }) => state)).toEqual(['UNAUTHORIZED', 'UNAUTHORIZED'])
+    hosts.does['a'] = hosts.does['b'] = undefined
+    await pass(hosts.clock, 100)
+    hosts.open.get('a')?.()
+    const read = outcomeOf(client.get('k'))
+    await settled()
+    expect(read.state).toBe('waits')
+  })
+
+  test.each([
+    ['before it was sent', 'NO_SPACE'],
+    ['by a full queue', 'NO_SPACE'],
+    ['after it was sent', 'OUTCOME_UNKNOWN'],
+  ])('with a write that is lost %s makes a later refusal %s', async (when, code) => {
+    const client = await hosts.connect({ addresses: ['a', 'b'] })
+    const write = outcomeOf(client.put('k', 'v'))
+    const opening = await hosts.next()
+    opening.reply(result(100))
+    if (when === 'by a full queue') hosts.outcome = 'dropped'
+    if (when !== 'before it was sent') hosts.clock.advance(0)
+    if (when !== 'by a full queue') hosts.open.get('a')?.()
+    hosts.outcome = 'queued'
+    hosts.requests.length = 0
+    await pass(hosts.clock, 4)
+    const commands = hosts.requests.filter(({ request }) => request.kind === 'command')
+    for (const { reply } of commands) reply(refusal('NO_SPACE'))
+    await settled()
+    expect([commands.length, write.state]).toEqual([1, code])
+  })
+})
+
+describe('requests', () => {
+  test('go through another host until the leader is connected', async () => {
+    hosts.map = mapOf('b')
+    const client = await hosts.connect()
+    for (const way of [
+      { at: 'a', target: 'b' },
+      { at: 'b', target: '' },
+    ]) {
+      const read = client.get('k')
+      const request = await hosts.next()
+      expect(request).toMatchObject(way)
+      request.reply(ABSENT)
+      expect(await read).toBeUndefined()
+    }
+  })
+
+  test('for any replica go to one that is connected', async () => {
+    const client = await hosts.connect({ addresses: ['b'] })
+    outcomeOf(client.get('k', { consistency: 'local' }))
+    expect(await hosts.next()).toMatchObject({ at: 'b', target: '' })
+  })
+
+  test('share a frame until it has 256 KiB, and are answered in any order', async () => {
+    const client = await hosts.connect()
+    hosts.frames = 0
+    const reads = Array.from({ length: 100 }, () => outcomeOf(client.get('k'.repeat(4_096))))
+    await pass(hosts.clock, 0)
+    hosts.requests[70]?.reply(ABSENT)
+    await settled()
+    expect([hosts.frames, reads.findIndex(({ state }) => state === 'done')]).toEqual([2, 70])
+  })
+
+  test('for the map follow a missing address or a newer version, one at a time and after a pause', async () => {
+    hosts.map = mapOf('a', ['a'])
+    const client = await hosts.connect()
+    const asking = await hosts.next()
+    expect(asking.request.kind).toBe('map')
+    const newer = async (): Promise<string[]> => {
+      outcomeOf(client.get('k'))
+      ;(await hosts.next()).reply({ ...ABSENT, mapVersion: 3 })
+      await pass(hosts.clock, 0)
+      return hosts.requests.splice(0).map(({ request }) => request.kind)
+    }
+    expect(await newer()).toEqual([])
+    const shards = [{ epoch: 4, leader: 'a', members: ['a', 'b'] }]
+    asking.reply(ok(encodeMap({ ...mapOf('a', ['a', 'b'], 2), shards })))
+    expect(await newer()).toEqual([])
+    hosts.clock.advance(50)
+    expect(await newer()).toEqual(['map'])
+    outcomeOf(client.get('k'))
+    const read = await hosts.next()
+    read.reply(refusal('NOT_LEADER', { leader: 'b' }))
+    await settled()
+    expect([read.request, client.hosts]).toMatchObject([{ epoch: 4 }, ['a', 'b']])
+  })
+
+  test('for the hosts of the map are repeated after five seconds, and the last answer serves if none comes', async () => {
+    const client = await hosts.connect()
+    const first = async (afterMs: number): Promise<Request> => {
+      hosts.clock.advance(afterMs)
+      outcomeOf(client.admin.placement({ timeoutMs: 40 }))
+      return hosts.next()
+    }
+    const done = refusal('INVALID_ARGUMENT')
+    hosts.does['b'] = new Error('down')
+    ;(await first(0)).reply(ok(encodeUtf8('["b"]')))
+    ;(await hosts.next()).reply(done)
+    const remembered = await first(4_999)
+    remembered.reply(done)
+    const again = await first(1)
+    again.reply(refusal('UNAVAILABLE', { retryable: true }))
+    expect([remembered.target, again.target, (await hosts.next()).target]).toEqual(['b', '', 'b'])
+  })
+})
+
+describe('status', () => {
+  test.each([undefined, 300])('with timeoutMs %s ends then', async (timeoutMs) => {
+    const client = await hosts.connect()
+    const status = outcomeOf(client.status({ timeoutMs }))
+    const { request } = await hosts.next((timeoutMs ?? 5_000) - 1)
+    expect([request.timeoutMs, status.state]).toEqual([timeoutMs ?? 5_000, 'waits'])
+    await pass(hosts.clock, 1)
+    expect(status.error).toBeInstanceOf(QuorateError)
+  })
+
+  test('is asked of the next host where one fails', async () => {
+    const client = await hosts.connect({ addresses: ['a', 'b'] })
+    await settled()
+    const status = client.status()
+    ;(await hosts.next()).reply(refusal('CLOSED'))
+    const second = await hosts.next()
+    second.reply(STATUS)
+    expect([second.at, await status]).toEqual(['b', { name: 'kv', shards: [] }])
+  })
+
+  test('waits for a connection that is being made again', async () => {
+    const client = await hosts.connect()
+    hosts.open.get('a')?.()
+    const status = outcomeOf(client.status())
+    await pass(hosts.clock, 100, 50)
+    ;(await hosts.next()).reply(STATUS)
+    await settled()
+    expect(status.state).toBe('done')
+  })
+
+  test.each(['{', 'null', '{"name":"kv"}', '{"shards":[]}'])('%s is MALFORMED', async (text) => {
+    const status = (await hosts.connect()).status()
+    ;(await hosts.next()).reply(ok(encodeUtf8(text)))
+    await expect(status).rejects.toMatchObject({ code: 'MALFORMED' })
+  })
+
+  test('ends with its signal', async () => {
+    const client = await hosts.connect()
+    const stop = new AbortController()
+    const signals = [AbortSignal.abort(), stop.signal]
+    const outcomes = signals.map((signal) => outcomeOf(client.status({ signal })))
+    await hosts.next()
+    stop.abort()
+    await settled()
+    expect(outcomes.map(({ state }) => state)).toEqual(['ABORTED', 'ABORTED'])
+  })
+})

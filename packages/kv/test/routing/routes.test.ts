@@ -1,0 +1,401 @@
+// What a caller remembers between calls: routes, silent hosts and sessions; and what each refusal does to a call.
+import { ByteWriter, QuorateError } from '@quorate/core'
+import type { ErrorCode } from '@quorate/core'
+import { describe, expect, test } from 'vitest'
+import { errorResult } from '../../src/machine/result.ts'
+import { fingerprint } from '../../src/routing/fingerprint.ts'
+import { KeysMovedError } from '../../src/routing/routed-call.ts'
+import { decodeMap, encodeMap, routeTable } from '../../src/routing/routes.ts'
+import type { ClusterMap, MappedShard } from '../../src/routing/routes.ts'
+import { floorOf, shardSession } from '../../src/routing/session.ts'
+import type { SessionPlace } from '../../src/routing/session.ts'
+import { Silence } from '../../src/routing/silence.ts'
+import * as wire from '../../src/routing/wire.ts'
+import { AskedRouter, command, ok, refusal, result } from '../support/asked-router.ts'
+import { bytes, put, touch } from '../support/machine.ts'
+import { outcomeOf, settled } from '../support/outcome.ts'
+
+const shard = (epoch: number, members: string, rest = {}): MappedShard => ({
+  epoch,
+  leader: undefined,
+  members: members.split(''),
+  ...rest,
+})
+const range = (epoch: number, start: string, end?: string): MappedShard =>
+  shard(epoch, 'abc', { leader: 'a', range: { start, end } })
+const map = (version: number, ...shards: MappedShard[]): ClusterMap => ({
+  version,
+  shards,
+  addresses: new Map(),
+  ...(shards.some((one) => one.range !== undefined) && { ranged: true }),
+})
+const body = { comparisons: [], success: [put('k', 'v')], failure: [] }
+const info = { type: 'info' } as const
+
+describe('routes', () => {
+  test.each([
+    ['a newer map', 6, 3, 3, 'x'],
+    ['the same map', 5, 3, 3, 'x'],
+    ['an older map', 4, 3, 3, 'a'],
+    ['an older map with a newer shard', 4, 4, 4, 'x'],
+    ['a newer map with an older shard', 6, 2, 3, 'a'],
+  ])('never go back with %s', (_, version, given, epoch, member) => {
+    const routes = routeTable(map(5, shard(3, 'a')))
+    routes.install(map(version, shard(given, 'x'), shard(1, 'y')))
+    expect(routes.all).toMatchObject([{ epoch, members: [member] }])
+    expect(routes.version).toBe(Math.max(5, version))
+  })
+
+  test('take a leader from a map only where they have none', () => {
+    const routes = routeTable(map(1, shard(1, 'ab', { leader: 'a' }), shard(1, 'ab')))
+    const led = shard(1, 'ab', { leader: 'b' })
+    routes.install(map(2, led, led))
+    expect(routes.all.map(({ leader }) => leader)).toEqual(['a', 'b'])
+  })
+
+  test('of ranges follow newer maps and replicas, and know no shard for a gap', () => {
+    const routes = routeTable(map(2, range(1, 'm'), range(1, '', 'm')))
+    const shards = (): unknown[] => ['a', 'm', 's', 't'].map((key) => routes.locate(key)?.shard)
+    expect(shards()).toEqual([1, 0, 0, 0])
+    routes.learn(0, 1, undefined)
+    routes.install(map(1, range(1, '')))
+    expect(shards()).toEqual([1, 0, 0, 0])
+    routes.learn(0, 2, { start: 'm', end: 't' })
+    expect(shards()).toEqual([1, 0, 0, undefined])
+    routes.install(map(3, range(2, 'm', 't'), range(1, '', 'm'), range(2, 't')))
+    expect(shards()).toEqual([1, 0, 0, 2])
+    routes.install(map(4, range(3, 'm')))
+    expect(shards()).toEqual([undefined, 0, 0, 0])
+  })
+
+  test.each([map(7, shard(2, 'ab', { leader: 'b' }), shard(1, '')), map(1, range(3, 'a', 'ÿ'))])(
+    'are the same after their way to a client, case %#',
+    (sent) => {
+      const whole = { ...sent, addresses: new Map([['a', 'ws://a']]) }
+      expect(decodeMap(encodeMap(whole))).toEqual(whole)
+    },
+  )
+})
+
+test('partitioners differ by their number of shards, by tags, and by keys that are no text', () => {
+  const rules: [number, (key: string | Uint8Array) => boolean][] = [
+    [2, () => false],
+    [3, () => false],
+    [2, (key) => typeof key !== 'string'],
+    [2, (key) => typeof key === 'string' && key.includes('{')],
+    [2, (key) => typeof key === 'string' && !key.includes('{')],
+  ]
+  const all = rules.map(([shards, rule]) => fingerprint({ shards, shardOf: (key) => +rule(key) }))
+  expect(new Set(all).size).toBe(rules.length)
+})
+
+describe('on the wire', () => {
+  const watch = { kind: 'watch', shard: 2, epoch: 3, prefix: bytes('p') } as const
+  const query = { kind: 'query', shard: 2, epoch: 3, payload: bytes('q') } as const
+  const carried = (request: object): wire.KvRequest => {
+    const writer = new ByteWriter()
+    wire.writeRequest(writer, { timeoutMs: 9, ...request } as wire.KvRequest)
+    return wire.readRequest(writer.finish())
+  }
+
+  test.each([
+    ...['quorum', 'lease', 'local', 'follower', { maxStalenessMs: 0 }, { maxStalenessMs: 300 }].map(
+      (mode) => ({ ...query, level: { mode, revisionMin: 5 } }),
+    ),
+    { ...watch, after: undefined },
+    { ...watch, after: 0 },
+    { kind: 'barrier', shard: 2, epoch: 3 },
+  ])('a request stays the same, case %#', (request) => {
+    expect(carried(request)).toEqual({ timeoutMs: 9, ...request })
+  })
+
+  test.each([
+    [true, false],
+    [false, true],
+    [true, true],
+  ])('a poll keeps exact: %s and before: %s, and a start its epoch', (exact, before) => {
+    expect(carried({ ...watch, after: 4, exact, before })).toMatchObject({
+      after: 4,
+      exact,
+      before,
+    })
+    expect(carried({ ...watch, after: undefined, exact, before })).toMatchObject({ epoch: 3 })
+  })
+
+  test('a time is rounded up', () => {
+    const times = [0.2, -1].map((timeoutMs) => carried({ kind: 'map', timeoutMs }).timeoutMs)
+    expect(times).toEqual([1, 0])
+  })
+
+  test.each([
+    ['NOT_LEADER', false, { leader: 'b', epoch: 4 }],
+    ['LIMIT_EXCEEDED', true, {}],
+  ] as const)('%s keeps its message and details, and retryable: %s', (code, retryable, details) => {
+    const writer = new ByteWriter()
+    wire.writeReply(
+      writer,
+      wire.errorReply(7, new QuorateError(code, 'why', { retryable, details })),
+    )
+    const reply = wire.readReply(writer.finish()) as wire.KvReply & { ok: false }
+    const error = wire.errorOf(reply.error)
+    expect([reply.mapVersion, error.details]).toEqual([7, details])
+    expect(error).toMatchObject({ code, message: 'why', retryable })
+  })
+})
+
+test('a host is silent from 2.5 s after its first open request, until it answers or 10 s have passed', () => {
+  const silence = new Silence('own')
+  for (const host of ['own', 'a', 'b']) silence.asked(host, 0)
+  silence.asked('a', 2_000)
+  silence.answered('b')
+  const at = (...times: number[]): boolean[] => times.map((now) => silence.isSilent('a', now))
+  expect(at(2_499, 2_500, 10_000, 10_001)).toEqual([false, true, true, false])
+  expect(['own', 'b'].map((host) => silence.isSilent(host, 3_000))).toEqual([false, false])
+  silence.asked('a', 20_000)
+  expect(at(22_499, 22_500)).toEqual([false, true])
+})
+
+describe('a session', () => {
+  const session = () => {
+    const opens: ((result: number | QuorateError) => void)[] = []
+    const places: SessionPlace[] = []
+    const refusals: string[] = []
+    const made = shardSession((opened) => void opens.push(opened))
+    const acquire = (): (() => void) =>
+      made.acquire(
+        (place) => void places.push(place),
+        ({ code }) => void refusals.push(code),
+      )
+    return { made, opens, places, refusals, acquire }
+  }
+
+  test('has 4,096 commands from the oldest one without an answer', () => {
+    const { made, opens, places, acquire } = session()
+    const takeBack = Array.from({ length: 4_099 }, acquire)
+    opens[0]?.(7)
+    const [first, second] = places as [SessionPlace, SessionPlace]
+    made.release(second)
+    expect([opens.length, places.length, floorOf(first.session)]).toEqual([1, 4_096, 1])
+    takeBack[4_096]?.()
+    takeBack[4_097]?.()
+    made.release(first)
+    expect([places.length, places.at(-1)?.seq, floorOf(first.session)]).toEqual([4_097, 4_097, 3])
+  })
+
+  test.each<[ErrorCode, number, string[]]>([
+    ['TIMEOUT', 2, []],
+    ['OUTCOME_UNKNOWN', 2, []],
+    ['UNAVAILABLE', 2, []],
+    ['NO_SPACE', 1, ['NO_SPACE', 'NO_SPACE']],
+  ])('that is not opened because of %s is tried %i times', (code, tries, refused) => {
+    const { opens, refusals, acquire } = session()
+    acquire()
+    acquire()
+    opens[0]?.(new QuorateError(code, ''))
+    expect([opens.length, refusals]).toEqual([tries, refused])
+  })
+
+  test('is not given up for the expiry of the one before it', () => {
+    const { made, opens, places, acquire } = session()
+    for (const id of [7, 8, 9]) {
+      acquire()
+      opens.shift()?.(id)
+      made.expired((places[0] as SessionPlace).session)
+    }
+    expect(places.map(({ session: { id }, seq }) => `${id}/${seq}`)).toEqual(['7/1', '8/1', '8/2'])
+  })
+})
+
+describe('a call', () => {
+  test.each<ErrorCode>([
+    'TIMEOUT',
+    'ABORTED',
+    'STORAGE_FAILED',
+    'STORAGE_CORRUPT',
+    'STATE_MACHINE_FAILED',
+  ])('goes to another host after %s, which does not make it unknown', async (code) => {
+    const asked = new AskedRouter()
+    const { outcome, first } = asked.write()
+    first.reply(refusal(code))
+    asked.clock.advance(4)
+    const second = asked.next()
+    second.reply(refusal('NO_SPACE'))
+    expect([second.to, await outcome]).toMatchObject(['b', { code: 'NO_SPACE' }])
+  })
+
+  test.each([
+    ['a host that names itself', refusal('NOT_LEADER', { leader: 'a' })],
+    ['the same epoch', refusal('EPOCH_MISMATCH', { epoch: 1 })],
+    ['an older epoch', refusal('EPOCH_MISMATCH')],
+    ['a full session', ok(errorResult('CONFLICT', '', 1))],
+  ])('pauses after %s, and sends the same again', (_, reply) => {
+    const asked = new AskedRouter()
+    const { first } = asked.write()
+    first.reply(reply)
+    asked.clock.advance(1)
+    expect(asked.sent).toEqual([])
+    asked.clock.advance(3)
+    expect(command(asked.next())).toEqual(command(first))
+  })
+
+  test('that may have run stays in its session, however long that is full', async () => {
+    const asked = new AskedRouter()
+    const { outcome, first } = asked.write(5_000)
+    first.reply(refusal('OUTCOME_UNKNOWN'))
+    for (let round = 0; round < 20; round++) {
+      asked.clock.advance(250)
+      for (const one of asked.sent.splice(0)) {
+        expect(command(one)).toEqual(command(first))
+        one.reply(ok(errorResult('CONFLICT', '', 1)))
+      }
+    }
+    expect(await outcome).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  })
+
+  test.each([
+    [300, 300],
+    [2_000, 1_000],
+    [undefined, 2_500],
+    [600_000, 15_000],
+  ])('with %s ms gives an attempt %i', (timeoutMs, attemptMs) => {
+    const asked = new AskedRouter()
+    outcomeOf(asked.router.query(0, info, { timeoutMs }, 'get'))
+    expect(asked.next().request.timeoutMs).toBe(attemptMs)
+  })
+
+  test('gives a later attempt only the time that is left, and ends a pause at its deadline', async () => {
+    const asked = new AskedRouter()
+    const { outcome, first } = asked.write(300)
+    asked.clock.advance(299)
+    first.reply(refusal('NOT_LEADER', { leader: 'b' }))
+    const second = asked.next()
+    second.reply(refusal('NOT_LEADER'))
+    asked.clock.advance(1)
+    expect([second.request.timeoutMs, asked.router.calls, asked.clock.pending]).toEqual([1, 0, 0])
+    expect(await outcome).toMatchObject({ code: 'TIMEOUT' })
+  })
+
+  test('whose attempt was given up may have run, and takes no late refusal of the shard', async () => {
+    const asked = new AskedRouter()
+    const { outcome, first } = asked.write(4_000)
+    asked.clock.advance(1_500)
+    first.reply(ok(errorResult('EPOCH_MISMATCH', '', 2)))
+    asked.next().reply(refusal('NO_SPACE'))
+    expect(await outcome).toMatchObject({ code: 'OUTCOME_UNKNOWN', cause: { code: 'NO_SPACE' } })
+  })
+
+  test('is refused with the reason for which no session can be opened, also no new one', async () => {
+    const asked = new AskedRouter()
+    const { outcome, first } = asked.write()
+    first.reply(ok(errorResult('SESSION_EXPIRED', '', 1)))
+    asked.next().reply(refusal('NO_SPACE'))
+    const next = asked.router.transact(0, body, {}, 'put')
+    asked.next().reply(refusal('UNAUTHORIZED'))
+    await expect(next).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
+    expect([await outcome, asked.router.calls]).toMatchObject([{ code: 'NO_SPACE' }, 0])
+  })
+
+  test.each([
+    [put('k', ''), 'MALFORMED'],
+    [touch('k', 1), 'NOT_SUPPORTED'],
+  ])('that a host cannot read is refused, case %#', async (op, code) => {
+    const asked = new AskedRouter()
+    const call = asked.router.transact(0, { ...body, success: [op] }, {}, 'a write')
+    asked.next().reply(result(100))
+    asked.next().reply(refusal('MALFORMED'))
+    await expect(call).rejects.toMatchObject({ code })
+  })
+
+  test('of a session asks for the newest revision that it has read or written', async () => {
+    const asked = new AskedRouter()
+    const seen: unknown[] = []
+    for (const revision of [7, 5, 9, 0]) {
+      const query = { type: 'get', keys: [] } as const
+      const call = asked.router.query(0, query, { consistency: 'session' }, 'get')
+      const { request, reply } = asked.next()
+      seen.push(request.kind === 'query' && request.level.revisionMin)
+      reply(ok(Uint8Array.of(1, 0, revision, 0)))
+      await call
+    }
+    expect(seen).toEqual([0, 7, 7, 9])
+    // The replica that has answered is not taken for the leader, and the map was not outdated.
+    expect([asked.routes.route(0).leader, asked.refreshes]).toEqual(['a', 0])
+  })
+
+  test('for any replica tries the others after the nearest', () => {
+    const asked = new AskedRouter()
+    outcomeOf(asked.router.query(0, info, { consistency: 'local' }, 'get'))
+    const hosts = [0, 1, 2, 3].map(() => {
+      const { to, reply } = asked.next()
+      reply(refusal('UNAVAILABLE'))
+      asked.clock.advance(4)
+      return to
+    })
+    expect(new Set(hosts)).toEqual(new Set(['a', 'b', 'c']))
+  })
+
+  test('that starts a watch goes to the leader', () => {
+    const asked = new AskedRouter()
+    outcomeOf(asked.router.watch(0, undefined, bytes(''), {}))
+    expect(asked.next().to).toBe('a')
+  })
+
+  test('is one of 65,536 at most, by default', async () => {
+    const asked = new AskedRouter()
+    const router = asked.routerOf(asked.routes, {})
+    const opening = (): Promise<unknown> => router.admin(asked.routes.route(0), NO_BYTES, {}, '')
+    for (let count = 0; count < 65_535; count++) void opening()
+    const outcomes = [outcomeOf(opening()), outcomeOf(opening())]
+    await settled()
+    expect(outcomes.map(({ state }) => state)).toEqual(['waits', 'LIMIT_EXCEEDED'])
+  })
+})
+
+const NO_BYTES = new Uint8Array(0)
+
+describe('a write whose range has changed', () => {
+  const moved = map(2, range(2, '', 'h'), range(2, 'h'))
+  const stayed = map(2, range(2, '', 'x'), range(2, 'x'))
+  const mismatch = refusal('EPOCH_MISMATCH', { epoch: 2 })
+
+  test.each([
+    ['is begun anew where it cannot have run', false, mismatch, moved, true],
+    ['asks the old shard where it may have run', true, mismatch, moved, false],
+    [
+      'is begun anew once that shard denies it',
+      true,
+      ok(errorResult('CROSS_SHARD', '', 2)),
+      moved,
+      true,
+    ],
+    ['is sent again where its keys have stayed', false, mismatch, stayed, false],
+  ])('%s', async (_, mayHaveRun, reply, next, isMoved) => {
+    const asked = new AskedRouter()
+    const router = asked.routerOf(routeTable(map(1, range(1, ''))))
+    const outcome = outcomeOf(router.transact(0, body, {}, 'put'))
+    asked.next().reply(result(100))
+    asked.next().reply(refusal(mayHaveRun ? 'OUTCOME_UNKNOWN' : 'UNAVAILABLE'))
+    asked.clock.advance(4)
+    const refused = asked.next()
+    refused.reply(reply)
+    const asking = asked.next()
+    expect([asking.to, asking.request.kind]).toEqual([refused.to, 'map'])
+    asking.reply(ok(encodeMap(next)))
+    await settled()
+    expect(outcome.error instanceof KeysMovedError).toBe(isMoved)
+    expect(asked.sent.map(command)).toMatchObject(isMoved ? [] : [{ epoch: 2, seq: 1 }])
+  })
+
+  test('asks one host after the other for the map, also after one that cannot be read', async () => {
+    const asked = new AskedRouter()
+    const hosts: string[] = []
+    for (const reply of [ok(Uint8Array.of(9)), refusal('TIMEOUT'), ok(NO_BYTES), ok(NO_BYTES)]) {
+      const learning = asked.router.relearn()
+      const one = asked.next()
+      hosts.push(one.to)
+      one.reply(reply)
+      await learning
+    }
+    expect(hosts).toEqual(['a', 'b', 'c', 'a'])
+  })
+})

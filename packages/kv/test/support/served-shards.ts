@@ -1,0 +1,155 @@
+// Shards without consensus: a command is applied at once, time stands still, and a test sees and may answer each request.
+import { createRandom } from '@quorate/core'
+import type { CallOptions, QuorateError, ReadMode, Replica } from '@quorate/core'
+import { peekHeader } from '../../src/machine/command.ts'
+import { shardMachine } from '../../src/machine/shard-machine.ts'
+import type { ShardMachineOptions } from '../../src/machine/shard-machine.ts'
+import { createRouter } from '../../src/routing/router.ts'
+import type { Router } from '../../src/routing/router.ts'
+import { routeTable } from '../../src/routing/routes.ts'
+import type { KvReply, KvRequest } from '../../src/routing/wire.ts'
+import { plainValues } from '../../src/store/entry.ts'
+import { Operations } from '../../src/store/operations.ts'
+import type { OperationsContext } from '../../src/store/operations.ts'
+import { ShardReplica } from '../../src/store/shard-replica.ts'
+import type { ClusterTime } from '../../src/time/cluster-time.ts'
+import type { KvStore } from '../../src/index.ts'
+import { refusal } from './asked-router.ts'
+import type { Sent } from './asked-router.ts'
+import { Log } from './machine.ts'
+import { ManualClock } from './manual-clock.ts'
+import { pass } from './outcome.ts'
+
+/** A replica that answers requests, on a core that is the leader until the test says otherwise. */
+export class ServedShard {
+  readonly clock: ManualClock
+  readonly log: Log
+  readonly served: ShardReplica
+  readonly status = {
+    role: 'leader',
+    leader: 'a' as string | undefined,
+    epoch: 1,
+    appliedIndex: 0,
+    lastIndex: 0,
+  }
+  /** What the core was asked for, with the time that it was given. */
+  readonly asked: string[] = []
+  /** What was sent to other hosts. */
+  readonly sent: Sent[] = []
+  /** Called before the core does something; what it throws is the core's refusal. */
+  before = (): void => {}
+  /** Why a command that needs a feature is refused. */
+  missing: QuorateError | undefined
+
+  constructor(options: Partial<ShardMachineOptions> = {}, clock = new ManualClock()) {
+    const now = (): number => 1_000 + clock.time
+    const log = new Log(shardMachine({ shard: 0, now, ...options }))
+    const core = async <T>(what: string, call: CallOptions, run: () => T): Promise<T> => {
+      this.asked.push(`${what} ${call.timeoutMs}`)
+      await Promise.resolve()
+      this.before()
+      return run()
+    }
+    const replica = {
+      id: 'a',
+      consensus: () => this.status,
+      on: () => () => {},
+      propose: (payload: Uint8Array, call = {}) => core('propose', call, () => log.raw(payload)),
+      readBarrier: (mode: string, call: CallOptions) => core(`barrier ${mode}`, call, () => 0),
+      query: (query: Uint8Array, call: CallOptions & { mode: ReadMode }) =>
+        core(`query ${JSON.stringify(call.mode)}`, call, () => log.machine.query(query)),
+    }
+    this.clock = clock
+    this.log = log
+    this.served = new ShardReplica({
+      replica: replica as unknown as Replica,
+      machine: log.machine,
+      clock,
+      time: { now, onFound: () => () => {} } as unknown as ClusterTime,
+      send: (to, request, reply) => void this.sent.push({ to, request, reply }),
+      sampled: options.range !== undefined,
+      mapVersion: () => 1,
+      featureOf: () => 'lifetimes',
+      refusal: () => Promise.resolve(this.missing),
+    })
+  }
+
+  /** Handles a request; the result gets its replies. */
+  ask(request: KvRequest, respond = (_: KvReply): void => {}): KvReply[] {
+    const replies: KvReply[] = []
+    const { served } = this
+    const keep = (reply: KvReply): void => {
+      replies.push(reply)
+      respond(reply)
+    }
+    if (request.kind === 'command') {
+      served.command(request.payload, peekHeader(request.payload).epoch, request.timeoutMs, keep)
+    } else if (request.kind === 'query') served.query(request, keep)
+    else if (request.kind === 'watch') served.watch(request, keep)
+    else if (request.kind === 'barrier') served.barrier(request.epoch, request.timeoutMs, keep)
+    else keep(refusal('NOT_SUPPORTED'))
+    return replies
+  }
+}
+
+/** A store of two shards; keys from `m` on are in the second. */
+export class TwoShards {
+  readonly clock = new ManualClock()
+  readonly shards: readonly ServedShard[]
+  readonly router: Router
+  readonly kv: KvStore
+  readonly requests: KvRequest[] = []
+  /** Answers a request in place of its shard; `'lost'`: it gets no answer. */
+  instead: (request: KvRequest, shard: number) => KvReply | 'lost' | undefined = () => undefined
+
+  constructor(ranged = false, context: Partial<OperationsContext> = {}) {
+    const { clock } = this
+    const ranges = ranged
+      ? [
+          { start: '', end: 'm' },
+          { start: 'm', end: undefined },
+        ]
+      : [undefined, undefined]
+    this.shards = ranges.map((range, shard) => new ServedShard({ shard, range }, clock))
+    const shards = ranges.map((range) => ({ epoch: 1, leader: 'a', members: ['a'], range }))
+    this.router = createRouter({
+      clock,
+      random: createRandom(1),
+      routes: routeTable({ version: 1, ranged, shards, addresses: new Map() }),
+      shardOf: (key) => ((key[0] as number) < 0x6d ? 0 : 1),
+      refresh() {},
+      exchange: {
+        nearest: () => 'a',
+        send: (_, request, respond) => {
+          this.requests.push(request)
+          const shard = shardOf(request)
+          const reply = this.instead(request, shard)
+          if (reply === undefined) this.shards[shard]?.ask(request, respond)
+          else if (reply !== 'lost') respond(reply)
+        },
+      },
+    })
+    const origin = { cluster: 'c', store: 'kv' }
+    const status = (): Promise<never> => Promise.reject(new Error('there is no status'))
+    this.kv = new Operations(
+      { router: this.router, origin, status, commandBytesMax: 1_047_552, ...context },
+      plainValues,
+    )
+  }
+
+  /** Writes keys with their names as values, and forgets the requests so far. */
+  async fill(...keys: readonly string[]): Promise<this> {
+    await this.kv.batch(keys.map((key) => ({ type: 'put', key, value: key })))
+    this.requests.length = 0
+    return this
+  }
+
+  pass(ms: number): Promise<void> {
+    return pass(this.clock, ms)
+  }
+}
+
+function shardOf(request: KvRequest): number {
+  if (request.kind === 'command') return peekHeader(request.payload).shard
+  return 'shard' in request ? request.shard : 0
+}

@@ -1,0 +1,56 @@
+// Real hosts and stores on a clock that the test moves.
+import { createRandom } from '@quorate/core'
+import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
+import { createHost, prometheusMetrics } from '@quorate/runtime'
+import type { Host, PrometheusMetrics } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
+import { createKv } from '../../src/index.ts'
+import type { Kv, KvOptions } from '../../src/index.ts'
+import { ManualClock } from './manual-clock.ts'
+import { outcomeOf, pass } from './outcome.ts'
+
+/** Hosts that know each other. They have no real timers, so they need not be closed. */
+export class StillHosts {
+  readonly clock = new ManualClock()
+  readonly network = memoryNetwork()
+  readonly hosts = new Map<string, Host>()
+  readonly metrics = new Map<string, PrometheusMetrics>()
+  readonly #ids: readonly string[]
+
+  constructor(...ids: readonly string[]) {
+    this.#ids = ids
+    this.clock.suspendedMs = 1_700_000_000_000
+  }
+
+  /** Moves the clock until a call has ended. */
+  async run<T>(call: Promise<T>): Promise<T> {
+    const outcome = outcomeOf(call)
+    for (let turn = 0; outcome.state === 'waits'; turn++) {
+      if (turn === 5_000) throw new Error('the call does not end')
+      await pass(this.clock, turn < 20 ? 0 : 10)
+    }
+    return call
+  }
+
+  async host(id: string): Promise<Host> {
+    const known = this.hosts.get(id)
+    if (known !== undefined) return known
+    const metrics = prometheusMetrics()
+    const parts = { storage: memoryStorage(), transport: this.network.transport(), metrics }
+    const random = createRandom(1).fork(id)
+    const host = await this.run(createHost({ id, clock: this.clock, random, ...parts }))
+    for (const other of this.#ids) if (other !== id) host.setPeer(other, `memory:${other}`)
+    this.hosts.set(id, host)
+    this.metrics.set(id, metrics)
+    return host
+  }
+
+  /** Starts a store of one shard on all hosts, unless the options have another partitioner. */
+  async store(id: string, options: Partial<KvOptions> = {}): Promise<Kv> {
+    const partitioner = hashRing({ members: this.#ids, shards: 1, replicas: this.#ids.length })
+    const consensus = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25 })
+    return this.run(createKv({ host: await this.host(id), consensus, partitioner, ...options }))
+  }
+}
