@@ -5,8 +5,14 @@ import type { Random } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import type { Kv, KvEvent } from '../src/index.ts'
+import { encodeCommand } from '../src/machine/command.ts'
+import { encodeMap } from '../src/routing/routes.ts'
+import { ok } from './support/asked-router.ts'
 import { testCluster } from './support/cluster.ts'
 import { eventually } from './support/eventually.ts'
+import { bytes } from './support/machine.ts'
+import { outcomeOf, pass } from './support/outcome.ts'
+import { TwoShards } from './support/served-shards.ts'
 
 /** Waits until the store has so many ranges and none is on its way. */
 async function settled(kv: Kv, ranges: number): Promise<void> {
@@ -110,3 +116,29 @@ test.each([1, 5, 10, 11])(
     expect(seen).toEqual(written)
   },
 )
+
+test('a watch waits for the map to have the shard that keys went to, and is COMPACTED if that is gone', async () => {
+  const store = new TwoShards(true)
+  const next = outcomeOf(store.kv.watch()[Symbol.asyncIterator]().next())
+  await store.pass(0)
+  const header = { shard: 1, epoch: 1, timeMs: 0, handover: 1 }
+  const range = { start: bytes('x'), end: bytes('') }
+  store.shards[1]?.log.raw(encodeCommand({ type: 'yield', ...header, ...range, to: 2, next: 2 }))
+  await pass(store.clock, 100, 20)
+  expect(next.state).toBe('waits')
+  const shards = [...store.router.routes.all, { epoch: 3, leader: undefined, members: [] }]
+  const map = encodeMap({ version: 2, ranged: true, shards, addresses: new Map() })
+  store.instead = ({ kind }) => (kind === 'map' ? ok(map) : undefined)
+  await pass(store.clock, 200, 20)
+  expect(next.state).toBe('COMPACTED')
+})
+
+test('a watch begins again where a range changes while another one is asked', async () => {
+  const store = new TwoShards(true)
+  const { routes } = store.router
+  store.instead = (_, shard) => void (shard === 1 && routes.learn(0, 2, { start: '', end: 'm' }))
+  const stop = new AbortController()
+  const watch = store.kv.watch({ signal: stop.signal, onStart: () => stop.abort() })
+  await watch[Symbol.asyncIterator]().next()
+  expect(store.requests.filter((one) => 'after' in one && one.after === undefined)).toHaveLength(4)
+})

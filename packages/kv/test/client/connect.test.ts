@@ -158,6 +158,19 @@ describe('connecting', () => {
     expect(lines).toMatchObject([{ address: 'b' }])
   })
 
+  test('closes a connection that is made after the client was closed', async () => {
+    let arrive = (): void => {}
+    const dial: ClientDialer['dial'] = async (address, ...rest) => {
+      if (address === 'b') await new Promise<void>((resolve) => (arrive = resolve))
+      return hosts.dial(address, ...rest)
+    }
+    const client = await hosts.connect({ addresses: ['a', 'b'], dialer: { dial } })
+    const closing = client.close()
+    arrive()
+    await closing
+    expect([hosts.dials.length, hosts.open.size, hosts.clock.pending]).toEqual([2, 0, 0])
+  })
+
   test('gives a host five seconds for the handshake', async () => {
     hosts.does['a'] = 'nothing'
     const outcome = outcomeOf(hosts.connect())

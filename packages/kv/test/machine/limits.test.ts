@@ -282,6 +282,14 @@ describe('an answer', () => {
     return [entries.length, more]
   }
 
+  test('says that a question cannot be read, and finds nothing for a key that cannot be', () => {
+    const shard = new Shard()
+    const get = (keys: Uint8Array[]) => shard.query({ type: 'get', keys })
+    const keys = (count: number): Uint8Array[] => Array.from({ length: count }, () => bytes('k'))
+    expect([get(keys(4_096)).type, get(keys(4_097)).type]).toEqual(['get', 'malformed'])
+    expect(get([bytes(''), new Uint8Array(200_000)]).found).toEqual([undefined, undefined])
+  })
+
   test('has at most 4,096 entries, and says whether there are more', () => {
     const shard = new Shard()
     shard.do(many(4_096, (key) => put(key, '')))
@@ -379,6 +387,23 @@ describe('a shard of one range', () => {
     const receiving = ranged()
     receiving.step(receive('m', ''))
     expect(codeOf(receiving.step(give('c', 'e', { handover: 2 })))).toBe('CONFLICT')
+  })
+
+  test('refuses steps with bounds or entries that no shard can hold', () => {
+    const long = 'k'.repeat(4_097)
+    const install = (key: string, count = 1): object => {
+      const entries = Array.from({ length: count }, () => ({ key: bytes(key) }))
+      return { type: 'install', token: 1, piece: 1, entries }
+    }
+    const wrong = [
+      give(long, ''),
+      give('c', long),
+      give('c', 'c'),
+      install(''),
+      install(long),
+      install('k', 4_097),
+    ]
+    expect(wrong.map((one) => codeOf(ranged().step(one)))).toEqual(wrong.map(() => 'MALFORMED'))
   })
 
   test('forgets what it gave in bounded steps, and only for that transfer', () => {

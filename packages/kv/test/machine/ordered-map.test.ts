@@ -75,6 +75,26 @@ describe('ordered map', () => {
     )
   })
 
+  test('of three levels shrinks to one key, and shows any stretch in both directions', () => {
+    const map = orderedMap<number>()
+    let held = Array.from({ length: 6_000 }, (_, at) => at)
+    for (const at of held) map.set(key((at * 7) % 6_000), (at * 7) % 6_000)
+    const capture = map.capture()
+    for (const every of [2, 16, 256, 9_999]) {
+      for (const at of held) if (at % every !== 1) map.delete(key(at))
+      held = held.filter((at) => at % every === 1)
+      expect([map.size, held.filter((at) => map.get(key(at)) !== at)]).toEqual([held.length, []])
+      for (let from = 0; from < 6_000; from += 499) {
+        const within = held.filter((at) => at >= from && at < from + 700).join()
+        const [up, down]: number[][] = [[], []]
+        map.scan(key(from), key(from + 700), (_, value) => up?.push(value) !== 0)
+        map.scanReverse(key(from), key(from + 700), (_, value) => down?.unshift(value) !== 0)
+        expect([up?.join(), down?.join()]).toEqual([within, within])
+      }
+    }
+    expect(contents(capture).filter(([, value], at) => value === at)).toHaveLength(6_000)
+  })
+
   test('a visitor that has enough ends the scan', () => {
     const map = orderedMap(Array.from({ length: 1_000 }, (_, at) => [key(at), at] as const))
     let shown = 0

@@ -2,6 +2,7 @@
 import { ByteWriter, QuorateError } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
+import { beginAnswer } from '../../src/machine/query.ts'
 import { errorResult } from '../../src/machine/result.ts'
 import { fingerprint } from '../../src/routing/fingerprint.ts'
 import { KeysMovedError } from '../../src/routing/routed-call.ts'
@@ -12,7 +13,7 @@ import type { SessionPlace } from '../../src/routing/session.ts'
 import { Silence } from '../../src/routing/silence.ts'
 import * as wire from '../../src/routing/wire.ts'
 import { AskedRouter, command, ok, refusal, result } from '../support/asked-router.ts'
-import { bytes, put, touch } from '../support/machine.ts'
+import { EVERYTHING, bytes, put, touch } from '../support/machine.ts'
 import { outcomeOf, settled } from '../support/outcome.ts'
 
 const shard = (epoch: number, members: string, rest = {}): MappedShard => ({
@@ -334,6 +335,25 @@ describe('a call', () => {
     expect(new Set(hosts)).toEqual(new Set(['a', 'b', 'c']))
   })
 
+  test('for a shard without a replica waits for a map that has one', () => {
+    const asked = new AskedRouter()
+    const routes = routeTable(map(1, shard(1, '')))
+    outcomeOf(asked.routerOf(routes).query(0, info, {}, 'get'))
+    routes.install(map(2, shard(1, 'x')))
+    asked.clock.advance(4)
+    expect(asked.next().to).toBe('x')
+  })
+
+  test('with a step of a range transfer fails where the shard refuses it', async () => {
+    const asked = new AskedRouter()
+    const step = { type: 'forget', handover: 1, max: 1, epoch: 3 } as const
+    const outcome = outcomeOf(asked.router.propose(step, asked.routes.route(0), {}))
+    const sent = asked.next()
+    sent.reply(ok(errorResult('CONFLICT', '', 1)))
+    await settled()
+    expect([command(sent), outcome.state]).toMatchObject([step, 'CONFLICT'])
+  })
+
   test('that starts a watch goes to the leader', () => {
     const asked = new AskedRouter()
     outcomeOf(asked.router.watch(0, undefined, bytes(''), {}))
@@ -353,7 +373,7 @@ describe('a call', () => {
 
 const NO_BYTES = new Uint8Array(0)
 
-describe('a write whose range has changed', () => {
+describe('a call whose range has changed', () => {
   const moved = map(2, range(2, '', 'h'), range(2, 'h'))
   const stayed = map(2, range(2, '', 'x'), range(2, 'x'))
   const mismatch = refusal('EPOCH_MISMATCH', { epoch: 2 })
@@ -384,6 +404,23 @@ describe('a write whose range has changed', () => {
     await settled()
     expect(outcome.error instanceof KeysMovedError).toBe(isMoved)
     expect(asked.sent.map(command)).toMatchObject(isMoved ? [] : [{ epoch: 2, seq: 1 }])
+  })
+
+  test.each([
+    ['get', { type: 'get', keys: [bytes('k')] }],
+    ['page', { type: 'range', ...EVERYTHING }],
+  ] as const)('for a %s pauses until a map has the keys', async (_, query) => {
+    const asked = new AskedRouter()
+    const first = map(1, range(1, ''))
+    const outcome = outcomeOf(asked.routerOf(routeTable(first)).query(0, query, {}, 'a read'))
+    for (const next of [first, moved]) {
+      asked.next().reply(ok(beginAnswer('elsewhere', 1).finish()))
+      asked.next().reply(ok(encodeMap(next)))
+      expect(asked.sent).toEqual([])
+      asked.clock.advance(4)
+    }
+    await settled()
+    expect(outcome.error).toBeInstanceOf(KeysMovedError)
   })
 
   test('asks one host after the other for the map, also after one that cannot be read', async () => {

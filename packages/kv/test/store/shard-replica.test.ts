@@ -327,6 +327,18 @@ describe('a key that is due while no client writes', () => {
     expect(await keysAfter(shard, 500)).toBe(0)
   })
 
+  test('holds up a command while more are due than it removes, for its time at most', async () => {
+    const shard = mortal(...Array.from({ length: 257 }, () => 100))
+    shard.before = () => {
+      throw new QuorateError('NO_SPACE', '')
+    }
+    await pass(shard.clock, 100)
+    const replies = shard.ask(open())
+    await pass(shard.clock, 700)
+    expect(replies).toMatchObject([{ error: { code: 'UNAVAILABLE', retryable: true } }])
+    expect(shard.asked).not.toContain('propose 700')
+  })
+
   test('leaves no timer once the replica is closed', () => {
     const { served, log, clock } = mortal(100)
     log.machine.marks.keep(clock)

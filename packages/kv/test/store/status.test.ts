@@ -347,6 +347,43 @@ describe('a store', () => {
     await expect(hosts.run(wrong.get('k'))).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
   })
 
+  test('does not deny a write whose reply from another host cannot be read', async () => {
+    const hosts = new StillHosts('a', 'b')
+    const kv = await hosts.store('a', {
+      partitioner: hashRing({ members: ['b'], shards: 1, replicas: 1 }),
+    })
+    // It opens a session, and then makes no sense.
+    const replies = [Uint8Array.of(0, 1, 1, 1, 7, 0)]
+    const other = await hosts.host('b')
+    other.serve('kv-kv', async (request) => (request[5] === 0 && replies.pop()) || Uint8Array.of(9))
+    await pass(hosts.clock, 100, 10)
+    const write = hosts.run(kv.put('k', 'v', { timeoutMs: 200 }))
+    await expect(write).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  })
+
+  test('that cannot start all of its replicas leaves none', async () => {
+    const hosts = new StillHosts('a')
+    const host = await hosts.host('a')
+    const createReplica = host.createReplica.bind(host)
+    vi.spyOn(host, 'createReplica').mockImplementation((options) =>
+      options.group === 'kv-1' ? Promise.reject(new Error('no room')) : createReplica(options),
+    )
+    const partitioner = hashRing({ members: ['a'], shards: 3, replicas: 1 })
+    await expect(hosts.store('a', { partitioner })).rejects.toThrow('no room')
+    expect(host.replicas()).toEqual([])
+  })
+
+  test('is closed with the signal of its caller, and reports a replica that fails to', async () => {
+    const hosts = new StillHosts('a')
+    const kv = await hosts.store('a')
+    const close = vi
+      .spyOn(kv.replica(0) as Replica, 'close')
+      .mockRejectedValue(new Error('no flush'))
+    const { signal } = new AbortController()
+    await expect(hosts.run(kv.close({ signal }))).rejects.toThrow('no flush')
+    expect([kv.lifecycle, close.mock.calls[0]?.[0]?.signal === signal]).toEqual(['closed', true])
+  })
+
   test('suspects a host after the time of its option', async () => {
     const hosts = new StillHosts('a', 'b')
     const kv = await hosts.store('a', { managed: { suspectAfterMs: 3_000 } })
