@@ -85,7 +85,7 @@ class Hosts implements ClientDialer {
   /** Takes the one request that has been sent after some time. */
   async next(afterMs = 0): Promise<Request> {
     await pass(this.clock, afterMs)
-    expect(this.requests).toHaveLength(1)
+    if (this.requests.length !== 1) throw new Error(`${this.requests.length} requests were sent`)
     return this.requests.pop() as Request
   }
 }

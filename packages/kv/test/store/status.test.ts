@@ -1,10 +1,12 @@
 // What a store tells about itself: status, events and metrics; and what createKv does with its options.
+import { ByteWriter } from '@quorate/core'
 import type { NodeId, Replica } from '@quorate/core'
 import { hashRing } from '@quorate/ring'
 import { prometheusMetrics } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
 import { describe, expect, test, vi } from 'vitest'
 import type { Kv, KvOptions } from '../../src/index.ts'
+import { writeReply } from '../../src/routing/wire.ts'
 import type { KvReply } from '../../src/routing/wire.ts'
 import { storeOf } from '../../src/store/create-kv.ts'
 import { HostFeatures, notSupported } from '../../src/store/features.ts'
@@ -57,7 +59,13 @@ describe('the status of reports', () => {
       ],
       shards: [
         {
-          ...{ shard: 0, group: 'kv-0', epoch: 2, leader: 'b', term: 4, keys: 20, bytes: 200 },
+          shard: 0,
+          group: 'kv-0',
+          epoch: 2,
+          leader: 'b',
+          term: 4,
+          keys: 20,
+          bytes: 200,
           voters: ['a', 'b', 'c'],
           learners: ['d'],
           owners: ['a', 'b', 'd'],
@@ -352,13 +360,18 @@ describe('a store', () => {
     const kv = await hosts.store('a', {
       partitioner: hashRing({ members: ['b'], shards: 1, replicas: 1 }),
     })
-    // It opens a session, and then makes no sense.
-    const replies = [Uint8Array.of(0, 1, 1, 1, 7, 0)]
+    // It opens a session, then makes no sense, then refuses.
+    const refused = new ByteWriter()
+    writeReply(refused, refusal('NO_SPACE'))
+    const replies = [refused.finish(), Uint8Array.of(9), Uint8Array.of(0, 1, 1, 1, 7, 0)]
     const other = await hosts.host('b')
     other.serve('kv-kv', async (request) => (request[5] === 0 && replies.pop()) || Uint8Array.of(9))
     await pass(hosts.clock, 100, 10)
-    const write = hosts.run(kv.put('k', 'v', { timeoutMs: 200 }))
-    await expect(write).rejects.toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+    const write = hosts.run(kv.put('k', 'v'))
+    await expect(write).rejects.toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+      cause: { code: 'NO_SPACE' },
+    })
   })
 
   test('that cannot start all of its replicas leaves none', async () => {

@@ -75,12 +75,12 @@ export class ServedShard {
   }
 
   /** Handles a request; the result gets its replies. */
-  ask(request: KvRequest, respond = (_: KvReply): void => {}): KvReply[] {
+  ask(request: KvRequest, respond?: (reply: KvReply) => void): KvReply[] {
     const replies: KvReply[] = []
     const { served } = this
     const keep = (reply: KvReply): void => {
       replies.push(reply)
-      respond(reply)
+      respond?.(reply)
     }
     if (request.kind === 'command') {
       served.command(request.payload, peekHeader(request.payload).epoch, request.timeoutMs, keep)

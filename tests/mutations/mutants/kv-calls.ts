@@ -1,0 +1,29 @@
+// Bugs in single calls of a store: what they give away, and arguments that they misread.
+import type { Mutant } from '../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'kv-calls-span-has-key',
+    file: 'packages/kv/src/traced-store.ts',
+    find: 'message: code })',
+    replace: 'message: String(error) })',
+    breaks: 'The span of a failed call has its key.',
+    killedBy: ['packages/kv/test/traced-store.test.ts'],
+  },
+  {
+    id: 'kv-calls-absent-false-writes',
+    file: 'packages/kv/src/store/steps.ts',
+    find: "'absent' in expected && expected.absent",
+    replace: "'absent' in expected",
+    breaks: '`compareAndSet` with `absent: false` or `undefined` writes where the key is absent.',
+    killedBy: [{ file: 'packages/kv/test/store/operations.test.ts', name: 'absent' }],
+  },
+  {
+    id: 'kv-calls-status-ignores-signal',
+    file: 'packages/kv/src/store/operations.ts',
+    find: 'onAbort(signal, end)',
+    replace: 'void onAbort',
+    breaks: '`status` goes on after its signal was aborted.',
+    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'ends with its signal' }],
+  },
+]
