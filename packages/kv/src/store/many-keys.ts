@@ -31,7 +31,9 @@ export async function deleteKeys(
   commandBytesMax: number,
 ): Promise<number> {
   const { prefix, start, end, timeoutMs, signal } = options
-  if ((prefix === undefined && start === undefined && end === undefined) || prefix?.length === 0) {
+  // An empty end is no bound.
+  const isUnbounded = prefix === undefined && start === undefined && (end?.length ?? 0) === 0
+  if (isUnbounded || prefix?.length === 0) {
     const message = "deleteRange needs a prefix, start or end; { start: '' } names all keys"
     throw new QuorateError('INVALID_ARGUMENT', message)
   }

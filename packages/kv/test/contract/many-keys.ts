@@ -77,6 +77,7 @@ export function manyKeys({ store, other, prefix }: ContractContext): void {
     test.each<[string, DeleteRangeOptions]>([
       ['no bound', {}],
       ['an empty prefix', { prefix: '' }],
+      ['an empty end', { end: '' }],
       ['a prefix and a start', { prefix: 'a', start: 'a' }],
     ])('are not removed by %s', async (_name, options) => {
       const removed = store().deleteRange(options)
