@@ -22,6 +22,7 @@ export type {
   ReplicaSink,
 } from './model/replica-model.ts'
 export type { FullPromises, History, MembershipAt, Promises } from './model/history.ts'
+export type { CheckpointStage, KeptState } from './model/kept-state.ts'
 export type { Hash64 } from './model/hash.ts'
 export type { LogImage } from './model/log-image.ts'
 export { runTranscript } from './transcript/run.ts'

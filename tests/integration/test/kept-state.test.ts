@@ -23,28 +23,16 @@ interface KeptGroup {
 }
 
 /** A group that `a` leads, with one command in each message. */
-function keptGroup(factory: ConsensusFactory, members: MembershipTarget): KeptGroup {
-  const kept = new Map<NodeId, LogIndex>()
-  const create: ConsensusFactory['create'] = (init) => {
-    const appliedIndex = kept.get(init.id)
-    if (appliedIndex === undefined) return factory.create(init)
-    kept.delete(init.id)
-    Object.assign(group.replica(init.id), { appliedIndex, handedIndex: appliedIndex })
-    return factory.create({ ...init, appliedIndex })
-  }
+function keptGroup(consensus: ConsensusFactory, members: MembershipTarget): KeptGroup {
   const limits = { messageBytesMax: 1 }
-  const group: Group = new CoreCluster({ consensus: { ...factory, create }, members, limits })
-  // The model takes a state that is ahead of a damaged log for entries delivered before their commit.
-  const settled = group.settled.bind(group)
-  group.settled = (replica) => {
-    if (replica.handedIndex <= replica.running.status().commitIndex) settled(replica)
-  }
+  const group: Group = new CoreCluster({ consensus, members, limits, stateOnDisk: true })
   live(group, 3_000)
   group.transfer(group.leader() as NodeId, 'a')
   live(group, 500)
   expect(group.leader()).toBe('a')
   const restart = (id: NodeId, damaged?: LogIndex): void => {
-    kept.set(id, group.replica(id).appliedIndex)
+    const { kept, appliedIndex } = group.replica(id)
+    if (kept !== undefined) kept.flushedIndex = appliedIndex
     if (damaged === undefined) group.crash(id)
     else group.damage(id, damaged)
     for (const flight of group.matching({ to: id })) group.drop(flight)
@@ -233,7 +221,7 @@ test.each([
     put(group, 'x')
     const index = c.appliedIndex
     // a forgets that x is committed, repairs the log of c, and fails before it commits again.
-    group.crash('a')
+    group.rewind('a')
     group.restart('a')
     restart('c', index)
     liveUntil(group, () => c.running.status().lastIndex >= index && c.pending.length === 0)

@@ -97,6 +97,15 @@ export class History {
     return index === 0 ? emptyHash : (this.#content[index - 1] ?? emptyHash)
   }
 
+  /** How many of the entries up to an index are commands. */
+  commandsUpTo(index: LogIndex): number {
+    let count = 0
+    for (let at = Math.min(index, this.length); at > 0; at--) {
+      if (this.entry(at)?.kind === 'command') count++
+    }
+    return count
+  }
+
   /** The first membership and all committed ones, in order. */
   get memberships(): readonly MembershipAt[] {
     return this.#memberships
@@ -187,6 +196,25 @@ export class History {
         `${id} installs a snapshot at ${snapshot.index} that is not what was applied up to there`,
     )
     this.restored(id, snapshot.membership)
+  }
+
+  /** A replica makes a snapshot the group's: it must name the entry and the members that were committed there. */
+  checkPosition(id: NodeId, { index, epoch, membership }: SnapshotMeta): void {
+    const entry = this.entry(index)
+    if (entry === undefined) return
+    hold(
+      !this.#promises.epochsAgree || entry.epoch === epoch,
+      'snapshot-content',
+      () => `${id} records a snapshot at ${index}/${epoch} where ${textOf(entry)} was applied`,
+    )
+    // A replica that joins does not know the founding members.
+    const version = this.membershipAt(index)?.version
+    hold(
+      membership.voters.length === 0 || membership.version === version,
+      'snapshot-content',
+      () =>
+        `${id} records a snapshot at ${index} with members ${membership.version}, not ${version}`,
+    )
   }
 
   /** A replica has the state of a snapshot: if it keeps state under that membership and all later ones, it is no witness any more. */

@@ -45,8 +45,9 @@ export class Judge<M> {
       'commit-monotone',
       () => `the commit index of ${id} fell from ${seen.commitIndex} to ${commitIndex}`,
     )
+    // A state on disk may start ahead of a damaged log.
     hold(
-      commitIndex >= replica.handedIndex,
+      commitIndex >= replica.handedIndex || replica.handedIndex === replica.kept?.startIndex,
       'commit-monotone',
       () => `${id} delivered ${replica.handedIndex} with ${commitIndex} committed`,
     )

@@ -21,9 +21,12 @@ import type {
   Tracer,
   WriteBatch,
 } from '@quorate/core'
-import { snapshotId } from '@quorate/core'
+import { noTracer, snapshotId } from '@quorate/core'
+import type { CheckpointStage } from './kept-state.ts'
+import { KeptState, isCheckpoint } from './kept-state.ts'
 import type { LogImage } from './log-image.ts'
 import { applyBatch, emptyImage, entryAt, intactPart, lastIndexOf, recover } from './log-image.ts'
+import { steadyRandom } from './steady-random.ts'
 import { InvariantViolation, hold } from './violation.ts'
 
 /** What all replicas of a simulated group have in common. */
@@ -34,6 +37,8 @@ export interface GroupContext<M> {
   readonly group: string
   /** Limits handed to the cores. */
   readonly limits: Limits
+  /** Whether state machines keep their state on disk. Default false. */
+  readonly stateOnDisk?: boolean | undefined
   /** The source of randomness of one start of a core. */
   randomOf(id: NodeId, start: number): Random
   /** The tracer of one replica. */
@@ -119,6 +124,8 @@ export class ReplicaModel<M> {
   appliedIndex: LogIndex = 0
   /** The last entry delivered to be applied, snapshots included. */
   handedIndex: LogIndex = 0
+  /** What its state machine has on disk; `undefined` if that keeps its state in memory. */
+  kept: KeptState | undefined
   /** The finished snapshots on its disk. */
   finished: readonly SnapshotMeta[] = []
   /** The snapshot that its core has requested. */
@@ -148,6 +155,7 @@ export class ReplicaModel<M> {
     this.id = id
     this.bootstrap = bootstrap
     this.#context = context
+    if (context.stateOnDisk === true) this.kept = new KeptState()
   }
 
   /** Whether it is up. */
@@ -169,21 +177,13 @@ export class ReplicaModel<M> {
   /** Starts the core from what the disk holds. */
   start(sink: ReplicaSink<M>): void {
     this.#checkDown()
-    const { consensus, group, limits } = this.#context
+    const { snapshot } = this.durable
     this.written = this.durable
-    this.appliedIndex = this.handedIndex = this.durable.snapshot?.index ?? 0
+    this.kept?.start(snapshot)
+    this.appliedIndex = this.handedIndex = this.kept?.index ?? snapshot?.index ?? 0
     this.seen = { commitIndex: 0, epoch: 0 }
-    this.core = consensus.create({
-      id: this.id,
-      group,
-      recovered: recover(this.durable, this.faulty),
-      bootstrap: this.#hasLostDisk ? undefined : this.bootstrap,
-      appliedIndex: this.appliedIndex,
-      now: this.now,
-      random: this.#context.randomOf(this.id, this.starts++),
-      limits,
-      tracer: this.#context.tracerOf(this.id),
-    })
+    const random = this.#context.randomOf(this.id, this.starts++)
+    this.core = this.#create(this.appliedIndex, random, this.#context.tracerOf(this.id))
     sink.settled(this)
   }
 
@@ -220,6 +220,13 @@ export class ReplicaModel<M> {
     this.faulty = []
     this.finished = []
     this.#hasLostDisk = true
+    if (this.kept !== undefined) this.kept = new KeptState()
+  }
+
+  /** Its state on disk loses the commands after an index that were not flushed. Only while it is down. */
+  rewind(index: LogIndex): void {
+    this.#checkDown()
+    this.#onDisk().rewind(index)
   }
 
   /** Passes one input to the core and carries out the effects. */
@@ -246,6 +253,7 @@ export class ReplicaModel<M> {
     this.faulty = this.faulty.filter((index) => index >= firstIndex && index < truncateFrom)
     this.persistedSeq = batch.seq
     sink.persisted(this, before, batch)
+    if (this.kept !== undefined) this.#checkStart(this.kept.index)
     const released = this.#waiting.filter((waiting) => waiting.seq <= batch.seq)
     this.#waiting = this.#waiting.filter((waiting) => waiting.seq > batch.seq)
     for (const { to, message } of released) sink.send(this.id, to, message)
@@ -259,14 +267,34 @@ export class ReplicaModel<M> {
     position: SnapshotPosition = this.running.appliedPosition(),
   ): SnapshotMeta {
     const checksum = sink.contentAt(position.index)
-    const sizeBytes = position.index
+    const sizeBytes = this.kept?.commandsUpTo(position.index) ?? position.index
     const id = snapshotId(position.index, position.epoch, sizeBytes, checksum)
     const snapshot: SnapshotMeta = { ...position, id, sizeBytes, checksum }
     this.asked = false
-    this.#finish(snapshot)
-    const compactTo = Math.max(0, position.index - keep)
-    this.step({ type: 'snapshotTaken', snapshot, compactTo }, sink)
+    this.#report(snapshot, keep, sink)
     return snapshot
+  }
+
+  /** Takes the next step of a checkpoint, which keeps `keep` entries of the log before it. */
+  checkpoint(keep: number, sink: ReplicaSink<M>): CheckpointStage {
+    const newest = this.written.snapshot?.index ?? 0
+    const next = this.#onDisk().checkpoint(this.running.appliedPosition(), newest)
+    if (typeof next === 'string') return next
+    this.#report(next, keep, sink)
+    return 'taken'
+  }
+
+  /**
+   * Another replica requests a snapshot: returns whether it gets it. A state on disk gives none that a later one has
+   * replaced, and a request for a checkpoint orders a full snapshot instead.
+   */
+  serve(snapshot: SnapshotMeta): boolean {
+    const has = this.finished.some((each) => each.id === snapshot.id)
+    if (this.kept === undefined) return has
+    if (!isCheckpoint(snapshot)) return has && snapshot.index >= (this.durable.snapshot?.index ?? 0)
+    const newest = this.written.snapshot
+    if (newest === undefined || isCheckpoint(newest)) this.asked = true
+    return false
   }
 
   /** Answers the core's request for a snapshot from another replica, which may not have it. */
@@ -275,7 +303,7 @@ export class ReplicaModel<M> {
     if (wish === undefined) throw new TypeError(`replica ${this.id} wants no snapshot`)
     this.wish = undefined
     const { snapshot } = wish
-    const found = from?.finished.some((each) => each.id === snapshot.id) === true
+    const found = from?.serve(snapshot) === true
     if (found) this.#finish(snapshot)
     this.step({ type: found ? 'snapshotFetched' : 'snapshotFetchFailed', snapshot }, sink)
     return found
@@ -294,6 +322,7 @@ export class ReplicaModel<M> {
     copy.now = this.now
     copy.appliedIndex = this.appliedIndex
     copy.handedIndex = this.handedIndex
+    copy.kept = this.kept?.clone()
     copy.finished = this.finished
     copy.wish = this.wish
     copy.asked = this.asked
@@ -321,6 +350,45 @@ export class ReplicaModel<M> {
 
   #checkDown(): void {
     if (this.core !== undefined) throw new TypeError(`replica ${this.id} is up already`)
+  }
+
+  #onDisk(): KeptState {
+    if (this.kept !== undefined) return this.kept
+    throw new TypeError(`replica ${this.id} keeps its state in memory: set the option stateOnDisk`)
+  }
+
+  #create(appliedIndex: LogIndex, random: Random, tracer: Tracer): ConsensusCore<M> {
+    const { consensus, group, limits } = this.#context
+    const { id, now } = this
+    const recovered = recover(this.durable, this.faulty)
+    const bootstrap = this.#hasLostDisk ? undefined : this.bootstrap
+    return consensus.create({
+      id,
+      group,
+      recovered,
+      bootstrap,
+      appliedIndex,
+      now,
+      random,
+      limits,
+      tracer,
+    })
+  }
+
+  /** A crash may follow any write: a core must be able to start with a state that is ahead of its whole log. */
+  #checkStart(appliedIndex: LogIndex): void {
+    if (appliedIndex <= lastIndexOf(this.durable)) return
+    try {
+      this.#create(appliedIndex, steadyRandom, noTracer)
+    } catch (error) {
+      throw new InvariantViolation('recovery', `${this.id} could not start now: ${String(error)}`)
+    }
+  }
+
+  #report(snapshot: SnapshotMeta, keep: number, sink: ReplicaSink<M>): void {
+    this.#finish(snapshot)
+    const compactTo = Math.max(0, snapshot.index - keep)
+    this.step({ type: 'snapshotTaken', snapshot, compactTo }, sink)
   }
 
   #finish(snapshot: SnapshotMeta): void {
@@ -359,6 +427,7 @@ export class ReplicaModel<M> {
       'ordering-law',
       () => `batch ${batch.seq} names a snapshot that was never finished`,
     )
+    if (named !== undefined) this.kept?.recorded()
     this.written = applyBatch(this.written, batch)
     this.handedSeq = batch.seq
     this.pending = [...this.pending, batch]
@@ -417,10 +486,12 @@ export class ReplicaModel<M> {
   #run(work: Work, sink: ReplicaSink<M>): LogIndex {
     if (work.install !== undefined) {
       this.appliedIndex = work.install.index
+      this.kept?.restore(work.install)
       sink.installed(this, work.install)
     }
     for (const entry of work.entries) {
       this.appliedIndex = entry.index
+      this.kept?.apply(entry)
       sink.applied(this, entry)
     }
     return this.appliedIndex
