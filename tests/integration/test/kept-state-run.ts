@@ -51,6 +51,7 @@ export class KeptRun {
   readonly #harmed = new Set<NodeId>()
   /** Whether this episode leaves the members as they are. */
   #isStatic = false
+  #hasLostDisk = false
   #commands = 0
 
   constructor(algorithm: Algorithm, seed: number) {
@@ -82,6 +83,7 @@ export class KeptRun {
     const other = this.#pick(HOSTS)
     this.#victim = this.#pick([...voters, ...witnesses.flatMap((id) => [id, id, id, id]), other])
     this.#harmed.clear()
+    this.#hasLostDisk = false
     this.#isStatic = !this.#hasWitnesses && !this.#oneIn(3)
     const [faults, strikes] = [this.#mix(this.#faults()), this.#mix(this.#strikes())]
     this.group.checkpoint(this.#victim)
@@ -303,6 +305,7 @@ export class KeptRun {
   }
 
   #loseDisk(id: NodeId): void {
+    this.#hasLostDisk = true
     this.#harm(id, () => this.group.loseDisk(id))
   }
 
@@ -378,8 +381,8 @@ export class KeptRun {
         return false
       throw error
     }
-    // A lost disk is readmitted meanwhile, so that the next one may fail.
-    for (let beats = 0; beats < 10; beats++) {
+    // A lost disk is readmitted meanwhile, so that the next one may fail. Paxos does so once in ten election timeouts.
+    for (let beats = this.#hasLostDisk ? 120 : 10; beats > 0; beats--) {
       group.advance(100)
       group.stabilize()
     }
