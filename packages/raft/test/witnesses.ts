@@ -56,7 +56,7 @@ function removeBlankWitness(context: ScenarioContext): Group {
   put(group, 'a', 'x')
   forget(group, 'w')
   put(group, 'a', 'y')
-  expect(group.replica('w').appliedIndex).toBe(3)
+  expect(group.replica('w').running.status().commitIndex).toBe(3)
   group.cut('a', 'w')
   change(group, { voters: ['a', 'b', 'c'] })
   group.heal()

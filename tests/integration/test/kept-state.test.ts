@@ -240,3 +240,22 @@ test.each([
     put(group, 'y')
   },
 )
+
+test('raft gives no command to a founding witness that has lost its disk and does not know its role', () => {
+  const members = { voters: ['a', 'b', 'c'], witnesses: ['c'] }
+  const { group } = keptGroup(raft(awake), members)
+  const c = group.replica('c')
+  for (const text of '123') put(group, text)
+  group.loseDisk('c')
+  group.restart('c')
+  liveUntil(group, () => c.written.entries.length > 0)
+  // While a change is not committed, a leader sends commands to witnesses too.
+  group.partition(['a', 'c'])
+  group.join('d')
+  group.changeMembership('a', { ...members, learners: ['d'] })
+  live(group, 300)
+  const kinds = c.durable.entries.slice(-4).map(({ kind }) => kind)
+  expect(kinds).toEqual(['noop', 'command', 'command', 'membership'])
+  group.recover()
+  expect(c.kept?.commandsUpTo()).toBe(0)
+})

@@ -53,6 +53,22 @@ export const mutants: readonly Mutant[] = [
     killedBy: groups('former witness'),
   },
   {
+    id: 'kept-state-applied-before-role',
+    file: 'packages/raft/src/apply.ts',
+    find: ' || awaitsRole(r)',
+    replace: '',
+    breaks: 'A replica of Raft applies nothing before it knows whether it is a founding witness.',
+    killedBy: groups('founding witness'),
+  },
+  {
+    id: 'kept-state-founding-witness-gets-commands',
+    file: 'packages/raft/src/state/witness.ts',
+    find: 'r.lacksCommands || mayBeFoundingWitness(r) ? 0',
+    replace: 'r.lacksCommands ? 0',
+    breaks: 'The state machine of a founding witness gets no command after the loss of its disk.',
+    killedBy: groups('founding witness'),
+  },
+  {
     id: 'kept-state-applied-before-term',
     file: 'packages/raft/src/apply.ts',
     find: ' || awaitsTerm(r)',

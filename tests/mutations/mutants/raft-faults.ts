@@ -71,7 +71,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-witness-compacted',
     file: `${src}/state/witness.ts`,
-    find: 'r.lacksCommands || r.configs.firstAsWitness(r.id) <= index',
+    find: 'commandsUpTo(r) <= index',
     replace: 'r.lacksCommands',
     breaks: 'A replica remembers that it was a witness when its log forgets it.',
     killedBy: witnesses('a former witness that falls back to its previous snapshot'),

@@ -38,11 +38,28 @@ export function knowsRole(r: RaftState): boolean {
 }
 
 /**
+ * Whether this replica may be a founding witness that has lost its disk: it does not know the founding members, and its
+ * log has no membership yet, or the first one names it as a witness. Commands may then be missing from its first entry on.
+ */
+function mayBeFoundingWitness({ configs, id }: RaftState): boolean {
+  if (configs.at(0).membership.voters.length > 0) return false
+  return configs.at(configs.firstAsWitness(id) - 1).membership.voters.length === 0
+}
+
+/**
+ * Whether it is still open if the state machine may get the commands of this log. That of a founding witness must get none,
+ * and any other all of them; a membership that is not committed may be replaced by one that names no witness.
+ */
+export function awaitsRole(r: RaftState): boolean {
+  return mayBeFoundingWitness(r) && r.commitIndex < r.configs.firstAsWitness(r.id)
+}
+
+/**
  * Whether a snapshot of the state at an index would lack commands without saying so. Its members are all that tells: the
  * log before it is dropped, and a storage may fall back to it after a restore has cleared the flag.
  */
 export function hidesMissingCommands(r: RaftState, index: LogIndex): boolean {
-  const lacks = r.lacksCommands || r.configs.firstAsWitness(r.id) <= index
+  const lacks = commandsUpTo(r) <= index
   return lacks && !r.configs.at(index).membership.witnesses.includes(r.id)
 }
 
@@ -65,7 +82,7 @@ export function applicable(r: RaftState, entries: readonly Entry[]): readonly En
 
 /** The last entry that the state machine gets with its command; infinity where it gets all. */
 function commandsUpTo(r: RaftState): LogIndex {
-  return r.lacksCommands ? 0 : r.configs.firstAsWitness(r.id)
+  return r.lacksCommands || mayBeFoundingWitness(r) ? 0 : r.configs.firstAsWitness(r.id)
 }
 
 /**
