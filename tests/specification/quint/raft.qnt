@@ -403,10 +403,10 @@ module raft {
       maybeCommit({ ...s, stable: r.lastIndex() })
     }
 
-  /// Completes a write and those that it causes, and applies what is committed.
+  /// Completes a write and those that it causes, and applies what is committed once the members are known.
   pure def settle(r: Replica): Replica = {
     pure val s = range(0, 3).foldl(r, (t, _) => t.write())
-    if (s.refilling) s else { ...s, applied: s.commit }
+    if (s.refilling or s.members() == UNKNOWN) s else { ...s, applied: s.commit }
   }
 
   pure def loseDisk(r: Replica): Replica =
