@@ -96,6 +96,7 @@ class WsListener implements WebSocketListener {
   readonly #sockets = new Sockets()
   readonly #connections = new Set<NodeConnection>()
   readonly #checkIntervalMs: number
+  readonly #queueBytesMax: number
   readonly #budget: WaitingBudget
   #status: Lifecycle = 'opening'
   #context: ListenerContext | undefined
@@ -108,6 +109,7 @@ class WsListener implements WebSocketListener {
     rejectUnknownOptions(options, OPTIONS, 'webSocketListener')
     this.#options = options
     this.#checkIntervalMs = positive('checkIntervalMs', options.checkIntervalMs, 10_000)
+    this.#queueBytesMax = positive('queueBytesMax', options.queueBytesMax, 8_388_608)
     const { waitingBytesMax } = options
     this.#budget = new WaitingBudget(positive('waitingBytesMax', waitingBytesMax, 268_435_456))
   }
@@ -184,7 +186,7 @@ class WsListener implements WebSocketListener {
     if (this.#status !== 'open' || context === undefined) return ws.terminate()
     const limits = {
       frameBytesMax: this.#frameBytesMax(context),
-      queueBytesMax: positive('queueBytesMax', this.#options.queueBytesMax, 8_388_608),
+      queueBytesMax: this.#queueBytesMax,
     }
     const each = nodeConnection(ws, socket, limits, this.#budget)
     each.connection.identity = identity

@@ -126,14 +126,16 @@ export class Listening {
     const { port = 0, host = '127.0.0.1' } = this.#options
     const server = this.#server
     await new Promise<void>((resolve, reject) => {
-      const onError = (error: NodeJS.ErrnoException): void => reject(bindError(error, host, port))
-      server.once('error', onError)
+      server.once('error', reject)
       server.listen({ port, host, exclusive: true }, () => {
-        server.off('error', onError)
+        server.off('error', reject)
         // A connection that the system could not accept; an error without a listener would end the process.
         server.on('error', (error) => this.#context.onRejected(error.message, ''))
         resolve()
       })
+    }).catch((error: NodeJS.ErrnoException) => {
+      // Also what `listen` throws at once, as for a number that is no port.
+      throw bindError(error, host, port)
     })
   }
 

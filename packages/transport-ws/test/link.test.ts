@@ -169,3 +169,59 @@ test('a peer without an address is never dialed, and a removed one no more', () 
   clock.advance(60_000)
   expect([dials.length, clock.timers]).toEqual([1, 0])
 })
+
+describe('after attempts that failed', () => {
+  /** A link whose next wait is at its bound of ten seconds. */
+  function tired(host: string, peer: string) {
+    const clock = new ManualClock()
+    const dials: number[] = []
+    const random = { ...createRandom(1), fraction: () => 1, fork: () => random }
+    const dial = (): void => void dials.push(clock.now())
+    const link = new Link(peer, 'ws://peer', {
+      host,
+      clock,
+      random,
+      backoff: {},
+      dial,
+      onChange() {},
+    })
+    for (let attempt = 0; attempt < 10; attempt++) link.dialed()
+    const nextWait = (): number => {
+      const since = clock.now()
+      clock.advance(20_000)
+      return dials.at(-1)! - since
+    }
+    return { clock, link, nextWait }
+  }
+
+  test.each([
+    ['a', 4_999, 10_000],
+    ['a', 5_000, 100],
+    ['c', 5_000, 400],
+  ])('%s dials b, after a connection of %i ms, in %i ms', (host, lastedMs, expected) => {
+    const { clock, link, nextWait } = tired(host, 'b')
+    const each = channel('them')
+    clock.advance(50)
+    link.adopt(each)
+    expect(clock.timers).toBe(0)
+    clock.advance(lastedMs)
+    link.lost(each)
+    expect(nextWait()).toBe(expected)
+  })
+
+  test('another address is dialed at once, and soon again', () => {
+    const { link, nextWait } = tired('a', 'b')
+    link.redirect('ws://other')
+    expect(nextWait()).toBe(0)
+    link.dialed()
+    expect(nextWait()).toBe(100)
+  })
+
+  test('a removal ends the current attempt', () => {
+    const { link } = tired('a', 'b')
+    const reasons: string[] = []
+    link.abandon = (reason) => void reasons.push(reason)
+    link.remove('gone')
+    expect(reasons).toEqual(['gone'])
+  })
+})

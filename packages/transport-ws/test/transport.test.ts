@@ -217,9 +217,14 @@ test('strangers cannot fill the log', async () => {
   const warn = sparseWarnings(clock, loggerTo(log))
   for (let line = 0; line < 1_000; line++) warn({ line }, 'a stranger')
   expect(log.lines).toHaveLength(10)
-  clock.advance(10_000)
+  clock.advance(9_999)
   warn({ line: 1_000 }, 'a stranger')
-  expect(log.lines.at(-1)).toBe('a stranger {"line":1000,"leftOut":990}')
+  clock.advance(1)
+  for (const line of [1_001, 1_002]) warn({ line }, 'a stranger')
+  expect(log.lines.slice(10)).toEqual([
+    'a stranger {"line":1001,"leftOut":991}',
+    'a stranger {"line":1002}',
+  ])
 })
 
 test('a peer that upgrades and never greets is given up, with the reason', async () => {

@@ -132,4 +132,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What clients hold in memory is bounded, however small their chunks are.',
     killedBy: [{ file: strangers, name: 'in tiny chunks' }],
   },
+  {
+    id: 'transport-faults-queue-size-unchecked',
+    file: `${ws}/client-listener.ts`,
+    find: "positive('queueBytesMax', options.queueBytesMax, 8_388_608)",
+    replace: 'options.queueBytesMax ?? 8_388_608',
+    breaks: 'An invalid option of a listener is refused before its first client.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'before a client comes' },
+    ],
+  },
 ]

@@ -1,0 +1,233 @@
+// What connections hand to a socket that the test stands in for: the size of messages, how much a slow socket
+// gets, pings, and what the last moments of a connection still send.
+import { EventEmitter } from 'node:events'
+import type { Socket } from 'node:net'
+import { defaultLimits } from '@quorate/core'
+import { describe, expect, test } from 'vitest'
+import { WebSocket } from 'ws'
+import { Channel } from '../src/channel.ts'
+import { nodeConnection } from '../src/client-socket.ts'
+import type { Peer } from '../src/handshake.ts'
+import { PacedSender } from '../src/paced-sender.ts'
+import { WaitingBudget } from '../src/waiting-budget.ts'
+import { kind } from '../src/wire.ts'
+import { Caller } from './rig.ts'
+
+/** A socket that keeps what it is given until {@link SlowSocket.drain}. */
+class SlowSocket extends EventEmitter {
+  readonly readyState = WebSocket.OPEN
+  /** The lengths of what was sent, and other events. */
+  readonly seen: (number | string)[] = []
+  readonly tcp = Object.assign(new EventEmitter(), {
+    bytesRead: 0,
+    bytesWritten: 0,
+    writableLength: 0,
+    setNoDelay() {},
+  })
+  bufferedAmount = 0
+  #written: (() => void)[] = []
+
+  get sizes(): number[] {
+    return this.seen.filter((each) => typeof each === 'number')
+  }
+  get parts(): [WebSocket, Socket] {
+    return [this as unknown as WebSocket, this.tcp as unknown as Socket]
+  }
+  send(data: Uint8Array, _options: object, written?: () => void): void {
+    this.seen.push(data.length)
+    this.bufferedAmount += data.length
+    if (written !== undefined) this.#written.push(written)
+  }
+  drain(): void {
+    this.bufferedAmount = 0
+    for (const written of this.#written.splice(0)) written()
+  }
+  ping = (): void => void this.seen.push('ping')
+  close = (): void => void this.seen.push('close')
+  terminate = (): void => void this.seen.push('terminate')
+}
+
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+function ofPeer(ws: SlowSocket) {
+  const caller = new Caller()
+  const meters = { sentBytes: { add() {} }, receivedBytes: { add() {} } }
+  const channel = new Channel(...ws.parts, { seals: undefined } as Peer, 'us', {
+    limits: defaultLimits,
+    meters,
+    schedule: (each) => queueMicrotask(() => each.flush()),
+    onFrame: (_channel, frame) => caller.onFrame(frame),
+    onEnd: (_channel, reason) => caller.onClose(reason),
+  })
+  return {
+    caller,
+    channel,
+    header: [kind.fast],
+    send: (length: number) => channel.send(new Uint8Array(length), 'fast'),
+    close: () => channel.close(1000, 'done'),
+    check: () => channel.check(),
+  }
+}
+
+function ofClient(ws: SlowSocket, budget?: WaitingBudget) {
+  const caller = new Caller()
+  const limits = { frameBytesMax: 1_000_000, queueBytesMax: 8_000_000 }
+  const { connection, check } = nodeConnection(...ws.parts, limits, budget)
+  connection.attach(caller)
+  return {
+    caller,
+    header: [],
+    send: (length: number) => connection.send(new Uint8Array(length)),
+    close: () => connection.close('done'),
+    check,
+  }
+}
+
+describe.each([
+  ['peer', ofPeer],
+  ['client', ofClient],
+])('the connection of a %s', (_name, connect) => {
+  test('gathers 128 KiB of a turn in one message', async () => {
+    const ws = new SlowSocket()
+    const { send, header } = connect(ws)
+    // Each has three bytes of length before it.
+    for (const length of [65_533, 65_533, 0, 1]) send(length)
+    expect(ws.seen).toEqual([])
+    await turn()
+    expect(ws.sizes).toEqual([131_072 + header.length, 3 + header.length])
+  })
+
+  test('gives a slow socket 1 MiB, and more whenever that is written', async () => {
+    const ws = new SlowSocket()
+    const { send } = connect(ws)
+    const counts = []
+    for (let frames = 0; frames < 20; frames++) send(131_069)
+    await turn()
+    send(131_069)
+    for (let round = 0; round < 3; round++) {
+      await turn()
+      counts.push(ws.sizes.length)
+      ws.drain()
+    }
+    expect(counts).toEqual([8, 16, 21])
+  })
+
+  test('sends what is queued before it closes, then nothing, and hears nothing', async () => {
+    const ws = new SlowSocket()
+    const { send, close, header, caller } = connect(ws)
+    send(5)
+    close()
+    close()
+    expect(send(5)).toBe('dropped')
+    ws.emit('message', Buffer.of(...header, 1, 65), true)
+    await turn()
+    ws.emit('close', 1000, Buffer.from('again'))
+    expect([ws.seen, caller.lines]).toEqual([[6 + header.length, 'close'], ['closed: done']])
+  })
+
+  test('ends with an error of its socket', () => {
+    const ws = new SlowSocket()
+    const { send, caller } = connect(ws)
+    ws.emit('error', new Error('reset'))
+    expect([caller.lines, send(1)]).toEqual([['closed: reset'], 'dropped'])
+  })
+
+  test('is pinged only while it is silent, and ends after three such checks in a row', () => {
+    const ws = new SlowSocket()
+    const { check } = connect(ws)
+    const seen = [1, 0, 0, 1, 0, 0, 0].map((received) => {
+      ws.tcp.bytesRead += received
+      check()
+      return ws.seen.splice(0).join()
+    })
+    expect(seen).toEqual(['', 'ping', 'ping', '', 'ping', 'ping', 'terminate'])
+  })
+
+  test('that does not take bytes ends only after three checks in a row without an answer', () => {
+    const ws = new SlowSocket()
+    const { check } = connect(ws)
+    Object.assign(ws.tcp, { bytesWritten: 100, writableLength: 100 })
+    const seen = [false, false, true, false, false, false].map((answers) => {
+      ws.tcp.bytesRead++
+      if (answers) ws.emit('pong')
+      check()
+      return ws.seen.splice(0).join()
+    })
+    expect(seen).toEqual(['', '', '', '', '', 'terminate'])
+  })
+})
+
+test('a client gets all that is queued at a close, also above what its socket takes', () => {
+  const ws = new SlowSocket()
+  const { send, close } = ofClient(ws)
+  for (let frames = 0; frames < 20; frames++) send(131_069)
+  close()
+  expect(ws.sizes).toHaveLength(20)
+})
+
+test('a bulk frame waits while fast ones fill the socket', async () => {
+  const ws = new SlowSocket()
+  const { send, channel } = ofPeer(ws)
+  channel.send(new Uint8Array(5), 'bulk')
+  for (let frames = 0; frames < 9; frames++) send(131_069)
+  await turn()
+  expect(ws.sizes).toHaveLength(8)
+  ws.drain()
+  await turn()
+  expect(ws.sizes.slice(8)).toEqual([131_073, 7])
+})
+
+test.each([
+  [0, ['ping', 'terminate']],
+  [1, ['ping']],
+])('a doubted peer that then sends %i bytes: %j at the next check', (received, expected) => {
+  const ws = new SlowSocket()
+  const { channel } = ofPeer(ws)
+  ws.tcp.bytesRead = 100
+  channel.doubt()
+  ws.tcp.bytesRead += received
+  channel.check()
+  expect(ws.seen).toEqual(expected)
+})
+
+test('a ping follows each 256 KiB, and no message has more pieces than released hosts take', () => {
+  const ws = new SlowSocket()
+  const sender = new PacedSender(ws.parts[0])
+  for (const length of [262_143, 1, 262_145]) sender.send(new Uint8Array(length), () => {})
+  expect(ws.seen.splice(0)).toEqual([262_143, 1, 'ping', 262_144, 'ping', 1])
+  sender.send(new Uint8Array(20_000_000), () => {})
+  expect(ws.sizes.length).toBeLessThanOrEqual(64)
+  expect(ws.sizes.reduce((sum, size) => sum + size)).toBe(20_000_000)
+})
+
+describe('the budget of all clients', () => {
+  test('may be used up, and above it only the largest goes', () => {
+    const budget = new WaitingBudget(100)
+    const aborted: string[] = []
+    const [a, b, c] = ['a', 'b', 'c'].map((name) => ({ abort: () => void aborted.push(name) }))
+    budget.set(a!, 30)
+    budget.set(b!, 60)
+    budget.set(b!, 50)
+    budget.set(c!, 20)
+    expect(aborted).toEqual([])
+    budget.set(c!, 21)
+    budget.set(c!, 70)
+    expect(aborted).toEqual(['b'])
+  })
+
+  test.each(['has read them', 'has left'])('gets bytes back from a client that %s', async (how) => {
+    const budget = new WaitingBudget(1_000)
+    const sockets = [new SlowSocket(), new SlowSocket()]
+    const [first, second] = sockets.map((ws) => ofClient(ws, budget))
+    first!.send(600)
+    await turn()
+    if (how === 'has left') sockets[0]!.emit('close', 1000, Buffer.alloc(0))
+    else sockets[0]!.drain()
+    second!.send(700)
+    await turn()
+    expect(second!.caller.lines).toEqual([])
+    second!.send(700)
+    await turn()
+    expect(second!.caller.lines).toEqual([expect.stringContaining('buffers are full')])
+  })
+})
