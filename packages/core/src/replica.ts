@@ -79,7 +79,12 @@ export interface Replica extends Closeable, EventSource<ReplicaEvents> {
    * or its disk is full or nearly full, `NOT_LEADER`, `INVALID_ARGUMENT`, `TIMEOUT`
    */
   transferLeadership(to?: NodeId, options?: CallOptions): Promise<void>
-  /** Takes a snapshot now and compacts the log; resolves with its index once a crash no longer undoes it. */
+  /**
+   * Takes a snapshot of all that is applied and compacts the log; resolves with its index once a crash no longer
+   * undoes it.
+   *
+   * @throws QuorateError `CONFLICT` while the replica's state or log is being restored, as during a `refill`
+   */
   takeSnapshot(options?: AbortOptions): Promise<LogIndex>
   /**
    * Discards the state of this replica's state machine and restores it from another member's

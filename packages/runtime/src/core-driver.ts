@@ -190,7 +190,10 @@ export class CoreDriver
    * it.
    */
   async takeSnapshot(options: AbortOptions): Promise<LogIndex> {
-    const index = await this.#taker.take(options)
+    const { appliedIndex } = this
+    let index = await this.#taker.take(options)
+    // It was captured before this call.
+    if (index < appliedIndex) index = await this.#taker.take(options)
     await this.#storage.durable(options)
     return index
   }

@@ -124,7 +124,11 @@ export class SnapshotTaker {
     })
   }
 
-  /** Takes one now, or waits for the current one; resolves with its index. */
+  /**
+   * Takes one now, or waits for the current one; resolves with the index of the group's snapshot.
+   *
+   * @throws QuorateError `CONFLICT` if the core ignores it and has no later one
+   */
   async take({ signal }: AbortOptions = {}): Promise<LogIndex> {
     if (signal?.aborted) throw abortError(signal, 'the snapshot')
     const taking = (this.#taking ??= this.#begin())
@@ -191,7 +195,11 @@ export class SnapshotTaker {
       meters.snapshotBytesTaken.add(snapshot.sizeBytes)
       meters.snapshotSecondsTaken.record((clock.now() - started) / 1_000)
       this.#context.onSnapshotTaken(snapshot, compactionIndex(this.#policy, snapshot.index))
-      return snapshot.index
+      if (this.#lastIndex >= snapshot.index) return this.#lastIndex
+      this.#check(signal)
+      throw new QuorateError('CONFLICT', 'the replica is being restored; try again later', {
+        retryable: true,
+      })
     } finally {
       await writer.close()
     }

@@ -244,6 +244,7 @@ describe('a snapshot that is asked for', () => {
     await clock.settle()
     expect(a.storage.snapshots.size).toBe(0)
     a.machine.snapshot = () => [encodeUtf8('again')]
+    a.core.on('snapshotTaken', ({ snapshot }) => ({ persist: { seq: 1, append: [], snapshot } }))
     expect(await a.replica.takeSnapshot({ signal: new AbortController().signal })).toBe(1)
     expect(a.storage.snapshots.size).toBe(1)
     await expect(a.replica.takeSnapshot({ signal: AbortSignal.abort() })).rejects.toMatchObject({

@@ -409,6 +409,7 @@ describe('the state machine', () => {
   it('is captured by policy, and the core is told how far it may compact', async () => {
     const { clock, storage, replica, core } = await setUp()
     commitAtOnce(core)
+    core.on('snapshotTaken', ({ snapshot }) => ({ persist: batch(1, { snapshot }) }))
     for (let round = 0; round < 2; round++) {
       const writes = ['1', '2', '3'].map((command) => replica.propose(encodeUtf8(command)))
       await clock.settle()
@@ -446,7 +447,7 @@ describe('the state machine', () => {
     commitAtOnce(core)
     await Promise.all([replica.propose(encodeUtf8('1')), clock.settle()])
     const take = () => Promise.all([replica.takeSnapshot(), clock.settle()])
-    await take()
+    await expectRejection(take(), { code: 'CONFLICT' })
     core.on('snapshotTaken', ({ snapshot }) => ({ persist: batch(1, { snapshot }) }))
     await take()
     await take()

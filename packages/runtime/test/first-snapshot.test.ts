@@ -35,6 +35,7 @@ async function cramped() {
   core.on('propose', ({ commands }: { commands: readonly Uint8Array[] }) => ({
     apply: commands.map((payload) => entry(++index, payload)),
   }))
+  core.on('snapshotTaken', ({ snapshot }) => ({ persist: { seq: 1, append: [], snapshot } }))
   const write = () => Promise.all([replica.propose(encodeUtf8('x')), clock.settle()])
   await write()
   return { clock, storage, host, disk, write }

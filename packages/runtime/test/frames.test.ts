@@ -159,6 +159,20 @@ describe('the outbox', () => {
     for (const { frame } of sent) expect(frame.length).toBeLessThanOrEqual(5_000)
   })
 
+  it.each([false, true])('fills a frame to its last byte, after another: %s', async (isSecond) => {
+    const { clock, sent, put } = setUp(5_000)
+    // The version, and seven bytes of the record.
+    for (const [length, outcome] of [
+      [4_992, 'queued'],
+      [4_993, 'dropped'],
+    ] as const) {
+      if (isSecond) put('b', '')
+      expect(put('b', 'x'.repeat(length))).toBe(outcome)
+      await clock.settle()
+    }
+    expect(sent.map(({ frame }) => frame.length)).toEqual(isSecond ? [7, 5_000, 7] : [5_000])
+  })
+
   it('drops what would not fit alone, and keeps what came before', async () => {
     const { clock, put, bodies } = setUp(5_000)
     expect(put('b', 'y'.repeat(6_000))).toBe('dropped')

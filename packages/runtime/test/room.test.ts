@@ -1,7 +1,7 @@
 // A leader whose disk is full or nearly so: it looks for a member with room, until one leads or
 // there is room again.
 import { describe, expect, it } from 'vitest'
-import { decodeUtf8, encodeUtf8, QuorateError } from '@quorate/core'
+import { ByteWriter, decodeUtf8, encodeUtf8, QuorateError } from '@quorate/core'
 import { expectRejection } from './fixtures/expect-rejection.ts'
 import type { ScriptedMember } from './fixtures/group.ts'
 import { scriptedGroup } from './fixtures/group.ts'
@@ -71,6 +71,36 @@ describe('a leader on a disk that is nearly full', () => {
     expect([transfersOf(a), avoids]).toEqual([['b'], [true]])
   })
 
+  it('waits two seconds for proposals that do not end', async () => {
+    const { clock, get } = await scriptedGroup('a', 'b')
+    const a = get('a')
+    a.core.on('propose', () => ({}))
+    a.replica.propose(encodeUtf8('x')).catch(() => undefined)
+    await clock.settle()
+    a.storage.spaceLow = true
+    await refusedForSpace(a)
+    await clock.advance(1_999)
+    expect(transfersOf(a)).toEqual([])
+    await clock.advance(1)
+    expect(transfersOf(a)).toEqual(['b'])
+  })
+
+  it('looks again each time it is elected', async () => {
+    const { clock, get } = await scriptedGroup('a', 'b')
+    const a = get('a')
+    a.core.on('transferLeadership', ({ id }: { id: number }) => {
+      a.core.state = { ...a.core.state, role: 'follower', leader: 'b' }
+      return { completed: [{ id }], statusChanged: true }
+    })
+    a.follow('b')
+    a.storage.spaceLow = true
+    for (let elections = 0; elections < 3; elections++) {
+      a.lead()
+      await clock.settle()
+    }
+    expect(transfersOf(a)).toEqual(['b', 'b', 'b'])
+  })
+
   it('keeps leading where no member has more room', async () => {
     const { clock, get } = await scriptedGroup('a', 'b')
     const a = get('a')
@@ -133,6 +163,22 @@ describe('a follower on a disk that is nearly full', () => {
 })
 
 describe('a leader on a full disk', () => {
+  it('has no room again by the end of a write from before', async () => {
+    const { clock, get } = await scriptedGroup('a')
+    const a = get('a')
+    a.storage.auto = false
+    for (const seq of [1, 2]) {
+      a.core.on('receive', () => ({ persist: { seq, append: [] } }))
+      a.replica.receive('b', 'write')
+    }
+    a.storage.writes[1]?.reject(new QuorateError('NO_SPACE', 'full'))
+    a.storage.writes[0]?.resolve()
+    await clock.settle()
+    expect(a.host.health().reasons).toMatchObject([{ code: 'DISK_FULL' }])
+    await Promise.all([a.host.close(), clock.settle()])
+    expect(clock.timers).toBe(0)
+  })
+
   it('transfers leadership to a member whose disk is not, again while that fails', async () => {
     const { clock, get } = await scriptedGroup('a', 'b')
     const a = get('a')
@@ -188,7 +234,29 @@ describe('a transfer that is asked for', () => {
   })
 })
 
+it('a host says whether it can lead in the bytes that released hosts read', async () => {
+  const { host, storage } = (await scriptedGroup('a')).get('a')
+  const ask = async (group: string): Promise<number[]> => {
+    const writer = new ByteWriter()
+    writer.text(group)
+    return [...(await host.call('a', 'quorate-handover', writer.finish()))]
+  }
+  const answers = [await ask('none'), await ask('g')]
+  storage.spaceLow = true
+  answers.push(await ask('g'))
+  await host.drain()
+  expect([...answers, await ask('g'), await ask('none')]).toEqual([[0], [1], [2], [3], [3]])
+})
+
 describe('a host that leaves', () => {
+  it('closes although its transfer is refused', async () => {
+    const { clock, get } = await scriptedGroup('a', 'b')
+    const a = get('a')
+    refuseTransfers(a)
+    await Promise.all([a.host.close(), clock.settle()])
+    expect([transfersOf(a), a.host.status]).toEqual([['b'], 'closed'])
+  })
+
   it('transfers leadership to a member with room before one without, and to one without before none', async () => {
     for (const [cramped, expected] of [
       [['b'], 'c'],

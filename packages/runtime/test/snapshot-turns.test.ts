@@ -2,6 +2,7 @@
 import type { LogStorage, SnapshotPosition } from '@quorate/core'
 import { systemClock } from '@quorate/core'
 import { expect, it } from 'vitest'
+import { inTurns } from '../src/in-turns.ts'
 import { SnapshotTaker } from '../src/snapshot-taker.ts'
 import { listMachine } from './fixtures/list-machine.ts'
 import { silentMeters } from './fixtures/meters.ts'
@@ -22,8 +23,8 @@ it('writes one chunk of all snapshots of a host in a turn, after the first of ea
     close: () => Promise.resolve(),
   }
   const host = { clock: systemClock(), meters: silentMeters() }
-  const take = (): Promise<number> =>
-    new SnapshotTaker(
+  const take = (): Promise<number> => {
+    const taker: SnapshotTaker = new SnapshotTaker(
       host,
       {
         log: { snapshotWriter: () => Promise.resolve(writer) } as unknown as LogStorage,
@@ -31,13 +32,27 @@ it('writes one chunk of all snapshots of a host in a turn, after the first of ea
         between: (job) => job(),
         position: () => ({ index: 1 }) as SnapshotPosition,
         exclusive: (job) => job(),
-        onSnapshotTaken: () => {},
+        onSnapshotTaken: (snapshot) => taker.recorded(snapshot),
         onSnapshotFailed: () => {},
       },
       {},
       0,
-    ).take()
+    )
+    return taker.take()
+  }
   await Promise.all([take(), take(), take()]).finally(() => clearImmediate(next))
   expect(turnsOfWrites).toHaveLength(3 * CHUNKS.length)
   expect(new Set(turnsOfWrites).size).toBe(1 + 3 * (CHUNKS.length - 1))
+})
+
+it('gathers small chunks up to 64 KiB in a turn', async () => {
+  let chunks = 0
+  const turns: number[] = []
+  const defer = (next: () => void): void => {
+    turns.push(chunks)
+    next()
+  }
+  const small = Array.from({ length: 9 }, () => new Uint8Array(16_384))
+  for await (const _chunk of inTurns({ defer }, small)) chunks++
+  expect(turns).toEqual([4, 8])
 })

@@ -1,0 +1,27 @@
+// What `takeSnapshot()` reports of a snapshot that its core has ignored, or that was begun before the call.
+import type { Mutant } from '../src/mutant.ts'
+
+const file = 'packages/runtime/test/snapshots.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'taken-snapshots-ignored-one-resolves',
+    file: 'packages/runtime/src/snapshot-taker.ts',
+    find: 'if (this.#lastIndex >= snapshot.index) return this.#lastIndex',
+    replace: 'if (snapshot.index > 0) return snapshot.index',
+    breaks:
+      'A snapshot that is reported as taken survives a crash, and an initial one is taken until it does.',
+    killedBy: [
+      { file, name: 'where the core ignores the snapshot' },
+      { file, name: 'where the core ignored it' },
+    ],
+  },
+  {
+    id: 'taken-snapshots-earlier-one-resolves',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: 'if (index < appliedIndex) index = await this.#taker.take(options)',
+    replace: '',
+    breaks: 'A snapshot covers what was applied before it was requested.',
+    killedBy: [{ file, name: 'covers what was applied before the call' }],
+  },
+]
