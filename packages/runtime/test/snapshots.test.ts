@@ -10,7 +10,7 @@ import { compactionIndex, isSnapshotDue } from '../src/snapshot-taker.ts'
 import { listMachine } from './fixtures/list-machine.ts'
 import { entry } from './fixtures/scripted-core.ts'
 import { scriptedStorage, type ScriptedStorage } from './fixtures/scripted-storage.ts'
-import { watch, world, type Member } from './fixtures/world.ts'
+import { never, watch, world, type Member } from './fixtures/world.ts'
 
 /** Puts a snapshot into a storage. */
 function store(storage: ScriptedStorage, index: number, text: string): SnapshotMeta {
@@ -136,6 +136,17 @@ describe('takeSnapshot', () => {
     await a.clock.settle()
     expect([closed.state, taken.state, a.storage.snapshots.size]).toEqual(['done', 'CLOSED', 0])
     await expect(a.replica.takeSnapshot()).rejects.toMatchObject({ code: 'CLOSED' })
+  })
+
+  it('ends with the replica while it waits for a state machine that does not answer', async () => {
+    const a = await alone()
+    a.machine.apply = never
+    a.commit('1')
+    const taken = watch(a.replica.takeSnapshot())
+    await a.clock.settle()
+    await a.replica.close({ signal: AbortSignal.abort() })
+    await a.clock.settle()
+    expect(taken.error).toBeDefined()
   })
 
   it('waits for the batch that an asynchronous state machine is applying', async () => {
@@ -483,6 +494,15 @@ describe('a replica that fetches', () => {
     want(store(b.storage, 7, text.repeat(4)), 'b')
     await clock.advance(60_000)
     expect(ends()).toEqual(['snapshotFetched 7'])
+  })
+
+  it('asks for nothing where all bytes had arrived before', async () => {
+    const { a, clock, wires, ends, want } = await trio()
+    const meta = store(scriptedStorage(), 7, text)
+    a.storage.partial.set(meta.id, encodeUtf8(text))
+    want(meta, 'b')
+    await clock.settle()
+    expect([ends(), wires.sent]).toEqual([['snapshotFetched 7'], []])
   })
 
   it('takes the rest from another donor where one has too few bytes', async () => {

@@ -1,10 +1,19 @@
 // A peer that has proven who it is and then misbehaves: with malformed messages, with silence,
 // with floods. Its connection ends, or its frames are bounded, and other peers go on.
 import { resolveLimits } from '@quorate/core'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { Channel } from '../src/channel.ts'
 import { drawInstance, Handshake } from '../src/handshake.ts'
 import { webSockets } from '../src/index.ts'
-import { kind, SEALED } from '../src/wire.ts'
+import { sharedKeys } from '../src/secret.ts'
+import {
+  decodeHandshake,
+  encodeAccept,
+  encodeProof,
+  kind,
+  SEALED,
+  type Hello,
+} from '../src/wire.ts'
 import { frame, type RawSocket, upgraded } from './raw.ts'
 import {
   bytes,
@@ -226,4 +235,51 @@ test('a handler that closes the transport hears nothing more of the same message
   await b.inbox.until('a unreachable')
   await closing
   expect(heard).toEqual(['0'])
+})
+
+test('a peer that dials again is refused while its connection stands, which is checked at once', async () => {
+  const clock = new ManualClock()
+  const b = await host('b', { peers: { a: '' } })
+  const hellos = vi.spyOn(Handshake.prototype, 'receive')
+  const a = await host('a', { peers: { b: b.url } }, { clock })
+  clock.advance(0)
+  await a.inbox.until('b reachable')
+  // The second message of the handshake is the hello of b: it names the run of b.
+  const { hello } = decodeHandshake(hellos.mock.calls[1]![0]) as { hello: Hello }
+  hellos.mockRestore()
+  const doubts = vi.spyOn(Channel.prototype, 'doubt')
+  const identity = { context: context('b'), instance: hello.instance, keys: () => [] }
+  const again = new Handshake(identity, 'a', { checkPeer() {}, admit() {} })
+  const { socket } = await upgraded(a.transport.port!)
+  socket.write(Buffer.concat([frame(again.start()), frame(encodeProof(new Uint8Array(0)))]))
+  await a.log.until((lines) => lines.length > 0)
+  socket.destroy()
+  const doubted = doubts.mock.calls.length
+  doubts.mockRestore()
+  expect([a.log.lines[0], a.inbox.lines, doubted]).toEqual([
+    expect.stringMatching(/^a dial gave way.*another connection stands/),
+    ['b reachable'],
+    1,
+  ])
+})
+
+test('no message of a handshake counts out of its turn', () => {
+  const keys = sharedKeys('a secret of thirty-two characters')
+  const side = (id: string, expected?: string): Handshake => {
+    const identity = { context: context(id), instance: drawInstance(), keys: () => keys }
+    return new Handshake(identity, expected, { checkPeer() {}, admit() {} })
+  }
+  const hello = side('a', 'b').start()
+  const emptyProof = encodeProof(new Uint8Array(0))
+  const steps = [[encodeAccept()], [emptyProof], [hello, encodeAccept()], [hello, hello]].map(
+    (messages) => {
+      const acceptor = side('b')
+      return messages.map((message) => acceptor.receive(message)).at(-1)
+    },
+  )
+  const dialer = side('a', 'b')
+  dialer.start()
+  for (const step of [...steps, dialer.receive(encodeAccept())]) {
+    expect([step?.peer, step?.refusal?.code]).toEqual([undefined, 'MALFORMED'])
+  }
 })

@@ -371,6 +371,16 @@ describe('a listener', () => {
     socket.destroy()
   })
 
+  test('that is closed while its port is being bound gives the port back', async () => {
+    const listener = webSocketListener()
+    const starting = listener.start(context('a'), () => new Caller())
+    await Promise.all([
+      expect(starting).rejects.toMatchObject({ code: 'CLOSED' }),
+      listener.close(),
+    ])
+    expect([listener.status, listener.port]).toEqual(['closed', undefined])
+  })
+
   test('waits a second for the goodbye of a client, or until its signal is aborted', async () => {
     for (const ends of ['time', 'signal']) {
       const { listener, clock } = await listen()

@@ -5,6 +5,7 @@ import type { Socket } from 'node:net'
 import { defaultLimits } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
+import { readFrames } from '../src/batch.ts'
 import { Channel } from '../src/channel.ts'
 import { nodeConnection } from '../src/client-socket.ts'
 import type { Peer } from '../src/handshake.ts'
@@ -123,6 +124,28 @@ describe.each([
     await turn()
     ws.emit('close', 1000, Buffer.from('again'))
     expect([ws.seen, caller.lines]).toEqual([[6 + header.length, 'close'], ['closed: done']])
+  })
+
+  test('delivers no further frame of a message after its handler has closed it', () => {
+    const ws = new SlowSocket()
+    const { close, header, caller } = connect(ws)
+    const heard: number[] = []
+    caller.onFrame = (frame) => {
+      heard.push(...frame)
+      close()
+    }
+    ws.emit('message', Buffer.of(...header, 1, 65, 1, 66), true)
+    expect(heard).toEqual([65])
+  })
+
+  test('sends any number of empty frames in messages that the other side takes', async () => {
+    const ws = new SlowSocket()
+    const { send, header } = connect(ws)
+    for (let frames = 0; frames < 65_537; frames++) send(0)
+    await turn()
+    expect(ws.sizes).toEqual([65_536 + header.length, 1 + header.length])
+    expect(readFrames(new Uint8Array(65_536), 0, 65_536, 1)).toHaveLength(65_536)
+    expect(() => readFrames(new Uint8Array(65_537), 0, 65_537, 1)).toThrow('too many frames')
   })
 
   test('ends with an error of its socket', () => {
