@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest'
 import { ballotOf, ownerOf, partsOf } from '../src/wire/ballot.ts'
 import { NO_CONFIGURATION, hardStateCodec } from '../src/state/hard-state.ts'
 import type { PaxosMessage } from '../src/index.ts'
-import { paxosCodec } from '../src/index.ts'
+import { paxos, paxosCodec } from '../src/index.ts'
 
 const number = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER - 100 })
 const flag = fc.boolean()
@@ -182,6 +182,64 @@ describe('messages', () => {
     for (const byte of [1, 3]) writer.uint8(byte)
     for (const value of [1, 1, 0, 0, 0, 0, 2 ** 40]) writer.varint(value)
     expect(readAny(writer.finish())).toBeUndefined()
+  })
+})
+
+// Hosts of different releases share a cluster, and a release reads the disks of the one before.
+describe('the released format', () => {
+  const [yes, no] = [true, false]
+  const entries: readonly Entry[] = []
+  const floor = { accepted: 10, length: 11 }
+  const reply = { round: 3, stamp: 4, priority: 5, decided: 6, starved: ['a'] }
+  const promised = { accepted: 3, length: 4, decided: 5, prev: 6, entries }
+
+  test.each<[PaxosMessage['type'], number, object, number[]]>([
+    ['prepare', 0, { accepted: 3, length: 4, decided: 5, transfer: yes }, [3, 4, 5, 1]],
+    ['promise', 1, { ...promised, blank: no, floor }, [3, 4, 5, 2, 10, 11, 6, 0]],
+    ['nack', 2, {}, []],
+    ['accept', 3, { prev: 3, prevEpoch: 4, syncTo: 5, decided: 6, entries }, [3, 4, 5, 6, 0]],
+    ['accepted', 4, { index: 3, gap: yes, partial: no, blank: no }, [3, 1]],
+    ['accepted', 4, { index: 3, gap: no, partial: no, blank: yes }, [3, 4]],
+    ['decide', 5, { decided: 3 }, [3]],
+    ['heartbeat', 6, { round: 3, decided: 4, echo: 5, happy: yes, hibernate: no }, [3, 4, 5, 1]],
+    [
+      'heartbeatReply',
+      7,
+      { ...reply, blank: yes, hibernating: no, briefed: no },
+      [3, 4, 5, 6, 1, 1, 1, 97],
+    ],
+    [
+      'heartbeatReply',
+      7,
+      { ...reply, blank: no, hibernating: no, briefed: yes },
+      [3, 4, 5, 6, 4, 1, 1, 97],
+    ],
+    ['ask', 8, { round: 3 }, [3]],
+    ['answer', 9, { round: 3, priority: 4, decided: 5, happy: yes, led: no }, [3, 4, 5, 1]],
+    ['pull', 10, { first: 3, last: 4 }, [3, 4]],
+    ['pulled', 11, { prev: 3, decided: 4, base: undefined, entries }, [3, 4, 0, 0]],
+    ['takeOver', 13, {}, []],
+    ['read', 14, { token: 3, lease: yes }, [3, 1]],
+    ['readReply', 15, { token: 3, index: 4 }, [3, 4]],
+    ['inspect', 16, { token: 3 }, [3]],
+    ['inspected', 17, { token: 3, length: 4, blank: yes }, [3, 4, 1]],
+    ['refill', 19, { index: 3 }, [3]],
+  ])('of %s is read', (type, kind, fields, body) => {
+    const bytes = Uint8Array.of(1, kind, 7, 9, ...body)
+    expect(decode(paxosCodec, bytes)).toEqual({ type, config: 7, ballot: 9, ...fields })
+  })
+
+  test('of a hard state is read, and no other version or flag', () => {
+    const read = (...bytes: number[]): unknown => decode(hardStateCodec, Uint8Array.from(bytes))
+    const head = { promised: 9, accepted: 8, decided: 7, amnesiacUpTo: 6 }
+    expect(read(1, 9, 8, 7, 6, 2, 10, 11)).toEqual({ ...head, floor })
+    const relearn = { decided: 3, accepted: 4, floor, configMax: 5 }
+    expect(read(1, 9, 8, 7, 6, 4, 3, 4, 10, 11, 5)).toEqual({ ...head, relearn })
+    const malformed: unknown = expect.objectContaining({ code: 'MALFORMED' })
+    expect(() => read(2, 9, 8, 7, 6, 0)).toThrow(malformed)
+    expect(() => read(1, 9, 8, 7, 6, 8)).toThrow(malformed)
+    expect(paxos()).toMatchObject({ name: 'paxos', wireVersion: 1, format: 1 })
+    expect(partsOf(3 * 4_096 + 2 * 32 + 1)).toEqual({ round: 3, priority: 2, rank: 1 })
   })
 })
 

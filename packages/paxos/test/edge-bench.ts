@@ -51,6 +51,9 @@ export interface BenchOptions {
   readonly appliedIndex?: number
   /** Whether it knows of no members. */
   readonly joins?: boolean
+  /** The members of a new group. Default: a, b and c. */
+  readonly members?: MembershipTarget
+  readonly seed?: number
 }
 
 /** One core, its time, and a disk that answers when told. */
@@ -63,11 +66,11 @@ export class Bench {
     this.core = paxos(options.paxos ?? {}).create({
       id: 'a',
       group: 'g',
-      bootstrap: options.joins === true ? undefined : membershipOf(abc),
+      bootstrap: options.joins === true ? undefined : membershipOf(options.members ?? abc),
       appliedIndex: options.appliedIndex ?? 0,
       now: 0,
       tracer,
-      random: createRandom(1),
+      random: createRandom(options.seed ?? 1),
       limits: resolveLimits(options.limits),
       recovered: { ...empty, ...options.recovered },
     })

@@ -50,6 +50,45 @@ test.each<[string, PaxosOptions]>([
   expect(codeOf(() => paxos(options))).toBe('INVALID_OPTIONS')
 })
 
+test.each<[keyof PaxosOptions, number, number, number]>([
+  ['electionTimeoutMs', 3, 3_600_000, 1],
+  ['heartbeatIntervalMs', 1, 333, 1],
+  ['clockDriftMax', 0, 0.5, 0.001],
+  ['priority', 0, 100, 1],
+  ['hibernateAfterMs', 0, 86_400_000, 1],
+  ['promoteLagEntries', 0, Number.MAX_SAFE_INTEGER, 1],
+  ['readTimeoutMs', 1, 86_400_000, 1],
+])('%s is from %d to %d, and the error names it', (name, least, most, step) => {
+  const make = (value: unknown): unknown => paxos({ heartbeatIntervalMs: 1, [name]: value })
+  for (const value of [least, most]) make(value)
+  for (const value of [least - step, most + step, `${least}`, step === 1 ? least + 0.5 : null]) {
+    expect(() => make(value)).toThrow(
+      expect.objectContaining({ code: 'INVALID_OPTIONS', message: expect.stringContaining(name) }),
+    )
+  }
+})
+
+test.each([
+  [{ prepare: 1, accept: 31 }, 'none'],
+  [{ prepare: 1, accept: 32 }, 'INVALID_OPTIONS'],
+  [{ prepare: 2, accept: 0 }, 'INVALID_OPTIONS'],
+  [{ prepare: 2.5, accept: 2 }, 'INVALID_OPTIONS'],
+  [{ prepare: 2, accept: 2, read: 2 }, 'INVALID_OPTIONS'],
+])('quorums of %j: %s', (quorums, code) => {
+  expect(codeOf(() => paxos({ quorums }))).toBe(code)
+})
+
+test('the factory for a group of one leaves out the options that need other members', () => {
+  const { alone } = paxos({ priority: 0, quorums: { prepare: 2, accept: 2 }, quorumReads: true })
+  const consensus = alone as NonNullable<typeof alone>
+  const group = new CoreCluster<PaxosMessage>({ consensus, members: { voters: ['a'] } })
+  const read = group.read('a')
+  expect(group.calls.get(read).state).toBe('open')
+  group.advance(1)
+  group.stabilize()
+  expect([group.leader(), group.calls.get(read).state]).toEqual(['a', 'done'])
+})
+
 test('takes undefined for the default', () => {
   expect(paxos({ priority: undefined }).name).toBe('paxos')
 })
@@ -59,6 +98,8 @@ test.each<[MembershipTarget, number, number, string]>([
   [{ voters: ['a', 'b', 'c'] }, 3, 1, 'none'],
   [{ voters: ['a', 'b', 'c'] }, 2, 1, 'INVALID_OPTIONS'],
   [{ voters: ['a', 'b', 'c'] }, 4, 1, 'INVALID_OPTIONS'],
+  [{ voters: ['a', 'b', 'c'] }, 1, 4, 'INVALID_OPTIONS'],
+  [{ voters: ['a', 'b', 'c'], learners: ['l'] }, 2, 2, 'none'],
   [{ voters: ['a', 'b', 'c'], witnesses: ['c'] }, 2, 2, 'INVALID_OPTIONS'],
 ])('members %j with %i and %i: %s', (members, prepare, accept, code) => {
   const consensus = paxos({ quorums: { prepare, accept } })

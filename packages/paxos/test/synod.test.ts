@@ -2,7 +2,7 @@
 // value is ever chosen, and it is one that was proposed.
 import { createRandom } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
-import type { SynodAcceptor, SynodMessage } from '../src/index.ts'
+import type { SynodAcceptor, SynodBallot, SynodMessage } from '../src/index.ts'
 import {
   SynodAttempt,
   WriteOnceRegister,
@@ -103,6 +103,59 @@ describe('an attempt', () => {
     accepted(5, 'x')
     accepted(3, 'z')
     expect(attempt.asks).toMatchObject({ value: 'x' })
+  })
+})
+
+describe('with four acceptors', () => {
+  const four = ['w', ...names]
+  const at = (attempt: number): SynodBallot => ({ attempt, proposer: 'a' })
+  const ballot = at(5)
+
+  test('three are a majority, and neither phase counts what comes at another time', () => {
+    const attempt = new SynodAttempt<string | undefined>(ballot, four, 'mine')
+    for (const from of four) attempt.take(from, { type: 'accepted', ballot })
+    const phases = four.map((from, n) => {
+      // The value that is adopted is `undefined`; the last promise comes too late.
+      const accepted = { ballot: at(n + 1), value: n === 2 ? undefined : from }
+      attempt.take(from, { type: 'promise', ballot, accepted })
+      return attempt.asks.type
+    })
+    expect(phases).toEqual(['prepare', 'prepare', 'accept', 'accept'])
+    const chosen = ['w', 'w', 'x', 'y'].map((from) => {
+      attempt.take(from, { type: 'accepted', ballot })
+      return attempt.chosen
+    })
+    expect(chosen).toStrictEqual([undefined, undefined, undefined, { value: undefined }])
+  })
+
+  test('an attempt gives way to the largest ballot that refused it', () => {
+    const attempt = new SynodAttempt(ballot, four, 'mine')
+    for (const n of [6, 8, 7]) attempt.take('x', { type: 'refuse', ballot, promised: at(n) })
+    expect(attempt.refusedBy).toEqual(at(8))
+  })
+
+  test('an acceptance is a promise too, a request may be repeated, and answers are ignored', () => {
+    const { acceptor } = answer<string>(newAcceptor, { type: 'accept', ballot, value: 'v' })
+    const accepted = { ballot, value: 'v' }
+    const replies = (
+      [
+        { type: 'prepare', ballot },
+        { type: 'accept', ballot, value: 'v' },
+        { type: 'prepare', ballot: at(4) },
+        { type: 'accept', ballot: at(4), value: 'w' },
+        { type: 'accepted', ballot: at(9) },
+      ] as const
+    ).map((message) => answer(acceptor, message))
+    const refusal = { type: 'refuse', ballot: at(4), promised: ballot }
+    expect(replies).toEqual(
+      [
+        { type: 'promise', ballot, accepted },
+        { type: 'accepted', ballot },
+        refusal,
+        refusal,
+        undefined,
+      ].map((reply) => ({ acceptor: { promised: ballot, accepted }, reply })),
+    )
   })
 })
 
