@@ -140,10 +140,45 @@ describe('a replica that lacks decided entries', () => {
     expect(pulls(r)).toEqual(['c 11-11'])
   })
 
+  test('turns from a donor that has nothing to another, and stops at the last decided entry', () => {
+    const r = new Recorded({ members: five })
+    r.from('c', answerOf(0, { decided: 5 }))
+    r.from('c', pulled(b1, 0, 5, entriesOf(1, b1, b1)))
+    r.from('c', pulled(b1, 2, 2, []))
+    // What comes early is kept only as far as it is decided.
+    r.from('b', pulled(b1, 4, 4, entriesOf(5, b1)))
+    r.from('d', pulled(b1, 2, 5, entriesOf(3, b1, b1)))
+    expect(r.status.commitIndex).toBe(4)
+    r.from('e', pulled(b1, 4, 5, entriesOf(5, b1)))
+    expect(pulls(r)).toEqual(['c 1-0', 'c 3-4', 'b 5-5', 'd 3-4', 'e 5-5'])
+  })
+
+  test('takes nothing from a donor of an earlier configuration, nor members once it has some', () => {
+    const r = follower()
+    r.from('c', pulled(b1, 0, 1, entriesOf(1, b1), 0))
+    r.from('c', pulled(b1, 0, 1, entriesOf(1, c2)))
+    r.from('c', { ...(pulled(b1, 0, 0, []) as Pulled), base: membershipOf(five) })
+    expect(r.from('c', { ...offer(snapshotAt(5, b1)), config: 0 }).fetchSnapshot).toBeUndefined()
+    expect(r.status).toMatchObject({ lastIndex: 0, membership: membershipOf(abc) })
+  })
+
+  test('that starts empty stores that at once, and asks again where a snapshot fails', () => {
+    const r = new Recorded({ joins: true })
+    expect([r.core.wakeAt, r.tick().persist?.hardState]).toEqual([0, expect.any(Uint8Array)])
+    const snapshot = snapshotAt(5, b1)
+    r.from('c', offer(snapshot))
+    r.step({ type: 'snapshotFetchFailed', snapshot: snapshotAt(4, b1) })
+    expect(pulls(r)).toEqual([])
+    r.step({ type: 'snapshotFetchFailed', snapshot })
+    expect(pulls(r)).toEqual(['c 1-0'])
+  })
+
   test('asks another member where a donor is silent for three heartbeat intervals', () => {
     const r = new Recorded()
-    r.from('c', answerOf(0, { decided: 1 }))
-    for (r.now of [299, 300]) r.from('b', answerOf(0, { decided: 1 }))
+    r.now = 100
+    r.from('c', answerOf(0, { decided: 0 }))
+    r.clear().from('c', answerOf(0, { decided: 1 }))
+    for (r.now of [399, 400]) r.from('b', answerOf(0, { decided: 1 }))
     expect(r.sent('pull')).toMatchObject([
       { to: 'c', at: 0 },
       { to: 'b', at: 300 },
@@ -237,6 +272,37 @@ describe('a snapshot', () => {
     expect(r.from('b', offer(snapshotAt(5, c2))).fetchSnapshot).toBeUndefined()
   })
 
+  test('that arrives at a leader is installed only if it ends its configuration', () => {
+    const states = [1, 2].map((version) => {
+      const r = follower()
+      const snapshot = snapshotAt(5, b1, version)
+      r.from('b', { ...offer(snapshot), config: version })
+      r.campaign()
+      r.sync()
+      r.from('c', promise(r.status.epoch))
+      r.step({ type: 'snapshotFetched', snapshot })
+      return r.status
+    })
+    expect(states).toMatchObject([
+      { role: 'leader', commitIndex: 0 },
+      { role: 'follower', commitIndex: 5 },
+    ])
+  })
+
+  test('that arrives while a log is adopted takes the place of its first entries', () => {
+    const r = follower()
+    const snapshot = snapshotAt(5, b1)
+    r.from('b', offer(snapshot))
+    r.campaign()
+    r.sync()
+    const { epoch } = r.status
+    r.from('c', promise(epoch, { accepted: b1, length: 6, entries: entriesOf(1, b1) }))
+    r.step({ type: 'snapshotFetched', snapshot })
+    expect(r.sent('pull', 'c').map(({ first }) => first)).toEqual([2, 6])
+    r.from('c', pulled(epoch, 5, 5, entriesOf(6, b1)))
+    expect(r.status).toMatchObject({ role: 'leader', firstIndex: 6, lastIndex: 6 })
+  })
+
   test('brings its members', () => {
     const r = follower()
     const snapshot = { ...snapshotAt(5, b1), membership: membershipOf(withLearner, 3) }
@@ -269,6 +335,7 @@ describe('a state transfer', () => {
   test('needs a snapshot after what was applied, keeps the log, and ends when that is restored', () => {
     const r = donor()
     const call = r.refill()
+    r.step({ type: 'applied', index: 3 })
     r.from('b', accept(b1, [4, b1], entriesOf(5, b1, b1), { decided: 5 }))
     r.sync()
     expect(r.from('b', offer(snapshotAt(3, b1))).fetchSnapshot).toBeUndefined()
@@ -302,6 +369,34 @@ describe('a state transfer', () => {
       expect(r.outcome(read)).toMatchObject({ index: 4 })
     },
   )
+
+  test('asks for a later snapshot after three failures, and waits as long as it has a leader', () => {
+    const r = donor()
+    const call = r.refill()
+    const snapshot = snapshotAt(7, b1)
+    const fetched = [1, 2, 3].map(() => {
+      const { fetchSnapshot } = r.from('b', offer(snapshot))
+      r.now += 20_000
+      r.from('b', beat())
+      r.step({ type: 'snapshotFetchFailed', snapshot })
+      r.tick()
+      return [fetchSnapshot !== undefined, r.sent('refill').at(-1)?.index]
+    })
+    expect(fetched).toEqual([
+      [true, 3],
+      [true, 3],
+      [true, 7],
+    ])
+    expect(r.outcome(call)).toBeUndefined()
+  })
+
+  test('applies no old entries that were being read when it began', () => {
+    const r = follower({ limits: { logWindowBytesMax: 1 } }, 2)
+    const [read] = r.from('b', beat({ decided: 2 })).readEntries
+    r.refill()
+    r.step({ type: 'entriesRead', id: read!.id, entries: entriesOf(1, b1, b1) })
+    expect(r.delivered()).toEqual([])
+  })
 
   test('ends a campaign, and lets the replica lead again once it has failed', () => {
     const r = candidate({ paxos: { hibernateAfterMs: 0 } })

@@ -82,7 +82,7 @@ describe('the election timer', () => {
     [false, 2_010, 2_110],
   ])('is two timeouts longer where the host should not lead (happy: %s)', (happy, least, most) => {
     const r = follower()
-    r.core.avoidLeading(true)
+    r.core.avoidLeading?.(true)
     r.from('b', beat({ happy }))
     expectWithin(asksAt(r), least, most)
   })
@@ -152,6 +152,22 @@ describe('a voter without a leader', () => {
     expect(r.sent('prepare')).toEqual([])
   })
 
+  test('leaves a round to a higher priority anew after each leader, its own or that of a peer', () => {
+    for (const seen of [beat(), answerOf(2, { happy: true })]) {
+      const r = follower()
+      const round = (more: PaxosMessage[] = []): void => {
+        r.tick()
+        r.from('c', answerOf(r.sent('ask').at(-1)!.round, { priority: 2 }))
+        for (const message of more) r.from('b', message)
+      }
+      round()
+      round([seen])
+      round([answerOf(3)])
+      r.tick()
+      expect(r.status.role).toBe('follower')
+    }
+  })
+
   test('stops asking when its leader is back', () => {
     const r = follower()
     r.tick()
@@ -191,9 +207,9 @@ test('an answer has the state of the replica, and promises nothing', () => {
   const state = { round: 7, ballot: b1, happy: true, led: true, priority: 3, decided: 2 }
   expect(asked(r)).toMatchObject(state)
   r.now = 1_000
-  r.core.avoidLeading(true)
+  r.core.avoidLeading?.(true)
   expect(asked(r)).toMatchObject({ happy: false, led: true, priority: 0 })
-  r.core.avoidLeading(false)
+  r.core.avoidLeading?.(false)
   expect(asked(r)).toMatchObject({ priority: 3 })
   r.refill()
   expect(asked(r)).toMatchObject({ priority: 0 })
@@ -224,6 +240,56 @@ describe('a proposer', () => {
     r.from('c', promise(a1))
     expect(r.status.role).toBe('follower')
     expectWithin(asksAt(r.clear()), 500, 1_500)
+  })
+
+  test('gives up where its own disk takes longer than a timeout, and counts no promise then', () => {
+    const r = candidate()
+    r.until(1_000)
+    for (const id of ['b', 'c']) r.from(id, promise(a1))
+    r.sync()
+    expect(r.status.role).toBe('follower')
+  })
+
+  test('does not count its own promise when an earlier batch is durable', () => {
+    const r = follower()
+    r.from('b', accept(b1, [0, 0], entriesOf(1, b1)))
+    r.campaign()
+    r.from('b', promise(r.status.epoch))
+    r.step({ type: 'persisted', seq: r.seq - 1 })
+    expect(r.status.role).toBe('candidate')
+  })
+
+  test('counts its log for a decision only once that is durable under its own ballot', () => {
+    const r = follower({}, 1)
+    r.campaign()
+    r.sync()
+    r.from('b', promise(r.status.epoch))
+    r.from('b', accepted(r.status.epoch, 1))
+    expect(r.status.commitIndex).toBe(0)
+    r.sync()
+    expect(r.status.commitIndex).toBe(1)
+  })
+
+  test('counts a damaged log beside a whole one that has as much', () => {
+    const roles = [2, 3].map((length) => {
+      const r = follower({ members: five }, length)
+      r.campaign()
+      r.sync()
+      r.from('b', promise(r.status.epoch))
+      r.from('c', promise(r.status.epoch, { accepted: b1, floor: { accepted: b1, length: 3 } }))
+      return r.status.role
+    })
+    expect(roles).toEqual(['candidate', 'leader'])
+  })
+
+  test.each([
+    [undefined, 'leader'],
+    [{ prepare: 2, accept: 1 }, 'candidate'],
+  ])('of two, with quorums of %j, is %s with the promise of an empty voter', (quorums, role) => {
+    const r = candidate({ members: { voters: ['a', 'b'] }, paxos: { quorums } })
+    r.sync()
+    r.from('b', promise(a1, { blank: true }))
+    expect(r.status.role).toBe(role)
   })
 
   test('that is the only voter waits for its disk however long it takes', () => {
@@ -281,6 +347,7 @@ describe('a proposer', () => {
     expect(r.sent('pull').at(-1)).toMatchObject({ ballot: epoch, first: 3, last: 3 })
     r.until(1_899)
     r.from('b', pulled(epoch, 2, 1, entriesOf(3, b1)))
+    r.from('c', pulled(b1, 2, 1, entriesOf(3, b1)))
     expect(r.status).toMatchObject({ role: 'candidate', lastIndex: 1, commitIndex: 1 })
     const { persist } = r.from('c', pulled(epoch, 2, 1, entriesOf(3, b1, b1)))
     expect(persist?.append.map(({ index }) => index)).toEqual([2, 3])
@@ -419,6 +486,14 @@ describe('a leader', () => {
     expect(r.status.role).toBe('leader')
   })
 
+  test('does not take an empty voter for a quorum, and soon asks for another leader', () => {
+    const r = leader({}, ['c'])
+    r.answering.set('b', { blank: true, briefed: false })
+    r.until(1_110)
+    expect(r.sent('heartbeat').at(-1)).toMatchObject({ at: 1_000, happy: false })
+    expectWithin(r.times('ask')[0], 1_010, 1_110)
+  })
+
   test('is deposed by an answer of a larger ballot', () => {
     const r = leader()
     r.confirm('b', { ballot: c2 })
@@ -495,7 +570,7 @@ describe('a transfer of leadership', () => {
     const r = leader({ paxos: { priority: 3, hibernateAfterMs: 0 } })
     r.answering.set('b', { priority: 0 }).set('c', { priority })
     r.until(100)
-    r.core.avoidLeading(avoid)
+    r.core.avoidLeading?.(avoid)
     r.until(11_000)
     expect(r.times('takeOver', 'c')).toEqual(times)
     expect(r.times('takeOver', 'b')).toEqual([])

@@ -9,13 +9,14 @@ import {
   accepted,
   ballot,
   entriesOf,
+  hardState,
   heartbeatReply,
   promise,
   pulled,
   stopSign,
 } from './edge-bench.ts'
-import type { Recorded } from './recorded.ts'
 import {
+  Recorded,
   a1,
   answerOf,
   b1,
@@ -95,6 +96,20 @@ describe('a new voter', () => {
     expect(r.status.lastIndex).toBe(2)
   })
 
+  test('that is a learner must be synchronised, and know where it may vote', () => {
+    for (const last of ['accepted', 'briefed']) {
+      const r = leader({ members: withLearner }, ['l'])
+      r.change({ voters: ['a', 'b', 'c', 'l'] })
+      r.from('l', promise(a1))
+      if (last === 'briefed') r.from('l', accepted(a1, 0))
+      r.confirm('l', { briefed: last !== 'briefed' })
+      expect(sealed(r)).toBe(false)
+      r.from('l', accepted(a1, 0))
+      r.confirm('l')
+      expect(sealed(r)).toBe(true)
+    }
+  })
+
   test('is not admitted during a transfer of leadership', () => {
     const r = leader()
     r.change(abcd)
@@ -156,6 +171,14 @@ describe('the call', () => {
     const call = r.change(target)
     r.from('c', bare('nack', c2))
     expect(r.outcome(call)).toMatchObject({ code, leader: undefined })
+  })
+
+  test('is not given up once the stop-sign is proposed, however long that takes', () => {
+    const r = leader()
+    const call = r.change(abcd)
+    r.confirm('d')
+    r.until(21_000)
+    expect([r.outcome(call), r.status.lastIndex]).toEqual([undefined, 1])
   })
 
   test.each(['a', 'b'])('ends once the next configuration has the leader %s', (id) => {
@@ -245,4 +268,35 @@ test('the configuration is renewed for an empty voter once it is briefed and nea
   r.confirm('c', { blank: true, decided: 2 })
   decideSign(r)
   expect(r.status.membership).toEqual(membershipOf(withLearner, 2))
+})
+
+test('a renewal waits for a change that a caller has begun', () => {
+  const r = leader()
+  const call = r.change(abcd)
+  r.confirm('c', { blank: true })
+  expect(sealed(r)).toBe(false)
+  r.until(10_000)
+  expect(r.outcome(call)).toMatchObject({ code: 'UNAVAILABLE' })
+})
+
+test('a removed voter that starts again announces the next configuration until that has a leader', () => {
+  const sign = stopSign(1, b1, { voters: ['b', 'c'] }, 2)
+  const epochs = [
+    { from: 0, epoch: 0 },
+    { from: 1, epoch: b1 },
+  ]
+  const log = { lastIndex: 1, epochs, tail: [sign], membershipEntries: [sign] }
+  const r = new Recorded({ recovered: { hardState: hardState(b1, 0, 1), ...log } })
+  r.until(250)
+  r.from('b', answerOf(1, { config: 2, led: true, decided: 1 }))
+  r.until(5_000)
+  expect(r.sent('ask', 'c')).toMatchObject([100, 200].map((at) => ({ at, config: 2 })))
+})
+
+test('a leader that learns of a later configuration from a donor stops leading', () => {
+  const r = leader()
+  r.from('b', pulled(a1, 0, 1, entriesOf(1, a1)))
+  expect(r.status).toMatchObject({ role: 'leader', lastIndex: 0 })
+  r.from('b', pulled(a1, 0, 2, entriesOf(1, a1), 2))
+  expect(r.status).toMatchObject({ role: 'follower', commitIndex: 1 })
 })

@@ -290,6 +290,37 @@ describe('a read without a leader', () => {
     expect(r.outcome(read)).toMatchObject({ index: 0 })
   })
 
+  test('does not count a log that has lost accepted entries, here or for others', () => {
+    const epochs = [
+      { from: 0, epoch: 0 },
+      { from: 1, epoch: b1 },
+    ]
+    const faulty = [{ first: 1, last: 1 }]
+    const recovered = { hardState: hardState(b1, b1, 0), lastIndex: 1, epochs, faulty }
+    const r = new Recorded({ paxos, recovered })
+    const read = r.read()
+    show(r, 'b', 0)
+    expect(r.outcome(read)).toBeUndefined()
+    r.from('c', { type: 'inspect', config: 1, ballot: 0, token: 4 })
+    expect(r.sent('inspected')).toMatchObject([{ blank: true }])
+    // Nor does it lead with that log.
+    r.from('b', bare('takeOver', b1))
+    r.now = 1_000
+    r.from('b', bare('takeOver', b1))
+    expect(r.status.role).toBe('follower')
+  })
+
+  test('passes as soon as its own index is decided, whatever later reads wait for', () => {
+    const r = follower({ paxos }, 1)
+    const reads = [1, 2].map((length) => {
+      const read = r.read()
+      show(r, 'b', length)
+      return read
+    })
+    r.from('b', beat({ decided: 1 }))
+    expect(reads.map((read) => r.outcome(read)?.index)).toEqual([1, undefined])
+  })
+
   test('asks those again that have not answered, each read at its own time', () => {
     const r = follower({ paxos, members: five })
     r.read()
@@ -342,6 +373,16 @@ describe('hibernation', () => {
     expect(r.sent('heartbeat')[0]).toMatchObject({ at: 0, hibernate: false })
     expect(lastHeartbeat(r, 5_000)).toBeLessThanOrEqual(600)
     expect(r.status.role).toBe('leader')
+  })
+
+  test('counts from the last decision, and does not wait for a learner that began empty', () => {
+    const r = leader({ paxos, members: withLearner })
+    r.answering.set('l', { blank: true })
+    r.propose(1)
+    r.sync()
+    r.until(300)
+    for (const id of ['b', 'c', 'l']) r.from(id, accepted(a1, 1))
+    expect(lastHeartbeat(r, 5_000)).toBe(800)
   })
 
   test('of a leader ends when a member asks for one', () => {

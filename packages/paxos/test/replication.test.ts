@@ -96,6 +96,7 @@ describe('a proposal', () => {
     r.from('c', accepted(a1, 2))
     r.from('d', { ...(accepted(a1, 1) as Accepted), partial: true })
     r.from('e', accepted(a1, 1))
+    r.from('x', promise(a1))
     r.from('x', accepted(a1, 1))
     expect(r.status.commitIndex).toBe(0)
   })
@@ -214,6 +215,42 @@ describe('the stream to a peer', () => {
     expect(r.streamed('b')).toEqual([[2, 3, 4], [], [2, 3, 4]])
   })
 
+  test('is probed a heartbeat interval after entries left, however many have followed', () => {
+    const r = leader()
+    r.until(150)
+    r.propose(1)
+    r.until(240)
+    r.propose(1)
+    r.until(300)
+    expect(r.times('accept', 'b')).toEqual([150, 240, 300])
+  })
+
+  test('goes on with further reads of old entries, and then with those in memory', () => {
+    const r = leader({ limits: { logWindowBytesMax: 1 } }, ['c'])
+    r.commit([6, 6])
+    let reads = r.from('c', promise(a1)).readEntries
+    r.propose(1)
+    for (const first of [1, 2]) {
+      expect(reads).toMatchObject([{ first }])
+      reads = r.step({
+        type: 'entriesRead',
+        id: reads[0]!.id,
+        entries: entriesOf(first, a1),
+      }).readEntries
+    }
+    expect(r.streamed('c')).toEqual([[1], [2], [3]])
+  })
+
+  test('begins again where a peer reports less than it had accepted', () => {
+    const r = leader()
+    r.commit([1, 1, 1])
+    r.clear().from('b', promise(a1, { accepted: a1, length: 1 }))
+    expect(r.streamed('b')).toEqual([[2, 3]])
+    expect(r.status.peers[0]).toMatchObject({ matchIndex: 0 })
+    r.transfer('b')
+    expect(r.sent('takeOver')).toEqual([])
+  })
+
   test('is not probed while there is nothing to send', () => {
     const r = leader()
     r.commit([1], ['b', 'c'])
@@ -310,20 +347,25 @@ describe('a follower', () => {
   })
 
   test.each([
-    [1_023, 999, undefined],
-    [1_024, 0, 1_024],
-    [1, 1_000, 1],
-    [0, 1_000, undefined],
-  ])('with %i entries decided within %i ms stores the index %s', (decided, now, stored) => {
-    const r = follower({}, 1_024)
-    r.now = now
-    const saved = [1_025, 1_026].map((index) => {
-      const message = accept(b1, [index - 1, b1], entriesOf(index, b1), { decided })
-      const bytes = r.from('b', message).persist?.hardState
-      return bytes && decode(hardStateCodec, bytes).decided
-    })
-    expect(saved).toEqual([stored, undefined])
-  })
+    [1_023, 999, [undefined, 1_024]],
+    [1_024, 0, [1_024, undefined]],
+    [1, 1_000, [1, undefined]],
+    [0, 1_000, [undefined, undefined]],
+  ])(
+    'with %i entries decided within %i ms stores %j with the next two writes',
+    (decided, now, stored) => {
+      const r = follower({}, 1_024)
+      r.now = now
+      const saved = [1_025, 1_026].map((index) => {
+        const message = accept(b1, [index - 1, b1], entriesOf(index, b1), {
+          decided: decided && decided + index - 1_025,
+        })
+        const bytes = r.from('b', message).persist?.hardState
+        return bytes && decode(hardStateCodec, bytes).decided
+      })
+      expect(saved).toEqual(stored)
+    },
+  )
 })
 
 describe('the status', () => {
