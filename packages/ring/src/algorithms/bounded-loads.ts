@@ -3,6 +3,7 @@
 import { QuorateError } from '@quorate/core'
 import type { Key, NodeId } from '@quorate/core'
 import { checkKey } from '../key.ts'
+import { indexById } from '../members.ts'
 import type { Member, MembershipChange } from '../members.ts'
 import { murmur3 } from '../hashes/murmur3.ts'
 import { balance, checkInteger, fingerprintOf, sharesById } from '../placement.ts'
@@ -12,7 +13,11 @@ import type {
   Explanation,
   Placement,
   PlacementJson,
+  PlacementSupport,
 } from '../placement.ts'
+import { Picker } from '../preference.ts'
+import { zoneMap } from '../zones.ts'
+import type { ZoneRule } from '../zones.ts'
 
 const SLOT_LIMIT = 65_536
 
@@ -89,24 +94,27 @@ function slotKey(slot: number): string {
   return `slot:${slot}`
 }
 
+/** The zone rules of a placement, which only its snapshot shows. */
+function rulesOf(json: PlacementJson): ZoneRule | readonly ZoneRule[] {
+  if (json.kind === 'bounded') return rulesOf((json as BoundedLoadsJson).base)
+  return (json as { readonly zones?: ZoneRule | readonly ZoneRule[] }).zones ?? 'soft'
+}
+
 class Bounded implements BoundedLoads {
   readonly kind = 'bounded'
-  readonly supports = {
-    weights: true,
-    zones: true,
-    minimalMovement: false,
-    anyRemoval: true,
-    historyIndependent: true,
-  }
+  readonly supports: PlacementSupport
   readonly hash: string = murmur3.name
   readonly #base: Placement
   readonly #epsilon: number
   readonly #ids: readonly NodeId[]
   readonly #owner: Uint16Array
   readonly #bound: readonly number[]
+  readonly #index: ReadonlyMap<NodeId, number>
+  #picker: Picker | undefined
   #fingerprint: string | undefined
 
   constructor(base: Placement, epsilon: number, slots: number) {
+    this.supports = { ...base.supports, minimalMovement: false }
     this.#base = base
     this.#epsilon = epsilon
     this.#ids = base.members.map((member) => member.id)
@@ -114,20 +122,20 @@ class Bounded implements BoundedLoads {
     this.#bound = base.members.map((member) => loadBound(slots, epsilon, member.weight, weights))
     this.#owner = new Uint16Array(slots)
     const load = this.#ids.map(() => 0)
-    const index = new Map(this.#ids.map((id, i) => [id, i]))
+    this.#index = indexById(base.members)
     for (let slot = 0; slot < slots && load.length > 0; slot++) {
-      const member = this.#firstWithRoom(slotKey(slot), load, index)
+      const member = this.#firstWithRoom(slotKey(slot), load)
       this.#owner[slot] = member
       load[member]!++
     }
   }
 
   // The order is computed in growing parts: nearly always one of the first members has room.
-  #firstWithRoom(key: Key, load: readonly number[], index: ReadonlyMap<NodeId, number>): number {
+  #firstWithRoom(key: Key, load: readonly number[]): number {
     for (let n = 4; ; n *= 4) {
       const order = this.#base.preferenceList(key, n)
       for (const id of order) {
-        const member = index.get(id)!
+        const member = this.#index.get(id)!
         if (load[member]! < this.#bound[member]!) return member
       }
       if (order.length < n || n >= load.length) break
@@ -164,9 +172,22 @@ class Bounded implements BoundedLoads {
     checkInteger(n, 'n', 1, Number.MAX_SAFE_INTEGER, 'INVALID_ARGUMENT')
     const first = this.locate(key)
     if (first === undefined) return []
-    const slot = this.#slot(murmur3.hash(key))
-    const rest = this.#base.preferenceList(slotKey(slot), n + 1).filter((id) => id !== first)
-    return [first, ...rest].slice(0, n)
+    const slot = slotKey(this.#slot(murmur3.hash(key)))
+    const order = this.#base.preferenceList(slot, n)
+    if (order[0] === first) return order
+    if (this.supports.zones && this.members[0]!.zone.length > 0) return this.#spread(slot, first, n)
+    return [first, ...order.filter((id) => id !== first)].slice(0, n)
+  }
+
+  // The order of the base is spread around its own first member, and the owner may share a zone with any of them.
+  #spread(slot: string, first: NodeId, n: number): readonly NodeId[] {
+    const { members } = this
+    this.#picker ??= new Picker(zoneMap(members, rulesOf(this.#base.toJSON())), members.length)
+    this.#picker.start(n)
+    for (const id of [first, ...this.#base.preferenceList(slot, members.length)]) {
+      if (this.#picker.offer(this.#index.get(id)!)) break
+    }
+    return this.#picker.picked.map((member) => this.#ids[member]!)
   }
 
   with(change: MembershipChange): BoundedLoads {
@@ -194,7 +215,9 @@ class Bounded implements BoundedLoads {
     const owner = this.locate(key)
     const list = this.preferenceList(key, n)
     const wanted = this.#base.preferenceList(slotKey(shard), Math.max(1, this.#ids.length))
-    const candidates = wanted.map((id): Candidate => {
+    // Hard zones can leave the owner out of that order.
+    const considered = owner === undefined || wanted.includes(owner) ? wanted : [owner, ...wanted]
+    const candidates = considered.map((id): Candidate => {
       const taken = list.includes(id)
       if (id === owner) return { id, taken, because: `has room for slot ${shard}` }
       const full = owner !== undefined && wanted.indexOf(id) < wanted.indexOf(owner)

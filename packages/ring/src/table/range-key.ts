@@ -10,6 +10,11 @@ export function keyBytes(key: Key): Uint8Array {
   return bytes.slice(0, utf8Length)
 }
 
+/** The bytes of a key, to keep: the caller may reuse its array, and `slice` of a `Buffer` does not copy. */
+export function copyOfKey(key: Key): Uint8Array {
+  return new Uint8Array(keyBytes(key))
+}
+
 /** Orders bytes: negative, zero or positive. */
 export function compareBytes(a: Uint8Array, b: Uint8Array): number {
   const length = Math.min(a.length, b.length)

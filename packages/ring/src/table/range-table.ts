@@ -8,7 +8,7 @@ import { changeMembers, readMembers } from '../members.ts'
 import type { Member, MemberOptions, MembershipChange } from '../members.ts'
 import { checkInteger, fingerprintOf } from '../placement.ts'
 import type { PlacementJson } from '../placement.ts'
-import { compareBytes, keyBytes, keyText } from './range-key.ts'
+import { compareBytes, copyOfKey, keyBytes, keyText } from './range-key.ts'
 import { solveTable } from './replica-table.ts'
 import { extendRow } from './shard-candidates.ts'
 import { renumber, saltsOf, SHARDS_MAX, TABLE_MEMBERS_MAX } from './shard-table.ts'
@@ -130,7 +130,7 @@ interface Parts {
  */
 export function rangeTable(options: RangeTableOptions): RangeTable {
   const shards = checkInteger(options.shards ?? 1024, 'shards', 1, SHARDS_MAX)
-  const starts = [new Uint8Array(0), ...(options.splits ?? []).map(keyBytes)].sort(compareBytes)
+  const starts = [new Uint8Array(0), ...(options.splits ?? []).map(copyOfKey)].sort(compareBytes)
   starts.forEach((start, i) => {
     if (i === 0 || compareBytes(starts[i - 1]!, start) !== 0) return
     throw new QuorateError('INVALID_OPTIONS', `Two ranges begin at ${keyText(start)}`)
@@ -265,7 +265,7 @@ class Ranges implements RangeTable {
   split(key: Key): RangeTable {
     const { entries, shards } = this.#parts
     const at = this.#find(key)
-    const start = keyBytes(key).slice()
+    const start = copyOfKey(key)
     if (compareBytes(entries[at]!.start, start) === 0) {
       throw new QuorateError('INVALID_ARGUMENT', `A range begins at ${keyText(start)} already`)
     }
