@@ -1,8 +1,9 @@
 // A change of members at one replica: when the stop-sign is proposed, and what the call says about the outcome.
 import type { MembershipTarget } from '@quorate/core'
-import { membershipOf } from '@quorate/core'
+import { decode, membershipOf } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import type { PaxosMessage } from '../src/index.ts'
+import { hardStateCodec } from '../src/state/hard-state.ts'
 import {
   abc,
   accept,
@@ -171,6 +172,11 @@ describe('the call', () => {
     const call = r.change(target)
     r.from('c', bare('nack', c2))
     expect(r.outcome(call)).toMatchObject({ code, leader: undefined })
+    r.campaign()
+    r.sync()
+    r.from('b', promise(r.status.epoch))
+    // Only a stop-sign in the log stands in the way of the next call.
+    expect(r.outcome(r.change(abcd))?.code).toBe(target === ab ? 'CONFLICT' : undefined)
   })
 
   test('is not given up once the stop-sign is proposed, however long that takes', () => {
@@ -241,7 +247,9 @@ describe('a stop-sign', () => {
   ])('ends the lease, and lets %s make a voter a %s', (from, role) => {
     const r = follower()
     r.from('b', beat())
-    r.from('b', accept(b1, [0, 0], [sign], { decided: 1 }))
+    const { persist } = r.from('b', accept(b1, [0, 0], [sign], { decided: 1 }))
+    const stored = decode(hardStateCodec, persist?.hardState as Uint8Array)
+    expect(stored).toMatchObject({ promised: b1, accepted: 0, decided: 1 })
     expect(r.sent('accepted')).toMatchObject([{ config: 1, index: 1 }])
     expect(r.core.wakeAt).toBeLessThanOrEqual(110)
     r.from(from, { type: 'takeOver', config: 2, ballot: b1 })
@@ -299,4 +307,20 @@ test('a leader that learns of a later configuration from a donor stops leading',
   expect(r.status).toMatchObject({ role: 'leader', lastIndex: 0 })
   r.from('b', pulled(a1, 0, 2, entriesOf(1, a1), 2))
   expect(r.status).toMatchObject({ role: 'follower', commitIndex: 1 })
+})
+
+test('a replica that is no member yet fetches what a heartbeat announces, and promises nothing', () => {
+  const r = new Recorded({ members: { voters: ['b', 'c'] } })
+  r.from('b', beat({ ballot: a1, decided: 2 }))
+  expect(r.sent()).toMatchObject([
+    { type: 'pull', to: 'b', first: 1 },
+    { type: 'heartbeatReply', ballot: 0, decided: 0, afterPersist: true },
+  ])
+})
+
+test('no entry follows a stop-sign, not even one for a state transfer', () => {
+  const r = leader()
+  r.change(ab)
+  r.from('c', { type: 'refill', config: 1, ballot: a1, index: 1 })
+  expect(r.status.lastIndex).toBe(1)
 })

@@ -133,6 +133,19 @@ describe('a leader', () => {
     }
   })
 
+  test('has no lease after it has asked another to lead, until its next ballot', () => {
+    const r = leader()
+    r.transfer('b')
+    r.until(2_000)
+    expect(r.outcome(r.read('lease'))).toBeUndefined()
+    r.from('b', bare('nack', b1))
+    r.campaign()
+    r.sync()
+    r.from('b', promise(r.status.epoch))
+    r.confirm('b')
+    expect(r.outcome(r.read('lease'))).toMatchObject({ index: 0 })
+  })
+
   test('that is the only voter needs no round', () => {
     const r = new Recorded({ members: { voters: ['a'], learners: ['l'] } })
     r.tick()
@@ -241,6 +254,27 @@ describe('a follower', () => {
     expect(r.outcome(r.read({ maxStalenessMs: 299 }))).toBeUndefined()
     expect(r.outcome(r.read('lease'))).toBeUndefined()
   })
+
+  test('takes no echo of an answer that is older than those that it remembers', () => {
+    const r = follower()
+    for (r.now = 1; r.now <= 100; r.now++) r.from('b', beat())
+    r.from('b', beat({ echo: r.sent('heartbeatReply')[0]!.stamp }))
+    expect(r.outcome(r.read({ maxStalenessMs: 99 }))).toBeUndefined()
+  })
+
+  test.each([
+    [true, b1, c2],
+    [false, b1, b1],
+    [true, a1, b1],
+  ])(
+    'sets a lease aside only for a transfer (%s) from its ballot (%i)',
+    (transfer, from, epoch) => {
+      const r = follower()
+      r.from('b', beat())
+      r.from('c', prepare(c2, { transfer, accepted: from }))
+      expect(r.status.epoch).toBe(epoch)
+    },
+  )
 
   test('takes no echo of an answer from before its restart', () => {
     const before = follower()
@@ -363,6 +397,7 @@ describe('hibernation', () => {
     ['a read', (r) => r.read('lease')],
     ['the read of a follower', (r) => r.from('b', request(1, true))],
     ['a change of members', (r) => r.change(abc)],
+    ['a state transfer', (r) => r.from('b', { type: 'refill', config: 1, ballot: a1, index: 9 })],
     ['a follower that has woken', (r) => r.from('b', bare('wake', a1))],
   ])('is put off, and ended, by %s', (_what, disturb) => {
     const r = leader({ paxos })

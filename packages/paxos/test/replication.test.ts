@@ -151,7 +151,38 @@ test.each<[number, PaxosQuorums | undefined, number[]]>([
   expect([lead, decide, confirm, inspect, stay]).toEqual(sizes)
 })
 
+test('a proposer replaces its longer log by that of a larger ballot, which it gets without a gap', () => {
+  const r = follower({ members: five }, 3, 1)
+  r.from('c', bare('nack', c2))
+  r.campaign()
+  const { epoch } = r.status
+  r.from(
+    'c',
+    promise(epoch, { accepted: c2, length: 3, decided: 1, prev: 2, entries: entriesOf(3, c2) }),
+  )
+  r.from('b', promise(epoch, { accepted: b1, length: 9 }))
+  r.sync()
+  expect(r.sent('pull')).toMatchObject([{ to: 'c', first: 2, last: 3 }])
+  const { persist } = r.from('c', pulled(epoch, 1, 1, entriesOf(2, c2, c2)))
+  expect(persist).toMatchObject({ truncateFrom: 2, append: entriesOf(2, c2, c2) })
+})
+
 describe('the stream to a peer', () => {
+  test('begins with another request where its promise was lost', () => {
+    const r = leader({}, ['c'])
+    r.confirm('c')
+    expect(r.receivers('prepare')).toEqual(['c'])
+  })
+
+  test('is probed where the first message was lost, though there are no entries', () => {
+    const r = leader({}, ['c'])
+    r.from('c', promise(a1))
+    r.answering.set('c', {})
+    r.until(100)
+    r.confirm('c')
+    expect(r.times('accept', 'c')).toEqual([0, 100])
+  })
+
   test.each<Partial<Limits>>([{ inflightMessagesMax: 2 }, { inflightBytesMax: 20 }])(
     'stops at %j, and goes on with each acceptance',
     (limits) => {
