@@ -113,3 +113,15 @@ describe('the memberships of a log', () => {
     expect(copy.at(1).index).toBe(1)
   })
 })
+
+test('a witness is known from its first membership, and gets no commands since its latest', () => {
+  const history = configHistory(recovered({}), membersAt(0), 0)
+  const found = [['w'], ['w'], [], ['w']].map((witnesses, at) => {
+    const payload = membershipPayload(membershipOf({ voters: ['a', 'w'], witnesses }))
+    history.append({ ...entryAt(at + 1), payload })
+    return [history.hasWitness('w'), history.firstAsWitness('w'), history.witnessFrom('w')]
+  })
+  const never = Number.POSITIVE_INFINITY
+  expect(found).toEqual([1, 1, never, 4].map((from) => [true, 1, from]))
+  expect([history.hasWitness('a'), history.firstAsWitness('a')]).toEqual([false, never])
+})

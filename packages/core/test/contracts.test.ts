@@ -1,6 +1,6 @@
 // The small pieces that all packages use: errors, ids, limits, lifecycle, emitters, entries.
 import { describe, expect, it, vi } from 'vitest'
-import type { Entry, Limits, Logger } from '@quorate/core'
+import type { AbortOptions, Entry, ErrorCode, Limits, Logger, StateMachine } from '@quorate/core'
 import {
   abortError,
   assert,
@@ -8,6 +8,7 @@ import {
   assertNever,
   checkId,
   closeAll,
+  compareIds,
   createEmitter,
   decode,
   defaultLimits,
@@ -15,6 +16,7 @@ import {
   encode,
   entryCodec,
   entryKindOf,
+  isDurableStateMachine,
   isId,
   isQuorateError,
   noEffects,
@@ -266,4 +268,136 @@ describe('systemClock', () => {
       vi.useRealTimers()
     }
   })
+})
+
+it.each<[boolean, ErrorCode[]]>([
+  [true, ['EPOCH_MISMATCH', 'NO_QUORUM', 'NOT_LEADER', 'PROPOSAL_DROPPED']],
+  [true, ['SNAPSHOT_UNAVAILABLE', 'UNAVAILABLE']],
+  [false, ['ABORTED', 'CLOSED', 'CLUSTER_MISMATCH', 'COMPACTED', 'CONFLICT', 'CROSS_SHARD']],
+  [false, ['INVALID_ARGUMENT', 'INVALID_MEMBERSHIP', 'INVALID_OPTIONS', 'LIMIT_EXCEEDED']],
+  [false, ['MALFORMED', 'NO_SPACE', 'NOT_SUPPORTED', 'OUTCOME_UNKNOWN', 'PORT_IN_USE']],
+  [false, ['SESSION_EXPIRED', 'STATE_MACHINE_FAILED', 'STORAGE_ALGORITHM_MISMATCH']],
+  [false, ['STORAGE_CORRUPT', 'STORAGE_FAILED', 'STORAGE_LOCKED', 'STORAGE_VERSION_MISMATCH']],
+  [false, ['TIMEOUT', 'UNAUTHORIZED', 'WIRE_VERSION_MISMATCH']],
+])('retryable is %s for %j unless it is given', (retryable, codes) => {
+  for (const code of codes) {
+    expect(new QuorateError(code, '').retryable).toBe(retryable)
+    expect(new QuorateError(code, '', { retryable: !retryable }).retryable).toBe(!retryable)
+  }
+})
+
+it('an error has empty details and no cause by default, and its fields do not make one', () => {
+  const error = new QuorateError('CLOSED', 'closed')
+  expect([error.details, 'cause' in error]).toEqual([{}, false])
+  expect(isQuorateError(Object.assign(new Error('closed'), error))).toBe(false)
+})
+
+it('ids are ordered by their bytes, and a long one is not repeated in an error', () => {
+  const sorted = ['-', '10', '9', 'B', '_', 'a']
+  expect(sorted.toReversed().sort(compareIds)).toEqual(sorted)
+  expect(compareIds('a', 'a')).toBe(0)
+  expect(() => checkId('x'.repeat(9_999), 'an id')).toThrow(/got "x{80}"$/)
+})
+
+it('the limits have their documented defaults, and cannot be changed', () => {
+  const [KiB, MiB] = [2 ** 10, 2 ** 20]
+  expect(resolveLimits()).toEqual({
+    commandBytesMax: MiB,
+    batchCommandsMax: 1_024,
+    messageBytesMax: 256 * KiB,
+    inflightMessagesMax: 256,
+    inflightBytesMax: 8 * MiB,
+    uncommittedBytesMax: 64 * MiB,
+    applyBytesMax: 16 * MiB,
+    logWindowBytesMax: 8 * MiB,
+    pendingCallsMax: 16_384,
+    frameBytesMax: 16 * MiB,
+    sendQueueBytesMax: 64 * MiB,
+    snapshotChunkBytes: 256 * KiB,
+    membersMax: 31,
+  })
+  expect([defaultLimits, resolveLimits()].map(Object.isFrozen)).toEqual([true, true])
+})
+
+const invalidOptions = expect.objectContaining({ code: 'INVALID_OPTIONS' }) as Error
+
+it.each(['commandBytesMax', 'messageBytesMax'])('a frame has 4,096 bytes more than %s', (name) => {
+  const limits = { commandBytesMax: 1, messageBytesMax: 1, [name]: 1_000 }
+  expect(resolveLimits({ ...limits, frameBytesMax: 5_096 })).toMatchObject(limits)
+  expect(() => resolveLimits({ ...limits, frameBytesMax: 5_095 })).toThrow(invalidOptions)
+})
+
+it('a frame need not hold more of a command than a log does', () => {
+  const limits = resolveLimits({ commandBytesMax: 2 ** 30, frameBytesMax: 2 ** 26 })
+  expect(limits.commandBytesMax).toBe(67_104_768)
+})
+
+it.each<object>([
+  { toString: 1 },
+  { membersMax: -1 },
+  { membersMax: '3' },
+  { membersMax: null },
+  { membersMax: Number.POSITIVE_INFINITY },
+])('%o is no limit', (limits) => {
+  expect(() => resolveLimits(limits)).toThrow(invalidOptions)
+})
+
+it('closeAll passes its signal on, and waits for each before it closes the next', async () => {
+  const { signal } = new AbortController()
+  const steps: unknown[] = []
+  const resource = {
+    async close(options?: AbortOptions) {
+      steps.push(options?.signal === signal)
+      await Promise.resolve()
+      steps.push('closed')
+    },
+  }
+  const resources = Object.freeze([resource, resource])
+  await closeAll(resources, { signal })
+  expect(steps).toEqual([true, 'closed', true, 'closed'])
+})
+
+it('an emitter keeps names apart, calls in order, and skips a listener removed meanwhile', () => {
+  const emitter = createEmitter<{ one: number; two: number }>(silentLogger)
+  const seen: string[] = []
+  emitter.on('one', () => void seen.push('first'))
+  emitter.on('one', () => removed())
+  const removed = emitter.on('one', () => void seen.push('removed'))
+  emitter.on('one', () => void seen.push('last'))
+  emitter.on('two', () => void seen.push('other'))
+  expect(emitter.count()).toBe(5)
+  emitter.emit('one', 1)
+  expect(seen).toEqual(['first', 'last'])
+})
+
+it('a state machine is durable only if it declares that', () => {
+  const parts = [{}, { appliedIndex: 3, flush() {} }, { snapshots: 'on-demand' }]
+  const durable = parts.map((part) => isDurableStateMachine(part as StateMachine))
+  expect(durable).toEqual([false, false, true])
+})
+
+it('the monotonic time of the system does not follow its wall clock', () => {
+  vi.useFakeTimers({ toFake: ['performance', 'Date'] })
+  try {
+    const clock = systemClock()
+    const before = clock.now()
+    vi.setSystemTime(5)
+    expect([clock.now(), clock.wallNow()]).toEqual([before, 5])
+  } finally {
+    vi.useRealTimers()
+  }
+})
+
+it('the system defers past pending promises, and without setImmediate to the end of the job', async () => {
+  const ran: string[] = []
+  const deferred = new Promise<void>((resolve) => systemClock().defer(resolve))
+  vi.stubGlobal('setImmediate', undefined)
+  const inBrowser = systemClock()
+  vi.unstubAllGlobals()
+  inBrowser.defer(() => ran.push('browser'))
+  expect(ran).toEqual([])
+  const done = deferred.then(() => ran.push('node'))
+  for (let turn = 0; turn < 10; turn++) await Promise.resolve()
+  expect(ran).toEqual(['browser'])
+  await done
 })

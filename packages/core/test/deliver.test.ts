@@ -8,6 +8,8 @@ import type { Applying } from '../src/algorithm/index.ts'
 import {
   deliverRead,
   deliverUpTo,
+  handOutRead,
+  handOutUpTo,
   inflight,
   noteApplied,
   outbox,
@@ -154,4 +156,27 @@ describe('what is handed out to be applied', () => {
     noteApplied(replica, 0)
     expect([replica.applied, replica.applyInflight.count]).toEqual([1, 0])
   })
+})
+
+test.each([deliverUpTo, handOutUpTo])('an entry above the limit is delivered alone: %o', (upTo) => {
+  const replica = new Replica()
+  replica.append([LIMIT + 1, 1])
+  replica.persist(1)
+  const delivered = (): number[] => {
+    upTo(replica, 2)
+    return replica.out.take(undefined, false).apply.map(({ index }) => index)
+  }
+  expect([delivered(), delivered()]).toEqual([[1], []])
+  noteApplied(replica, 1)
+  expect(delivered()).toEqual([2])
+})
+
+test('old entries are read up to the commit index, for the room that is left', () => {
+  const replica = new Replica()
+  replica.append([30, 90, 90, 90, 90, 90, 90])
+  replica.persist(1)
+  replica.settle(1)
+  replica.settle(3)
+  expect(replica.request).toEqual({ id: 1, first: 2, last: 3, bytesMax: LIMIT - 30 })
+  expect([handOutRead(replica, replica.answer()), replica.applying]).toEqual([true, 2])
 })

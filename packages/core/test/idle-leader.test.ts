@@ -161,3 +161,40 @@ describe('a group hibernates', () => {
     expect([endHibernation(r), r.busyAt]).toEqual([false, 60_000])
   })
 })
+
+test('a group with a read, a transfer or a change is not idle', () => {
+  for (const work of [{ reads: { size: 1 } }, { transfer: {} }, { change: {} }]) {
+    expect(isIdle(Object.assign(new Leader(), work), 7)).toBe(false)
+  }
+})
+
+test('a lease holds only at a leader without a transfer', () => {
+  const holds = [{}, { role: 'follower' }, { transfer: {} }].map((fields) =>
+    leaseHolds(Object.assign(new Leader(), { leaseUntil: 2_000 }, fields)),
+  )
+  expect(holds).toEqual([true, false, false])
+})
+
+test('a new leader has a lease from its own rounds only, though it renounced the last one', () => {
+  const r = new Leader()
+  beginRound(r)
+  r.confirmedRound = 3
+  renounceLease(r)
+  startHeartbeats(r)
+  beginRound(r)
+  expect([noteConfirmed(r, 1), leaseHolds(r), r.rounds]).toEqual([true, true, []])
+})
+
+test('a leader without answers remembers its last 1,024 rounds', () => {
+  const r = new Leader()
+  for (let count = 0; count < 1_100; count++) beginRound(r)
+  expect([r.rounds.length, r.rounds.at(-1)?.round]).toEqual([1_024, r.round])
+})
+
+test('a leader counts as paused right after one interval, and no peer seems older for it', () => {
+  const r = new Leader()
+  renewLease(r, 1, 1_000)
+  r.now = 1_011
+  noticeStall(r)
+  expect([leaseHolds(r), ...r.peers.map(({ heardAt }) => heardAt)]).toEqual([false, 990, 995])
+})

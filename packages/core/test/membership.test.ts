@@ -116,3 +116,35 @@ function isCanonicalOrRefused(bytes: Uint8Array): boolean {
     return isQuorateError(error, 'MALFORMED')
   }
 }
+
+describe('each list', () => {
+  it.each([
+    { voters: ['a'], learners: ['b', 'c', 'b'] },
+    { voters: ['a', 'b', 'c'], witnesses: ['b', 'b'] },
+    { voters: ['a', 'b'], learners: ['c'], witnesses: ['c'] },
+  ])('of %j is checked', (target) => {
+    expect(() => membershipOf(target)).toThrow(
+      expect.objectContaining({ code: 'INVALID_MEMBERSHIP' }),
+    )
+  })
+
+  it('is a sorted copy', () => {
+    const target = { voters: ['c', 'a', 'B'], learners: ['e', 'd'], witnesses: ['c', 'a'] }
+    const sorted = { voters: ['B', 'a', 'c'], learners: ['d', 'e'], witnesses: ['a', 'c'] }
+    expect(membershipOf(target, 4)).toMatchObject({ version: 4, ...sorted })
+    expect(target.voters).toEqual(['c', 'a', 'B'])
+  })
+
+  it.each(['voters', 'learners', 'witnesses', 'outgoing', 'learnersNext'])(
+    'is compared: %s',
+    (list) => {
+      const of = (...ids: string[]): Membership => ({
+        ...membershipOf({ voters: ['a'] }),
+        [list]: ids,
+      })
+      const others = [of('a', 'b'), of('a'), of('a', 'c'), of('a', 'b', 'c')]
+      const same = others.map((other) => sameMembers(of('a', 'b'), other))
+      expect(same).toEqual([true, false, false, false])
+    },
+  )
+})

@@ -1,4 +1,5 @@
 // What loggers get, and what those make of it that write lines of JSON.
+import { runInNewContext } from 'node:vm'
 import { expect, it } from 'vitest'
 import type { LogFields } from '../src/index.ts'
 import { QuorateError, readableErrors, silentLogger } from '../src/index.ts'
@@ -22,4 +23,22 @@ it('errors have their text in a line of JSON, and stay what they are', () => {
     host: 'a',
   })
   expect(JSON.stringify(lines[1])).toContain('endless')
+})
+
+it.each(['debug', 'info', 'warn', 'error'] as const)('%s keeps its level and message', (level) => {
+  const lines: string[] = []
+  const write = (fields: LogFields, message: string): void =>
+    void lines.push(message + JSON.stringify(fields))
+  const error = runInNewContext('new Error("foreign", { cause: 5 })') as unknown
+  const own = Object.assign(new Error('hidden'), { toJSON: () => 'own' })
+  readableErrors({ ...silentLogger, [level]: write })[level]({ own, error }, 'text')
+  expect(lines).toEqual(['text{"own":"own","error":{"message":"foreign","cause":5}}'])
+  expect(Object.keys(error as object)).toEqual([])
+})
+
+it('an error is written with five causes', () => {
+  const error = new Error('again')
+  error.cause = error
+  readableErrors(silentLogger).warn({ error }, '')
+  expect(JSON.stringify(error).match(/again/g)).toHaveLength(6)
 })

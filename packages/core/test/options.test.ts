@@ -70,3 +70,25 @@ describe('requirePart', () => {
     expect(refused).toThrow(new TypeError(`${wanted}${got}`))
   })
 })
+
+test.each([
+  ['STORAGE', 'storage'],
+  ['stxrxge', 'storage'],
+  ['sxxrxge', undefined],
+  ['drainTimeXXXXs', 'drainTimeoutMs'],
+  ['drainTimXXXXXs', undefined],
+  ['clainTimeoutMs', 'drainTimeoutMs'],
+  ['closnTimeoutMs', 'closeTimeoutMs'],
+])('the name nearest to %s is %s', (name, nearest) => {
+  expect(nearestName(name, known)).toBe(nearest)
+})
+
+test('an unknown option is refused after known ones, and without a value', () => {
+  expect(() => rejectUnknownOptions({ id: 1, colour: undefined }, known, 'f')).toThrow('"colour"')
+})
+
+test('a part needs every method, as a function', () => {
+  for (const part of [{ open() {} }, { open() {}, close: true }]) {
+    expect(() => requirePart('a part', part, ['open', 'close'], 'part()')).toThrow(TypeError)
+  }
+})

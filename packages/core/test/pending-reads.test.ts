@@ -2,8 +2,9 @@
 // came, or is given up.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { createRandom } from '@quorate/core'
 import type { LeaderRead } from '../src/algorithm/index.ts'
-import { pendingReads } from '../src/algorithm/index.ts'
+import { drawToken, pendingReads } from '../src/algorithm/index.ts'
 
 function read(id: number, index: number, deadline = 1_000): LeaderRead {
   return { from: 'a', id, index, round: -1, deadline }
@@ -78,4 +79,11 @@ test('a copy has all reads, and changes none of the original', () => {
   expect(reads.forwarded.get(7)?.sentAt).toBe(0)
   copy.take(reads)
   expect(copy).toEqual(reads)
+})
+
+test('a token is drawn again while it is in use, from 53 bits', () => {
+  const drawn: number[] = []
+  const token = drawToken(createRandom(1), (each) => drawn.push(each) < 3)
+  expect([new Set(drawn).size, drawn.at(-1)]).toEqual([3, token])
+  expect(drawn.every((each) => Number.isSafeInteger(each) && each > 2 ** 40)).toBe(true)
 })

@@ -73,3 +73,29 @@ describe('randomSeed', () => {
     expect(() => createRandom(seed)).not.toThrow()
   })
 })
+
+describe('a source', () => {
+  it('has no bias where a bound does not divide 2^32', () => {
+    const random = createRandom(1)
+    const drawn = Array.from({ length: 3_000 }, () => random.below(3 * 2 ** 30))
+    // A third is expected, and the remainder of a division would give half.
+    expect(drawn.filter((value) => value < 2 ** 30).length).toBeLessThan(1_150)
+  })
+
+  it('derives bounded values and fractions from one draw each', () => {
+    const random = createRandom(1)
+    expect([random.below(1_000), random.fraction()]).toEqual([148, 2_174_103_013 / 2 ** 32])
+  })
+
+  it('can be made again from its seed, also a fork, and forks of other seeds differ', () => {
+    const fork = createRandom(0xffffffff).fork('x')
+    expect(createRandom(fork.seed).uint32()).toBe(fork.uint32())
+    expect(createRandom(0).fork('x').seed).not.toBe(fork.seed)
+  })
+
+  it('refuses seeds and bounds that 32 bits do not hold', () => {
+    expect(() => createRandom(2 ** 32)).toThrow('seed')
+    expect(() => createRandom(1).below(1.5)).toThrow('bound')
+    expect(new Set(Array.from({ length: 4 }, randomSeed)).size).toBeGreaterThan(1)
+  })
+})

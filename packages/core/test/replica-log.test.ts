@@ -181,3 +181,65 @@ test('a slice stops before the bytes that it may have, but holds one entry', () 
   const lengthOf = (bytes: number): number => log.slice(2, 5, bytes).length
   expect([1, 10, 19, 20, 39, 40, 99].map(lengthOf)).toEqual([1, 1, 1, 2, 3, 4, 4])
 })
+
+/** Entries of 74 bytes in memory, from index 1 on. */
+function entriesOf(...epochs: readonly number[]): Entry[] {
+  return epochs.map((epoch, at) => ({ index: at + 1, epoch, kind: 'command', payload }))
+}
+
+test.each([
+  // Applied entries leave down to the limit, durable ones down to twice as much, others never.
+  [10, 10, 9],
+  [10, 7, 8],
+  [10, 0, 7],
+  [3, 10, 4],
+  [0, 0, 1],
+])('of ten entries, %d durable and %d applied, memory begins at %d', (durable, applied, first) => {
+  const log = replicaLog(1, 0, [], [], 2 * 74)
+  const entries = entriesOf(1, 1, 1, 1, 1, 1, 1, 1, 1, 1)
+  log.append(entries.slice(0, durable))
+  log.persisting(1)
+  log.append(entries.slice(durable))
+  log.persisting(2)
+  log.persisted(1)
+  log.trim(applied)
+  expect([log.stableIndex, log.windowFirst]).toEqual([durable, first])
+})
+
+test('a slice of the newest batch keeps to its last index and bytes', () => {
+  const log = replicaLog(1, 0, [], [], 10_000)
+  log.append(entriesOf(1, 1, 1))
+  const slices = [log.slice(1, 2, 9_999), log.slice(1, 3, 29), log.slice(2, 3, 9_999)]
+  expect(slices).toMatchObject([1, 1, 2].map((index) => [{ index }, { index: index + 1 }]))
+})
+
+test('a log skips whole epochs in the search for a match', () => {
+  const epochs = [1, 1, 3, 3, 3, 6, 6]
+  const log = replicaLog(1, 0, [], [], 10_000)
+  log.append(entriesOf(...epochs))
+  for (let index = 0; index <= 8; index++) {
+    for (let epoch = 0; epoch <= 7; epoch++) {
+      const last = epochs.slice(0, index).filter((each) => each <= epoch).length
+      expect(log.lastOfEpochUpTo(index, epoch)).toBe(last)
+    }
+  }
+})
+
+test('a log stays exact over thousands of writes, while the disk is always one behind', () => {
+  const log = replicaLog(1, 0, [], [], 2 * 74)
+  for (let index = 1; index <= 2_500; index++) {
+    log.append([{ index, epoch: 1, kind: 'command', payload }])
+    log.persisting(index)
+    log.persisted(index - 1)
+    log.trim(index)
+    const [oldest] = log.slice(log.windowFirst, index, 1)
+    expect([log.stableIndex, oldest?.index]).toEqual([index - 1, Math.max(1, index - 1)])
+  }
+})
+
+test('a recovered log is durable, and holds only the entries within its indexes', () => {
+  const runs = [1, 2, 3].map((epoch) => ({ from: 2 * epoch - 1, epoch }))
+  const log = replicaLog(3, 4, runs, entriesOf(1, 1, 2, 2, 3), 10_000)
+  expect(log).toMatchObject({ stableIndex: 4, lastEpoch: 2, windowFirst: 3, windowBytes: 148 })
+  expect([1, 2, 3, 5].map((index) => log.epoch(index))).toEqual([undefined, 1, 2, undefined])
+})

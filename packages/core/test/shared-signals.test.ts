@@ -20,3 +20,17 @@ test('an abort calls the listeners that remain, whichever were removed', () => {
     expect(called).toEqual(remaining)
   }
 })
+
+test('a signal is used again after its last listener was removed, and keeps none once aborted', () => {
+  const controller = new AbortController()
+  const { signal } = controller
+  const called: string[] = []
+  const first = (): void => void called.push('first')
+  offAbort(signal, first)
+  onAbort(signal, first)
+  offAbort(signal, first)
+  onAbort(signal, () => called.push('second'))
+  offAbort(signal, first)
+  controller.abort()
+  expect([called, getEventListeners(signal, 'abort')]).toEqual([['second'], []])
+})

@@ -36,3 +36,34 @@ function codeOf(run: () => unknown): string | undefined {
 test('takes undefined for the default', () => {
   expect(raft({ priority: undefined }).name).toBe('raft')
 })
+
+test.each<[keyof RaftOptions, number, number]>([
+  ['electionTimeoutMs', 3, 86_400_000],
+  ['heartbeatIntervalMs', 1, 28_800_000],
+  ['clockDriftMax', 0, 0.5],
+  ['priority', 0, 100],
+  ['hibernateAfterMs', 0, 86_400_000],
+  ['promoteLagEntries', 0, Number.MAX_SAFE_INTEGER],
+  ['commitSlack', 0, 15],
+  ['commitZones', 1, 31],
+  ['readTimeoutMs', 1, 86_400_000],
+])('takes %s from %d to %d', (name, least, most) => {
+  const timing = { electionTimeoutMs: 86_400_000, heartbeatIntervalMs: 1 }
+  const codeWith = (value: unknown): string | undefined =>
+    codeOf(() => raft({ ...timing, [name]: value }))
+  expect([least, most].map(codeWith)).toEqual([undefined, undefined])
+  const step = name === 'clockDriftMax' ? 0.001 : 1
+  for (const value of [least - step, most + step, least + 0.75, String(least), null]) {
+    expect(codeWith(value)).toBe('INVALID_OPTIONS')
+  }
+})
+
+test.each([
+  { electionTimeoutMs: 299 },
+  { heartbeatIntervalMs: 334 },
+  { checkQuorum: 'false' },
+  { zones: null },
+  { zones: { a: 'x', b: 1 } },
+])('refuses %j beside the defaults', (options) => {
+  expect(codeOf(() => raft(options as RaftOptions))).toBe('INVALID_OPTIONS')
+})
