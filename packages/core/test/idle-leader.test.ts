@@ -1,8 +1,9 @@
 // What leaders of all algorithms do when time has passed: they begin rounds of heartbeats, keep or lose a
 // lease, excuse the silence of peers after a pause, and stop heartbeats in an idle group.
 import { describe, expect, test } from 'vitest'
-import type { Heartbeating, Hibernating, Stalling } from '../src/algorithm/index.ts'
+import type { Heartbeating, Hibernating, Stalling, Transfer } from '../src/algorithm/index.ts'
 import {
+  abandonTransfer,
   beginRound,
   endHibernation,
   hibernate,
@@ -10,6 +11,7 @@ import {
   leaseHolds,
   noteConfirmed,
   noticeStall,
+  outbox,
   pendingReads,
   renewLease,
   renounceLease,
@@ -197,4 +199,37 @@ test('a leader counts as paused right after one interval, and no peer seems olde
   r.now = 1_011
   noticeStall(r)
   expect([leaseHolds(r), ...r.peers.map(({ heardAt }) => heardAt)]).toEqual([false, 990, 995])
+})
+
+test.each([
+  [7, [{ id: 7, code: 'UNAVAILABLE', leader: 'a' }]],
+  [undefined, []],
+])('a transfer for the call %s fails where its leader is elected again', (id, rejected) => {
+  const out = outbox<never>()
+  const transfer: Transfer = { id, to: 'b', chosen: false, deadline: 2_000, told: true }
+  const fields = {
+    id: 'a',
+    leader: 'a',
+    out,
+    transfer,
+    handOverAfter: 0,
+    peers: [],
+    progress: new Map(),
+    event() {},
+  }
+  const { role, now, options, round, leaseUntil, leaseAfterRound, change } = new Leader()
+  const state = {
+    role,
+    now,
+    options,
+    round,
+    leaseUntil,
+    leaseAfterRound,
+    change,
+    markShared() {},
+    ...fields,
+  }
+  abandonTransfer(state)
+  expect(state.transfer).toBeUndefined()
+  expect(out.take(undefined, false).rejected).toMatchObject(rejected)
 })

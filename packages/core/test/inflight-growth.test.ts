@@ -17,3 +17,14 @@ test('a window that has wrapped around keeps its order when it grows', () => {
     }
   }
 })
+
+test('a copy of a window is acknowledged apart from it', () => {
+  const window = inflight()
+  for (const index of [1, 2, 3]) window.add(index, 10 * index)
+  window.acknowledge(1)
+  const copy = window.clone()
+  window.reset()
+  for (const index of [7, 8]) window.add(index, 1)
+  copy.acknowledge(2)
+  expect([copy.count, copy.bytes, window.bytes]).toEqual([1, 30, 2])
+})

@@ -73,6 +73,7 @@ describe('requirePart', () => {
 
 test.each([
   ['STORAGE', 'storage'],
+  ['idea', 'id'],
   ['stxrxge', 'storage'],
   ['sxxrxge', undefined],
   ['drainTimeXXXXs', 'drainTimeoutMs'],

@@ -243,3 +243,29 @@ test('a recovered log is durable, and holds only the entries within its indexes'
   expect(log).toMatchObject({ stableIndex: 4, lastEpoch: 2, windowFirst: 3, windowBytes: 148 })
   expect([1, 2, 3, 5].map((index) => log.epoch(index))).toEqual([undefined, 1, 2, undefined])
 })
+
+test('a log frees what is compacted, and can be cut back before its entries in memory', () => {
+  const entries = entriesOf(1, 1, 1, 1, 1)
+  const log = replicaLog(1, 5, [{ from: 0, epoch: 1 }], entries.slice(3), 10_000)
+  log.truncateFrom(3)
+  log.append(entries.slice(2))
+  expect([log.windowFirst, log.slice(3, 4, 99)]).toEqual([3, entries.slice(2, 4)])
+  log.compactTo(4)
+  log.compactTo(2)
+  expect(log).toMatchObject({ firstIndex: 5, windowFirst: 5, windowBytes: 74 })
+})
+
+test('a copy of a log has its entries and its pending writes, and changes none of them', () => {
+  const log = replicaLog(1, 0, [], [], 10_000)
+  log.append(entriesOf(1, 2))
+  log.persisting(1)
+  const copy = log.clone()
+  expect([copy.stableIndex, copy.windowBytes, copy.slice(1, 2, 99)]).toEqual([
+    0,
+    148,
+    entriesOf(1, 2),
+  ])
+  copy.persisted(1)
+  copy.truncateFrom(2)
+  expect([copy.stableIndex, log.stableIndex, log.slice(1, 2, 99)]).toEqual([1, 0, entriesOf(1, 2)])
+})

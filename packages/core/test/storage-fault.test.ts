@@ -28,6 +28,9 @@ test.each([
   ],
   ['the same count in another run', before, { store: 's1', epoch: 5, run: 'b' }, older],
   ['neither storage nor count', { run: 'a' }, { run: 'b' }, undefined],
+  ['no count any more', before, { store: 's1', run: 'b' }, undefined],
+  ['a count for the first time', { store: 's1', run: 'a' }, { ...before, run: 'b' }, undefined],
+  ['an older state in the same run', before, { ...before, epoch: 4 }, older],
 ])('%s', (_name, known, now, fault) => {
   expect(storageFault(known, now) ?? '').toMatch(fault ?? /^$/)
 })

@@ -37,6 +37,8 @@ export interface Setup {
   readonly factory?: ConsensusFactory<RaftMessage>
   readonly limits?: Partial<Limits>
   readonly members?: MembershipTarget
+  /** Whether it starts without members, as after the loss of its disk. */
+  readonly joins?: boolean
   readonly recovered?: DurableState
   readonly appliedIndex?: LogIndex
   /** Every random fraction. Default 0.5. */
@@ -99,7 +101,7 @@ export class Driven {
     this.core = (setup.factory ?? raft(setup.options)).create({
       id: 'a',
       group: 'g',
-      bootstrap: membershipOf(setup.members ?? abc),
+      bootstrap: setup.joins === true ? undefined : membershipOf(setup.members ?? abc),
       recovered: setup.recovered ?? { ...stored([]), hardState: undefined },
       appliedIndex: setup.appliedIndex ?? 0,
       now: 0,
