@@ -371,7 +371,7 @@ it('an emitter keeps names apart, calls in order, and skips a listener removed m
 })
 
 it('a state machine is durable only if it declares that', () => {
-  const parts = [{}, { appliedIndex: 3, flush() {} }, { snapshots: 'on-demand' }]
+  const parts: object[] = [{}, { appliedIndex: 3, flush() {} }, { snapshots: 'on-demand' }]
   const durable = parts.map((part) => isDurableStateMachine(part as StateMachine))
   expect(durable).toEqual([false, false, true])
 })

@@ -82,6 +82,24 @@ describe('a leader sends', () => {
     expect(sent).toMatchObject([[], [{ prevIndex: 2, entries: [] }]])
   })
 
+  test('one such message for each interval without progress', () => {
+    const a = leader()
+    a.propose(1)
+    a.propose(1)
+    const [first] = a.take('append', 'b')
+    const probes = [600, 699, 700, 750, 849, 850].map((time) => {
+      a.forget()
+      a.now = time
+      const usual = { term: 1, blank: 0 }
+      const ack = { id: first?.id ?? 0, ok: true, index: 2, hint: 0, hintTerm: 0 }
+      const beat = { round: 0, stamp: 1, priority: 1, hibernating: false, starved: [] }
+      if (time === 750) a.from('b', { type: 'appendReply', ...usual, ...ack })
+      else a.from('b', { type: 'heartbeatReply', ...usual, ...beat })
+      return sentTo(a, 'b').length
+    })
+    expect(probes).toEqual([1, 0, 1, 0, 0, 1])
+  })
+
   test('the commit index once to each peer that has the entries, without a heartbeat', () => {
     const a = leader()
     a.propose(1)

@@ -1,9 +1,10 @@
 // Two things at once: a message, a snapshot or a call that meets a replica in the middle of something else.
 import type { Entry, Membership, MembershipTarget } from '@quorate/core'
-import { membershipOf } from '@quorate/core'
+import { decode, membershipOf } from '@quorate/core'
 import { membershipPayload } from '@quorate/core/algorithm'
 import { describe, expect, test } from 'vitest'
 import type { AppendReply, RaftMessage, SnapshotOffer } from '../src/index.ts'
+import { hardStateCodec } from '../src/state/hard-state.ts'
 import { abc, Driven, follower, heartbeat, leader, stored, vote } from './driven.ts'
 import { append, entriesOf, snapshotAt } from './edge-bench.ts'
 
@@ -517,5 +518,41 @@ describe('a peer that lost its state', () => {
     a.answering = ['c', 'd']
     a.runTo(1_500)
     expect(a.status.role).toBe(role)
+  })
+})
+
+describe('a former witness', () => {
+  /** Whether the last hard state that was written says that commands are missing. */
+  function isFlagged(a: Driven): boolean {
+    const bytes = a.history.findLast(({ persist }) => persist?.hardState)?.persist?.hardState
+    return bytes !== undefined && decode(hardStateCodec, bytes).lacksCommands
+  }
+
+  /** The entry 4 has made it a learner. */
+  function former(): Driven {
+    const a = follower({ members: { ...abc, witnesses: ['a'] } })
+    a.from('b', append(1, [3, 1], [membersAt(4, { voters: ['b', 'c'], learners: ['a'] })], 3))
+    a.sync()
+    a.from('b', heartbeat({ commit: 3 }))
+    return a
+  }
+
+  test('stores that it lacks commands, and asks for a snapshot after its last membership', () => {
+    const a = former()
+    expect([isFlagged(a), a.take('refill')]).toMatchObject([true, [{ to: 'b', index: 4 }]])
+    expect(a.take('heartbeatReply')[0]?.blank).toBeGreaterThan(0)
+  })
+
+  test.each<[MembershipTarget, boolean]>([
+    [{ voters: ['b', 'c'], learners: ['a'] }, false],
+    [{ ...abc, witnesses: ['a'] }, true],
+    [{ voters: ['b', 'c'] }, true],
+  ])('after a snapshot with %j still lacks them: %s', (target, lacks) => {
+    const a = former()
+    const snapshot = { ...snapshotAt(9, 1), membership: membershipOf(target, 9) }
+    a.from('b', { ...offer(9), snapshot })
+    a.step({ type: 'snapshotFetched', snapshot })
+    const outcome = lacks ? 'NOT_SUPPORTED' : undefined
+    expect([isFlagged(a), a.read('quorum').outcome]).toEqual([lacks, outcome])
   })
 })

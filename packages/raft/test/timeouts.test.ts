@@ -373,6 +373,26 @@ describe('hibernation', () => {
     expect(a.core.wakeAt).toBeLessThanOrEqual(61_500)
   })
 
+  test('begins after the last commit, however long that took', () => {
+    const a = leader({ options })
+    a.propose(1)
+    a.runTo(599)
+    a.answering = []
+    a.runTo(900)
+    a.answering = ['b', 'c']
+    a.settle()
+    expectSleepAfter(a, 2_900)
+  })
+
+  test('of a leader is ended by a pre-vote, which does not delay it', () => {
+    const a = leader({ options })
+    a.runTo(1_000)
+    a.from('c', vote({ pre: true }))
+    expectSleepAfter(a, 2_500)
+    a.from('c', vote({ pre: true }))
+    expect([sleeps(a), a.status.role]).toEqual([false, 'leader'])
+  })
+
   test('of a follower is ended by any message of its leader', () => {
     const a = follower()
     a.from('b', heartbeat({ hibernate: true, commit: 3, leaderCommit: 3 }))
