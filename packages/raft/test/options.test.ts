@@ -62,6 +62,7 @@ test.each([
   { electionTimeoutMs: 299 },
   { heartbeatIntervalMs: 334 },
   { checkQuorum: 'false' },
+  { prevote: false },
   { zones: null },
   { zones: { a: 'x', b: 1 } },
 ])('refuses %j beside the defaults', (options) => {
