@@ -379,3 +379,10 @@ describe('a transfer of leadership', () => {
     })
   })
 })
+
+test('a transfer to a witness is invalid also while a change of members is not committed', () => {
+  const members = { ...abc, witnesses: ['c'] }
+  const a = leader({ members })
+  a.change({ ...members, learners: ['l'] })
+  expect([a.transfer('c').outcome, a.propose(1)]).toEqual(['INVALID_ARGUMENT', {}])
+})

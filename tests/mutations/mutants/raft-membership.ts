@@ -74,4 +74,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A removed voter that is cut off does not depose the leader when it returns.',
     killedBy: pairs('a voter that left a group of two does not raise its term'),
   },
+  {
+    id: 'raft-membership-transfer-to-witness',
+    file: `${src}/leader/transfer.ts`,
+    find: '!r.membership.witnesses.includes(p.id)',
+    replace: '!p.witness',
+    breaks:
+      'A transfer to a witness is refused also during a change of members, and stops no proposals.',
+    killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'a transfer to a witness' }],
+  },
 ]

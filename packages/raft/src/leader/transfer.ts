@@ -9,7 +9,8 @@ import { wakeLeader } from './rounds.ts'
 
 /** Leadership transfers of Raft. */
 export const transfer: Transfers<RaftState, Progress> = transfers({
-  canLead: (r, p) => r.membership.voters.includes(p.id) && !p.witness && !p.amnesiac,
+  canLead: (r, p) =>
+    r.membership.voters.includes(p.id) && !r.membership.witnesses.includes(p.id) && !p.amnesiac,
   isComplete: (r, p) => p.match >= r.log.lastIndex,
   ownPriority: leaderPriority,
   wake: wakeLeader,
