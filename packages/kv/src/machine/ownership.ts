@@ -127,7 +127,7 @@ function kept(
 ): StepOutcome {
   if (state.received === handover) return { ok: true, state, done: true }
   // A `yield` has raised the epoch: only the earlier of the two has an effect.
-  if (isOutdated) return refused('the shard has changed since')
+  if (isOutdated) return refused('the shard has changed since the split was planned')
   return { ok: true, state: { ...state, received: handover }, epoch: next, done: true }
 }
 
