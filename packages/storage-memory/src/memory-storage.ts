@@ -56,6 +56,7 @@ class InMemoryStorage implements MemoryStorage {
   readonly #options: MemoryStorageOptions
   readonly #disk: DiskState
   readonly #logs = new Map<GroupId, MemoryLog>()
+  readonly #dropping = new Set<GroupId>()
   #queue: SyncQueue | undefined
   #status: Lifecycle = 'opening'
   #opened = false
@@ -126,7 +127,8 @@ class InMemoryStorage implements MemoryStorage {
   group(id: GroupId, algorithm: GroupAlgorithm): MemoryLog {
     this.#assertOpen()
     checkId(id, 'a group id')
-    if (this.#logs.has(id)) throw new QuorateError('INVALID_ARGUMENT', `group "${id}" is in use`)
+    if (this.#logs.has(id) || this.#dropping.has(id))
+      throw new QuorateError('INVALID_ARGUMENT', `group "${id}" is in use`)
     const stored = this.#disk.groups.get(id)
     if (stored !== undefined) assertAlgorithm(id, stored.algorithm, algorithm)
     this.#sweepSnapshots(id)
@@ -181,7 +183,9 @@ class InMemoryStorage implements MemoryStorage {
   async drop(id: GroupId): Promise<void> {
     this.#assertOpen()
     if (this.#logs.has(id)) throw new QuorateError('INVALID_ARGUMENT', `group "${id}" is in use`)
+    this.#dropping.add(id)
     await defined(this.#queue, 'an open storage has a queue').submit(() => {
+      this.#dropping.delete(id)
       this.#disk.groups.delete(id)
       this.#disk.snapshots.delete(id)
       this.#disk.partials.delete(id)
@@ -204,7 +208,8 @@ class InMemoryStorage implements MemoryStorage {
       await this.#queue.idle()
       for (const log of this.#logs.values()) await log.settled()
       signal?.removeEventListener('abort', abandon)
-      this.#disk.user = undefined
+      // After a crash meanwhile the disk may have another user.
+      if (!this.#crashed) this.#disk.user = undefined
     }
     this.#logs.clear()
     this.#status = 'closed'

@@ -1,0 +1,341 @@
+// The options and the disk: how long a sync takes, when the disk is full, what each fault does, and what stays on it.
+import { getEventListeners } from 'node:events'
+import { createRandom, membershipOf, noMetrics, silentLogger } from '@quorate/core'
+import type { Clock, Entry, LogStorage, SnapshotMeta } from '@quorate/core'
+import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
+import type { MemoryDisk, MemoryStorageOptions } from '@quorate/storage-memory'
+import { describe, expect, it } from 'vitest'
+
+const ALGORITHM = { name: 'raft', format: 1 }
+const POSITION = { index: 1, epoch: 1, membership: membershipOf({ voters: ['a'] }) }
+
+/** A clock whose timers run when the test says so. */
+class HandClock implements Clock {
+  readonly timers = new Map<() => void, number>()
+  now = (): number => 0
+  wallNow = (): number => 0
+  defer = (callback: () => void): void => queueMicrotask(callback)
+
+  setTimer(delayMs: number, callback: () => void): { cancel(): void } {
+    this.timers.set(callback, delayMs)
+    return { cancel: () => void this.timers.delete(callback) }
+  }
+
+  /** Runs the timers that are set; returns their delays. */
+  async fire(): Promise<number[]> {
+    const due = [...this.timers]
+    this.timers.clear()
+    for (const [callback] of due) callback()
+    await new Promise((resolve) => setImmediate(resolve))
+    return due.map(([, delayMs]) => delayMs)
+  }
+}
+
+async function opened(options: MemoryStorageOptions = {}, host = 'a') {
+  const clock = new HandClock()
+  const storage = memoryStorage(options)
+  await storage.open({ cluster: 'c', host, clock, logger: silentLogger, metrics: noMetrics })
+  return { storage, clock, disk: storage.disk, log: storage.group('g', ALGORITHM) }
+}
+
+function entry(index: number, bytes = 10): Entry {
+  return { index, epoch: 1, kind: 'command', payload: new Uint8Array(bytes) }
+}
+
+function append(log: LogStorage, index: number, bytes?: number): Promise<void> {
+  return log.write({ seq: index, append: [entry(index, bytes)] })
+}
+
+async function snapshotAt(log: LogStorage, index: number, bytes = 100): Promise<SnapshotMeta> {
+  const writer = await log.snapshotWriter({ ...POSITION, index })
+  try {
+    await writer.write(new Uint8Array(bytes))
+    return await writer.finish()
+  } finally {
+    await writer.close()
+  }
+}
+
+function outcome(call: Promise<unknown>): Promise<unknown> {
+  return call.then(
+    () => 'ok',
+    (error: { code?: string }) => error.code ?? error,
+  )
+}
+
+function firstChunk(log: LogStorage, id: string): Promise<unknown> {
+  return outcome(log.readSnapshot(id)[Symbol.asyncIterator]().next())
+}
+
+async function lastIndexOn(disk: MemoryDisk): Promise<number> {
+  return (await (await opened({ disk })).log.load()).lastIndex
+}
+
+describe('syncMs', () => {
+  it('is asked for each sync, which serves all writes that arrived during the one before', async () => {
+    const delays = [7, 3]
+    const { log, clock, disk } = await opened({ syncMs: () => delays.shift() ?? 0 })
+    const done: number[] = []
+    for (const index of [1, 2, 3]) void append(log, index).then(() => done.push(index))
+    expect(disk.usedBytes).toBe(0)
+    expect([await clock.fire(), done]).toEqual([[7], [1]])
+    expect([await clock.fire(), done]).toEqual([[3], [1, 2, 3]])
+    expect(await clock.fire()).toEqual([])
+  })
+
+  it('delays a snapshot and a drop too, which a crash then undoes', async () => {
+    const { storage, log, clock, disk } = await opened({ syncMs: () => 1 })
+    await Promise.all([append(log, 1), clock.fire()])
+    await log.close()
+    void storage.drop('g')
+    void snapshotAt(storage.group('h', ALGORITHM), 1)
+    await new Promise((resolve) => setImmediate(resolve))
+    disk.crash()
+    expect([disk.usedBytes, clock.timers.size, await lastIndexOn(disk)]).toEqual([10, 0, 1])
+  })
+})
+
+describe('capacityBytes', () => {
+  it('takes a batch that fills the disk, and refuses a byte more and all later batches', async () => {
+    const { log } = await opened({ capacityBytes: 100 })
+    await append(log, 1, 60)
+    expect(await outcome(append(log, 2, 41))).toBe('NO_SPACE')
+    expect(await outcome(append(log, 3, 0))).toBe('NO_SPACE')
+    expect(await outcome(log.read({ first: 2, last: 2, bytesMax: 0 }))).toBe('INVALID_ARGUMENT')
+    await append(log, 2, 40)
+    expect(await outcome(snapshotAt(log, 2, 1))).toBe('NO_SPACE')
+    await log.write({ seq: 3, append: [], hardState: Uint8Array.of(1) })
+  })
+
+  it('lets a disk that is more than full be compacted', async () => {
+    const first = await opened()
+    await append(first.log, 1, 200)
+    await first.storage.close()
+    const { log, disk } = await opened({ disk: first.disk, capacityBytes: 100 })
+    await log.write({ seq: 1, append: [], snapshot: await snapshotAt(log, 1, 0), compactTo: 1 })
+    expect(disk.usedBytes).toBe(0)
+  })
+
+  it.each([
+    [{ capacityBytes: 1600 }, 1500, [false, true]],
+    [{ capacityBytes: 1600, lowWaterBytes: 700 }, 900, [false, true]],
+    [{ capacityBytes: 1600, lowWaterBytes: 0 }, 1599, [false, false]],
+    [{ lowWaterBytes: 700 }, 900, [false, false]],
+  ])('%j: spaceLow with %d bytes and one more is %j', async (options, bytes, expected) => {
+    const { storage, log } = await opened(options)
+    await append(log, 1, bytes)
+    const before = storage.spaceLow
+    await append(log, 2, 1)
+    expect([before, storage.spaceLow]).toEqual(expected)
+  })
+})
+
+describe('fault', () => {
+  it('is asked before each operation, with its group', async () => {
+    const seen: unknown[] = []
+    const { log } = await opened({ fault: (operation) => void seen.push(operation) })
+    const batch = { seq: 1, append: [entry(1)] }
+    await log.load()
+    await log.write(batch)
+    await log.read({ first: 1, last: 1, bytesMax: 0 })
+    await firstChunk(log, (await snapshotAt(log, 1)).id)
+    const of = (type: string) => ({ type, group: 'g' })
+    expect(seen).toEqual([
+      of('read'),
+      { ...of('write'), batch },
+      { type: 'sync' },
+      of('read'),
+      of('snapshot-write'),
+      { type: 'sync' },
+      of('snapshot-read'),
+    ])
+  })
+
+  it.each([
+    ['write', 'NO_SPACE', 'ok'],
+    ['write', 'STORAGE_FAILED', 'STORAGE_FAILED'],
+    ['sync', 'STORAGE_FAILED', 'STORAGE_FAILED'],
+    ['read', 'STORAGE_FAILED', 'ok'],
+    ['snapshot-write', 'NO_SPACE', 'ok'],
+    ['snapshot-write', 'STORAGE_FAILED', 'ok'],
+    ['snapshot-read', 'STORAGE_FAILED', 'ok'],
+  ] as const)('of a %s with %s: another group then gets %s', async (type, code, later) => {
+    let isOn = false
+    const { storage, log, disk } = await opened({
+      fault: (operation) => (isOn && operation.type === type ? code : undefined),
+    })
+    const other = storage.group('h', ALGORITHM)
+    await append(log, 1)
+    const { id } = await snapshotAt(log, 1)
+    const calls = {
+      write: () => outcome(append(log, 2)),
+      sync: () => outcome(append(log, 2)),
+      read: () => outcome(log.read({ first: 1, last: 1, bytesMax: 0 })),
+      'snapshot-write': () => outcome(snapshotAt(log, 1)),
+      'snapshot-read': () => firstChunk(log, id),
+    }
+    isOn = true
+    expect(await calls[type]()).toBe(code)
+    isOn = false
+    expect([await outcome(append(other, 1)), await firstChunk(log, id)]).toEqual([later, later])
+    await storage.close()
+    expect(await lastIndexOn(disk)).toBe(1)
+  })
+})
+
+describe('the disk', () => {
+  it('is a new one for each storage, and must come from memoryDisk', () => {
+    expect(memoryStorage().disk).not.toBe(memoryStorage().disk)
+    expect(() => memoryStorage({ disk: {} as MemoryDisk })).toThrow(/memoryDisk/)
+  })
+
+  it('counts entries and two snapshots, and gives back what is removed', async () => {
+    const { storage, log, disk } = await opened()
+    const used: number[] = []
+    let seq = 0
+    const write = async (batch: object): Promise<void> => {
+      await log.write({ seq: ++seq, append: [], ...batch })
+      used.push(disk.usedBytes)
+    }
+    await write({ append: [1, 2, 3, 4, 5].map((index) => entry(index)) })
+    await write({ truncateFrom: 5 })
+    for (const index of [1, 2]) await write({ snapshot: await snapshotAt(log, index) })
+    const snapshot = await snapshotAt(log, 3)
+    await write({ snapshot })
+    await write({ snapshot, compactTo: 3 })
+    await snapshotAt(log, 4)
+    await log.close()
+    await storage.group('g', ALGORITHM).close()
+    used.push(disk.usedBytes)
+    await storage.drop('g')
+    expect([...used, disk.usedBytes]).toEqual([50, 40, 140, 240, 240, 210, 210, 0])
+  })
+
+  it('keeps a finished snapshot while an older one comes into force', async () => {
+    const { log } = await opened()
+    const [older, newer] = [await snapshotAt(log, 1), await snapshotAt(log, 2)]
+    await log.write({ seq: 1, append: [], snapshot: older })
+    expect(await firstChunk(log, newer.id)).toBe('ok')
+    await log.write({ seq: 2, append: [], snapshot: newer })
+  })
+
+  it('has a copy of the bytes of a snapshot, and gives copies', async () => {
+    const { log } = await opened()
+    const writer = await log.snapshotWriter(POSITION)
+    const bytes = Uint8Array.of(1)
+    await writer.write(bytes)
+    bytes[0] = 2
+    const { id } = await writer.finish()
+    const seen: unknown[] = []
+    for (let round = 0; round < 2; round++)
+      for await (const chunk of log.readSnapshot(id)) seen.push(chunk[0]!++)
+    expect(seen).toEqual([1, 1])
+  })
+
+  it('keeps a prefix of an interrupted transfer over a crash, and nothing over a drop', async () => {
+    const offsetAfter = async (end: (one: Awaited<ReturnType<typeof opened>>) => unknown) => {
+      const one = await opened()
+      const writer = await one.log.snapshotWriter({ ...POSITION, id: 'x' })
+      for (const bytes of [3, 4]) await writer.write(new Uint8Array(bytes))
+      await writer.close({ keep: true })
+      await one.log.close()
+      await end(one)
+      await one.storage.close()
+      const { log } = await opened({ disk: one.disk })
+      return (await log.snapshotWriter({ ...POSITION, id: 'x' })).offset
+    }
+    const offsets = new Set<number>()
+    for (let seed = 0; seed < 20; seed++)
+      offsets.add(await offsetAfter(({ disk }) => disk.crash(createRandom(seed))))
+    expect(offsets).toEqual(new Set([0, 3, 7]))
+    expect(await offsetAfter(() => {})).toBe(7)
+    expect(await offsetAfter(({ disk }) => disk.crash())).toBe(0)
+    expect(await offsetAfter(({ storage }) => storage.drop('g'))).toBe(0)
+  })
+
+  it('has damage only within the log, until that is compacted or truncated', async () => {
+    const { storage, log, disk } = await opened()
+    const entries = [1, 2, 3, 4, 5].map((at) => ({ ...entry(at), kind: 'membership' as const }))
+    await log.write({ seq: 1, append: entries })
+    await storage.close()
+    disk.damage('g', { first: 4, last: 9 })
+    disk.damage('g', { first: 0, last: 2 })
+    const second = await opened({ disk })
+    expect(await second.log.load()).toMatchObject({
+      faulty: [
+        { first: 1, last: 2 },
+        { first: 4, last: 5 },
+      ],
+      membershipEntries: [{ index: 3 }],
+      tail: [],
+    })
+    const snapshot = await snapshotAt(second.log, 1)
+    await second.log.write({ seq: 1, append: [], snapshot, compactTo: 1, truncateFrom: 5 })
+    disk.crash()
+    expect((await (await opened({ disk })).log.load()).faulty).toEqual(
+      [2, 4].map((index) => ({ first: index, last: index })),
+    )
+  })
+
+  it('names both owners to another host, and is not taken by it', async () => {
+    const { storage, disk } = await opened()
+    await storage.close()
+    await expect(opened({ disk }, 'b')).rejects.toMatchObject({
+      code: 'CLUSTER_MISMATCH',
+      details: { expected: { cluster: 'c', host: 'b' }, found: { cluster: 'c', host: 'a' } },
+    })
+    expect(disk.inUse).toBe(false)
+  })
+
+  it.each(['before', 'after'])('stays in use if a close began %s the crash', async (when) => {
+    const disk = memoryDisk()
+    const { storage, log } = await opened({ disk, syncMs: () => 1 })
+    void append(log, 1)
+    if (when === 'before') void storage.close()
+    disk.crash()
+    expect(disk.inUse).toBe(false)
+    await opened({ disk })
+    await storage.close()
+    expect(disk.inUse).toBe(true)
+  })
+})
+
+it('a group is in use until its log is closed, and while it is dropped', async () => {
+  const { storage, log } = await opened()
+  const inUse = expect.objectContaining({ code: 'INVALID_ARGUMENT' })
+  await append(log, 1)
+  expect(() => storage.group('g', ALGORITHM)).toThrow(inUse)
+  await expect(storage.drop('g')).rejects.toEqual(inUse)
+  await log.close()
+  const dropped = storage.drop('g')
+  expect(() => storage.group('g', ALGORITHM)).toThrow(inUse)
+  await dropped
+  expect((await storage.group('g', ALGORITHM).load()).lastIndex).toBe(0)
+  expect(() => storage.group('a/b', ALGORITHM)).toThrow(/group id/)
+})
+
+describe('a close', () => {
+  it.each(['before', 'during'])('that is aborted %s it rejects pending writes', async (when) => {
+    const { storage, log, clock, disk } = await opened({ syncMs: () => 1 })
+    const written = [outcome(append(log, 1)), outcome(append(log, 2))]
+    const controller = new AbortController()
+    if (when === 'before') controller.abort()
+    void storage.close({ signal: controller.signal })
+    controller.abort()
+    expect(await clock.fire()).toEqual([])
+    expect(await Promise.all(written)).toEqual(['ABORTED', 'ABORTED'])
+    expect([storage.status, await lastIndexOn(disk)]).toEqual(['closed', 0])
+  })
+
+  it('keeps the disk until a pending drop is durable, and removes its listener', async () => {
+    const { storage, clock, disk } = await opened({ syncMs: () => 1 })
+    const { signal } = new AbortController()
+    void storage.drop('h')
+    void storage.close({ signal })
+    await new Promise((resolve) => setImmediate(resolve))
+    expect([storage.status, disk.inUse]).toEqual(['closing', true])
+    await clock.fire()
+    expect([storage.status, disk.inUse]).toEqual(['closed', false])
+    expect(getEventListeners(signal, 'abort')).toEqual([])
+  })
+})
