@@ -1,0 +1,312 @@
+// The layers below a shard on disk: the options and errors of the database, its records, and the memory that shards share.
+import { createRandom, systemClock } from '@quorate/core'
+import { describe, expect, test, vi } from 'vitest'
+import { CheckedDatabase } from '../../src/disk/database.ts'
+import { openDiskShards } from '../../src/disk/disk-shards.ts'
+import type { DiskShards, DiskShardsOptions } from '../../src/disk/disk-shards.ts'
+import { PageCache } from '../../src/disk/page-cache.ts'
+import { Records } from '../../src/disk/records.ts'
+import { encodeQuery } from '../../src/machine/query.ts'
+import { Twins, received } from '../support/disk-shard.ts'
+import { FakeDatabase } from '../support/fake-database.ts'
+import { Log, bytes, put, touch } from '../support/machine.ts'
+
+const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+describe('the database', () => {
+  test('is asked to sync each batch, with text for keys and bytes for values', async () => {
+    const fake = new FakeDatabase()
+    const spies = (['batch', 'getSync', 'clear', 'keys'] as const).map((of) => vi.spyOn(fake, of))
+    const database = new CheckedDatabase(fake)
+    await database.write([])
+    database.get('a')
+    await database.clear('a', 'b')
+    await database.keys('a', 'b')
+    const encodings = { keyEncoding: 'utf8', valueEncoding: 'view' }
+    const range = { gte: 'a', lt: 'b', keyEncoding: 'utf8' }
+    expect(spies.map(({ mock }) => mock.calls)).toEqual([
+      [[[], { ...encodings, sync: true }]],
+      [['a', encodings]],
+      [[range]],
+      [[range]],
+    ])
+  })
+
+  test.each<[keyof FakeDatabase, (database: CheckedDatabase) => unknown]>([
+    ['open', (database) => database.open()],
+    ['getSync', (database) => database.get('a')],
+    ['batch', (database) => database.write([])],
+    ['clear', (database) => database.clear('a', 'b')],
+    ['keys', (database) => database.keys('a', 'b')],
+  ])('gives STORAGE_FAILED with the reason if %s fails', async (method, call) => {
+    const cause = new Error('it failed', { cause: new Error('EIO') })
+    const fail = (): never => {
+      throw cause
+    }
+    const database = new CheckedDatabase(Object.assign(new FakeDatabase(), { [method]: fail }))
+    await expect(Promise.resolve(database).then(call)).rejects.toMatchObject({
+      code: 'STORAGE_FAILED',
+      message: expect.stringContaining('EIO'),
+      cause,
+    })
+  })
+})
+
+describe('records', () => {
+  async function opened(database = new FakeDatabase(), shard = 0, store = 'kv') {
+    const records = new Records(new CheckedDatabase(database), store, shard)
+    const state = await records.open()
+    return {
+      records,
+      database,
+      state: state?.[0],
+      add: (): number => records.add(Uint8Array.of(records.nextId)),
+      /** Commits, and returns the records in the database that `add` has made. */
+      async commit(mark = 0): Promise<number[]> {
+        records.commit(Uint8Array.of(mark))
+        await records.writing
+        return idsIn(database)
+      },
+    }
+  }
+
+  function idsIn(database: FakeDatabase): number[] {
+    const all = database.under('kv/0/').map((key) => database.values.get(key) as Uint8Array)
+    return all.filter(({ length }) => length === 5).map((sealed) => sealed[4] as number)
+  }
+
+  test('count after a crash only if a commit has followed them', async () => {
+    const { records, database, add, commit } = await opened()
+    add()
+    await commit(7)
+    records.free(1)
+    add()
+    records.spill()
+    expect(records.read(2)).toEqual(Uint8Array.of(2))
+    await records.writing
+    expect(idsIn(database)).toEqual([1, 2])
+    const next = await opened(database.afterCrash())
+    expect([next.state, idsIn(next.database), next.add()]).toEqual([7, [1], 2])
+  })
+
+  test('are kept for each capture that began before they were freed, and no longer', async () => {
+    const { records, add, commit } = await opened()
+    const [first, second] = [add(), add()]
+    const releaseOlder = records.hold()
+    records.free(first)
+    expect(await commit()).toEqual([1, 2])
+    const releaseNewer = records.hold()
+    records.free(second)
+    expect(await commit()).toEqual([1, 2])
+    releaseOlder()
+    expect(await commit()).toEqual([2])
+    releaseNewer()
+    expect(await commit()).toEqual([])
+  })
+
+  test.each(['freed', 'replaced'])('that were %s and held go after a restart', async (how) => {
+    const { records, database, add, commit } = await opened()
+    add()
+    records.hold()
+    if (how === 'freed') records.free(1)
+    else records.freeBefore(2)
+    add()
+    expect(await commit()).toEqual([1, 2])
+    const next = await opened(database.afterCrash())
+    await next.commit()
+    expect(next.database.under('kv/0/')).toEqual(['kv/0/000000000002'])
+  })
+
+  test('of other shards and stores stay when a shard is opened or destroyed', async () => {
+    const database = new FakeDatabase()
+    for (const other of [await opened(database, 10), await opened(database, 1, 'kv2')]) {
+      other.add()
+      await other.commit()
+    }
+    const before = new Map(database.values)
+    const { records, add, commit } = await opened(database, 1)
+    expect(database.under('kv/root/')).toEqual(['kv/root/1', 'kv/root/10'])
+    add()
+    await commit()
+    await records.destroy()
+    expect(database.values).toEqual(before)
+  })
+
+  test('report a failed write at once, and fail each later read with it', async () => {
+    const { records, database, add, commit } = await opened()
+    records.onFailure = vi.fn<() => void>()
+    database.beforeWrite = () => Promise.reject(new Error('EIO'))
+    add()
+    await commit()
+    expect(records.onFailure).toHaveBeenCalledOnce()
+    expect(() => records.read(1)).toThrow(expect.objectContaining({ code: 'STORAGE_FAILED' }))
+  })
+
+  test('are closed after the current write, without a later one or a report', async () => {
+    const { records, database, add } = await opened()
+    const onFailure = vi.fn<() => void>()
+    records.onFailure = onFailure
+    let finish = (): void => {}
+    const finished = new Promise<void>((resolve) => (finish = resolve))
+    database.beforeWrite = () => finished
+    for (let round = 0; round < 2; round++) {
+      add()
+      records.spill()
+      await settled()
+    }
+    const closed = records.close().then(() => idsIn(database))
+    await settled()
+    finish()
+    expect(await closed).toEqual([1])
+    expect(() => records.read(1)).toThrow(expect.objectContaining({ code: 'CLOSED' }))
+    expect(onFailure).not.toHaveBeenCalled()
+  })
+})
+
+test('the cache keeps two quarters of its bytes of pages, and none of a tree that has left', () => {
+  const cache = new PageCache(400)
+  const [a, b] = [cache.join<string>(), cache.join<string>()]
+  const kept = (): number[] => [a, b].flatMap(({ old, young }) => [...old.keys(), ...young.keys()])
+  cache.add(a, 1, 'page', 101)
+  cache.add(b, 2, 'page', 100)
+  expect(kept()).toEqual([1, 2])
+  cache.add(b, 3, 'page', 1)
+  expect(kept()).toEqual([2, 3])
+  cache.leave(b)
+  cache.add(b, 4, 'page', 1)
+  expect(kept()).toEqual([])
+})
+
+describe('the shards of a store', () => {
+  async function started(options: DiskShardsOptions, logs = new Set<string>()) {
+    const host = {
+      id: 'a',
+      cluster: 'c',
+      stores: (group: string) => logs.has(group),
+      clock: systemClock(),
+      random: createRandom(1),
+    }
+    const mark = {
+      isThere: logs.size > 0,
+      hasToken: logs.size > 0,
+      names: (token: string) => logs.has(`token ${token}`),
+      make: async (token: string) => void logs.add(`token ${token}`),
+    }
+    const context = { host, name: 'kv', group: (shard: number) => `kv-${shard}`, mark }
+    return (await openDiskShards(context, options)) as DiskShards
+  }
+
+  /** Opens shard 0 and puts values into it. */
+  async function filled(shards: DiskShards, ...lengths: number[]) {
+    const log = new Log()
+    const session = log.open()
+    for (const [at, length] of lengths.entries())
+      log.run(session, at + 1, [put(`key ${at}`, 'v'.repeat(length))])
+    const durable = (await shards.open({ shard: 0 })).durable()
+    for (const [at, payload] of log.payloads.entries())
+      await durable.apply([{ index: at + 1, payload }])
+    await settled()
+    return durable
+  }
+
+  // A quarter of the cache is for changes, in equal parts.
+  test.each([
+    [undefined, 128, 0, 262_144],
+    [800_000, 4, 0, 50_000],
+    [800_000, 4, 2, 100_000],
+  ])(
+    'with a cache of %s and %d shards, of which %d are closed, write changes at %d bytes',
+    async (databaseCacheBytes, count, closed, limit) => {
+      const written: boolean[] = []
+      for (const length of [limit - 1000, limit]) {
+        const database = new FakeDatabase()
+        const shards = await started({ database, databaseCacheBytes })
+        for (let shard = 1; shard < count; shard++) await shards.open({ shard })
+        for (let shard = 1; shard <= closed; shard++) await shards.close(shard)
+        await filled(shards, length, 1)
+        written.push(database.under('kv/0/').length > 0)
+      }
+      expect(written).toEqual([false, true])
+    },
+  )
+
+  test.each([
+    [true, 9],
+    [false, 0],
+  ])('a shard whose log is there: %s, opens again at index %d', async (hasLog, index) => {
+    const logs = new Set<string>()
+    const shards = await started({ database: new FakeDatabase() }, logs)
+    const before = await filled(shards, 100)
+    await before.flush(9)
+    if (hasLog) logs.add('kv-0')
+    const shard = await shards.open({ shard: 0 })
+    expect([shard.durable().appliedIndex, shard.info().keys]).toEqual([index, Number(hasLog)])
+    expect(() => before.apply([])).toThrow(expect.objectContaining({ code: 'CLOSED' }))
+  })
+
+  test('all are closed together, and a start deletes only those without a log', async () => {
+    const [database, logs] = [new FakeDatabase(), new Set<string>()]
+    const shards = await started({ database }, logs)
+    const all = [await shards.open({ shard: 2 }), await shards.open({ shard: 12 })]
+    for (const shard of all) await shard.durable().flush(1)
+    await shards.closeAll()
+    for (const shard of all) expect(() => shard.durable().apply([])).toThrow(/closed/)
+    await started({ database }, logs.add('kv-12'))
+    expect([database.under('kv/root/'), database.under('kv/2/')]).toEqual([['kv/root/12'], []])
+  })
+
+  test('a rejoin without the record in the log empties the database, also of stored groups', async () => {
+    const database = new FakeDatabase()
+    await (await filled(await started({ database }), 100)).flush(2)
+    const logs = Object.assign(new Set<string>(), { has: (group: string) => group === 'kv-0' })
+    await started({ database, rejoin: true }, logs)
+    expect(database.under('kv/')).toEqual(['kv/owner'])
+  })
+})
+
+describe('a shard', () => {
+  test('commits after 4,096 commands, and counts anew from there', async () => {
+    const twins = await Twins.open({ cacheBytes: 1e9 })
+    await twins.flush()
+    const batch = vi.spyOn(twins.database, 'batch')
+    const commits: number[] = []
+    for (const commands of [4_096, 1, 100]) {
+      for (let at = 0; at < commands; at++) await twins.run([put('key', 'v')])
+      await settled()
+      commits.push(batch.mock.calls.length)
+    }
+    expect(commits).toEqual([0, 1, 1])
+  })
+
+  test('keeps values of up to 64 bytes in their page, and does not copy a longer one', async () => {
+    const twins = await Twins.open({ cacheBytes: 1e9, history: { bytesMax: 0 } })
+    await twins.run([put('short', 'v'.repeat(64)), put('long', 'v'.repeat(65))])
+    await twins.flush()
+    const values = (): string[] =>
+      twins.records().filter((key) => [68, 69].includes(twins.database.values.get(key)!.length))
+    const before = values()
+    await twins.run([touch('long', 1_000), put('other', 'v')])
+    await twins.flush()
+    expect([before.length, values()]).toEqual([1, before])
+  })
+
+  test('answers from the old state during a restore, and after one that fails', async () => {
+    const twins = await Twins.open()
+    await twins.run([put('key', 'old'.repeat(100))])
+    const get = encodeQuery({ type: 'get', keys: [bytes('key')] })
+    const old = twins.durable.query(get)
+    twins.log.run(1, 2, [put('key', 'new'.repeat(100))])
+    const answers: unknown[] = []
+    async function* broken(): AsyncGenerator<Uint8Array> {
+      for await (const block of received(twins.log.machine.snapshot())) {
+        yield block
+        answers.push(twins.durable.query(get))
+      }
+      throw new Error('the donor is gone')
+    }
+    await expect(twins.durable.restore(broken())).rejects.toThrow(/donor/)
+    await twins.durable.flush(2)
+    expect(answers.length).toBeGreaterThan(0)
+    for (const answer of [...answers, twins.durable.query(get)]) expect(answer).toEqual(old)
+  })
+})
