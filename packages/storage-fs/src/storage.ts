@@ -1,7 +1,7 @@
 // The factory that a user calls: a directory on the system's file system, written by a thread
 // of its own.
 import { randomBytes } from 'node:crypto'
-import { existsSync, readdirSync } from 'node:fs'
+import { existsSync, readdirSync, statSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { ClusterId, NodeId } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
@@ -15,6 +15,7 @@ import { LOCK_FILE, LOG_DIRECTORY } from './format/layout.ts'
 import { nodeFs } from './files/node-fs.ts'
 import type { SalvageReport } from './repair/salvage.ts'
 import { salvageStoreOn } from './repair/salvage.ts'
+import { toolFailed } from './repair/tool-errors.ts'
 import type { FsStorageOptions } from './options.ts'
 import { workerPipe } from './pipe/worker-pipe.ts'
 
@@ -43,7 +44,8 @@ export interface LockOptions {
 /**
  * Checks every byte of a store, and changes nothing.
  *
- * @throws QuorateError `STORAGE_LOCKED` where a process uses it, `INVALID_ARGUMENT` where there is none
+ * @throws QuorateError `STORAGE_LOCKED` where a process uses it, `INVALID_ARGUMENT` where there is none,
+ * `STORAGE_FAILED` where the system cannot read it
  */
 export function verifyStore(directory: string, options: LockOptions = {}): Promise<StoreReport> {
   return withLock(directory, options, (path) => verifyStoreOn(nodeFs, path))
@@ -53,14 +55,28 @@ export function verifyStore(directory: string, options: LockOptions = {}): Promi
  * Reports every valid record of a store, in the order of the log.
  *
  * @throws QuorateError `STORAGE_LOCKED` where a process uses it, `STORAGE_CORRUPT` where a segment
- * is missing or has no valid header
+ * is missing or has no valid header, `STORAGE_FAILED` where the system cannot read it
  */
-export function dumpStore(
+export async function dumpStore(
   directory: string,
   visit: (record: DumpedRecord) => void,
   options: LockOptions = {},
 ): Promise<void> {
-  return withLock(directory, options, (path) => dumpStoreOn(nodeFs, path, visit))
+  const thrown: unknown[] = []
+  const watched = (record: DumpedRecord): void => {
+    try {
+      visit(record)
+    } catch (error) {
+      thrown.push(error)
+      throw error
+    }
+  }
+  try {
+    await withLock(directory, options, (path) => dumpStoreOn(nodeFs, path, watched))
+  } catch (error) {
+    // An error of the caller, such as EPIPE, is none of the store.
+    throw thrown.length > 0 ? thrown[0] : error
+  }
 }
 
 /**
@@ -68,7 +84,7 @@ export function dumpStore(
  * this host had acknowledged after that position is lost to it.
  *
  * @throws QuorateError `STORAGE_LOCKED` where a process uses it, `INVALID_ARGUMENT` where the log
- * starts after the position
+ * starts after the position, `NO_SPACE` or `STORAGE_FAILED` where the system refuses
  */
 export function repairStore(
   directory: string,
@@ -86,7 +102,8 @@ export function repairStore(
  * @param options - `dryRun`: only report what would be kept and lost; `cluster`, `host`: the owner
  * of the data, needed only if no segment header can be read
  * @throws QuorateError `STORAGE_LOCKED` where a process uses it, `INVALID_ARGUMENT` where there is
- * none, `STORAGE_CORRUPT` where not enough is left
+ * none, `STORAGE_CORRUPT` where not enough is left, `NO_SPACE` or `STORAGE_FAILED` where the system
+ * refuses
  */
 export function salvageStore(
   directory: string,
@@ -105,7 +122,17 @@ async function withLock<T>(
   body: (path: string) => T,
 ): Promise<T> {
   const path = resolve(directory)
+  try {
+    return await locked(path, lock, body)
+  } catch (error) {
+    throw toolFailed(path, error)
+  }
+}
+
+async function locked<T>(path: string, lock: boolean, body: (path: string) => T): Promise<T> {
   if (!existsSync(path)) throw new QuorateError('INVALID_ARGUMENT', `${path} does not exist`)
+  if (!statSync(path).isDirectory())
+    throw new QuorateError('INVALID_ARGUMENT', `${path} is no directory`)
   // A directory that was never used by a storage is left unchanged.
   const isUsed = readdirSync(path).some((name) => name.startsWith(LOG_DIRECTORY))
   if (!lock || !isUsed) return body(path)

@@ -86,6 +86,17 @@ export function readMeta(file: FsFile): MetaSlot | undefined {
   return a.seq > b.seq ? a : b
 }
 
+/** The newest valid slot in a directory, `undefined` where there is none. */
+export function metaOf(fs: Fs, directory: string): MetaSlot | undefined {
+  if (!fs.readdir(directory).includes(META_FILE)) return undefined
+  const file = fs.open(`${directory}/${META_FILE}`, 'r')
+  try {
+    return readMeta(file)
+  } finally {
+    file.close()
+  }
+}
+
 /**
  * Replaces both slots after a repair of the log, so that none refers to the old log; one after the
  * other, so that one is always valid. Fields that are not given stay.

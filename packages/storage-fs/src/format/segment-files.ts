@@ -29,8 +29,13 @@ export function createSegment(
     discard(fs, `${path}.tmp`, file)
     throw error
   }
-  fs.rename(`${path}.tmp`, path)
-  fs.syncDir(directory)
+  try {
+    fs.rename(`${path}.tmp`, path)
+    fs.syncDir(directory)
+  } catch (error) {
+    file.close()
+    throw error
+  }
   return { header, path, file, end: undefined }
 }
 
@@ -73,10 +78,10 @@ export function openSegments(fs: Fs, directory: string): Segment[] {
     for (const seq of seqs) {
       const segment = openOne(fs, `${directory}/${segmentName(seq)}`, seq === seqs.at(-1))
       const before = segments.at(-1)
+      segments.push(segment)
       if (segment.header.seq !== seq)
         throw corrupt(segment.path, `is segment ${segment.header.seq}`)
       if (before !== undefined) link(before, segment)
-      segments.push(segment)
     }
   } catch (error) {
     for (const { file } of segments) file.close()

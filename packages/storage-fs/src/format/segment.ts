@@ -11,6 +11,7 @@ import {
   FRAME_HEADER_BYTES,
   SEGMENT_BYTES_MAX,
   SEGMENT_HEADER_BYTES,
+  aligned,
 } from './layout.ts'
 import type { SegmentHeader } from './segment-header.ts'
 
@@ -155,6 +156,14 @@ function evidenceBeyond({ bytes, view, seed, end }: SegmentBytes, from: number):
     if (header !== undefined) highest = Math.max(highest, header.durable)
   }
   return highest
+}
+
+/** The aligned offset, `from` or later, after which a segment has only the zeros that it was filled with. */
+export function writtenEnd({ bytes, end }: SegmentBytes, from: number): number {
+  let at = end
+  for (const step of [SEGMENT_HEADER_BYTES, 1])
+    while (at - step >= from && isZero(bytes, at - step, at)) at -= step
+  return aligned(at)
 }
 
 /** The segment that holds a position, of segments in order. */

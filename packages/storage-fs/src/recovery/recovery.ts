@@ -18,7 +18,7 @@ import type { MetaSlot } from '../format/meta-file.ts'
 import { META_SLOT_BYTES, encodeMetaSlot, readMeta } from '../format/meta-file.ts'
 import { Groups, applyRecord, damaged } from './replay.ts'
 import type { FrameView, Segment, SegmentBytes, TailVerdict, WalkEnd } from '../format/segment.ts'
-import { judgeTail, positionAt, segmentReader, walkFrames } from '../format/segment.ts'
+import { judgeTail, positionAt, segmentReader, walkFrames, writtenEnd } from '../format/segment.ts'
 import { createSegment, openSegments, trim } from '../format/segment-files.ts'
 import type { SegmentHeader } from '../format/segment-header.ts'
 
@@ -347,7 +347,7 @@ function forward(
   segments.push(segment)
   for (const frame of copy.frames)
     applyFrame(groups, { ...bytes, header, bytes: copy.image }, frame)
-  const cutBytes = verdict.clean ? 0 : bytes.end - verdict.cut
+  const cutBytes = verdict.clean ? 0 : writtenEnd(bytes, verdict.cut) - verdict.cut
   const report: RecoveryReport = {
     tail: verdict.clean ? 'clean' : 'torn',
     tailAmbiguous: !verdict.clean,

@@ -19,7 +19,7 @@ import { markRepaired } from './repair-mark.ts'
 export interface RepairReport {
   /** The position at which the log now ends. */
   readonly position: number
-  /** Bytes of the log that are no longer in force. */
+  /** Bytes of the log that are no longer in force, with the unused rest of its last segment. */
   readonly removedBytes: number
   /** The files as they were, under other names. */
   readonly kept: readonly string[]

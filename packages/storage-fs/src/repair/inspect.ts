@@ -9,7 +9,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import { interruptedSalvage } from '../recovery/kept-logs.ts'
 import { LOG_DIRECTORY, META_FILE, TYPE_COPY, TYPE_ENTRY } from '../format/layout.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
-import { readMeta } from '../format/meta-file.ts'
+import { metaOf } from '../format/meta-file.ts'
 import { Groups, PARTS, applyRecord } from '../recovery/replay.ts'
 import type { FrameView, Segment, SegmentBytes } from '../format/segment.ts'
 import { judgeTail, positionAt, segmentReader, walkFrames } from '../format/segment.ts'
@@ -109,17 +109,12 @@ function openStore(fs: Fs, directory: string, note: (error: unknown) => void): O
     const what = isInterrupted ? 'holds an interrupted salvage: run it again' : 'holds no store'
     throw new QuorateError('INVALID_ARGUMENT', `${directory} ${what}`)
   }
+  const meta = metaOf(fs, directory)
   let segments: Segment[] = []
   try {
     segments = openSegments(fs, `${directory}/${LOG_DIRECTORY}`)
   } catch (error) {
     note(error)
-  }
-  let meta: MetaSlot | undefined
-  if (fs.readdir(directory).includes(META_FILE)) {
-    const file = fs.open(`${directory}/${META_FILE}`, 'r')
-    meta = readMeta(file)
-    file.close()
   }
   if (meta === undefined)
     note(new QuorateError('STORAGE_CORRUPT', `${directory}/${META_FILE} cannot be read`))

@@ -6,7 +6,7 @@ import { readEntries } from '../log/entry-reader.ts'
 import type { Locate } from '../log/entry-reader.ts'
 import type { RecordDraft } from '../format/frame.ts'
 import { frameBytes, segmentSeed, writeFrame } from '../format/frame.ts'
-import type { Fs } from '../files/fs.ts'
+import type { Fs, FsFile } from '../files/fs.ts'
 import { namesIn, readFully } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import { encodeGroupState, encodeLost } from '../groups/group-state.ts'
@@ -14,7 +14,6 @@ import {
   FORMAT_VERSION,
   FRAME_HEADER_BYTES,
   LOG_DIRECTORY,
-  META_FILE,
   SEGMENT_HEADER_BYTES,
   TYPE_COPY,
   TYPE_LOST,
@@ -23,7 +22,7 @@ import {
   segmentSeq,
 } from '../format/layout.ts'
 import type { MetaHardState, MetaSlot } from '../format/meta-file.ts'
-import { readMeta, replaceMeta } from '../format/meta-file.ts'
+import { metaOf, replaceMeta } from '../format/meta-file.ts'
 import { markRepaired } from './repair-mark.ts'
 import type { LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, hopeless } from './salvage-scan.ts'
@@ -66,8 +65,9 @@ export function salvageStoreOn(
   if (namesIn(fs, folder) === undefined)
     throw new QuorateError('INVALID_ARGUMENT', `${directory} holds no store`)
   const meta = metaOf(fs, directory)
-  const segments = tolerantly(fs, directory, folder, meta, options)
+  const files: FsFile[] = []
   try {
+    const segments = tolerantly(fs, directory, folder, meta, options, files)
     const scan = new SalvageScan(segments, meta)
     const locate: Locate = (position) => {
       const found = segments.findLast(({ header }) => header.start <= position)
@@ -81,7 +81,7 @@ export function salvageStoreOn(
     const { lost } = scan
     return { lost, groups: scan.describe(), namelessGroups: scan.nameless.length, kept }
   } finally {
-    for (const { file } of segments) file.close()
+    for (const file of files) file.close()
   }
 }
 
@@ -109,19 +109,11 @@ function findSnapshots(
   }
 }
 
-function metaOf(fs: Fs, directory: string): MetaSlot | undefined {
-  if (!fs.readdir(directory).includes(META_FILE)) return undefined
-  const file = fs.open(`${directory}/${META_FILE}`, 'r')
-  try {
-    return readMeta(file)
-  } finally {
-    file.close()
-  }
-}
-
 /**
  * Opens every segment; the content of a damaged header follows from its neighbours, if there are
  * any.
+ *
+ * @param files - gets each file as it is opened, for the caller to close, also after an error
  */
 function tolerantly(
   fs: Fs,
@@ -129,6 +121,7 @@ function tolerantly(
   folder: string,
   meta: MetaSlot | undefined,
   identity: { readonly cluster?: string | undefined; readonly host?: string | undefined },
+  files: FsFile[],
 ): Segment[] {
   const seqs = fs
     .readdir(folder)
@@ -138,6 +131,7 @@ function tolerantly(
   const found = seqs.map((seq) => {
     const path = `${folder}/${segmentName(seq)}`
     const file = fs.open(path, 'r')
+    files.push(file)
     const block = new Uint8Array(SEGMENT_HEADER_BYTES)
     readFully(file, block, 0)
     return { seq, path, file, header: decodeSegmentHeader(block) }
@@ -147,7 +141,6 @@ function tolerantly(
   const cluster = known?.cluster ?? identity.cluster
   const host = known?.host ?? identity.host
   if (store === undefined || cluster === undefined || host === undefined || found.length === 0) {
-    for (const { file } of found) file.close()
     throw hopeless(directory, 'no segment says whose data it is')
   }
   const segments: Segment[] = []
@@ -241,8 +234,8 @@ function remove(fs: Fs, folder: string, isOld: (seq: number | undefined) => bool
 function writeGroup(writer: LogWriter, image: GroupImage, locate: Locate): number {
   const { table, number: group } = image
   const small = { kind: 0, flags: 0, group }
-  const payload = encodeGroupState(image.state())
-  const state = { ...small, type: TYPE_STATE, index: 0, epoch: 0, payload }
+  const encoded = encodeGroupState(image.state())
+  const state = { ...small, type: TYPE_STATE, index: 0, epoch: 0, payload: encoded }
   const position = writer.frame(state, [])
   let records: RecordDraft[] = []
   let bytes = 0
@@ -259,8 +252,12 @@ function writeGroup(writer: LogWriter, image: GroupImage, locate: Locate): numbe
     bytes = 0
   }
   for (const { first, last } of table.faults(table.first, table.last)) {
-    const epoch = image.epochs.at(first)
-    records.push({ ...small, type: TYPE_LOST, index: first, epoch, payload: encodeLost(last) })
+    // A record has one epoch.
+    const runs = image.epochs.between(first, last)
+    for (const [at, { from, epoch }] of runs.entries()) {
+      const payload = encodeLost((runs[at + 1]?.from ?? last + 1) - 1)
+      records.push({ ...small, type: TYPE_LOST, index: from, epoch, payload })
+    }
   }
   if (records.length > 0) writer.frame(state, records)
   return position + FRAME_HEADER_BYTES

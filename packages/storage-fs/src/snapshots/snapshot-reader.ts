@@ -1,7 +1,7 @@
 // Reads a finished snapshot, chunk by chunk, and verifies each one first. The file stays open
 // during the read, so a reader that has begun can finish after the file was replaced.
 import type { AbortOptions } from '@quorate/core'
-import { QuorateError, abortError, isId } from '@quorate/core'
+import { QuorateError, abortError, isId, isQuorateError } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
 import { namesIn, systemCode } from '../files/fs.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
@@ -19,7 +19,7 @@ export interface SnapshotSource {
 
 /** Whether a finished snapshot of that id is there. */
 export function snapshotExists(fs: Fs, directory: string, group: number, id: string): boolean {
-  const names = namesIn(fs, `${directory}/${SNAPSHOT_DIRECTORY}`) ?? []
+  const names = reading(() => namesIn(fs, `${directory}/${SNAPSHOT_DIRECTORY}`)) ?? []
   return names.includes(`${group}.${id}.snap`)
 }
 
@@ -30,7 +30,7 @@ export async function* readSnapshotChunks(
   options: AbortOptions & { readonly offset?: number | undefined },
 ): AsyncGenerator<Uint8Array> {
   source.assertOpen()
-  const open = openById(source, id)
+  const open = reading(() => openById(source, id))
   try {
     const offset = options.offset ?? 0
     const { sizeBytes } = open.meta
@@ -38,7 +38,7 @@ export async function* readSnapshotChunks(
       source.assertOpen()
       if (options.signal?.aborted === true)
         throw abortError(options.signal, 'the read of a snapshot')
-      const chunk = open.chunk(at)
+      const chunk = reading(() => open.chunk(at))
       const skip = Math.max(0, offset - at * CHUNK_BYTES)
       if (skip < chunk.length) yield chunk.subarray(skip)
     }
@@ -54,6 +54,17 @@ function openById({ fs, directory, owner }: SnapshotSource, id: string): OpenSna
   } catch (error) {
     if (systemCode(error) === 'ENOENT') throw unavailable(id)
     throw error
+  }
+}
+
+/** Gives an error of the system a code. Only this read has failed, not the storage. */
+function reading<T>(read: () => T): T {
+  try {
+    return read()
+  } catch (cause) {
+    if (isQuorateError(cause) || systemCode(cause) === '') throw cause
+    const message = `a snapshot could not be read: ${(cause as Error).message}; check the disk`
+    throw new QuorateError('STORAGE_FAILED', message, { cause })
   }
 }
 

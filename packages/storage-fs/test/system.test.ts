@@ -1,0 +1,122 @@
+// What only the system's files and threads can show: the pipe of production, paths, and the locks and errors of the tools.
+import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, relative } from 'node:path'
+import { createRandom } from '@quorate/core'
+import { dumpStore, fsStorage, repairStore, salvageStore, verifyStore } from '@quorate/storage-fs'
+import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
+import { nodeFs } from '../src/files/node-fs.ts'
+import { workerPipe } from '../src/pipe/worker-pipe.ts'
+import { HandClock, contextWith } from './fs/crash-run.ts'
+import { ALGORITHM, entry, failure } from './fs/samples.ts'
+import { Watch } from './fs/watch.ts'
+
+let root: string
+let directory: string
+const watch = new Watch()
+const random = createRandom(5)
+const entries = Array.from({ length: 200 }, (_, at) =>
+  entry(at + 1, at % 50 === 9 ? 5000 : random.below(1500)),
+)
+
+// The ring has room for a few of the frames, and for some not at all.
+beforeAll(async () => {
+  root = mkdtempSync(join(tmpdir(), 'quorate-system-'))
+  directory = join(root, 'above', 'data')
+  await using storage = fsStorage(directory, { segmentBytes: 65_536, ringBytes: 4096 })
+  await storage.open({ ...contextWith(new HandClock()), metrics: watch.metrics })
+  const log = storage.group('g', ALGORITHM)
+  await Promise.all(entries.map((one) => log.write({ seq: one.index, append: [one] })))
+})
+afterEach(() => void vi.restoreAllMocks())
+afterAll(() => rmSync(root, { recursive: true, force: true }))
+
+it('writes and counts each frame once through a small ring', async () => {
+  await using storage = fsStorage(relative(process.cwd(), directory), { segmentBytes: 65_536 })
+  expect(storage.directory).toBe(directory)
+  await storage.open(contextWith(new HandClock()))
+  const { tail } = await storage.group('g', ALGORITHM).load()
+  const hex = (all: typeof tail) => all.map(({ payload }) => Buffer.from(payload).toString('hex'))
+  expect(hex(tail)).toEqual(hex(entries))
+  const bytes = entries.reduce((sum, e) => sum + 80 + Math.ceil(e.payload.length / 8) * 8, 48)
+  expect(watch.sum('quorate_storage_written_bytes_total')).toBe(bytes)
+  expect(watch.sum('quorate_storage_sync_writes')).toBe(entries.length)
+  expect(watch.sum('quorate_storage_sync_seconds')).toBeGreaterThan(0)
+})
+
+it('runs the steps of a job in another thread, up to the first that fails', async () => {
+  const pipe = workerPipe(4096)
+  const [path, moved] = [join(root, 'file'), join(root, 'moved')]
+  const file = nodeFs.open(path, 'wx+')
+  onTestFinished(() => pipe.close().then(() => file.close()))
+  const into = new Uint8Array(new SharedArrayBuffer(6)).fill(9)
+  const size = 1_048_576 + 3
+  await pipe.background([
+    { op: 'zero', file, from: 0, to: size },
+    { op: 'write', file, bytes: Uint8Array.of(1, 2), position: size - 3 },
+    { op: 'read', file, into, position: size - 4 },
+    { op: 'rename', from: path, to: moved },
+  ])
+  expect([[...into], readFileSync(moved).length]).toEqual([[0, 1, 2, 0, 0, 0], size])
+  const failed = pipe.run([
+    { op: 'rename', from: path, to: moved },
+    { op: 'unlink', path: moved },
+  ])
+  await expect(failed).rejects.toMatchObject({ code: 'ENOENT', step: 'rename' })
+  expect(readdirSync(root)).toContain('moved')
+})
+
+describe.each<[string, (path: string) => Promise<unknown>]>([
+  ['verifyStore', (path) => verifyStore(path)],
+  ['dumpStore', (path) => dumpStore(path, () => {})],
+  ['repairStore', (path) => repairStore(path, { truncateAt: 0 })],
+  ['salvageStore', (path) => salvageStore(path, { dryRun: false })],
+])('%s', (name, run) => {
+  it('refuses a directory that is locked, and a path that is no directory', async () => {
+    const unlock = await nodeFs.lock(join(directory, 'LOCK'))
+    onTestFinished(() => unlock?.())
+    await expect(run(directory)).rejects.toMatchObject({ code: 'STORAGE_LOCKED' })
+    const path = join(root, name)
+    await expect(run(path)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+    writeFileSync(path, '')
+    await expect(run(path)).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+  })
+
+  it('leaves a directory without a store empty', async () => {
+    const path = join(root, `${name}-empty`)
+    mkdirSync(path)
+    const code = await run(path).catch((error: { code: string }) => error.code)
+    expect([code, readdirSync(path)]).toEqual([
+      name === 'dumpStore' ? undefined : 'INVALID_ARGUMENT',
+      [],
+    ])
+  })
+
+  it.each([
+    ['EIO', 'STORAGE_FAILED', /EIO; .*rebuild this host/],
+    ['EACCES', 'STORAGE_FAILED', /EACCES; .*owner/],
+    ['ENOSPC', 'NO_SPACE', /ENOSPC; .*free some space/],
+  ])('reports %s as %s, and releases the lock', async (system, code, message) => {
+    const cause = failure(system)
+    vi.spyOn(nodeFs, 'open').mockImplementation(() => {
+      throw cause
+    })
+    const unlock = vi.fn<() => void>()
+    vi.spyOn(nodeFs, 'lock').mockResolvedValue(unlock)
+    await expect(run(directory)).rejects.toMatchObject({
+      name: 'QuorateError',
+      code,
+      message: expect.stringMatching(message),
+      cause,
+    })
+    expect(unlock).toHaveBeenCalledOnce()
+  })
+})
+
+it('dumpStore passes an error of its callback on as it is', async () => {
+  const error = failure('EPIPE')
+  const visit = (): void => {
+    throw error
+  }
+  await expect(dumpStore(directory, visit)).rejects.toBe(error)
+})
