@@ -1,6 +1,7 @@
 // Opening, failing and closing: what is reported, with which code and details, and that nothing stays behind.
 import { getEventListeners } from 'node:events'
 import { crc32c } from '@quorate/core'
+import type { SnapshotMeta, WriteBatch } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { describe, expect, it } from 'vitest'
@@ -367,5 +368,90 @@ describe('a close', () => {
     const one = new Store({ scrubBytesPerSecond: 1000, ballastBytes: 1000 })
     await Promise.all([one.open(), one.storage.close()])
     await expectReleased(one)
+  })
+})
+
+it('a write that makes no progress fails the storage', async () => {
+  for (const path of [/\.seg/, /meta/]) {
+    const one = await storeWith(1)
+    one.fs.hook = (call) => (call.name === 'writev' && path.test(call.path) ? 0 : undefined)
+    const written = one.write({ hardState: Uint8Array.of(1) })
+    await expect(written).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+  }
+})
+
+describe('a start uses the older snapshot', () => {
+  async function withTwo() {
+    const one = await storeWith(6)
+    const [older, newer] = [await snapshotAt(one.log, 2), await snapshotAt(one.log, 5)]
+    return { one, older, newer, path: `/data/snapshots/1.${newer.id}.snap` }
+  }
+
+  it.each(['missing', 'empty', 'short', 'another one'])('if the newer is %s', async (how) => {
+    const { one, older, newer, path } = await withTwo()
+    for (const snapshot of [older, newer]) await one.write({ snapshot, compactTo: snapshot.index })
+    const fs = await one.closed()
+    const bytes = contentOf(fs, how === 'short' ? path : path.replace(newer.id, older.id))
+    fs.unlink(path)
+    if (how !== 'missing') fs.open(path, 'wx+').close()
+    if (how === 'short') overwrite(fs, path, bytes.subarray(0, -1))
+    if (how === 'another one') overwrite(fs, path, bytes)
+    expect(await (await store({}, fs)).log.load()).toMatchObject({ snapshot: older, firstIndex: 3 })
+  })
+
+  it('only if the log reaches back to it', async () => {
+    const { one, older, newer, path } = await withTwo()
+    await one.write({ snapshot: older })
+    await one.write({ truncateFrom: 4, snapshot: newer, compactTo: 5 })
+    const fs = await one.closed()
+    fs.unlink(path)
+    await expect(store({}, fs)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+  })
+})
+
+describe('a batch', () => {
+  it.each<[RegExp, (snapshot: SnapshotMeta) => Partial<WriteBatch>]>([
+    [/comes next/, () => ({ seq: 9 })],
+    [/without a gap/, () => ({ append: [entry(7)] })],
+    [/without a gap/, () => ({ append: [entry(6), entry(6)] })],
+    [/still holds/, () => ({ truncateFrom: 2 })],
+    [/at most to the snapshot/, () => ({ compactTo: 5 })],
+    [/only at the snapshot/, () => ({ truncateFrom: 3, compactTo: 3 })],
+    [/not older/, (snapshot) => ({ snapshot: { ...snapshot, index: 3 } })],
+    [/finished snapshot/, (snapshot) => ({ snapshot: { ...snapshot, id: 'other' } })],
+  ])('that breaks the contract is refused, and changes nothing: %s', async (message, batch) => {
+    const one = await storeWith(5)
+    const snapshot = await snapshotAt(one.log, 4)
+    await one.write({ snapshot, compactTo: 2 })
+    await expect(one.log.write({ seq: 7, append: [], ...batch(snapshot) })).rejects.toThrow(message)
+    // An index that is gone already removes nothing.
+    await one.write({ compactTo: 1, append: [entry(6)] })
+    const { firstIndex, lastIndex } = await (await store({}, one.crashed())).log.load()
+    expect([firstIndex, lastIndex]).toEqual([3, 6])
+  })
+
+  it('keeps indexes and epochs above 32 bits', async () => {
+    const one = await store()
+    const index = 2 ** 40 + 1
+    const last = { ...entry(index + 1, 1), epoch: Number.MAX_SAFE_INTEGER }
+    await one.write({
+      snapshot: await snapshotAt(one.log, index),
+      compactTo: index,
+      append: [last],
+    })
+    expect((await (await store({}, one.crashed())).log.load()).tail).toEqual([last])
+  })
+
+  it('that compacts removes the damaged and the membership entries up to there', async () => {
+    const one = await store()
+    const append = [1, 2, 3].map((at) => ({ ...entry(at, 9), kind: 'membership' as const }))
+    await one.write({ append })
+    const fs = await one.closed()
+    damage(fs, 'entry', 2)
+    const next = await store({ onDamage: 'repair' }, fs)
+    await next.write({ snapshot: await snapshotAt(next.log, 2), compactTo: 2 })
+    expect(next.watch.last('quorate_storage_faulty_entries')).toBe(0)
+    const { membershipEntries, faulty } = await (await store({}, next.crashed())).log.load()
+    expect([membershipEntries, faulty]).toEqual([append.slice(2), []])
   })
 })

@@ -302,7 +302,11 @@ describe('a snapshot', () => {
     await first.write(new Uint8Array(2 * CHUNK + 5).fill(1))
     await first.close({ keep: true })
     flipIn(fs, '/data/snapshots/1.x.part', CHUNK + 1000)
-    expect((await log.snapshotWriter({ ...position, id: 'x' })).offset).toBe(CHUNK)
+    const second = await log.snapshotWriter({ ...position, id: 'x' })
+    expect(second.offset).toBe(CHUNK)
+    await second.close({ keep: true })
+    flipIn(fs, '/data/snapshots/1.x.part', 20)
+    expect((await log.snapshotWriter({ ...position, id: 'x' })).offset).toBe(0)
   })
 
   it('that is named twice keeps the one before it as the fallback', async () => {

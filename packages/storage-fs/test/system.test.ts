@@ -6,6 +6,7 @@ import { createRandom } from '@quorate/core'
 import { dumpStore, fsStorage, repairStore, salvageStore, verifyStore } from '@quorate/storage-fs'
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { nodeFs } from '../src/files/node-fs.ts'
+import { RingSpace } from '../src/pipe/ring.ts'
 import { workerPipe } from '../src/pipe/worker-pipe.ts'
 import { HandClock, contextWith } from './fs/crash-run.ts'
 import { ALGORITHM, entry, failure } from './fs/samples.ts'
@@ -42,6 +43,60 @@ it('writes and counts each frame once through a small ring', async () => {
   expect(watch.sum('quorate_storage_written_bytes_total')).toBe(bytes)
   expect(watch.sum('quorate_storage_sync_writes')).toBe(entries.length)
   expect(watch.sum('quorate_storage_sync_seconds')).toBeGreaterThan(0)
+})
+
+it('reserves no bytes of the ring that are in use, and uses released ones again', () => {
+  const draw = createRandom(1)
+  const space = new RingSpace(64)
+  const used: { offset: number; end: number; count: number }[] = []
+  const wrong: number[] = []
+  for (let step = 0; step < 5000; step++) {
+    const bytes = 8 * (1 + draw.below(4))
+    const offset = space.reserve(bytes)
+    if (offset === undefined || draw.below(5) === 0) {
+      // One piece of at most half the ring leaves room for a small one.
+      if (offset === undefined && used.length <= 1 && bytes === 8) wrong.push(step)
+      space.release(used.shift()?.count ?? 0)
+      continue
+    }
+    const end = offset + bytes
+    if (end > 64 || used.some((one) => offset < one.end && one.offset < end)) wrong.push(step)
+    space.commit()
+    used.push({ offset, end, count: space.count })
+  }
+  expect(wrong).toEqual([])
+})
+
+it('starts again at the beginning of an empty ring, and writes nothing after a failure', async () => {
+  const pipe = workerPipe(64)
+  const path = join(root, 'ring')
+  const [file, readOnly] = [nodeFs.open(path, 'wx+'), nodeFs.open(path, 'r')]
+  onTestFinished(() => pipe.close().then(() => void [file, readOnly].map((one) => one.close())))
+  const publish = (bytes: number, value: number): number => {
+    const at = pipe.reserve(bytes) as number
+    pipe.ring.fill(value, at, at + bytes)
+    pipe.publish(bytes)
+    return at
+  }
+  const offsets: number[] = []
+  const failed = new Promise((resolve) => {
+    pipe.start({
+      durable(count) {
+        if (count === 24) offsets.push(publish(32, 2), publish(24, 3))
+        else
+          void pipe.run([{ op: 'target', file: readOnly, position: 0 }]).then(() => publish(8, 9))
+      },
+      full: () => resolve('full'),
+      failed: resolve,
+    })
+  })
+  await pipe.run([{ op: 'target', file, position: 0 }])
+  publish(24, 1)
+  expect(await failed).toMatchObject({ code: 'EBADF' })
+  await pipe.run([{ op: 'target', file, position: 80 }])
+  await pipe.run([])
+  const expected = [24, 32, 24].flatMap((size, at) => Array.from({ length: size }, () => at + 1))
+  expect([[...readFileSync(path)], offsets, pipe.durableCount]).toEqual([expected, [0, 32], 80])
 })
 
 it('runs the steps of a job in another thread, up to the first that fails', async () => {

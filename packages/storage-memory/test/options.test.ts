@@ -1,7 +1,7 @@
 // The options and the disk: how long a sync takes, when the disk is full, what each fault does, and what stays on it.
 import { getEventListeners } from 'node:events'
 import { createRandom, membershipOf, noMetrics, silentLogger } from '@quorate/core'
-import type { Clock, Entry, LogStorage, SnapshotMeta } from '@quorate/core'
+import type { Clock, Entry, LogStorage, SnapshotMeta, WriteBatch } from '@quorate/core'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import type { MemoryDisk, MemoryStorageOptions } from '@quorate/storage-memory'
 import { describe, expect, it } from 'vitest'
@@ -338,4 +338,40 @@ describe('a close', () => {
     expect([storage.status, disk.inUse]).toEqual(['closed', false])
     expect(getEventListeners(signal, 'abort')).toEqual([])
   })
+})
+
+it.each<[RegExp, (snapshot: SnapshotMeta) => Partial<WriteBatch>]>([
+  [/comes next/, () => ({ seq: 9 })],
+  [/without a gap/, () => ({ append: [entry(7)] })],
+  [/still holds/, () => ({ truncateFrom: 2 })],
+  [/at most to the snapshot/, () => ({ compactTo: 5 })],
+  [/only at the snapshot/, () => ({ truncateFrom: 3, compactTo: 3 })],
+  [/not older/, (snapshot) => ({ snapshot: { ...snapshot, index: 3 } })],
+  [/finished snapshot/, (snapshot) => ({ snapshot: { ...snapshot, id: 'other' } })],
+])(
+  'a batch that breaks the contract is refused, and changes nothing: %s',
+  async (message, batch) => {
+    const { log, disk } = await opened()
+    await log.write({ seq: 1, append: [1, 2, 3, 4, 5].map((index) => entry(index)) })
+    const snapshot = await snapshotAt(log, 4)
+    await log.write({ seq: 2, append: [], snapshot, compactTo: 2 })
+    await expect(log.write({ seq: 3, append: [], ...batch(snapshot) })).rejects.toThrow(message)
+    // An index that is gone already removes nothing.
+    await log.write({ seq: 3, compactTo: 1, append: [entry(6)] })
+    disk.crash()
+    expect(await (await opened({ disk })).log.load()).toMatchObject({ firstIndex: 3, lastIndex: 6 })
+  },
+)
+
+it.each(['ABORTED', 'CLOSED'])('a read of a snapshot ends with %s between chunks', async (code) => {
+  const { storage, log } = await opened()
+  const writer = await log.snapshotWriter(POSITION)
+  for (const byte of [1, 2]) await writer.write(Uint8Array.of(byte))
+  const { id } = await writer.finish()
+  const controller = new AbortController()
+  const chunks = log.readSnapshot(id, { signal: controller.signal })[Symbol.asyncIterator]()
+  await chunks.next()
+  if (code === 'ABORTED') controller.abort()
+  else await storage[Symbol.asyncDispose]()
+  expect(await outcome(chunks.next())).toBe(code)
 })

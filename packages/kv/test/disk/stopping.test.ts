@@ -66,6 +66,7 @@ test('a shard that cannot find its expired keys shows none of them', async () =>
     twins.database.values.delete(key)
     if (shard.nextExpiryMs !== Infinity) continue
     blind++
+    expect([shard.dueBy(1e9, 9), shard.showsDue(get, 1e9)]).toEqual([0, true])
     expect(() => durable.query(get)).toThrow(/is missing/)
   }
   expect(blind).toBe(1)
