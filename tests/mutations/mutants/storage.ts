@@ -369,9 +369,9 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-salvage-forgets-what-is-lost',
     file: `${src}/repair/salvage.ts`,
-    find: '    records.push({ ...small, type: TYPE_LOST, index: first, epoch, payload: encodeLost(last) })\n',
+    find: '    records.push({ ...small, type: TYPE_LOST, index: from, epoch, payload })\n',
     replace:
-      '    if (epoch < 0) records.push({ ...small, type: TYPE_LOST, index: first, epoch, payload: encodeLost(last) })\n',
+      '    if (epoch < 0) records.push({ ...small, type: TYPE_LOST, index: from, epoch, payload })\n',
     breaks: 'Entries that a repair could not keep are marked as lost.',
     killedBy: [golden],
   },

@@ -1,0 +1,40 @@
+// Bugs by which a storage returns something other than it holds: replaced entries, wrong epochs, errors without a code.
+import type { Mutant } from '../src/mutant.ts'
+
+const src = 'packages/storage-fs/src'
+const tests = 'packages/storage-fs/test'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'storage-reports-replaced-pending-entries',
+    file: `${src}/log/fs-log.ts`,
+    find: 'append.slice(first - start, until - start + 1)',
+    replace: 'append.slice(first - start, last - start + 1)',
+    breaks: 'A read returns no entry that a later pending batch has replaced.',
+    killedBy: [{ file: `${tests}/running.test.ts`, name: 'sees pending batches' }],
+  },
+  {
+    id: 'storage-reports-one-epoch-for-lost-entries',
+    file: `${src}/repair/salvage.ts`,
+    find: 'image.epochs.between(first, last)',
+    replace: 'image.epochs.between(first, first)',
+    breaks: 'A salvage keeps the epoch of each damaged entry.',
+    killedBy: [{ file: `${tests}/tools.test.ts`, name: 'keeps the epoch' }],
+  },
+  {
+    id: 'storage-reports-raw-error-of-tools',
+    file: `${src}/storage.ts`,
+    find: 'throw toolFailed(path, error)',
+    replace: 'throw error',
+    breaks: 'A check or a repair on a failing disk ends with a typed error.',
+    killedBy: [{ file: `${tests}/system.test.ts`, name: 'reports EIO' }],
+  },
+  {
+    id: 'storage-reports-newer-snapshot-deleted',
+    file: 'packages/storage-memory/src/memory-log.ts',
+    find: '      if (meta.index > batch.snapshot.index) continue\n',
+    replace: '',
+    breaks: 'A finished snapshot stays readable while an older one comes into force.',
+    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'keeps a finished' }],
+  },
+]
