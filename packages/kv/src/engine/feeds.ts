@@ -41,6 +41,7 @@ export class Feeds {
     } finally {
       timer?.cancel()
     }
+    if (page !== undefined) feed.advance()
     const { revision, changes } = page ?? { revision: poll.after, changes: [] }
     this.#park(feed, { ...poll, after: revision })
     const shown = changes.map((change) => ({ ...change, key: rawKey(change.key) }))
@@ -57,8 +58,7 @@ export class Feeds {
     const name = nameOf(poll)
     for (const [feed, next] of this.#parked) {
       if (next !== name || feed.owner !== poll.signal) continue
-      this.#parked.delete(feed)
-      feed.onEnd = undefined
+      feed.unpark?.()
       return feed
     }
     return undefined
@@ -68,7 +68,7 @@ export class Feeds {
     if (feed.hasEnded) return
     this.#parked.set(feed, nameOf(next))
     const timer = this.#clock.setTimer(PARKED_MS, () => feed.end())
-    feed.onEnd = () => {
+    feed.unpark = () => {
       timer.cancel()
       this.#parked.delete(feed)
     }
@@ -79,7 +79,8 @@ export class Feeds {
 class Feed {
   /** The polls with this signal continue it; it ends with that. */
   readonly owner: AbortSignal
-  onEnd: (() => void) | undefined
+  /** Ends its wait for the next poll, with the timer of that. */
+  unpark: (() => void) | undefined
   readonly #stop = new AbortController()
   readonly #changes: AsyncIterator<EngineChanges>
   readonly #end = (): void => this.end()
@@ -96,21 +97,25 @@ class Feed {
     return this.#stop.signal.aborted
   }
 
-  /** The next changes: the same ones for each call until they have come. */
+  /** The next changes: the same ones for each call until a poll has returned them. */
   next(): Promise<EngineChanges> {
     this.#next ??= this.#changes.next().then((result) => {
-      this.#next = undefined
       if (result.done !== true) return result.value
       throw new QuorateError('ABORTED', 'the watch was ended')
     })
     return this.#next
   }
 
+  /** A poll has returned the changes of {@link Feed.next}. */
+  advance(): void {
+    this.#next = undefined
+  }
+
   end(): void {
     if (this.hasEnded) return
     offAbort(this.owner, this.#end)
     this.#stop.abort()
-    this.onEnd?.()
+    this.unpark?.()
   }
 }
 
