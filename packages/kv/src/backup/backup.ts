@@ -1,6 +1,6 @@
 // Backups of a store: a stream of bytes out of one, and back into any other, with any algorithm and any
 // number of hosts and shards.
-import { QuorateError, isQuorateError } from '@quorate/core'
+import { QuorateError, abortError, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import type { KvOperations } from '../kv.ts'
 import type { Router } from '../routing/router.ts'
@@ -108,21 +108,24 @@ export async function* backUp(
  */
 async function verifyBackup(
   source: BackupSource,
+  signal: AbortSignal | undefined,
 ): Promise<{ readonly whole: ReadonlySet<number>; readonly total: BackupProgress }> {
   const whole: number[] = []
   let state = -1
+  let total: BackupProgress = { entries: 0, bytes: 0, shards: 0 }
+  // The loop goes on after the last block: the reader then refuses bytes that follow it.
   for await (const block of readBlocks(source())) {
+    if (signal?.aborted === true) throw abortError(signal, 'the restore')
     if (block.type === 'begin') {
       state++
       whole.length = Math.max(0, whole.length - block.replaced)
     } else if (block.type === 'end') {
       whole.push(state)
     } else if (block.type === 'complete') {
-      const total = { entries: block.entries, bytes: block.bytes, shards: whole.length }
-      return { whole: new Set(whole), total }
+      total = { entries: block.entries, bytes: block.bytes, shards: whole.length }
     }
   }
-  throw new QuorateError('STORAGE_CORRUPT', 'the backup is not complete')
+  return { whole: new Set(whole), total }
 }
 
 /**
@@ -137,7 +140,7 @@ export async function restoreInto(
   commandBytesMax: number,
 ): Promise<BackupProgress> {
   const { overwrite = false, signal, timeoutMs = TIMEOUT_MS, onProgress } = options
-  const { whole, total } = await verifyBackup(source)
+  const { whole, total } = await verifyBackup(source, signal)
   if (!overwrite && (await hasKeys(store, { signal, timeoutMs }))) {
     const message =
       'the store has keys: restore into an empty one, or let the backup replace them (overwrite)'

@@ -86,6 +86,14 @@ export class BackupWriter {
  */
 export async function* readBlocks(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<BackupBlock> {
   const bytes = new Bytes(chunks)
+  try {
+    yield* blocksOf(bytes)
+  } finally {
+    await bytes.close()
+  }
+}
+
+async function* blocksOf(bytes: Bytes): AsyncGenerator<BackupBlock> {
   const signature = await bytes.take(SIGNATURE.length)
   if (signature === undefined) throw incomplete()
   if (signature.some((byte, at) => byte !== SIGNATURE[at])) throw noBackup(signature)
@@ -169,6 +177,11 @@ class Bytes {
     this.#rest = all.subarray(length)
     this.position += length
     return all.subarray(0, length)
+  }
+
+  /** Ends the stream of chunks, which may be an open file. */
+  async close(): Promise<void> {
+    await this.#chunks.return?.()
   }
 }
 
