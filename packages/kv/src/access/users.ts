@@ -129,6 +129,20 @@ export function checkUserName(name: string): void {
 }
 
 /**
+ * Throws unless hosts can read a change.
+ *
+ * @throws QuorateError `INVALID_ARGUMENT`
+ */
+export function checkUserChange(change: unknown): void {
+  if (isUserChange(change)) return
+  const { name } = (change ?? {}) as { readonly name?: unknown }
+  if (typeof name === 'string') checkUserName(name)
+  const message =
+    'a change of users needs the fields of its type: a prefix in hexadecimal digits, at least one of the rights read, write and admin, and an id and a hash for a password or token'
+  throw new QuorateError('INVALID_ARGUMENT', message)
+}
+
+/**
  * The records that a change replaces.
  *
  * @param nowMs - a new token replaces those of its user that have expired by then
