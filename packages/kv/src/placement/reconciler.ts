@@ -207,12 +207,12 @@ export class Reconciler implements Administration {
     })
   }
 
-  /** Reads the map as a quorum has it. */
-  async fetch(options: CallOptions): Promise<ShardMap> {
+  /** Reads the map from a quorum. `retries`: replicas are reconciled also if it is the known one. */
+  async fetch(options: CallOptions, retries = true): Promise<ShardMap> {
     const askedMs = this.#context.store.host.clock.now()
     const placement = decodeShardMap(await this.#askLeader({ op: 'placement' }, options))
     this.#context.loss.confirmed(placement)
-    this.#install(placement)
+    this.#install(placement, retries || placement.version !== this.#placement.version)
     this.#users.confirmed(placement, askedMs)
     // Only a confirmed map is a reason to remove this replica of it, not the state of a lagging
     // replica.
@@ -302,7 +302,7 @@ export class Reconciler implements Administration {
     return leader !== undefined && (voters.includes(replica.id) || learners.includes(replica.id))
   }
 
-  #install(placement: ShardMap): void {
+  #install(placement: ShardMap, reconciles = true): void {
     const { initial, store } = this.#context
     // The options may have changed since the store was founded: their version says nothing about its map.
     const isOlder = placement === initial || placement.version < this.#placement.version
@@ -323,7 +323,7 @@ export class Reconciler implements Administration {
     }))
     const version = placement === initial ? store.routes.version : placement.version
     store.install({ version, shards, addresses: new Map() }, Object.keys(placement.hosts))
-    this.#reconcileSoon()
+    if (reconciles) this.#reconcileSoon()
   }
 
   #wants(shard: ShardId, placement: ShardMap = this.#placement): boolean {
@@ -419,11 +419,11 @@ export class Reconciler implements Administration {
     return first.includes(id) && held?.left?.includes(id) !== true ? first : undefined
   }
 
-  /** Drops a replica, once a quorum has confirmed that it belongs elsewhere. */
+  /** Drops a replica, once a quorum has confirmed that it belongs elsewhere; the next poll tries again. */
   async #end(shard: ShardId): Promise<void> {
     const { store } = this.#context
     const map = this.#context.map()
-    const confirmed = await this.fetch({ timeoutMs: FETCH_TIMEOUT_MS })
+    const confirmed = await this.fetch({ timeoutMs: FETCH_TIMEOUT_MS }, false)
     if (this.#wants(shard, confirmed)) return
     // After a restart this host must know that the shard has moved, or it would create it again.
     if (map !== undefined && confirmed.version > map.machine.placement.version) return
