@@ -126,6 +126,19 @@ describe('a store on an engine', () => {
     expect(await Promise.all([store.get('k'), store.get('k')])).toEqual([undefined, undefined])
   })
 
+  test('has 65,536 calls under way by default', async () => {
+    const { engine, store } = open()
+    const never = new Promise<never>(() => {})
+    engine.get = () => never
+    for (let call = 1; call < 65_536; call++) void store.get('k')
+    const [last, refused] = [tracked(store.get('k')), tracked(store.get('k'))]
+    await turn()
+    expect([last, refused]).toMatchObject([
+      { isDone: false },
+      { error: { code: 'LIMIT_EXCEEDED' } },
+    ])
+  })
+
   test('closes its engine once, ends its locks, and refuses calls from then on', async () => {
     const { engine, store } = open()
     const lock = await store.lock('job')

@@ -92,6 +92,13 @@ describe('the users of a host', () => {
     expect(state()).toEqual([undefined, false, 'UNAUTHORIZED'])
   })
 
+  test('have no token judged while the time of the majority is unknown', () => {
+    access = new Access({ clock, logger: silentLogger, timeMs: () => 0 })
+    install()
+    expect([codeOf(as('ada', 't')), codeOf(as('ada', 'p'))]).toEqual(['UNAVAILABLE', undefined])
+    expect(access.isValid(as('ada', 't'))).toBe(true)
+  })
+
   test('are known for 30 seconds after a majority had this version', () => {
     install()
     clock.advance(30_000)

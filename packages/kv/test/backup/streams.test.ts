@@ -5,7 +5,7 @@ import type { CallOptions, ErrorCode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { backUp, restoreInto } from '../../src/backup/backup.ts'
 import type { BackupProgress, BackupSource, RestoreOptions } from '../../src/backup/backup.ts'
-import { heldPage, holdState, readEntries } from '../../src/backup/captures.ts'
+import { afterKey, heldPage, holdState, readEntries } from '../../src/backup/captures.ts'
 import { inflated, deflated } from '../../src/backup/deflate.ts'
 import { BackupWriter, readBlocks } from '../../src/backup/format.ts'
 import type { KvOperations } from '../../src/index.ts'
@@ -295,6 +295,7 @@ describe('a held state', () => {
     shard.write(put('a', ''), put('b', ''), put('c', ''))
     const page = shard.page(shard.hold(), { start: '62', end: '63' })
     expect(readEntries(page, 1).map(({ key }) => key)).toEqual([encodeUtf8('b')])
+    expect(afterKey({ start: '61', end: '63' }, bytes('b'))).toEqual({ start: '6200', end: '63' })
   })
 
   test('is one of four at most, until its last page is read', () => {

@@ -1,5 +1,6 @@
 // Locks, elections, jobs and leases by a clock that the test moves: when they are renewed and end, what they do about
 // failures of the store, and what they leave in it.
+import { getEventListeners } from 'node:events'
 import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
 import { beforeEach, describe, expect, test } from 'vitest'
@@ -114,6 +115,14 @@ describe.each(Object.entries(HOLDERS))('a %s', (_, [key, acquire]) => {
     expect(engine.clock.pending).toBe(0)
   })
 
+  test('is not renewed after a pause in which it has ended', async () => {
+    const signal = await acquire({ ttlMs: 9_000 })
+    engine.calls.length = 0
+    engine.clock.suspendedMs += 8_000
+    await pass(engine.clock, 3_000)
+    expect([signal.aborted, writes()]).toEqual([true, []])
+  })
+
   test.each([999, 1_000.5, Number.POSITIVE_INFINITY])('cannot last %d ms', async (ttlMs) => {
     await expect(acquire({ ttlMs })).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
   })
@@ -148,6 +157,35 @@ describe('a lock', () => {
     await first?.release()
     await turn()
     expect([wait.value?.name, engine.keys()]).toEqual(['l', [HOLDER]])
+  })
+
+  test('wakes no waiting caller by a renewal', async () => {
+    await kv.lock('l', { ttlMs: 1_000 })
+    const wait = tracked(kv.lock('l'))
+    await turn()
+    engine.calls.length = 0
+    await pass(engine.clock, 3_000, 250)
+    expect([wait.isDone, engine.calls.length]).toEqual([false, writes().length])
+  })
+
+  test.each(['lock', 'lease'] as const)(
+    'or %s that comes after the close has ended',
+    async (call) => {
+      engine.after = () => kv.close()
+      const held = await (call === 'lock' ? kv.lock('l') : kv.lease())
+      expect([held?.signal.aborted, engine.clock.pending]).toEqual([true, 0])
+    },
+  )
+
+  test('leaves no listener on the signal of a caller, nor do elections and jobs', async () => {
+    const { signal } = new AbortController()
+    await kv.lock('l', { signal })
+    const wait = kv.lock('l', { signal, waitMs: 10 })
+    await pass(engine.clock, 10)
+    await wait
+    await kv.elect('e', { id: 'me', signal }, () => {})
+    await kv.oncePerPeriod('j', { periodMs: 1_000, signal }, () => {})
+    expect(getEventListeners(signal, 'abort')).toEqual([])
   })
 
   test('stays with its holder when the signal or the time of its wait ends', async () => {
@@ -284,6 +322,14 @@ describe('an election', () => {
     end()
     await led
     expect([engine.keys(), engine.clock.pending]).toEqual([[], 0])
+  })
+
+  test('does not call a candidate whose signal was aborted while it won', async () => {
+    const stop = new AbortController()
+    let calls = 0
+    engine.after = () => stop.abort()
+    await kv.elect('e', { id: 'me', signal: stop.signal }, () => void calls++)
+    expect([calls, engine.keys()]).toEqual([0, []])
   })
 
   test('ends for a waiting candidate with its signal', async () => {

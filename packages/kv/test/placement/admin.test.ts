@@ -380,6 +380,11 @@ describe('a plan', () => {
     ])
   })
 
+  test('balances with at most movesPerHostMax moves away from a host', () => {
+    const placement = placed(...Array.from({ length: 10 }, () => ({ voters: ['a'] })))
+    expect(planMoves(placement, { ...options, replicas: 1 })).toHaveLength(2)
+  })
+
   test('gives the map to no cordoned host, and replaces a lost one before a drained one', () => {
     const hosts = hostTable([
       ['a', 'draining'],

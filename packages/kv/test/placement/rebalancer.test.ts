@@ -263,6 +263,18 @@ describe('a move', () => {
     expect(await world.check()).toEqual([])
   })
 
+  test('gives its shard no further version where another leader has completed it', async () => {
+    const world = new World({}).order(PAUSE).move('abd')
+    await world.check()
+    world.group.behind['d'] = 0
+    world.group.change = () => {
+      world.order({ type: 'complete', shard: 0, move: 2 })
+      world.group.membership.learners = []
+      return 'members'
+    }
+    expect(await world.check()).toEqual(['0: prepare d', '0: members'])
+  })
+
   test('of a shard without a leader holds up no other', async () => {
     const world = new World({}, { shards: ['cab', 'abc'] })
       .order(PAUSE)

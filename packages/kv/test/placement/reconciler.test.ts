@@ -257,6 +257,12 @@ describe('a host that follows the map', () => {
     await expect(new Follower('d').answer(request)).rejects.toMatchObject(refusal)
   })
 
+  test('is not prepared for the map until it has a replica of it', async () => {
+    const prepared = new Follower('d').answer({ op: 'prepare-map' })
+    await expect(prepared).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+    expect(await new Follower('a').answer({ op: 'prepare-map' })).toBe(true)
+  })
+
   test('takes no records of users as a change of the placement', async () => {
     const command = { type: 'users', base: 0, records: [], order: 'o' } as const
     const changed = new Follower('a').answer({ op: 'change', command })
