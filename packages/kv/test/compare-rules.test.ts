@@ -86,6 +86,7 @@ describe('a comparison', () => {
     ['xxy--', {}, 'different different different unknown unknown', []],
     // Learners are restored, and do not count for the majority.
     ['xxxy', { learners: 'd' }, 'equal equal equal restored', ['refill d']],
+    ['xy-y', { learners: 'd' }, 'different different unknown different', []],
     [
       'xxyyy',
       { learners: 'de' },

@@ -430,4 +430,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Keys are looked for in the ranges of the map, and not in more of the options.',
     killedBy: [founding],
   },
+  {
+    id: 'kv-placement-drop-without-pause',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'FETCH_TIMEOUT_MS }, false)',
+    replace: 'FETCH_TIMEOUT_MS })',
+    breaks: 'A host that cannot drop a replica does not keep the leader of the map busy.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'once in each poll' },
+    ],
+  },
 ]

@@ -1,0 +1,41 @@
+// Bugs of streams: those of changes on an engine, and those that a restore reads.
+import type { Mutant } from '../src/mutant.ts'
+
+const feeds = 'packages/kv/src/engine/feeds.ts'
+const engine = 'packages/kv/test/engine.test.ts'
+const streams = 'packages/kv/test/backup/streams.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'kv-streams-ended-while-polled',
+    file: feeds,
+    find: '      feed.unpark?.()\n',
+    replace: '      this.#parked.delete(feed)\n',
+    breaks: 'A watch on an engine goes on for any time.',
+    killedBy: [{ file: engine, name: 'goes on for minutes' }],
+  },
+  {
+    id: 'kv-streams-change-between-polls',
+    file: feeds,
+    find: '      if (result.done !== true) return result.value',
+    replace: '      this.advance()\n      if (result.done !== true) return result.value',
+    breaks: 'A watch on an engine shows every change.',
+    killedBy: [{ file: engine, name: 'keeps a change that comes meanwhile' }],
+  },
+  {
+    id: 'kv-streams-end-unchecked',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: 'bytes: block.bytes, shards: whole.length }\n',
+    replace: 'bytes: block.bytes, shards: whole.length }\n      break\n',
+    breaks: 'Nothing is written of a backup that is refused.',
+    killedBy: [{ file: streams, name: 'more bytes after its end' }],
+  },
+  {
+    id: 'kv-streams-source-left-open',
+    file: 'packages/kv/src/backup/format.ts',
+    find: '    await bytes.close()\n',
+    replace: '',
+    breaks: 'A restore closes the files that its source has opened.',
+    killedBy: [{ file: streams, name: 'ends each stream of its source' }],
+  },
+]
