@@ -13,7 +13,7 @@ export interface RangeOptions {
    */
   readonly splitRequestsPerSecond?: number | undefined
   /**
-   * Two adjacent ranges with fewer bytes in total are merged. Default a quarter of `splitBytes`,
+   * Two adjacent ranges with at most this many bytes in total are merged. Default a quarter of `splitBytes`,
    * which is also the maximum.
    */
   readonly mergeBytes?: number | undefined
