@@ -142,3 +142,30 @@ test('a watch begins again where a range changes while another one is asked', as
   await watch[Symbol.asyncIterator]().next()
   expect(store.requests.filter((one) => 'after' in one && one.after === undefined)).toHaveLength(4)
 })
+
+test.each([
+  ['keep', { type: 'keep', handover: 1, epoch: 1, next: 3 }],
+  [
+    'yield',
+    { type: 'yield', handover: 0, epoch: 1, to: 3, next: 1, start: bytes('y'), end: bytes('') },
+  ],
+] as const)('a watch leaves out no range after a late %s was refused', async (_, step) => {
+  const store = new TwoShards(true)
+  const { router } = store
+  const header = { shard: 1, epoch: 2, timeMs: 0, handover: 1 }
+  const range = { start: bytes('x'), end: bytes('') }
+  store.shards[1]?.log.raw(encodeCommand({ type: 'yield', ...header, ...range, to: 2, next: 2 }))
+  const late = outcomeOf(router.propose(step, router.routes.route(1), { timeoutMs: 100 }))
+  await pass(store.clock, 200, 20)
+  expect(late.state).toBe('TIMEOUT')
+  const stop = new AbortController()
+  const starts: string[] = []
+  const watch = store.kv.watch({ signal: stop.signal, onStart: (token) => starts.push(token) })
+  const next = watch[Symbol.asyncIterator]().next()
+  await pass(store.clock, 100, 20)
+  stop.abort()
+  // Begun after the `yield` and without the new shard, it would never show a key from `x` on.
+  expect(starts).toEqual([])
+  await pass(store.clock, 200, 20)
+  await next
+})

@@ -26,4 +26,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Ranges without a quorum do not keep the transfer of another one from its end.',
     killedBy: ['packages/kv/test/placement/stuck-transfers.test.ts'],
   },
+  {
+    id: 'kv-ranges-epoch-without-range',
+    file: 'packages/kv/src/routing/router.ts',
+    find: '        ...this.#stays(route, () => []),\n',
+    replace: '',
+    breaks:
+      'A watch that begins after a late step of a split was refused shows the keys of the new shard.',
+    killedBy: [{ file: 'packages/kv/test/watch-ranges.test.ts', name: 'was refused' }],
+  },
 ]
