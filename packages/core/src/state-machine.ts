@@ -28,6 +28,11 @@ export interface StateMachine {
    * disk and can start from it. Default 0: the state starts empty.
    */
   readonly appliedIndex?: LogIndex | undefined
+  /**
+   * Whether `restore` builds the new state beside the old one and replaces it in one step, so that queries need not
+   * wait for it. Default `false`.
+   */
+  readonly restoresAtomically?: boolean | undefined
   /** Applies commands and returns their results, one for each, in order. */
   apply(commands: readonly Command[]): MaybePromise<readonly Uint8Array[]>
   /** Answers a question about the state and must not change it. */
@@ -43,7 +48,8 @@ export interface StateMachine {
   /**
    * Replaces the state by what a snapshot of any replica holds. If it throws, the replica stops.
    *
-   * `Replica.query` waits while it is pending. A program that reads the state in another way can see a part of it.
+   * `Replica.query` waits while it is pending, unless {@link StateMachine.restoresAtomically} is set. A program that
+   * reads the state in another way can see a part of it.
    */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
 }

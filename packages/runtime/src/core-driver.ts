@@ -131,7 +131,7 @@ export class CoreDriver
 
   /** Whether the state machine may have only a part of a snapshot. */
   get isRestoring(): boolean {
-    return this.#apply.isRestoring
+    return this.#apply.isRestoring && this.stateMachine.restoresAtomically !== true
   }
 
   /** Entries of this origin are the replica's own: their results are reported. */

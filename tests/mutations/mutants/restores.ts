@@ -9,4 +9,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A query during a restore is answered from a part of the snapshot.',
     killedBy: ['tests/integration/test/queries-during-restores.test.ts'],
   },
+  {
+    id: 'restores-delay-local-reads',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: ' && this.stateMachine.restoresAtomically !== true',
+    replace: '',
+    breaks: 'Local reads of a store time out while the nearest replica is being restored.',
+    killedBy: ['packages/kv/test/store/restoring.test.ts'],
+  },
 ]

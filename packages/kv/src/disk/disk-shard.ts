@@ -66,6 +66,7 @@ export class DiskShard extends Machine {
     return {
       snapshots: 'on-demand',
       appliedIndex: this.#index,
+      restoresAtomically: true,
       apply: (commands) => this.#applyInTurn(commands),
       query: (query) => {
         // Pages in the cache could answer, but keys would not expire any more.
