@@ -36,6 +36,7 @@ import {
   systemClock,
 } from '@quorate/core'
 import { Calls } from './calls.ts'
+import { coreLimitsOf } from './core-limits.ts'
 import type { FrameRecord } from './frame.ts'
 import { FRAME_VERSION, readRecord, writeMessage } from './frame.ts'
 import { answerForward, FORWARD_SERVICE } from './forwarding.ts'
@@ -179,6 +180,7 @@ class RunningHost implements Host {
       suspensions: watchSuspensions(clock),
       incarnation: (group) => start.fork(`${id}/${group}/${++this.#opened}`),
       limits,
+      coreLimits: coreLimitsOf(limits),
       logger,
       tracer: options.tracer ?? noTracer,
       meters: this.#meters,

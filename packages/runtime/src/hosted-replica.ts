@@ -37,6 +37,8 @@ export interface ReplicaContext {
    */
   incarnation(group: GroupId): Random
   readonly limits: Limits
+  /** The same in the terms of a core. */
+  readonly coreLimits: Limits
   /** Where log lines go. */
   readonly logger: Logger
   /** Where the protocol's events go. */

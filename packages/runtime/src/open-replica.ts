@@ -30,7 +30,7 @@ export async function openReplica(
     appliedIndex,
     now: context.clock.now(),
     random: random.fork('core'),
-    limits: context.limits,
+    limits: context.coreLimits,
     tracer: context.tracer,
   })
   const replica = new RunningReplica(context, options, {

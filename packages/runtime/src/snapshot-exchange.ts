@@ -24,6 +24,8 @@ import { pause } from './waiting.ts'
 export const SNAPSHOT_SERVICE = 'quorate-snapshots'
 
 const CHUNK_TIMEOUT_MS = 5_000
+/** More than a frame adds to the result of a call. */
+const RESULT_OVERHEAD_BYTES = 64
 const ROUNDS_MAX = 8
 const READERS_MAX = 16
 /**
@@ -208,7 +210,8 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     offset: number,
     signal: AbortSignal,
   ): Promise<Uint8Array> => {
-    const bytes = Math.min(limits.snapshotChunkBytes, meta.sizeBytes - offset)
+    const fitting = limits.frameBytesMax - RESULT_OVERHEAD_BYTES
+    const bytes = Math.min(limits.snapshotChunkBytes, fitting, meta.sizeBytes - offset)
     const request = encodeRequest({ group: context.group, id: meta.id, offset, bytes })
     return context.calls
       .call(donor, SNAPSHOT_SERVICE, request, { timeoutMs: CHUNK_TIMEOUT_MS, signal })

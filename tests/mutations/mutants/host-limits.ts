@@ -1,0 +1,30 @@
+import type { Mutant } from '../src/mutant.ts'
+
+const file = 'tests/integration/test/host-limits.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'host-limits-envelope-counts',
+    file: 'packages/runtime/src/core-limits.ts',
+    find: 'limits.commandBytesMax + ENVELOPE_BYTES_MAX',
+    replace: 'limits.commandBytesMax',
+    breaks: 'The largest command is refused, and all others of its turn with it.',
+    killedBy: [{ file, name: 'the largest command' }],
+  },
+  {
+    id: 'host-limits-message-exceeds-frame',
+    file: 'packages/runtime/src/core-limits.ts',
+    find: 'limits.frameBytesMax / 2',
+    replace: 'limits.frameBytesMax',
+    breaks: 'A follower never gets a message of many small entries.',
+    killedBy: [{ file, name: 'under raft many small entries' }],
+  },
+  {
+    id: 'host-limits-chunk-exceeds-frame',
+    file: 'packages/runtime/src/snapshot-exchange.ts',
+    find: 'limits.snapshotChunkBytes, fitting,',
+    replace: 'limits.snapshotChunkBytes,',
+    breaks: 'No snapshot arrives where a frame is smaller than a chunk.',
+    killedBy: [{ file, name: 'a snapshot arrives' }],
+  },
+]
