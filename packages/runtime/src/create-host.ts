@@ -36,6 +36,7 @@ import {
   systemClock,
 } from '@quorate/core'
 import { Calls } from './calls.ts'
+import { chunkWindows } from './chunk-windows.ts'
 import { coreLimitsOf } from './core-limits.ts'
 import type { FrameRecord } from './frame.ts'
 import { FRAME_VERSION, readRecord, writeMessage } from './frame.ts'
@@ -186,6 +187,7 @@ class RunningHost implements Host {
       meters: this.#meters,
       ticker: this.#ticker,
       calls: this.#calls,
+      inWindow: chunkWindows(clock),
       storage: options.storage,
       drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', 1_000),
       closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', 5_000),

@@ -19,6 +19,7 @@ import type {
   Tracer,
 } from '@quorate/core'
 import type { Calls } from './calls.ts'
+import type { InWindow } from './chunk-windows.ts'
 import type { Readiness } from './successor.ts'
 import type { Meters } from './metrics.ts'
 import type { Suspensions } from './suspensions.ts'
@@ -47,6 +48,8 @@ export interface ReplicaContext {
   readonly meters: Meters
   /** Calls replicas at their next tick. */
   readonly ticker: Ticker
+  /** Limits the requests for chunks of all groups. */
+  readonly inWindow: InWindow
   /** Calls to other hosts. */
   readonly calls: Pick<Calls, 'call'>
   /** The host's storage, for its free space. */

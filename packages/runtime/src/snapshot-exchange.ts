@@ -16,6 +16,7 @@ import type {
 } from '@quorate/core'
 import { ByteReader, ByteWriter, isQuorateError, QuorateError } from '@quorate/core'
 import type { Calls } from './calls.ts'
+import type { InWindow } from './chunk-windows.ts'
 import { isCheckpoint } from './checkpoint.ts'
 import type { Meters } from './metrics.ts'
 import { pause } from './waiting.ts'
@@ -169,6 +170,8 @@ export function createSnapshotServer(
 export interface SnapshotFetcherContext {
   readonly group: GroupId
   readonly log: LogStorage
+  /** Limits the requests for chunks of all groups. */
+  readonly inWindow: InWindow
   /** Calls to other hosts. */
   readonly calls: Pick<Calls, 'call'>
   readonly clock: Clock
@@ -213,8 +216,13 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     const fitting = limits.frameBytesMax - RESULT_OVERHEAD_BYTES
     const bytes = Math.min(limits.snapshotChunkBytes, fitting, meta.sizeBytes - offset)
     const request = encodeRequest({ group: context.group, id: meta.id, offset, bytes })
-    return context.calls
-      .call(donor, SNAPSHOT_SERVICE, request, { timeoutMs: CHUNK_TIMEOUT_MS, signal })
+    return context
+      .inWindow(donor, signal, () =>
+        context.calls.call(donor, SNAPSHOT_SERVICE, request, {
+          timeoutMs: CHUNK_TIMEOUT_MS,
+          signal,
+        }),
+      )
       .then((body) => {
         if (body.length === bytes) return body
         throw new QuorateError(
