@@ -315,3 +315,22 @@ test('a conflict before the damage is cut back, and the damage with it', () => {
   expect(persist).toMatchObject({ truncateFrom: 3, append: [{ index: 3, epoch: 20 }] })
   expect(core.status()).toMatchObject({ lastIndex: 3 })
 })
+
+test.each([
+  ['conflicts with a readable entry votes for an equal log', 3, true],
+  ['may be followed by the lost entries votes for no shorter log', 4, false],
+])('a replica whose repair %s', (_, prevIndex, granted) => {
+  const { receive } = start(0, [{ first: 5, last: 6 }])
+  const index = prevIndex + 1
+  const entries = [{ index, epoch: 2, kind: 'noop', payload: new Uint8Array(0) } as const]
+  receive('c', { type: 'append', term: 2, id: 1, prevIndex, prevTerm: 1, commit: 3, entries })
+  const request = {
+    type: 'vote',
+    pre: false,
+    transfer: true,
+    relay: false,
+    candidate: 'b',
+  } as const
+  const { sendAfterPersist } = receive('b', { ...request, term: 9, lastIndex: index, lastTerm: 2 })
+  expect(sendAfterPersist.map(({ message }) => message)).toMatchObject([{ granted }])
+})

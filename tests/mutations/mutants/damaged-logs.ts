@@ -37,4 +37,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The model excuses no missing copy of an entry before the damage.',
     killedBy: model,
   },
+  {
+    id: 'damaged-logs-record-outlives-conflict',
+    file: 'packages/raft/src/follower/append.ts',
+    find: '  if (r.lostIndex > 0) forgetLost(r)\n',
+    replace: '',
+    breaks:
+      'A voter that a leader has repaired with a shorter log refuses its vote to an equal log.',
+    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'a replica whose repair' }],
+  },
 ]
