@@ -167,14 +167,14 @@ module.exports = {
       comment: 'Applications and integration tests use packages as anyone else would.',
       severity: 'error',
       from: { path: '^(apps|tests)/' },
-      // The store's own suite is run again over every composition, and some tests move time by hand or wait alike.
+      // The store's own suite is run again over every composition, and some tests move time and frames by hand or wait alike.
       to: {
         path: '^packages/',
         pathNot: [
           ...entryPoints,
           '^packages/kv/test/contract/',
           '^packages/kv/test/support/(?:cluster|eventually)\\.ts$',
-          '^packages/runtime/test/fixtures/manual-clock\\.ts$',
+          '^packages/runtime/test/fixtures/(?:manual-clock|wires|list-machine)\\.ts$',
           // All tests of a worker take their ports from one range.
           '^packages/quorate/test/free-port\\.ts$',
           // The replay of the specifications compares stored votes and promises.

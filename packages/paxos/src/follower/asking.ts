@@ -3,7 +3,6 @@ import type { NodeId } from '@quorate/core'
 import { leaderPriority } from '../state/capability.ts'
 import type { PaxosState } from '../state/state.ts'
 import { isContent } from './election-timer.ts'
-import { startPull } from './pull.ts'
 
 /** Requests the state of one voter. */
 export function sendAsk(r: PaxosState, to: NodeId): void {
@@ -30,14 +29,4 @@ export function sendAnswer(r: PaxosState, to: NodeId, round: number): void {
 export function seekLeader(r: PaxosState): void {
   r.mark('paxos/hibernation/leader-sought')
   for (const id of r.membership.voters) if (id !== r.id) sendAsk(r, id)
-}
-
-/**
- * A replica without members contacts a host, since the leader of a hibernating group would not find it. It has no timer,
- * and its one donor may have no replica of the group, or no snapshot yet: the leader's heartbeats repeat the request, and
- * go on until this replica answers them.
- */
-export function seekGroup(r: PaxosState, peer: NodeId): void {
-  r.out.send(peer, { type: 'wake', config: r.config, ballot: r.promised })
-  startPull(r, peer)
 }

@@ -188,3 +188,13 @@ export function askToRelearn(r: PaxosState): void {
   if (donor !== undefined) startPull(r, donor)
   actLater(r)
 }
+
+/**
+ * A replica without members contacts a host, since the leader of a hibernating group would not find it. It has no timer,
+ * and its one donor may have no replica of the group, or no snapshot yet: the leader's heartbeats repeat the request, and
+ * go on until this replica answers them.
+ */
+export function seekGroup(r: PaxosState, peer: NodeId): void {
+  r.out.send(peer, { type: 'wake', config: r.config, ballot: r.promised })
+  startPull(r, peer)
+}

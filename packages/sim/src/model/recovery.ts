@@ -2,8 +2,9 @@
 // reads at each of them.
 import type { CallId, NodeId } from '@quorate/core'
 import { encodeUtf8, membersOf } from '@quorate/core'
-import type { CoreCluster } from './core-cluster.ts'
+import type { Calls } from './calls.ts'
 import type { KeptJudge } from './kept-judge.ts'
+import type { ReplicaModel } from './replica-model.ts'
 import { InvariantViolation } from './violation.ts'
 
 const STEP_MS = 50
@@ -11,16 +12,28 @@ const STEP_MS = 50
 /** After this long a write that is still open is repeated. */
 const RETRY_MS = 1_000
 
+/** What a recovery needs of a cluster of cores. */
+export interface RecoveringGroup<M> {
+  readonly now: number
+  readonly calls: Calls
+  leader(): NodeId | undefined
+  replica(id: NodeId): ReplicaModel<M>
+  advance(ms: number): void
+  stabilize(): number
+  propose(id: NodeId, command: Uint8Array): CallId
+  read(id: NodeId): CallId
+}
+
 /** One wait for the recovery of a group. */
 export class Recovery<M> {
-  readonly #group: CoreCluster<M>
+  readonly #group: RecoveringGroup<M>
   readonly #kept: KeptJudge<M> | undefined
   readonly #reads = new Map<NodeId, CallId>()
   #write: CallId | undefined
   #retryAt = 0
 
   /** For a group whose running replicas are connected. */
-  constructor(group: CoreCluster<M>, kept: KeptJudge<M> | undefined) {
+  constructor(group: RecoveringGroup<M>, kept: KeptJudge<M> | undefined) {
     this.#group = group
     this.#kept = kept
   }
