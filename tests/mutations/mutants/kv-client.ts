@@ -20,6 +20,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [owned],
   },
   {
+    id: 'kv-client-open-without-connection',
+    file: 'packages/kv/src/client/link.ts',
+    find: 'if (this.#connection !== connection) {',
+    replace: 'if (this.#closed) {',
+    breaks: 'A client dials a host again whose connection has ended together with the handshake.',
+    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'turn of the welcome' }],
+  },
+  {
     id: 'kv-client-bound-not-copied',
     file: 'packages/kv/src/key.ts',
     find: 'return new Uint8Array(bytes.subarray(0, kvLimits.keyBytesMax + 1))',

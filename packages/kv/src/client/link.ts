@@ -162,6 +162,10 @@ export class Link {
     this.#handshake?.cancel()
     this.#welcomed = undefined
     if (!reply.ok) throw errorOf(reply.error)
+    // The end of the connection can follow the welcome in the same turn, and is not reported again.
+    if (this.#connection !== connection) {
+      throw new QuorateError('UNAVAILABLE', `${this.address} closed the connection`)
+    }
     const welcome = readWelcome(reply.body)
     this.#context.onOpen(this, welcome)
     this.host = welcome.host

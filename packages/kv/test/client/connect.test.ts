@@ -218,6 +218,26 @@ describe('a lost host', () => {
     expect(client.hosts).toEqual(['a'])
   })
 
+  test('is dialled again if its connection ends in the turn of the welcome', async () => {
+    const dial: ClientDialer['dial'] = async (address, ...rest) => {
+      const connection = await hosts.dial(address, ...rest)
+      if (hosts.dials.length !== 2) return connection
+      const send = (frame: Uint8Array): SendOutcome => {
+        const outcome = connection.send(frame)
+        connection.close()
+        return outcome
+      }
+      return { ...connection, send }
+    }
+    const client = await hosts.connect({ dialer: { dial } })
+    hosts.open.get('a')?.()
+    await pass(hosts.clock, 500, 10)
+    expect([hosts.dials.length, [...hosts.open.keys()]]).toEqual([3, ['a']])
+    const read = client.get('k')
+    ;(await hosts.next()).reply(ABSENT)
+    expect(await read).toBeUndefined()
+  })
+
   test('that refuses the credentials ends calls with that, until it accepts them again', async () => {
     const client = await hosts.connect()
     hosts.does['a'] = hosts.does['b'] = new QuorateError('UNAUTHORIZED', 'no')
