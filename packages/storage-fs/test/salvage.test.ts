@@ -5,10 +5,12 @@ import { createRandom } from '@quorate/core'
 import { beforeAll, describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { segmentName } from '../src/format/layout.ts'
 import { segmentReader, walkFrames } from '../src/format/segment.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import type { SalvageReport } from '../src/repair/salvage.ts'
 import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from './fs/crash-run.ts'
+import { entry, segmentCount } from './fs/samples.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const random = createRandom(23)
@@ -29,6 +31,8 @@ const truth = new Map<GroupId, Written>()
 /** The first byte of every frame and of every record's header. */
 const headers: Place[] = []
 const segmentHeaders: Place[] = []
+/** The start of every frame in a finished segment. */
+const finishedFrames: Place[] = []
 
 /** Three groups over a few segments, with replaced entries, votes, and a group that was dropped. */
 beforeAll(async () => {
@@ -71,6 +75,7 @@ beforeAll(async () => {
       segmentHeaders.push({ path: segment.path, at: 20 })
       walkFrames(content, content.end, ({ offset, records }) => {
         headers.push({ path: segment.path, at: offset + 8 })
+        if (segment.end !== undefined) finishedFrames.push({ path: segment.path, at: offset })
         for (const { at } of records) headers.push({ path: segment.path, at: at + 16 })
       })
     }
@@ -107,6 +112,19 @@ function flipped(places: readonly Place[]): CrashFs {
     file.close()
   }
   return fs
+}
+
+/** Replaces the rest of a file by zeros, as a copy of sectors that cannot be read has them. */
+function zeroFrom(fs: CrashFs, { path, at }: Place): void {
+  const file = fs.open(path, 'r+')
+  file.writev([new Uint8Array(file.size() - at)], at)
+  file.close()
+}
+
+function cutAt(fs: CrashFs, { path, at }: Place): void {
+  const file = fs.open(path, 'r+')
+  file.truncate(at)
+  file.close()
 }
 
 /** What the storage says after the repair, by group. */
@@ -237,5 +255,56 @@ describe('a store whose headers are damaged', () => {
     expect(salvageStoreOn(fs, DIRECTORY, { dryRun: false }).kept).toBe(`${DIRECTORY}/log.broken`)
     expect(salvageStoreOn(fs, DIRECTORY, { dryRun: false }).kept).toBe(`${DIRECTORY}/log.broken-2`)
     expect(fs.openFiles).toBe(0)
+  })
+})
+
+describe('a store that has lost frames without a trace', () => {
+  it.each([
+    ['is zeros', zeroFrom, false],
+    ['is cut off', cutAt, false],
+    ['is zeros, and the next header is damaged', zeroFrom, true],
+  ])('reports the loss where the end of a finished segment %s', async (_, lose, isNextHit) => {
+    expect(finishedFrames.length).toBeGreaterThan(20)
+    for (const [at, place] of finishedFrames.entries()) {
+      const next = segmentHeaders.findIndex(({ path }) => path === place.path) + 1
+      const fs = flipped(isNextHit ? [segmentHeaders[next]!] : [])
+      lose(fs, place)
+      // Rewriting takes most of the time.
+      const dryRun = at % 16 !== 0
+      const report = salvageStoreOn(fs, DIRECTORY, { dryRun })
+      expect(report.lost, `byte ${place.at} of ${place.path}`).not.toEqual([])
+      expect(dryRun ? [] : lies(report, await reopened(fs))).toEqual([])
+    }
+  })
+
+  it.each([
+    ['a finished segment ends in zeros', false],
+    ['the last segment is gone', true],
+  ])('is uncertain of a group whose last entries are lost: %s', async (_, isGone) => {
+    const fs = crashFs()
+    const storage = storageOver(fs, random)
+    // Its clock stands still: as under constant load, no pause lets `meta` record the end of the log.
+    await storage.open(contextWith(new HandClock()))
+    const [quiet, busy] = [storage.group('quiet', ALGORITHM), storage.group('busy', ALGORITHM)]
+    await quiet.write({ seq: 1, append: [entry(1, 8)] })
+    if (!isGone) await quiet.write({ seq: 2, append: [entry(2, 8)] })
+    for (let seq = 1; segmentCount(fs) < 2; seq++)
+      await busy.write({ seq, append: [entry(seq, 500)] })
+    if (isGone) await quiet.write({ seq: 2, append: [entry(2, 8)] })
+    const disk = fs.afterCrash(fs.effects)
+    await storage.close()
+
+    const frames: Place[] = []
+    recovered(disk.afterCrash([]), ({ segments: [first] }) => {
+      const content = segmentReader()(first!)
+      walkFrames(content, content.end, ({ offset }) =>
+        frames.push({ path: first!.path, at: offset }),
+      )
+    })
+    if (isGone) disk.unlink(`${DIRECTORY}/log/${segmentName(2)}`)
+    else zeroFrom(disk, frames[1]!)
+    expect(() => recovered(disk.afterCrash(disk.effects), () => undefined)).toThrow(/damaged/)
+    const { groups } = salvageStoreOn(disk, DIRECTORY, { dryRun: false })
+    expect(groups.find(({ id }) => id === 'quiet')).toMatchObject({ lastIndex: 1, uncertain: true })
   })
 })

@@ -3,6 +3,7 @@ import type { Mutant } from '../src/mutant.ts'
 
 const storage = 'packages/storage-fs/src'
 const logs = ['packages/storage-fs/test/rewritten-log.test.ts']
+const traceless = [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'without a trace' }]
 const hosts = (name: string) => [{ file: 'tests/integration/test/repaired-store.test.ts', name }]
 
 export const mutants: readonly Mutant[] = [
@@ -38,6 +39,30 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (ids.has(identity.id)) ids.delete(`${number}`)',
     breaks: 'A dropped group does not come back beside the one that has its id.',
     killedBy: logs,
+  },
+  {
+    id: 'rewritten-logs-zeros-end-segment',
+    file: `${storage}/repair/salvage-scan.ts`,
+    find: '!isSealed : this.end < until',
+    replace: '!isSealed : false',
+    breaks: 'A salvage reports the frames that a finished segment lacks at its end.',
+    killedBy: traceless,
+  },
+  {
+    id: 'rewritten-logs-unsealed-is-complete',
+    file: `${storage}/repair/salvage-scan.ts`,
+    find: 'end === undefined ? !isSealed :',
+    replace: 'end === undefined ? false :',
+    breaks: 'A salvage reports a segment whose end neither a seal nor the next header shows.',
+    killedBy: traceless,
+  },
+  {
+    id: 'rewritten-logs-last-segment-not-missed',
+    file: `${storage}/repair/salvage-scan.ts`,
+    find: 'if (isSealed || durable > this.end)',
+    replace: 'if (durable > this.end)',
+    breaks: 'A salvage reports a lost last segment that the meta file does not reach into.',
+    killedBy: traceless,
   },
   {
     id: 'rewritten-logs-founded-again',

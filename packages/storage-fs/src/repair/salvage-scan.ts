@@ -8,6 +8,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import { decodeGroupState, decodeLost, decodeLostSnapshot } from '../groups/group-state.ts'
 import {
   ALIGNMENT,
+  FLAG_SEAL,
   FRAME_HEADER_BYTES,
   SEGMENT_HEADER_BYTES,
   TYPE_COMPACT,
@@ -82,7 +83,9 @@ export class SalvageScan {
     for (const segment of segments) {
       if (before !== undefined && segment.header.seq !== before.header.seq + 1)
         this.#lose(this.end, segment.header.start)
-      this.#scan(read(segment), segment === segments.at(-1))
+      const isSealed = this.#scan(read(segment))
+      if (segment === segments.at(-1)) this.#endLog(isSealed)
+      else this.#endSegment(segment, isSealed)
       before = segment
     }
     this.#dropReplaced()
@@ -100,15 +103,18 @@ export class SalvageScan {
     }
   }
 
-  #scan(content: SegmentBytes, last: boolean): void {
+  /** Returns whether the last valid frame announces another segment. */
+  #scan(content: SegmentBytes): boolean {
     const { bytes, view, seed, end, header: segment } = content
     this.groups.nextNumber = Math.max(this.groups.nextNumber, segment.nextGroup)
     let offset = SEGMENT_HEADER_BYTES
+    let isSealed = false
     while (offset + FRAME_HEADER_BYTES <= end) {
       const header = readFrameHeader(view, bytes, offset, end, seed, offset)
       const records = header && readRecords(view, bytes, offset, end, seed, offset, header)
       if (records !== undefined && header !== undefined) {
         this.lsn = header.lsn + 1
+        isSealed = (header.flags & FLAG_SEAL) !== 0
         for (const record of records)
           this.#apply(bytes, record, positionAt(segment, offset) + record.at - offset)
         offset += header.bytes
@@ -121,10 +127,28 @@ export class SalvageScan {
       offset = next
     }
     this.end = positionAt(segment, offset)
+    return isSealed
+  }
+
+  /**
+   * Only the next header or the seal shows that a finished segment is complete. Zeros do not: a copy of a damaged
+   * disk has them for the sectors that could not be read.
+   */
+  #endSegment({ header, end, file }: Segment, isSealed: boolean): void {
+    const until = positionAt(header, end ?? file.size())
+    if (end === undefined ? !isSealed : this.end < until) this.#loseRest(until)
+  }
+
+  /** A seal in the last segment shows that a later one is lost, also where `meta` does not reach into it. */
+  #endLog(isSealed: boolean): void {
     const durable = this.#meta?.durable ?? 0
-    const isLost = last ? durable > this.end : !isZero(bytes, offset, end)
-    if (isLost) this.#lose(this.end, last ? durable : positionAt(segment, end))
-    if (isLost) this.end = last ? durable : positionAt(segment, end)
+    if (isSealed || durable > this.end) this.#loseRest(durable)
+  }
+
+  #loseRest(until: number): void {
+    const from = this.end
+    this.end = Math.max(from, until)
+    this.#lose(from, this.end)
   }
 
   /** The state of any group may have changed in the lost part. */
