@@ -16,6 +16,8 @@ import {
 import { interruptedSalvage } from './kept-logs.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
 import { META_SLOT_BYTES, encodeMetaSlot, readMeta } from '../format/meta-file.ts'
+import { isRepaired } from '../repair/repair-mark.ts'
+import { lostGroups } from './lost-groups.ts'
 import { Groups, applyRecord, damaged } from './replay.ts'
 import type { FrameView, Segment, SegmentBytes, TailVerdict, WalkEnd } from '../format/segment.ts'
 import { judgeTail, positionAt, segmentReader, walkFrames, writtenEnd } from '../format/segment.ts'
@@ -407,6 +409,12 @@ function applyFrame(groups: Groups, segment: SegmentBytes, frame: FrameView): vo
 
 /** Checks that what was read is whole, and uses the second copy of a damaged hard state. */
 function settle(context: RecoveryContext, log: RecoveredLog): RecoveredLog {
+  const [lost] = lostGroups(log.groups, log.meta, log.segments)
+  // A cut may have removed the last records of a group, and says so by its mark.
+  if (lost !== undefined && !isRepaired(context.fs, context.directory)) {
+    const start = log.segments[0]?.header.start ?? 0
+    throw damaged(start, `an earlier segment is missing, with all records of group ${lost}`)
+  }
   for (const image of log.groups.byNumber.values()) {
     const spare = log.meta.hardStates.find(({ group }) => group === image.number)
     const damagedAt = image.damaged.get('hardState')

@@ -32,6 +32,8 @@ export class Groups {
   readonly byNumber: Map<number, GroupImage> = new Map()
   /** Larger than all group numbers in the log. */
   nextNumber = 1
+  /** The numbers of the groups that a record of the log drops. */
+  readonly dropped: Set<number> = new Set()
 
   /** The group of a number, made where it is new. */
   at(number: number): GroupImage {
@@ -74,6 +76,7 @@ export function applyRecord(
       )
     case TYPE_DROP:
       groups.byNumber.delete(record.group)
+      groups.dropped.add(record.group)
       return
     case TYPE_ENTRY:
       if (!image.append(index, epoch, kind, payloadBytes, position)) {

@@ -10,6 +10,8 @@ import { interruptedSalvage } from '../recovery/kept-logs.ts'
 import { LOG_DIRECTORY, META_FILE, TYPE_COPY, TYPE_ENTRY } from '../format/layout.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
 import { metaOf } from '../format/meta-file.ts'
+import { isRepaired } from './repair-mark.ts'
+import { lostGroups } from '../recovery/lost-groups.ts'
 import { Groups, PARTS, applyRecord } from '../recovery/replay.ts'
 import type { FrameView, Segment, SegmentBytes } from '../format/segment.ts'
 import { judgeTail, positionAt, segmentReader, walkFrames } from '../format/segment.ts'
@@ -194,6 +196,11 @@ function verifyGroups(
   groups: Groups,
   findings: Finding[],
 ): void {
+  const gone = isRepaired(fs, directory) ? [] : lostGroups(groups, store.meta, store.segments)
+  for (const number of gone) {
+    const message = `an earlier segment is missing, with all records of group ${number}`
+    findings.push({ kind: 'damage', message })
+  }
   for (const image of groups.byNumber.values()) {
     const { identity, number, first, last, table } = image
     if (identity === undefined || table.missing().length > 0) {

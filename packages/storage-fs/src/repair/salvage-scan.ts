@@ -23,6 +23,7 @@ import {
   TYPE_TRUNCATE,
 } from '../format/layout.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
+import { lostGroups } from '../recovery/lost-groups.ts'
 import { Groups, isOfNobody } from '../recovery/replay.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { positionAt, segmentReader } from '../format/segment.ts'
@@ -88,6 +89,7 @@ export class SalvageScan {
       else this.#endSegment(segment, isSealed)
       before = segment
     }
+    this.nameless.push(...lostGroups(this.groups, meta, segments))
     this.#dropReplaced()
     for (const image of this.groups.byNumber.values()) this.#conclude(image)
   }
@@ -202,6 +204,7 @@ export class SalvageScan {
       doubt.hardState = false
     } else if (type === TYPE_DROP) {
       this.groups.byNumber.delete(record.group)
+      this.groups.dropped.add(record.group)
       this.snapshots.delete(record.group)
       this.#doubts.delete(record.group)
     } else if (type === TYPE_HARD_STATE) {

@@ -43,7 +43,7 @@ export interface SalvageReport {
   readonly lost: readonly LostStretch[]
   /** What can be kept. */
   readonly groups: readonly SalvagedGroup[]
-  /** Groups with remaining records that cannot be identified; they are dropped, with their votes. */
+  /** Groups with remaining records or votes that cannot be identified; they are dropped, with their votes. */
   readonly namelessGroups: number
   /** Where the log as it was is kept; `undefined` where nothing was changed. */
   readonly kept: string | undefined
