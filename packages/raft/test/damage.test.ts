@@ -15,6 +15,7 @@ import { describe, expect, test } from 'vitest'
 import { hardStateCodec, noHardState } from '../src/state/hard-state.ts'
 import type { RaftMessage } from '../src/index.ts'
 import { raft } from '../src/index.ts'
+import { heartbeat, vote } from './driven.ts'
 import { append, entriesOf, snapshotAt } from './edge-bench.ts'
 import type { Group } from './scenarios.ts'
 import { elect, live, put } from './scenarios.ts'
@@ -333,4 +334,41 @@ test.each([
   } as const
   const { sendAfterPersist } = receive('b', { ...request, term: 9, lastIndex: index, lastTerm: 2 })
   expect(sendAfterPersist.map(({ message }) => message)).toMatchObject([{ granted }])
+})
+
+test.each([
+  ['conflicts with a readable entry votes for an equal log', 4, true],
+  ['may be followed by the lost entries votes for no shorter log', 5, false],
+])('a replica whose snapshot %s', (_, index, granted) => {
+  const { core, receive } = start(0, [{ first: 5, last: 6 }])
+  const snapshot = snapshotAt(index, 2)
+  receive('c', { type: 'snapshotOffer', term: 2, id: 1, snapshot, others: [] })
+  core.step({ type: 'snapshotFetched', snapshot }, 10_000)
+  const request = vote({ term: 9, transfer: true, lastIndex: index, lastTerm: 2 })
+  const { sendAfterPersist } = receive('c', request)
+  expect(sendAfterPersist.map(({ message }) => message)).toMatchObject([{ granted }])
+})
+
+test('a voter that a snapshot has repaired with a shorter log helps to replace its leader', () => {
+  const group: Group = new CoreCluster({ consensus: raft(), members: { voters: ['a', 'b', 'c'] } })
+  elect(group, 'a')
+  group.partition(['a'], ['b', 'c'])
+  group.propose('a', ...Array.from({ length: 10 }, () => new Uint8Array(1)))
+  live(group, 5_000)
+  const leader = group.leader() as NodeId
+  put(group, leader, 'x')
+  group.snapshot(leader)
+  // It stores the leader's term, and none of its entries.
+  const { epoch } = group.replica(leader).running.status()
+  group.step('a', { type: 'receive', from: leader, message: heartbeat({ term: epoch }) })
+  group.stabilize()
+  group.crash('a')
+  group.damage('a', 11)
+  group.restart('a')
+  group.heal()
+  live(group, 3_000)
+  expect(group.replica('a').appliedIndex).toBe(3)
+  group.crash(leader)
+  live(group, 10_000)
+  expect(group.leader()).toBeDefined()
 })

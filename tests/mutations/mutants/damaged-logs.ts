@@ -46,4 +46,13 @@ export const mutants: readonly Mutant[] = [
       'A voter that a leader has repaired with a shorter log refuses its vote to an equal log.',
     killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'a replica whose repair' }],
   },
+  {
+    id: 'damaged-logs-record-outlives-conflicting-snapshot',
+    file: 'packages/raft/src/follower/snapshot.ts',
+    find: 'index <= r.log.lastIndex) forgetLost(r)',
+    replace: 'index < 0) forgetLost(r)',
+    breaks:
+      'A voter that a snapshot has repaired with a shorter log cannot replace a failed leader.',
+    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'a snapshot has repaired' }],
+  },
 ]

@@ -3,7 +3,7 @@ import type { LogIndex, NodeId, SnapshotMeta } from '@quorate/core'
 import type { RaftState } from '../state/state.ts'
 import { hidesMissingCommands, keepsState, lacksCommands } from '../state/witness.ts'
 import type { SnapshotOffer } from '../wire/messages.ts'
-import { acknowledge, advanceCommit } from './append.ts'
+import { acknowledge, advanceCommit, forgetLost } from './append.ts'
 import { refilling, resetElectionDeadline, upToDate } from './election-timer.ts'
 import { FAILURES_MAX, refillInstalled, refillsFrom } from './refill.ts'
 
@@ -83,6 +83,8 @@ function install(r: RaftState, snapshot: SnapshotMeta): void {
     if (r.commitIndex < r.log.lastIndex) r.out.truncateFrom = r.commitIndex + 1
     else r.out.truncateFrom = r.leftoverFrom
     r.leftoverFrom = undefined
+    // As in `cutBack`: lost entries followed the one that conflicts.
+    if (r.lostIndex > 0 && index <= r.log.lastIndex) forgetLost(r)
     r.log.restore(index, epoch)
     r.configs.restore(index, snapshot.membership)
   }
