@@ -34,6 +34,8 @@ export function createOutbox(
   const frames = new Map<NodeId, { fast: Pending; bulk: Pending }>()
   const dirty = new Set<Pending>()
   let deferred = false
+  // A transport may refuse a frame that is larger than its lane's share of the queue, each time it is repeated.
+  const gatheredBytesMax = Math.min(limits.frameBytesMax, limits.sendQueueBytesMax / 2)
 
   const flush = (): void => {
     deferred = false
@@ -65,7 +67,7 @@ export function createOutbox(
       const start = writer.length
       if (start === 0) writer.uint8(FRAME_VERSION)
       write(writer)
-      if (writer.length > limits.frameBytesMax) {
+      if (writer.length > gatheredBytesMax) {
         // The records before this one leave on their own; this one starts a new frame.
         const bytes = writer.finish()
         writer.reset()

@@ -5,10 +5,10 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
 import { describe, expect, test } from 'vitest'
 import { listMachine } from '../../../packages/runtime/test/fixtures/list-machine.ts'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
-import { createWires } from '../../../packages/runtime/test/fixtures/wires.ts'
 
 interface Group {
   readonly leader: Replica
@@ -21,9 +21,9 @@ interface Group {
 /** Three voters, of which two run. */
 async function group(consensus: ConsensusFactory, limits: Partial<Limits>): Promise<Group> {
   const clock = manualClock()
-  const wires = createWires(clock)
+  const network = memoryNetwork()
   const start = async (id: string, stateMachine = listMachine()): Promise<Replica> => {
-    const transport = wires.transport(id)
+    const transport = network.transport()
     const random = createRandom(1).fork(id)
     const host = await createHost({
       id,
@@ -84,5 +84,13 @@ describe.each<[string, ConsensusFactory]>([
     const { write, catchUp } = await group(consensus, limits)
     for (let batch = 0; batch < 3; batch++) await write(...Array.from({ length: 1_000 }, () => 'x'))
     expect(await catchUp()).toBe(3_000)
+  })
+
+  test('a follower catches up where more may be in flight than the send queue holds', async () => {
+    const { write, catchUp } = await group(consensus, { sendQueueBytesMax: 4_194_304 })
+    for (let batch = 0; batch < 6; batch++) {
+      await write(...Array.from({ length: 10 }, () => 'x'.repeat(100_000)))
+    }
+    expect(await catchUp()).toBe(60)
   })
 })

@@ -27,4 +27,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'No snapshot arrives where a frame is smaller than a chunk.',
     killedBy: [{ file, name: 'a snapshot arrives' }],
   },
+  {
+    id: 'host-limits-frame-exceeds-queue',
+    file: 'packages/runtime/src/outbox.ts',
+    find: 'limits.sendQueueBytesMax / 2',
+    replace: 'Infinity',
+    breaks: 'A follower never catches up where the messages of one turn exceed the send queue.',
+    killedBy: [{ file, name: 'under paxos a follower catches up where' }],
+  },
 ]
