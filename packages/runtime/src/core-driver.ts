@@ -30,7 +30,7 @@ import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-repli
 import { readBack } from './read-back.ts'
 import type { SnapshotFetcher } from './snapshot-exchange.ts'
 import { createSnapshotFetcher } from './snapshot-exchange.ts'
-import { SnapshotTaker } from './snapshot-taker.ts'
+import { beingRestored, SnapshotTaker } from './snapshot-taker.ts'
 import type { StorageLaneHandlers } from './storage-lane.ts'
 import { StorageLane } from './storage-lane.ts'
 import type { Sleeper } from './ticker.ts'
@@ -194,6 +194,8 @@ export class CoreDriver
     let index = await this.#taker.take(options)
     // It was captured before this call.
     if (index < appliedIndex) index = await this.#taker.take(options)
+    // The state machine is ahead of a damaged log, so the core has no position for it.
+    if (index < appliedIndex) throw beingRestored()
     await this.#storage.durable(options)
     return index
   }

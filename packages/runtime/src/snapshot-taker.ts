@@ -70,6 +70,13 @@ export function compactionIndex(
   return Math.max(initial ? 1 : 0, index - keepEntries)
 }
 
+/** The error of a snapshot that cannot cover what is applied. */
+export function beingRestored(): QuorateError {
+  return new QuorateError('CONFLICT', 'the replica is being restored; try again later', {
+    retryable: true,
+  })
+}
+
 /** Takes the snapshots of one replica. */
 export class SnapshotTaker {
   readonly #host: SnapshotTakerHost
@@ -197,9 +204,7 @@ export class SnapshotTaker {
       this.#context.onSnapshotTaken(snapshot, compactionIndex(this.#policy, snapshot.index))
       if (this.#lastIndex >= snapshot.index) return this.#lastIndex
       this.#check(signal)
-      throw new QuorateError('CONFLICT', 'the replica is being restored; try again later', {
-        retryable: true,
-      })
+      throw beingRestored()
     } finally {
       await writer.close()
     }

@@ -81,6 +81,18 @@ describe('takeSnapshot', () => {
     expect([recorded(a), events]).toEqual([['full 1'], [{ index: 1, cause: 'taken' }]])
   })
 
+  it('is refused while the state is ahead of a damaged log, and the newest is a checkpoint', async () => {
+    const storage = storageAt(7, CHECKPOINT_TEXT)
+    const { open } = await world().start('a', {}, storage)
+    const { core, replica } = await open({ stateMachine: durable(9).machine })
+    // The epoch of entry 9 is unknown, so the core names its snapshot.
+    core.appliedPosition = () => storage.recovered.snapshot as SnapshotMeta
+    await expect(replica.takeSnapshot()).rejects.toMatchObject({
+      code: 'CONFLICT',
+      retryable: true,
+    })
+  })
+
   it('resolves with a later snapshot that was installed meanwhile', async () => {
     const a = await alone()
     a.core.on('snapshotTaken', () => ({}))

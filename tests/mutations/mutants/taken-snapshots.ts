@@ -24,4 +24,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot covers what was applied before it was requested.',
     killedBy: [{ file, name: 'covers what was applied before the call' }],
   },
+  {
+    id: 'taken-snapshots-checkpoint-resolves',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: 'if (index < appliedIndex) throw beingRestored()',
+    replace: 'if (index < 0) throw beingRestored()',
+    breaks: 'A checkpoint without state is never reported as a snapshot of all that is applied.',
+    killedBy: [{ file, name: 'ahead of a damaged log' }],
+  },
 ]
