@@ -101,11 +101,14 @@ export class MemoryTransport implements Transport {
     const limits = this.#context?.limits
     if (link === undefined || limits === undefined) return 'dropped'
     if (frame.length > limits.frameBytesMax) return 'dropped'
-    if (link.queuedBytes + frame.length > limits.sendQueueBytesMax) return 'dropped'
+    // An empty queue takes any frame: a larger one could otherwise never be sent.
+    const isFull = link.queuedBytes + frame.length > limits.sendQueueBytesMax
+    if (isFull && link.queuedBytes > 0) return 'dropped'
     const cost = frame.length + FRAME_COST
     if (lane === 'bulk') {
       // Half of the queue stays free for the fast lane.
-      if (link.bulkBytes + frame.length > limits.sendQueueBytesMax / 2) return 'dropped'
+      const isBulkFull = link.bulkBytes + frame.length > limits.sendQueueBytesMax / 2
+      if (isBulkFull && link.bulkBytes > 0) return 'dropped'
       link.bulkBytes += cost
     }
     link.queuedBytes += cost

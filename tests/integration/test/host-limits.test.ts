@@ -86,6 +86,14 @@ describe.each<[string, ConsensusFactory]>([
     expect(await catchUp()).toBe(3_000)
   })
 
+  test('a command is committed that is larger than the send queue', async () => {
+    const { leader, write } = await group(consensus, { sendQueueBytesMax: 524_288 })
+    const before = leader.consensus().commitIndex
+    leader.propose(new Uint8Array(600_000)).catch(() => {})
+    await write()
+    expect(leader.consensus().commitIndex).toBe(before + 1)
+  })
+
   test('a follower catches up where more may be in flight than the send queue holds', async () => {
     const { write, catchUp } = await group(consensus, { sendQueueBytesMax: 4_194_304 })
     for (let batch = 0; batch < 6; batch++) {

@@ -35,4 +35,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A follower never catches up where the messages of one turn exceed the send queue.',
     killedBy: [{ file, name: 'under paxos a follower catches up where' }],
   },
+  {
+    id: 'host-limits-large-frame-never-sent',
+    file: 'packages/transport-memory/src/transport.ts',
+    find: 'isBulkFull && link.bulkBytes > 0',
+    replace: 'isBulkFull',
+    breaks: 'A command that is larger than the send queue stops all writes of its group.',
+    killedBy: [
+      { file: 'tests/integration/test/host-limits.test.ts', name: 'larger than the send queue' },
+    ],
+  },
 ]
