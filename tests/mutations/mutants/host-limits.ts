@@ -38,8 +38,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'host-limits-large-frame-never-sent',
     file: 'packages/transport-memory/src/transport.ts',
-    find: 'isBulkFull && link.bulkBytes > 0',
-    replace: 'isBulkFull',
+    find: 'isFull && link.queuedBytes > 0',
+    replace: 'isFull',
     breaks: 'A command that is larger than the send queue stops all writes of its group.',
     killedBy: [
       { file: 'tests/integration/test/host-limits.test.ts', name: 'larger than the send queue' },
