@@ -379,23 +379,29 @@ describe('a durable state machine', () => {
   })
 
   it.each([
-    ['progress', 1, 69_999],
-    ['the same offset again', 0, 29_999],
-  ])('keeps a copy longer for a transfer only by %s', async (_name, offset, keptMs) => {
-    const a = await checkpointed({})
-    await write(a, 2)
-    await a.replica.takeSnapshot()
-    await chunkOf(a, a.newest())
-    await a.clock.advance(20_000)
-    await chunkOf(a, a.newest(), offset)
-    await a.clock.advance(keptMs - 20_000)
-    await write(a, 2)
-    expect(recorded(a)).toEqual(['full 2'])
-    await a.clock.advance(1)
-    // The space of the copy is freed although no checkpoint is due.
-    await write(a, 2)
-    expect(recorded(a)).toEqual(['full 2', 'checkpoint 5'])
-  })
+    ['the next offset', [0], [1], 69_999],
+    ['the same offset again', [0], [0], 29_999],
+    ['a new start', [0, 1], [0], 29_999],
+    ['a new start that gets as far', [0, 1], [0, 1], 29_999],
+    ['a new start that gets further', [0, 1], [0, 1, 2], 69_999],
+  ])(
+    'keeps a copy longer for a transfer only by progress: %s',
+    async (_name, first, later, keptMs) => {
+      const a = await checkpointed({})
+      await write(a, 2)
+      await a.replica.takeSnapshot()
+      for (const offset of first) await chunkOf(a, a.newest(), offset)
+      await a.clock.advance(20_000)
+      for (const offset of later) await chunkOf(a, a.newest(), offset)
+      await a.clock.advance(keptMs - 20_000)
+      await write(a, 2)
+      expect(recorded(a)).toEqual(['full 2'])
+      await a.clock.advance(1)
+      // The space of the copy is freed although no checkpoint is due.
+      await write(a, 2)
+      expect(recorded(a)).toEqual(['full 2', 'checkpoint 5'])
+    },
+  )
 
   it('needs a storage that names snapshots by their content', async () => {
     const a = await checkpointed()
