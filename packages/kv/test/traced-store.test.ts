@@ -57,7 +57,7 @@ test('calls are spans, also with a codec, and everything else is as it was', asy
   expect(spans).toEqual([...names, failed])
 })
 
-/** A store whose every member does as `does`, and all that its tracer is told. */
+/** A store whose every member does as `does`, and all that its tracer records. */
 function recording(does: (...given: unknown[]) => unknown) {
   const told: unknown[] = []
   const tell = (...what: unknown[]): number => told.push(what)
