@@ -9,7 +9,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { parseArgs } from 'node:util'
 import { closedLoop } from './durable-puts/load.ts'
-import { collections, hottest, warmSamples } from './durable-puts/profile.ts'
+import { collections, hottest, longestBusy, warmSamples } from './durable-puts/profile.ts'
 import { quorateHosts, startQuorate } from './durable-puts/quorate.ts'
 import { round } from './record.ts'
 
@@ -37,6 +37,8 @@ interface Used {
   readonly mainMs: number
   /** CPU time of all other threads, in milliseconds. */
   readonly othersMs: number
+  /** How long the main thread was ready to run and had no core, in milliseconds. */
+  readonly queuedMs: number
   /** How often a thread waited for something. */
   readonly waits: number
   /** Write system calls. */
@@ -44,21 +46,21 @@ interface Used {
 }
 
 async function used(pid: number): Promise<Used> {
-  let [mainMs, othersMs, waits] = [0, 0, 0]
+  let [mainMs, othersMs, queuedMs, waits] = [0, 0, 0, 0]
   for (const thread of await readdir(`/proc/${pid}/task`)) {
     const path = `/proc/${pid}/task/${thread}`
     try {
-      const [spent = '0'] = (await readFile(`${path}/schedstat`, 'utf8')).split(' ')
+      const [spent = '0', queued = '0'] = (await readFile(`${path}/schedstat`, 'utf8')).split(' ')
       const status = await readFile(`${path}/status`, 'utf8')
       waits += figure(status, 'voluntary_ctxt_switches')
-      if (thread === String(pid)) mainMs = Number(spent) / 1e6
+      if (thread === String(pid)) [mainMs, queuedMs] = [Number(spent) / 1e6, Number(queued) / 1e6]
       else othersMs += Number(spent) / 1e6
     } catch {
       // The thread has ended meanwhile.
     }
   }
   const writes = figure(await readFile(`/proc/${pid}/io`, 'utf8'), 'syscw')
-  return { mainMs, othersMs, waits, writes }
+  return { mainMs, othersMs, queuedMs, waits, writes }
 }
 
 function figure(text: string, name: string): number {
@@ -114,6 +116,7 @@ try {
         process: name,
         'main µs/call': round(((to.mainMs - from.mainMs) * 1_000) / calls),
         'others µs/call': round(((to.othersMs - from.othersMs) * 1_000) / calls),
+        'no core %': round((to.queuedMs - from.queuedMs) / wallSeconds / 10),
         'writes/call': round((to.writes - from.writes) / calls),
         'writes/s': round((to.writes - from.writes) / wallSeconds),
         'waits/call': round((to.waits - from.waits) / calls),
@@ -130,6 +133,7 @@ try {
   if (profile !== undefined) {
     const samples = await warmSamples(join(directory, profile))
     console.table(hottest(samples, Number(values.profile)))
+    console.table(longestBusy(samples, 8))
     const pauses = collections(samples)
     const longest = pauses.slice(0, 10).join(', ')
     console.log(`${pauses.length} garbage collections; the longest in ms: ${longest}`)

@@ -54,6 +54,33 @@ export function collections(samples: readonly Sample[]): number[] {
   return found.toSorted((a, b) => b - a)
 }
 
+/** A time in which a thread did not return to its event loop's wait. */
+export interface BusyRow {
+  readonly ms: number
+  /** The function with most of that time. */
+  readonly mostly: string
+  readonly mostlyMs: number
+}
+
+/** The `count` longest times without a wait. */
+export function longestBusy(samples: readonly Sample[], count: number): BusyRow[] {
+  const stretches = [new Map<string, number>()]
+  for (const { name, ms } of samples) {
+    const last = stretches.at(-1) as Map<string, number>
+    if (name !== '(idle)') last.set(name, (last.get(name) ?? 0) + ms)
+    else if (last.size > 0) stretches.push(new Map())
+  }
+  return stretches
+    .map((stretch) => {
+      const parts = [...stretch].toSorted(([, a], [, b]) => b - a)
+      const [mostly = '', mostlyMs = 0] = parts[0] ?? []
+      const ms = parts.reduce((sum, [, own]) => sum + own, 0)
+      return { ms: round(ms), mostly, mostlyMs: round(mostlyMs) }
+    })
+    .toSorted((a, b) => b.ms - a.ms)
+    .slice(0, count)
+}
+
 function nameOf({ functionName, url, lineNumber }: Profiler.ProfileNode['callFrame']): string {
   return url === '' ? functionName : `${functionName} ${url.split('/').at(-1)}:${lineNumber + 1}`
 }
