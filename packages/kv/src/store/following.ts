@@ -1,6 +1,6 @@
 // Repeats calls whose keys have moved to another range meanwhile: the first attempt had no effect,
 // and the next one uses the new range, within the caller's time limit.
-import { QuorateError, abortError } from '@quorate/core'
+import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { DEFAULT_TIMEOUT_MS, KeysMovedError, KeysInTransitError } from '../routing/routed-call.ts'
 import type { Router } from '../routing/router.ts'
@@ -80,9 +80,23 @@ export async function following<T, Options extends CallOptions>(
       const message = `${what} was not done within ${timeoutMs} ms: its keys are being moved`
       throw new QuorateError('TIMEOUT', message)
     }
-    await router.relearn()
+    await relearnWithin(router, deadline - clock.now() - wait, options.signal)
     const delay = wait
     wait = Math.min(WAIT_MAX_MS, wait * 2)
     await new Promise<void>((resolve) => void clock.setTimer(delay, resolve))
   }
+}
+
+/** Waits for the map no longer than the caller does: the host that is asked may not answer. */
+function relearnWithin(router: Router, ms: number, signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel()
+      if (signal !== undefined) offAbort(signal, end)
+      resolve()
+    }
+    const timer = router.clock.setTimer(ms, end)
+    if (signal !== undefined) onAbort(signal, end)
+    router.relearn().then(end, end)
+  })
 }
