@@ -146,3 +146,33 @@ test('a former witness that was made a voter does not carry the group before it 
   expect(() => bestSurvivor(new Map([['w', voter]]))).toThrow('no voter that keeps state')
   expect(() => planQuorumLoss('w', voter)).toThrow('no voter that keeps state')
 })
+
+test('a survivor with entries of three terms keeps them, and leads in a later term than all', () => {
+  const group = groupOf({ tracer: noTracer }, five)
+  for (const id of ['a', 'b', 'c']) {
+    if (id === 'a') elect(group, id)
+    else group.transfer(group.leader() as NodeId, id)
+    live(group, 100)
+    put(group, id, id)
+  }
+  for (const id of group.ids) group.crash(id)
+  const replica = group.replica('d')
+  const before = replica.durable.entries
+  expect(new Set(before.map(({ epoch }) => epoch)).size).toBe(3)
+  const { batch, lastTerm } = planQuorumLoss('d', stateOf(group, 'd'))
+  expect(lastTerm).toBe(before.at(-1)?.epoch)
+  replica.durable = {
+    ...replica.durable,
+    hardState: batch.hardState,
+    entries: [...before, ...batch.append],
+  }
+  group.restart('d')
+  live(group, 5_000)
+  for (const id of ['f', 'g']) group.join(id)
+  const grow = group.changeMembership('d', { voters: ['d', 'f', 'g'] })
+  live(group, 2_000)
+  expect(group.calls.get(grow).state).toBe('done')
+  const { entries } = group.replica('f').durable
+  expect(entries.slice(0, before.length)).toEqual(before)
+  expect(entries[before.length]?.epoch).toBeGreaterThan(lastTerm)
+})

@@ -21,6 +21,8 @@ const LEVELS: readonly Consistency[] = ['linearizable', 'linearizable', 'followe
 const UNCERTAIN = ['OUTCOME_UNKNOWN', 'SESSION_EXPIRED'] as const
 /** After so long a host that has died is known not to answer. */
 const PATIENCE_MS = 200
+/** Timers are set in whole milliseconds. */
+const ROUNDING_MS = 2
 
 /** How the clients of a run behave. */
 export interface ClientsOptions {
@@ -125,6 +127,7 @@ export class SimKvClients {
     const client = this.#store.cluster.client(name)
     const embedded = client.random.fraction() < this.#options.embedded
     const recorder = new Recorder(this, this.#store, name, this.#values)
+    recorder.isPunctual = !embedded
     const life = embedded
       ? this.#live(client, recorder, () => this.#anyHost(client.random))
       : dial(client, this.#store.hosts).then((kv) => this.#live(client, recorder, () => kv))
@@ -157,6 +160,7 @@ export class SimKvClients {
       if (kv === undefined) continue
       const done = recorder.act(kv, random)
       if (random.fraction() < vanishing) {
+        recorder.isPunctual = false
         this.#store.cluster.after(random.below(50), () => client.vanish())
         this.#count--
         return this.#begin()
@@ -167,7 +171,7 @@ export class SimKvClients {
 }
 
 /** Connects however long it takes. */
-async function dial(client: SimClient, hosts: readonly NodeId[]): Promise<KvClient> {
+export async function dial(client: SimClient, hosts: readonly NodeId[]): Promise<KvClient> {
   const { clock, random, dialer } = client
   for (;;) {
     try {
@@ -182,12 +186,16 @@ type Value = string | null
 
 /** Does operations and writes down what came of them. */
 class Recorder {
+  /** Whether its calls must end by their deadlines: it has a process of its own, which no fault stops. */
+  isPunctual = false
   readonly #clients: SimKvClients
   readonly #store: SimKv
   readonly #name: string
   /** What any client last saw a key to hold, for comparisons that often succeed. */
   readonly #values: Map<string, Value>
   #sequence = 0
+  /** Whether the current call is a scan, whose deadline is for each page. */
+  #hasPages = false
 
   constructor(clients: SimKvClients, store: SimKv, name: string, values: Map<string, Value>) {
     this.#clients = clients
@@ -362,6 +370,7 @@ class Recorder {
     return this.#perform(
       { op: 'txn', steps },
       async (options) => {
+        this.#hasPages = true
         const found = new Map<string, string>()
         for await (const entry of kv.scan({ prefix: tag, consistency, ...options }))
           found.set(entry.keyText(), entry.text())
@@ -383,6 +392,7 @@ class Recorder {
       false,
       timeoutMs,
       async (options) => {
+        this.#hasPages = true
         const found = new Map<string, string>()
         const pages = { pageEntries: 2, reverse, consistency, prefix }
         for await (const entry of kv.scan({ ...pages, ...options }))
@@ -467,11 +477,16 @@ class Recorder {
     const { cluster } = this.#store
     const client = this.#name
     const call = cluster.nowMs
+    this.#hasPages = false
     return new Promise((resolve) => {
       let over = false
       const end = (outcome: keyof OperationCounts, output?: T, error?: unknown): void => {
         if (over) return
         over = true
+        const tookMs = cluster.nowMs - call
+        if (this.isPunctual && !this.#hasPages && tookMs > timeoutMs + ROUNDING_MS) {
+          cluster.fail(new Error(`a call of ${client} took ${tookMs} of ${timeoutMs} ms`))
+        }
         const times = outcome === 'unknown' ? {} : { return: cluster.nowMs }
         write({ client, call, ...times, outcome }, output, error)
         cluster.trace(['ok', 'failed', 'unknown'].indexOf(outcome))

@@ -47,6 +47,8 @@ export interface DrawOptions {
 
 /** Everything about one schedule. */
 export interface Schedule {
+  /** How many further clients read at the level `session`. Default none. */
+  readonly sessions?: number | undefined
   readonly seed: number
   readonly algorithm: Algorithm
   readonly sleep: Sleep

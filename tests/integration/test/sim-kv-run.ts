@@ -4,12 +4,13 @@ import type { ConsensusFactory, Logger, NodeId } from '@quorate/core'
 import { isQuorateError, silentLogger } from '@quorate/core'
 import type { Kv, KvClient, ShardMap } from '@quorate/kv'
 import { drawDatabases } from './sim-database.ts'
-import { SimKvClients } from './sim-kv-clients.ts'
+import { SimKvClients, dial } from './sim-kv-clients.ts'
 import type { OperationCounts } from './sim-kv-clients.ts'
 import type { Seen } from './sim-kv-history.ts'
 import { judgeHistory, judgeWatch, kvHistory } from './sim-kv-history.ts'
 import type { Order, Schedule } from './sim-kv-plan.ts'
 import { settled } from './sim-kv-rest.ts'
+import { readSessions } from './sim-kv-sessions.ts'
 import type { SimKv, SimKvOptions } from './sim-kv-store.ts'
 import { groupOf, simKv } from './sim-kv-store.ts'
 
@@ -130,6 +131,8 @@ class Run {
       cluster.after(atMs, () => this.#clients.rest(forMs))
     }
     this.#clients.start(clients)
+    for (let at = 0; at < (this.#schedule.sessions ?? 0); at++)
+      this.#inBackground(this.#session(`s${at}`))
     this.#inBackground(this.#watch())
     await cluster.run(durationMs)
     let atMs = cluster.nowMs
@@ -141,6 +144,14 @@ class Run {
     }
     cluster.close()
     return this.#result(atMs)
+  }
+
+  async #session(name: string): Promise<void> {
+    const { cluster, hosts } = this.#store
+    const client = cluster.client(name)
+    const kv = await dial(client, hosts)
+    const judged = await readSessions(cluster, client, kv, this.#schedule.durationMs)
+    this.#happened['session reads'] = (this.#happened['session reads'] ?? 0) + judged
   }
 
   #result(atMs: number): ScheduleResult {

@@ -26,4 +26,20 @@ export const mutants: readonly Mutant[] = [
     breaks: '`status` goes on after its signal was aborted.',
     killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'ends with its signal' }],
   },
+  {
+    id: 'kv-calls-map-outlasts-deadline',
+    file: 'packages/kv/src/store/following.ts',
+    find: 'router.clock.setTimer(ms, end)',
+    replace: 'router.clock.setTimer(ms + 2_000, end)',
+    breaks: 'A call for keys that are being moved ends with its deadline.',
+    killedBy: ['packages/kv/test/store/following.test.ts'],
+  },
+  {
+    id: 'kv-calls-session-read-goes-back',
+    file: 'packages/kv/src/routing/router.ts',
+    find: "if (revisionMin !== undefined) return { mode: 'local', revisionMin }",
+    replace: "if (revisionMin !== undefined) return { mode: 'local', revisionMin: 0 }",
+    breaks: 'A read at the level session sees what its client has written or read.',
+    killedBy: [{ file: 'tests/integration/test/sim-kv-sessions.test.ts', name: 'raft.*slots' }],
+  },
 ]

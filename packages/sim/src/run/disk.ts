@@ -83,6 +83,8 @@ export class SimDisk {
   faults: DiskFaults
   /** The current factor on the latency of writes. */
   slowness = 1
+  /** Whether a read takes as long as a write. */
+  hasSlowReads = false
   /** The files on it, where a storage of files is used. */
   readonly fs: CrashFs = crashFs()
   /** The files of programs and state machines. */

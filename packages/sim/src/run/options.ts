@@ -47,6 +47,11 @@ export interface SimulateOptions {
   readonly durableStateMachine?:
     | ((files: MachineFiles, group: GroupId) => Promise<DurableStateMachine>)
     | undefined
+  /**
+   * Whether reads of the simulator's own log, and `apply` and `restore` of `stateMachine`, take as long as a sync of
+   * their host's disk. Default `false`.
+   */
+  readonly lateResults?: boolean | undefined
   /** What the clients do. */
   readonly workload: Workload
   /** Decides everything: an integer from 0 to 2^32 − 1. */

@@ -24,6 +24,7 @@ import type { MachineFiles } from './machine-files.ts'
 import type { OnApplied } from './machine.ts'
 import { WatchedMachine } from './machine.ts'
 import type { NetworkCounts } from './network.ts'
+import { lateMachine } from './late-machine.ts'
 import { SimNetwork } from './network.ts'
 import { Nemesis } from './nemesis.ts'
 import type { RunSetup, SimulateOptions } from './options.ts'
@@ -195,6 +196,7 @@ class Simulation {
     }
     for (const id of hosts) {
       const simDisk = new SimDisk(id, root.fork(`disk/${id}`), disk, watcher)
+      simDisk.hasSlowReads = this.#options.lateResults === true
       const clock = root.fork(`clock/${id}`)
       const skew = clock.below(600_000) - 300_000
       const oscillator = new HostOscillator(this.#timeline, clock.below(1_000_000), skew)
@@ -248,10 +250,11 @@ class Simulation {
     group: string,
     files: MachineFiles,
   ): WatchedMachine | Promise<WatchedMachine> {
-    const { stateMachine, durableStateMachine } = this.#options
+    const { stateMachine, durableStateMachine, lateResults = false } = this.#options
     const onApplied = this.#onApplied(id, group)
     if (durableStateMachine === undefined) {
-      const machine = new WatchedMachine(stateMachine(), onApplied)
+      const inner = lateResults ? lateMachine(stateMachine(), files) : stateMachine()
+      const machine = new WatchedMachine(inner, onApplied)
       this.#machines.set(`${id}/${group}`, machine)
       return machine
     }

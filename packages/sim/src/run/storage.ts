@@ -98,6 +98,7 @@ export class SimStorage implements MachineStorage, StorageQueue {
   }
 
   readPause(): Promise<void> {
+    if (this.disk.hasSlowReads) return this.writePause()
     return new Promise((resolve) => this.#later(0.1, resolve))
   }
 
