@@ -372,3 +372,50 @@ test('a voter that a snapshot has repaired with a shorter log helps to replace i
   live(group, 10_000)
   expect(group.leader()).toBeDefined()
 })
+
+/** A group on storages that know the term of an entry which they cannot read. */
+function withKnownTerms(voters: readonly NodeId[]): Group {
+  const consensus = raft()
+  const create = (init: ConsensusInit): ConsensusCore<RaftMessage> =>
+    consensus.create({ ...init, recovered: { ...init.recovered, lastEpochKnown: true } })
+  return new CoreCluster({ consensus: { ...consensus, create }, members: { voters } })
+}
+
+describe('an unreadable last entry whose term the storage knows', () => {
+  test.each([
+    ['two voters', ['a', 'b']],
+    ['two of three voters', ['a', 'b', 'c']],
+  ])('does not stop %s after a term without entries', (_, voters) => {
+    const group = withKnownTerms(voters)
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    // The power fails when b has stored the term of its election, and no entry of that term.
+    group.transfer('a', 'b')
+    for (const flight of group.matching({ to: 'b' })) group.deliver(flight)
+    group.persist('b')
+    expect(group.replica('b').running.status()).toMatchObject({ epoch: 2, lastIndex: 2 })
+    for (const id of voters) group.crash(id)
+    for (const flight of group.matching()) group.drop(flight)
+    group.damage('b', 2)
+    for (const id of ['a', 'b']) group.restart(id)
+    live(group, 10_000)
+    expect(group.leader()).toBe('a')
+    put(group, 'a', 'y')
+    expect(group.replica('b').appliedIndex).toBe(4)
+  })
+
+  test('keeps the vote from a log that lacks it', () => {
+    const { votes } = start(0, [{ first: 6, last: 6 }], 3, 0, { lastEpochKnown: true })
+    expect([votes(5), votes(6)]).toEqual([false, true])
+  })
+
+  test("is forgotten once a later leader's shorter log has replaced it", () => {
+    const { receive, campaigns } = start(0, [{ first: 5, last: 6 }], 3, 0, { lastEpochKnown: true })
+    receive('c', append(2, [4, 1], entriesOf(5, 2)))
+    expect(campaigns()).toBe(true)
+  })
+})
+
+test('an unreadable last entry of an unknown term may be of the current one', () => {
+  expect(start(0, [{ first: 6, last: 6 }]).votes(6)).toBe(false)
+})

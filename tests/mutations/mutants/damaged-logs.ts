@@ -55,4 +55,28 @@ export const mutants: readonly Mutant[] = [
       'A voter that a snapshot has repaired with a shorter log cannot replace a failed leader.',
     killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'a snapshot has repaired' }],
   },
+  {
+    id: 'damaged-logs-known-term-ignored',
+    file: 'packages/raft/src/recover.ts',
+    find: ' || recovered.lastEpochKnown === true',
+    replace: '',
+    breaks: 'A voter with an unreadable last entry elects a log that has this entry.',
+    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'a term without entries' }],
+  },
+  {
+    id: 'damaged-logs-unknown-term-trusted',
+    file: 'packages/raft/src/recover.ts',
+    find: 'recovered.lastEpochKnown === true',
+    replace: 'recovered.lastEpochKnown !== false',
+    breaks: 'A voter does not rely on the term of an entry for which its storage does not vouch.',
+    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'of an unknown term' }],
+  },
+  {
+    id: 'damaged-logs-guessed-epoch-known',
+    file: 'packages/storage-fs/src/log/fs-log.ts',
+    find: ' && table.size(last) > 0',
+    replace: '',
+    breaks: 'A storage does not vouch for the epoch of an entry whose record is lost.',
+    killedBy: [{ file: 'packages/storage-fs/test/last-epoch.test.ts', name: 'recorded as lost' }],
+  },
 ]
