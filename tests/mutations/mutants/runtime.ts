@@ -404,6 +404,16 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A large snapshot does not stop the other work of its host.',
     killedBy: ['packages/runtime/test/snapshot-turns.test.ts'],
   },
+  {
+    id: 'runtime-later-replica-not-drained',
+    file: 'packages/runtime/src/create-host.ts',
+    find: 'if (this.#draining !== undefined) void replica.drain()',
+    replace: '',
+    breaks: 'A drained host follows also in groups that it opens later.',
+    killedBy: [
+      { file: 'tests/integration/test/drained-host.test.ts', name: 'opened after a drain' },
+    ],
+  },
 ]
 
 /** Well-known bugs that have no place in these sources. */
