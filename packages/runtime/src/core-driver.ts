@@ -332,6 +332,8 @@ export class CoreDriver
   /** The snapshot taker: a snapshot is in storage. */
   onSnapshotTaken(snapshot: SnapshotMeta, compactTo: LogIndex): void {
     this.drive({ type: 'snapshotTaken', snapshot, compactTo })
+    // The core ignores one that is overtaken, or of a state that is being replaced.
+    if (this.#taker.lastIndex !== snapshot.index) return
     this.#owner.onSnapshot({ index: snapshot.index, cause: 'taken' })
   }
 

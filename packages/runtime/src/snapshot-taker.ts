@@ -106,6 +106,11 @@ export class SnapshotTaker {
     this.#isFirstDue = policy.initial === true && newest === 0
   }
 
+  /** The index of the group's snapshot. */
+  get lastIndex(): LogIndex {
+    return this.#lastIndex
+  }
+
   /** Entries have been applied: takes a snapshot if the policy requires it. */
   applied(entries: number, bytes: number): void {
     this.#entriesSince += entries

@@ -446,12 +446,15 @@ describe('the state machine', () => {
     const { clock, replica, core } = await setUp()
     commitAtOnce(core)
     await Promise.all([replica.propose(encodeUtf8('1')), clock.settle()])
+    const events: unknown[] = []
+    replica.on('snapshot', (event) => void events.push(event))
     const take = () => Promise.all([replica.takeSnapshot(), clock.settle()])
     await expectRejection(take(), { code: 'CONFLICT' })
     core.on('snapshotTaken', ({ snapshot }) => ({ persist: batch(1, { snapshot }) }))
     await take()
     await take()
     expect(core.inputs.filter(({ type }) => type === 'snapshotTaken')).toHaveLength(2)
+    expect(events).toEqual([{ index: 1, cause: 'taken' }])
   })
 
   it('is given up with the replica, or by its caller', async () => {

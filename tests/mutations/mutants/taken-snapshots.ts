@@ -32,4 +32,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A checkpoint without state is never reported as a snapshot of all that is applied.',
     killedBy: [{ file, name: 'ahead of a damaged log' }],
   },
+  {
+    id: 'taken-snapshots-ignored-one-emitted',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: 'if (this.#taker.lastIndex !== snapshot.index) return',
+    replace: '',
+    breaks: 'No event reports a snapshot that the core has ignored.',
+    killedBy: [{ file: 'packages/runtime/test/driver.test.ts', name: 'again at the same index' }],
+  },
 ]
