@@ -139,6 +139,11 @@ function readError(reader: ByteReader): QuorateError {
 }
 
 function detailsText(details: Readonly<Record<string, unknown>>): string {
-  const text = JSON.stringify(details)
-  return text !== undefined && text.length <= 1_024 && text.isWellFormed() ? text : '{}'
+  try {
+    const text = JSON.stringify(details)
+    return text !== undefined && text.length <= 1_024 && text.isWellFormed() ? text : '{}'
+  } catch {
+    // They hold a bigint or a cycle.
+    return '{}'
+  }
 }

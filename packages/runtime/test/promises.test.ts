@@ -1,7 +1,7 @@
 // Promises of a host that show only beyond the usual case: with a backlog, at a limit, or with an option that
 // is seldom set.
 import type { Limits, SnapshotMeta } from '@quorate/core'
-import { crc32c, encodeUtf8, membershipOf } from '@quorate/core'
+import { crc32c, encodeUtf8, membershipOf, QuorateError } from '@quorate/core'
 import { createHost } from '@quorate/runtime'
 import type { ReplicaOptions } from '@quorate/runtime'
 import { expect, test } from 'vitest'
@@ -70,6 +70,17 @@ test('a call that exceeds a frame says whether its handler has run', async () =>
   expect(runs).toBe(0)
   await call(1, 'OUTCOME_UNKNOWN')
   expect(runs).toBe(1)
+})
+
+test('the error of a handler reaches the caller also where its details are no JSON', async () => {
+  const { clock, start } = world()
+  const [a, b] = [await start('a'), await start('b')]
+  b.host.serve('refuse', () => {
+    throw new QuorateError('CONFLICT', 'another version', { details: { version: 1n } })
+  })
+  await clock.settle()
+  const call = a.host.call('b', 'refuse', new Uint8Array(0))
+  await Promise.all([expectRejection(call, { code: 'CONFLICT' }), clock.advance(10_000)])
 })
 
 test.each(['PROPOSAL_DROPPED', 'ABORTED'])(

@@ -49,4 +49,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Every quorum that elects meets every quorum that commits.',
     killedBy: [simulated('raft keeps its promises in groups of commit slack\\.')],
   },
+  {
+    id: 'outcomes-details-throw',
+    file: 'packages/runtime/src/frame.ts',
+    find: "    // They hold a bigint or a cycle.\n    return '{}'",
+    replace: "    throw new TypeError('no JSON')",
+    breaks: 'The error of a handler reaches the caller, whatever its details are.',
+    killedBy: [{ file: 'packages/runtime/test/promises.test.ts', name: 'details are no JSON' }],
+  },
 ]
