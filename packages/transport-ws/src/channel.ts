@@ -13,13 +13,11 @@ import { readFrames } from './batch.ts'
 import type { Peer } from './handshake.ts'
 import { Liveness } from './liveness.ts'
 import type { Meters } from './meters.ts'
-import { PacedSender } from './paced-sender.ts'
+import { MESSAGE_BYTES, PacedSender } from './paced-sender.ts'
 import { TAG_BYTES } from './secret.ts'
 import { SendQueue } from './send-queue.ts'
 import { kind, SEALED } from './wire.ts'
 
-/** Frames are gathered into messages of about this many bytes. */
-export const MESSAGE_BYTES = 131_072
 /** No more is written to the socket while it buffers this many bytes. */
 const SOCKET_BYTES_MAX = 1_048_576
 /**

@@ -13,7 +13,7 @@ import {
 } from '@quorate/core'
 import { WebSocket, type ClientOptions } from 'ws'
 import { nodeConnection } from './client-socket.ts'
-import { FRAGMENTS_MAX } from './paced-sender.ts'
+import { FRAGMENTS_MAX, payloadBytesMax } from './paced-sender.ts'
 import { positive } from './positive.ts'
 
 /** Options of {@link webSocketDialer}. */
@@ -135,7 +135,7 @@ function connect(
   const options: ClientOptions = {
     perMessageDeflate: false,
     followRedirects: false,
-    maxPayload: Math.max(frameBytesMax, 131_072) + 64,
+    maxPayload: payloadBytesMax(frameBytesMax),
     maxFragments: FRAGMENTS_MAX,
     // Masks guard proxies against pages that choose what is sent; a program chooses its own bytes.
     generateMask: (mask) => void mask.fill(0),

@@ -15,6 +15,7 @@ import {
 } from '@quorate/core'
 import { nodeConnection, type NodeConnection } from './client-socket.ts'
 import { Listening, type Accepted, type ListenOptions } from './listening.ts'
+import { payloadBytesMax } from './paced-sender.ts'
 import { positive } from './positive.ts'
 import { Sockets } from './sockets.ts'
 import { sparseWarnings } from './sparse-log.ts'
@@ -144,7 +145,7 @@ class WsListener implements WebSocketListener {
       origins: options.origins ?? [],
       hosts: options.hosts ?? [],
       authenticate: options.authenticate,
-      payloadBytesMax: Math.max(this.#frameBytesMax(context), 131_072) + 64,
+      payloadBytesMax: payloadBytesMax(this.#frameBytesMax(context)),
     }
     this.#listening = new Listening(options, gate, {
       clock,

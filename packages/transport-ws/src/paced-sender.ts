@@ -7,8 +7,19 @@ const PIECE_BYTES = 262_144
 /** Released hosts and clients refuse a message of more than 64 pieces. */
 const PIECES_MAX = 60
 
+/** Frames are gathered into messages of about this many bytes. */
+export const MESSAGE_BYTES = 131_072
+/** Bytes of a message besides its one largest frame. */
+const MESSAGE_OVERHEAD = 64
+
 /** Most pieces of a message that are put together here: a browser splits its own into 128 KiB or less. */
 export const FRAGMENTS_MAX = 1_024
+
+/** The limit for `ws` on a message: a batch of small frames, or one large frame. */
+export function payloadBytesMax(frameBytesMax: number): number {
+  // `ws` keeps only the lowest 32 bits of it.
+  return Math.min(Math.max(frameBytesMax, MESSAGE_BYTES) + MESSAGE_OVERHEAD, 0x7fffffff)
+}
 
 /** Sends over one socket. */
 export class PacedSender {

@@ -45,4 +45,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/host-limits.test.ts', name: 'larger than the send queue' },
     ],
   },
+  {
+    id: 'host-limits-frame-limit-wraps',
+    file: 'packages/transport-ws/src/paced-sender.ts',
+    find: '0x7fffffff',
+    replace: 'Infinity',
+    breaks: 'A limit on frames above 32 bits lets only tiny messages through.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/large-limits.test.ts', name: 'hosts exchange frames' },
+    ],
+  },
 ]

@@ -1,0 +1,34 @@
+// A limit on frames that is meant as none, and needs more than the 32 bits that `ws` keeps of it.
+import { resolveLimits } from '@quorate/core'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
+import { webSocketDialer, webSocketListener } from '../src/index.ts'
+import { Caller, closeHosts, context, host } from './rig.ts'
+
+const frameBytesMax = Number.MAX_SAFE_INTEGER
+const limits = resolveLimits({ frameBytesMax })
+
+afterEach(closeHosts)
+
+test('hosts exchange frames with the largest frameBytesMax', async () => {
+  const b = await host('b', { peers: { a: '' } }, { limits })
+  const a = await host('a', { peers: { b: b.url } }, { limits })
+  await a.inbox.until('b reachable')
+  a.transport.send('b', new Uint8Array(1_000))
+  await b.inbox.until((lines) => lines.length > 1)
+  expect(b.inbox.lines).toEqual(['a reachable', 'a:1000 bytes'])
+})
+
+test('a client and its listener exchange frames with the largest frameBytesMax', async () => {
+  const listener = webSocketListener()
+  onTestFinished(() => listener.close())
+  await listener.start(context('a', { limits }), (connection) => ({
+    onFrame: (frame) => void connection.send(frame),
+    onClose() {},
+  }))
+  const caller = new Caller()
+  const url = `ws://127.0.0.1:${listener.port}`
+  const connection = await webSocketDialer({ frameBytesMax }).dial(url, caller)
+  connection.send(new Uint8Array(1_000))
+  await caller.until((lines) => lines.length > 0)
+  expect(caller.lines).toEqual(['1000 bytes'])
+})
