@@ -27,6 +27,10 @@ export function sharedKeys(
     throw new QuorateError('INVALID_OPTIONS', `give one to ${KEYS_MAX} secrets`)
   }
   return secrets.map((each) => {
+    // A number would become that many zeros.
+    if (typeof each === 'number') {
+      throw new QuorateError('INVALID_OPTIONS', 'a secret is a string or bytes, not a number')
+    }
     // The `slice` of a Buffer is a view, and a caller may clear its secret after use.
     const bytes = typeof each === 'string' ? new TextEncoder().encode(each) : new Uint8Array(each)
     if (bytes.length < SECRET_BYTES_MIN) {

@@ -121,6 +121,10 @@ describe('invalid options', () => {
     }
     expect(() => webSockets().reload({ secret: secrets[0] })).toThrow(invalid)
   })
+
+  test('include a number as a secret, as a parser of settings makes it from digits', () => {
+    expect(() => webSockets({ secret: 123_456 as never })).toThrow(invalid)
+  })
 })
 
 describe.each(['transport', 'listener'] as const)('the port of a %s', (of) => {

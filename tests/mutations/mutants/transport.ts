@@ -179,6 +179,16 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The end of a socket takes nothing from the next one of the same address and port.',
     killedBy: [{ file: 'packages/transport-ws/test/strangers.test.ts', name: 'is let in' }],
   },
+  {
+    id: 'transport-number-as-secret',
+    file: 'packages/transport-ws/src/secret.ts',
+    find: "typeof each === 'number'",
+    replace: "typeof each === 'symbol'",
+    breaks: 'A number is never taken for a secret of that many zeros.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'a number as a secret' },
+    ],
+  },
 ]
 
 /** Well-known bugs that have no place in these sources. */
