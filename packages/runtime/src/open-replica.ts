@@ -40,7 +40,7 @@ export async function openReplica(
     appliedIndex,
     newest: snapshot,
   })
-  replica.start()
+  replica.start(recovered.faulty.length > 0)
   return replica
 }
 

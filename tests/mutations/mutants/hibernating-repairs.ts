@@ -30,4 +30,28 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader of Paxos resumes heartbeats for a member that connects again.',
     killedBy: killer('names only former members'),
   },
+  {
+    id: 'hibernating-repairs-damaged-log-asks-no-host',
+    file: 'packages/runtime/src/open-replica.ts',
+    find: 'recovered.faulty.length > 0',
+    replace: 'false',
+    breaks: 'A replica that is opened with a damaged log asks all connected hosts.',
+    killedBy: [{ file: 'tests/integration/test/reopened-replica.test.ts', name: 'raft repairs' }],
+  },
+  {
+    id: 'hibernating-repairs-raft-trusts-damaged-members',
+    file: 'packages/raft/src/core.ts',
+    find: ' || r.lostIndex > 0)) {',
+    replace: ')) {',
+    breaks: 'A damaged replica of Raft asks hosts that its log does not name.',
+    killedBy: [{ file: 'tests/integration/test/reopened-replica.test.ts', name: 'raft repairs' }],
+  },
+  {
+    id: 'hibernating-repairs-paxos-trusts-damaged-members',
+    file: 'packages/paxos/src/core.ts',
+    find: 'else if (r.relearn !== undefined)',
+    replace: 'else if (r.now < 0)',
+    breaks: 'A damaged replica of Paxos asks hosts that its log does not name.',
+    killedBy: [{ file: 'tests/integration/test/reopened-replica.test.ts', name: 'paxos repairs' }],
+  },
 ]

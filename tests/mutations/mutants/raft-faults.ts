@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-made-anew-in-silence',
     file: `${src}/core.ts`,
-    find: 'if (r.leader === undefined && r.membership.voters.length === 0) {',
+    find: 'if (r.leader === undefined && (r.membership.voters.length === 0 || r.lostIndex > 0)) {',
     replace: 'if (r.now < 0) {',
     breaks: 'A replica without members asks whom it can reach.',
     killedBy: returning('a replica made anew in a group that sleeps'),
@@ -372,14 +372,16 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/follower/election-timer.ts`,
     find: ' || (r.lostIndex > 0 && membership.voters.length > 0)',
     replace: '',
+    also: [{ file: `${src}/core.ts`, find: ' || r.lostIndex > 0)) {', replace: ')) {' }],
     breaks: 'A member whose damaged log does not name it looks for its leader.',
     killedBy: damage('a member whose log has lost that it joined'),
   },
   {
     id: 'raft-faults-lost-all-members',
     file: `${src}/core.ts`,
-    find: 'if (r.leader === undefined && r.membership.voters.length === 0) {',
-    replace: 'if (r.amnesiac && r.leader === undefined && r.membership.voters.length === 0) {',
+    find: 'if (r.leader === undefined && (r.membership.voters.length === 0 || r.lostIndex > 0)) {',
+    replace:
+      'if (r.amnesiac && r.leader === undefined && (r.membership.voters.length === 0 || r.lostIndex > 0)) {',
     breaks: 'A member whose damaged log names no members asks whom it can reach.',
     killedBy: damage('a member whose log has lost that it joined'),
   },
