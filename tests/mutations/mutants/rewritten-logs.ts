@@ -112,4 +112,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host on a repaired storage founds a range that is split off afterwards.',
     killedBy: hosts('split off afterwards'),
   },
+  {
+    id: 'rewritten-logs-close-during-collection',
+    file: `${storage}/log/journal.ts`,
+    find: 'while (!this.idle && this.#failure === undefined)',
+    replace: 'if (!this.idle && this.#failure === undefined)',
+    breaks: 'A close waits for a collection that begins with the answer to the last write.',
+    killedBy: ['packages/storage-fs/test/close-and-collect.test.ts'],
+  },
 ]
