@@ -1,8 +1,10 @@
 // Records that contradict what the log said before.
+import { crashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
 import { RECORD_HEADER_BYTES, TYPE_COPY, TYPE_ENTRY } from '../src/format/layout.ts'
 import { GroupImage } from '../src/groups/group-image.ts'
 import { Groups, applyRecord } from '../src/recovery/replay.ts'
+import { ALGORITHM, entry, opened, snapshotAt } from './fs/samples.ts'
 
 it('ignores a damaged copy of an entry that the log no longer has', () => {
   const groups = new Groups()
@@ -35,4 +37,25 @@ it('finds entries of a salvaged log whose first segment, with the state of their
     { from: 5, epoch: 2 },
     { from: 7, epoch: 3 },
   ])
+})
+
+it('installs a snapshot that ends before the first entry of the oldest segment', async () => {
+  const fs = crashFs()
+  const storage = await opened(fs)
+  const log = storage.group('g', ALGORITHM)
+  await log.write({ seq: 1, append: [1, 2, 3, 4].map((index) => entry(index, 2900)) })
+  // The second segment begins with an entry that a new leader replaces.
+  await log.write({ seq: 2, append: [entry(5, 2900)] })
+  await log.write({ seq: 3, truncateFrom: 2, append: [entry(2, 8)] })
+  await log.write({ seq: 4, snapshot: await snapshotAt(log, 4), compactTo: 4, append: [] })
+  await log.write({ seq: 5, append: [entry(5, 8)] })
+  // The change to the third segment removes the first one, and puts the state of the group after these records.
+  const other = storage.group('other', ALGORITHM)
+  await other.write({ seq: 1, append: [entry(1, 7000)] })
+  await other.write({ seq: 2, append: [entry(2, 7000)] })
+  await storage.close()
+  expect(fs.readdir('/data/log').toSorted()).toEqual(['0000000002.seg', '0000000003.seg'])
+  const again = await opened(fs)
+  expect((await again.group('g', ALGORITHM).load()).tail).toEqual([entry(5, 8)])
+  await again.close()
 })

@@ -120,4 +120,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A close waits for a collection that begins with the answer to the last write.',
     killedBy: ['packages/storage-fs/test/close-and-collect.test.ts'],
   },
+  {
+    id: 'rewritten-logs-compaction-before-oldest-entry',
+    file: `${storage}/groups/group-image.ts`,
+    find: 'this.epochs.reset(index - 1, 0)',
+    replace: 'this.epochs.reset(index - 1, 0)\n      this.first = index',
+    breaks: 'A start applies a compaction that ends before the first entry of the oldest segment.',
+    killedBy: [{ file: 'packages/storage-fs/test/replay.test.ts', name: 'installs a snapshot' }],
+  },
 ]

@@ -105,8 +105,8 @@ export class GroupImage {
       if (this.identity !== undefined || table.last >= table.first) return false
       table.dropBefore(index)
       if (table.first !== index) return false
+      // `first` stays: earlier entries may exist, and a compaction up to one of them must apply.
       this.epochs.reset(index - 1, 0)
-      this.first = index
     }
     table.push(position, size, kind)
     this.epochs.push(index, epoch)
