@@ -278,9 +278,12 @@ describe('a store that has lost frames without a trace', () => {
   })
 
   it.each([
-    ['a finished segment ends in zeros', false],
-    ['the last segment is gone', true],
-  ])('is uncertain of a group whose last entries are lost: %s', async (_, isGone) => {
+    'a finished segment ends in zeros',
+    'the last segment is gone',
+    'the last segment is zeros',
+    'the last segment is empty',
+  ] as const)('is uncertain of a group whose last entries are lost: %s', async (how) => {
+    const isGone = how !== 'a finished segment ends in zeros'
     const fs = crashFs()
     const storage = storageOver(fs, random)
     // Its clock stands still: as under constant load, no pause lets `meta` record the end of the log.
@@ -301,9 +304,14 @@ describe('a store that has lost frames without a trace', () => {
         frames.push({ path: first!.path, at: offset }),
       )
     })
-    if (isGone) disk.unlink(`${DIRECTORY}/log/${segmentName(2)}`)
+    const last = { path: `${DIRECTORY}/log/${segmentName(2)}`, at: 0 }
+    if (how === 'the last segment is gone') disk.unlink(last.path)
+    else if (how === 'the last segment is zeros') zeroFrom(disk, last)
+    else if (how === 'the last segment is empty') cutAt(disk, last)
     else zeroFrom(disk, frames[1]!)
-    expect(() => recovered(disk.afterCrash(disk.effects), () => undefined)).toThrow(/damaged/)
+    expect(() => recovered(disk.afterCrash(disk.effects), () => undefined)).toThrow(
+      /damaged|no valid header/,
+    )
     const { groups } = salvageStoreOn(disk, DIRECTORY, { dryRun: false })
     expect(groups.find(({ id }) => id === 'quiet')).toMatchObject({ lastIndex: 1, uncertain: true })
   })

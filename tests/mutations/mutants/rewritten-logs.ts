@@ -128,4 +128,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start applies a compaction that ends before the first entry of the oldest segment.',
     killedBy: [{ file: 'packages/storage-fs/test/replay.test.ts', name: 'installs a snapshot' }],
   },
+  {
+    id: 'rewritten-logs-blank-last-segment',
+    file: `${storage}/repair/salvage-scan.ts`,
+    find: 'isSealed ?? wasSealed',
+    replace: 'isSealed ?? (wasSealed && false)',
+    breaks: 'A salvage reports a last segment of which neither the header nor a frame is left.',
+    killedBy: [
+      { file: 'packages/storage-fs/test/salvage.test.ts', name: 'is uncertain of a group' },
+    ],
+  },
 ]

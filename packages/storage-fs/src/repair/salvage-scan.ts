@@ -81,13 +81,15 @@ export class SalvageScan {
     this.#meta = meta
     const read = segmentReader()
     let before: Segment | undefined
+    let wasSealed = false
     for (const segment of segments) {
       if (before !== undefined && segment.header.seq !== before.header.seq + 1)
         this.#lose(this.end, segment.header.start)
       const isSealed = this.#scan(read(segment))
-      if (segment === segments.at(-1)) this.#endLog(isSealed)
-      else this.#endSegment(segment, isSealed)
+      if (segment === segments.at(-1)) this.#endLog(isSealed ?? wasSealed)
+      else this.#endSegment(segment, isSealed ?? false)
       before = segment
+      wasSealed = isSealed ?? false
     }
     this.nameless.push(...lostGroups(this.groups, meta, segments))
     this.#dropReplaced()
@@ -105,12 +107,12 @@ export class SalvageScan {
     }
   }
 
-  /** Returns whether the last valid frame announces another segment. */
-  #scan(content: SegmentBytes): boolean {
+  /** Returns whether the last valid frame announces another segment; `undefined` if there is no valid frame. */
+  #scan(content: SegmentBytes): boolean | undefined {
     const { bytes, view, seed, end, header: segment } = content
     this.groups.nextNumber = Math.max(this.groups.nextNumber, segment.nextGroup)
     let offset = SEGMENT_HEADER_BYTES
-    let isSealed = false
+    let isSealed: boolean | undefined
     while (offset + FRAME_HEADER_BYTES <= end) {
       const header = readFrameHeader(view, bytes, offset, end, seed, offset)
       const records = header && readRecords(view, bytes, offset, end, seed, offset, header)
@@ -141,7 +143,10 @@ export class SalvageScan {
     if (end === undefined ? !isSealed : this.end < until) this.#loseRest(until)
   }
 
-  /** A seal in the last segment shows that a later one is lost, also where `meta` does not reach into it. */
+  /**
+   * A seal as the last valid frame shows that a later segment is lost, also where `meta` does not reach into it. A seal
+   * is read only if the next segment has no valid header.
+   */
   #endLog(isSealed: boolean): void {
     const durable = this.#meta?.durable ?? 0
     if (isSealed || durable > this.end) this.#loseRest(durable)
