@@ -6,6 +6,7 @@ import { describe, expect, it } from 'vitest'
 import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { HandClock, contextWith, storageOver } from './fs/crash-run.ts'
+import { opened } from './fs/samples.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const ENTRIES = 24
@@ -234,4 +235,20 @@ describe('a write that comes back short', () => {
       }
     }
   })
+})
+
+it('leaves no file open where a segment cannot be sealed', async () => {
+  const fs = crashFs()
+  const storage = await opened(fs)
+  const log = storage.group('g', ALGORITHM)
+  const payload = new Uint8Array(9000)
+  const write = (index: number): Promise<void> =>
+    log.write({ seq: index, append: [{ index, epoch: 1, kind: 'command', payload }] })
+  await write(1)
+  fs.hook = ({ name, path }) => {
+    if (name === 'datasync' && path.includes('0000000001.seg')) throw failure('EIO')
+  }
+  await expect(write(2)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+  await storage.close()
+  expect(fs.openFiles).toBe(0)
 })

@@ -138,4 +138,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/storage-fs/test/salvage.test.ts', name: 'is uncertain of a group' },
     ],
   },
+  {
+    id: 'rewritten-logs-failed-seal',
+    file: `${storage}/log/journal.ts`,
+    find: '      spare.file.close()\n',
+    replace: '',
+    breaks: 'A storage that fails to seal a segment closes the file of the next one.',
+    killedBy: [{ file: 'packages/storage-fs/test/faults.test.ts', name: 'cannot be sealed' }],
+  },
 ]
