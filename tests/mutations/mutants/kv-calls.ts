@@ -42,4 +42,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read at the level session sees what its client has written or read.',
     killedBy: [{ file: 'tests/integration/test/sim-kv-sessions.test.ts', name: 'raft.*slots' }],
   },
+  {
+    id: 'kv-calls-waiting-writes-overflow-stack',
+    file: 'packages/kv/src/routing/session.ts',
+    find: '    if (draining) return\n',
+    replace: '',
+    breaks: 'Thousands of waiting writes that end at once overflow the stack.',
+    killedBy: [{ file: 'packages/kv/test/routing/session.test.ts', name: 'any number' }],
+  },
 ]

@@ -51,6 +51,7 @@ export function shardSession(
 ): ShardSession {
   let current: OpenSession | undefined
   let opening = false
+  let draining = false
   const wishes = new Map<(place: SessionPlace) => void, (error: QuorateError) => void>()
 
   const hasRoom = (session: OpenSession): boolean =>
@@ -61,12 +62,19 @@ export function shardSession(
     return { session, seq }
   }
   const drain = (): void => {
-    for (const wish of wishes.keys()) {
-      if (current === undefined) return ensureOpen()
-      if (!hasRoom(current)) return
-      wishes.delete(wish)
-      wish(place(current))
+    // A call can end as soon as it has a place, and release it: thousands of them would overflow the stack.
+    if (draining) return
+    draining = true
+    try {
+      for (const wish of wishes.keys()) {
+        if (current === undefined || !hasRoom(current)) break
+        wishes.delete(wish)
+        wish(place(current))
+      }
+    } finally {
+      draining = false
     }
+    if (current === undefined && wishes.size > 0) ensureOpen()
   }
   const refuse = (error: QuorateError): void => {
     const refused = [...wishes.values()]

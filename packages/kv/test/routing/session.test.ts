@@ -1,0 +1,46 @@
+// Writes that wait for a place in a session: more of them than its window has, or until it is opened.
+import { expect, test } from 'vitest'
+import { KeysMovedError } from '../../src/routing/routed-call.ts'
+import type { Router } from '../../src/routing/router.ts'
+import { routeTable } from '../../src/routing/routes.ts'
+import { AskedRouter, result } from '../support/asked-router.ts'
+import { put } from '../support/machine.ts'
+import { outcomeOf, settled } from '../support/outcome.ts'
+import type { Outcome } from '../support/outcome.ts'
+
+const WRITES = 20_000
+const BODY = { comparisons: [], success: [put('k', 'v')], failure: [] }
+
+function writeMany(router: Router): readonly Outcome<unknown>[] {
+  return Array.from({ length: WRITES }, () => outcomeOf(router.transact(0, BODY, {}, 'put')))
+}
+
+test('any number of waiting writes learn that their keys have moved', async () => {
+  const asked = new AskedRouter()
+  const shard = { leader: 'a', members: ['a', 'b', 'c'] }
+  const map = { ranged: true, addresses: new Map() }
+  const all = { ...shard, epoch: 1, range: { start: '', end: undefined } }
+  const routes = routeTable({ ...map, version: 1, shards: [all] })
+  const writes = writeMany(asked.routerOf(routes, {}))
+  asked.next().reply(result(100))
+  const sent = asked.sent.length
+  const left = { ...shard, epoch: 2, range: { start: '', end: 'h' } }
+  const right = { ...shard, epoch: 2, range: { start: 'h', end: undefined } }
+  routes.install({ ...map, version: 2, shards: [left, right] })
+  for (const { reply } of asked.sent.splice(0)) reply(result(101))
+  await settled()
+  expect(writes.filter(({ error }) => error instanceof KeysMovedError).length).toBe(WRITES - sent)
+})
+
+test('any number of waiting writes end at one deadline', async () => {
+  const asked = new AskedRouter()
+  const router = asked.routerOf(asked.routes, {})
+  const writes = writeMany(router)
+  asked.next().reply(result(100))
+  // The process was paused.
+  asked.clock.time += 10_000
+  asked.clock.advance(0)
+  await settled()
+  expect(new Set(writes.map(({ state }) => state))).toEqual(new Set(['OUTCOME_UNKNOWN', 'TIMEOUT']))
+  expect([router.calls, asked.clock.pending]).toEqual([0, 0])
+})
