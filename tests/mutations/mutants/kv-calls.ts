@@ -50,4 +50,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Thousands of waiting writes that end at once overflow the stack.',
     killedBy: [{ file: 'packages/kv/test/routing/session.test.ts', name: 'any number' }],
   },
+  {
+    id: 'kv-calls-slow-shard-opens-no-session',
+    file: 'packages/kv/src/routing/router.ts',
+    find: 'Math.max(callMs, DEFAULT_TIMEOUT_MS)',
+    replace: 'Math.min(callMs, DEFAULT_TIMEOUT_MS)',
+    breaks:
+      'A shard that needs three seconds to commit takes no write of a new client, whatever its time limit.',
+    killedBy: [{ file: 'packages/kv/test/routing/session.test.ts', name: 'three seconds' }],
+  },
 ]

@@ -24,15 +24,24 @@ export interface ShardSession {
   /**
    * Calls back with a place as soon as there is one, or with an error. The returned function
    * cancels the request.
+   *
+   * @param timeoutMs - the time limit of the call
    */
   acquire(
     onPlace: (place: SessionPlace) => void,
     onRefused: (error: QuorateError) => void,
+    timeoutMs: number,
   ): () => void
   /** The caller needs no answer for this place any more. */
   release(place: SessionPlace): void
   /** The shard has removed this session; the next place is in a new one. */
   expired(session: OpenSession): void
+}
+
+/** A call that waits for a place. */
+interface Wish {
+  readonly onRefused: (error: QuorateError) => void
+  readonly timeoutMs: number
 }
 
 /** The lowest number of a session that is without an answer. */
@@ -44,15 +53,16 @@ export function floorOf(session: OpenSession): number {
 /**
  * Makes the session of one shard.
  *
- * @param open - opens a session with the shard and returns its id, or an error
+ * @param open - opens a session with the shard and returns its id, or an error; it is given the time limit of
+ * the call that has waited longest
  */
 export function shardSession(
-  open: (opened: (result: number | QuorateError) => void) => void,
+  open: (opened: (result: number | QuorateError) => void, timeoutMs: number) => void,
 ): ShardSession {
   let current: OpenSession | undefined
   let opening = false
   let draining = false
-  const wishes = new Map<(place: SessionPlace) => void, (error: QuorateError) => void>()
+  const wishes = new Map<(place: SessionPlace) => void, Wish>()
 
   const hasRoom = (session: OpenSession): boolean =>
     session.last + 1 < floorOf(session) + kvLimits.sessionWindowMax
@@ -74,15 +84,16 @@ export function shardSession(
     } finally {
       draining = false
     }
-    if (current === undefined && wishes.size > 0) ensureOpen()
+    if (current === undefined) ensureOpen()
   }
   const refuse = (error: QuorateError): void => {
     const refused = [...wishes.values()]
     wishes.clear()
-    for (const onRefused of refused) onRefused(error)
+    for (const { onRefused } of refused) onRefused(error)
   }
   const ensureOpen = (): void => {
-    if (opening) return
+    const [oldest] = wishes.values()
+    if (opening || oldest === undefined) return
     opening = true
     open((result) => {
       opening = false
@@ -90,16 +101,16 @@ export function shardSession(
       else if (isFinal(result)) return refuse(result)
       // Without a session the waiting calls retry; each of them has its deadline.
       drain()
-    })
+    }, oldest.timeoutMs)
   }
 
   return {
-    acquire(onPlace, onRefused) {
+    acquire(onPlace, onRefused, timeoutMs) {
       if (current !== undefined && wishes.size === 0 && hasRoom(current)) {
         onPlace(place(current))
         return () => {}
       }
-      wishes.set(onPlace, onRefused)
+      wishes.set(onPlace, { onRefused, timeoutMs })
       if (current === undefined) ensureOpen()
       return () => void wishes.delete(onPlace)
     },

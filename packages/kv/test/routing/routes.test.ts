@@ -166,6 +166,7 @@ describe('a session', () => {
       made.acquire(
         (place) => void places.push(place),
         ({ code }) => void refusals.push(code),
+        10_000,
       )
     return { made, opens, places, refusals, acquire }
   }

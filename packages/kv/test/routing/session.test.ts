@@ -3,9 +3,9 @@ import { expect, test } from 'vitest'
 import { KeysMovedError } from '../../src/routing/routed-call.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { routeTable } from '../../src/routing/routes.ts'
-import { AskedRouter, result } from '../support/asked-router.ts'
+import { AskedRouter, refusal, result } from '../support/asked-router.ts'
 import { put } from '../support/machine.ts'
-import { outcomeOf, settled } from '../support/outcome.ts'
+import { outcomeOf, pass, settled } from '../support/outcome.ts'
 import type { Outcome } from '../support/outcome.ts'
 
 const WRITES = 20_000
@@ -43,4 +43,18 @@ test('any number of waiting writes end at one deadline', async () => {
   await settled()
   expect(new Set(writes.map(({ state }) => state))).toEqual(new Set(['OUTCOME_UNKNOWN', 'TIMEOUT']))
   expect([router.calls, asked.clock.pending]).toEqual([0, 0])
+})
+
+test('a write with enough time gets a session from a shard that needs three seconds to commit', async () => {
+  const { router, clock, sent } = new AskedRouter()
+  const write = outcomeOf(router.transact(0, BODY, { timeoutMs: 60_000 }, 'put'))
+  for (let index = 1; write.state === 'waits'; index++) {
+    for (const one of sent.splice(0)) {
+      const { timeoutMs } = one.request
+      const reply = timeoutMs > 3_000 ? result(index) : refusal('OUTCOME_UNKNOWN')
+      clock.setTimer(Math.min(timeoutMs, 3_000), () => one.reply(reply))
+    }
+    await pass(clock, 100)
+  }
+  expect(write.state).toBe('done')
 })
