@@ -59,4 +59,13 @@ export const mutants: readonly Mutant[] = [
       'A shard that needs three seconds to commit takes no write of a new client, whatever its time limit.',
     killedBy: [{ file: 'packages/kv/test/routing/session.test.ts', name: 'three seconds' }],
   },
+  {
+    id: 'kv-calls-known-hosts-not-dialled',
+    file: 'packages/kv/src/client/connect.ts',
+    find: 'for (const link of this.#byAddress.values()) link.dial()',
+    replace: 'return open',
+    breaks:
+      'A client that has lost its only connection dials none of the other hosts that it knows.',
+    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'never dialled' }],
+  },
 ]

@@ -238,6 +238,27 @@ describe('a lost host', () => {
     expect(await read).toBeUndefined()
   })
 
+  test('with the only replica of a shard is replaced by one that was never dialled', async () => {
+    const on = (host: string, version: number): ClusterMap => ({
+      ...mapOf(host, ['a', 'b'], version),
+      shards: [{ epoch: version, leader: host, members: [host] }],
+    })
+    hosts.map = on('a', 1)
+    const client = await hosts.connect()
+    hosts.map = on('b', 2)
+    hosts.does['a'] = new Error('gone')
+    hosts.open.get('a')?.()
+    const read = outcomeOf(client.get('k'))
+    while (read.state === 'waits') {
+      for (const { target, request, reply } of hosts.requests.splice(0)) {
+        if (request.kind === 'map') reply(ok(encodeMap(hosts.map)))
+        else reply(target === '' ? ABSENT : refusal('UNAVAILABLE'))
+      }
+      await pass(hosts.clock, 50)
+    }
+    expect([read.state, client.hosts]).toEqual(['done', ['b']])
+  })
+
   test('that refuses the credentials ends calls with that, until it accepts them again', async () => {
     const client = await hosts.connect()
     hosts.does['a'] = hosts.does['b'] = new QuorateError('UNAUTHORIZED', 'no')
@@ -369,6 +390,18 @@ describe('status', () => {
     const second = await hosts.next()
     second.reply(STATUS)
     expect([second.at, await status]).toEqual(['b', { name: 'kv', shards: [] }])
+  })
+
+  test('is asked of a host that was never dialled if the only connected one is lost', async () => {
+    const client = await hosts.connect()
+    hosts.does['a'] = new Error('down')
+    hosts.open.get('a')?.()
+    const status = outcomeOf(client.status())
+    await pass(hosts.clock, 100, 50)
+    const request = await hosts.next()
+    request.reply(STATUS)
+    await settled()
+    expect([request.at, status.state]).toEqual(['b', 'done'])
   })
 
   test('waits for a connection that is being made again', async () => {
