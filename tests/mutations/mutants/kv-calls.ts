@@ -68,4 +68,20 @@ export const mutants: readonly Mutant[] = [
       'A client that has lost its only connection dials none of the other hosts that it knows.',
     killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'never dialled' }],
   },
+  {
+    id: 'kv-calls-moved-keys-outlast-store',
+    file: 'packages/kv/src/store/following.ts',
+    find: 'router.closed.aborted',
+    replace: 'false',
+    breaks: 'A call for keys that are being moved goes on after the store was closed.',
+    killedBy: [{ file: 'packages/kv/test/store/following.test.ts', name: 'get that waits' }],
+  },
+  {
+    id: 'kv-calls-watch-of-new-shard-outlasts-store',
+    file: 'packages/kv/src/store/watching.ts',
+    find: 'if (closed.aborted)',
+    replace: 'if (closed === undefined)',
+    breaks: 'A watch that waits for a new shard goes on after the store was closed.',
+    killedBy: [{ file: 'packages/kv/test/store/following.test.ts', name: 'watch that waits' }],
+  },
 ]

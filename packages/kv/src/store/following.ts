@@ -54,7 +54,7 @@ export async function unlessMoved(
 /**
  * Attempts a call until its keys stay where they were found.
  *
- * @throws QuorateError `TIMEOUT` where they are on their way for too long, and what the call throws
+ * @throws QuorateError `TIMEOUT` where they are on their way for too long, `CLOSED`, and what the call throws
  */
 export async function following<T, Options extends CallOptions>(
   router: Router,
@@ -76,6 +76,7 @@ export async function following<T, Options extends CallOptions>(
       if (!(error instanceof KeysInTransitError) && turn < TURNS_MAX) continue
     }
     if (options.signal?.aborted === true) throw abortError(options.signal, what)
+    if (router.closed.aborted) throw new QuorateError('CLOSED', 'the store is closed')
     if (clock.now() + wait >= deadline) {
       const message = `${what} was not done within ${timeoutMs} ms: its keys are being moved`
       throw new QuorateError('TIMEOUT', message)

@@ -147,9 +147,10 @@ export class Watching {
 
   /** Waits until the map has the target shard of a range transfer. */
   async #known(shard: ShardId): Promise<void> {
-    const { routes, clock } = this.#router
+    const { routes, clock, closed } = this.#router
     for (let wait = 1; routes.all[shard] === undefined; wait = Math.min(100, wait * 2)) {
       if (this.#signal.aborted) throw new QuorateError('ABORTED', 'the watch was ended')
+      if (closed.aborted) throw new QuorateError('CLOSED', 'the store is closed')
       await this.#router.relearn()
       await new Promise<void>((resolve) => void clock.setTimer(wait, resolve))
     }

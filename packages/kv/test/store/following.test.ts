@@ -2,15 +2,22 @@
 import { expect, test } from 'vitest'
 import { KeysInTransitError } from '../../src/routing/routed-call.ts'
 import type { Router } from '../../src/routing/router.ts'
+import { routeTable } from '../../src/routing/routes.ts'
+import { plainValues } from '../../src/store/entry.ts'
 import { following } from '../../src/store/following.ts'
+import { Operations } from '../../src/store/operations.ts'
+import { AskedRouter, refusal } from '../support/asked-router.ts'
 import { ManualClock } from '../support/manual-clock.ts'
+import { outcomeOf, settled } from '../support/outcome.ts'
 
 test.each([
   ['its deadline', 500, false, 'TIMEOUT'],
   ['its signal', 20, true, 'ABORTED'],
 ])('a call for moved keys ends with %s', async (_, afterMs, aborts, code) => {
   const clock = new ManualClock()
-  const router = { ranged: true, clock, relearn: () => new Promise(() => {}) } as unknown as Router
+  const { signal: closed } = new AbortController()
+  const relearn = (): Promise<void> => new Promise(() => {})
+  const router = { ranged: true, clock, closed, relearn } as unknown as Router
   const stop = new AbortController()
   let ended: unknown
   following(router, { timeoutMs: 500, signal: stop.signal }, 'get', () =>
@@ -27,4 +34,30 @@ test.each([
   if (aborts) stop.abort()
   await pass(afterMs - 10)
   expect(ended).toMatchObject({ code })
+})
+
+/** The token of a watch at revision 1 of shard 1, which is not in the map yet. */
+const IN_NEW_SHARD = '02010101'
+
+test.each(['get', 'watch'])('a %s that waits for the map ends with the store', async (kind) => {
+  const asked = new AskedRouter()
+  const shards = [{ epoch: 2, leader: 'a', members: ['a'], range: { start: '', end: 'h' } }]
+  const routes = routeTable({ version: 1, ranged: true, shards, addresses: new Map() })
+  const router = asked.routerOf(routes)
+  const origin = { cluster: 'c', store: 'kv' }
+  const status = (): Promise<never> => Promise.reject(new Error('not used'))
+  const store = new Operations({ router, origin, status, commandBytesMax: 65_536 }, plainValues)
+  const call = outcomeOf<unknown>(
+    kind === 'get'
+      ? store.get('k', { timeoutMs: Infinity })
+      : store.watch({ after: IN_NEW_SHARD }).next(),
+  )
+  await settled()
+  router.close()
+  for (let turn = 0; turn < 10; turn++) {
+    for (const { reply } of asked.sent.splice(0)) reply(refusal('CLOSED'))
+    await settled()
+    asked.clock.advance(100)
+  }
+  expect([call.state, asked.clock.pending]).toEqual(['CLOSED', 0])
 })
