@@ -61,7 +61,7 @@ function takeRepair(r: PaxosState, from: NodeId, m: Accept): void {
   const extend = repair !== undefined && m.prev <= held
   if (!extend && !meets(r, m)) return repairLacks(r, from)
   if (!extend) r.repair = { first: m.prev + 1, entries: [...m.entries] }
-  else if (end > held) repair.entries.push(...m.entries.slice(held - m.prev))
+  else for (const entry of m.entries.slice(held - m.prev)) repair.entries.push(entry)
   takeDecided(r, m.decided)
   if (r.config !== config) return
   const whole = defined(r.repair, 'a repair under way')

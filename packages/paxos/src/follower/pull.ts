@@ -88,7 +88,7 @@ export function hold(r: PaxosState, stretch: Stretch, m: Pulled): boolean {
   )
   if (entries[0]?.index !== stretch.next) return false
   r.mark('paxos/pull/came-early')
-  stretch.entries.push(...entries)
+  for (const entry of entries) stretch.entries.push(entry)
   stretch.next += entries.length
   stretch.ballot = Math.max(stretch.ballot, m.ballot)
   stretch.config = Math.max(stretch.config, m.config)
