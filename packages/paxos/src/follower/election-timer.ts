@@ -8,7 +8,7 @@ import type { PaxosState } from '../state/state.ts'
 // the election timeout.
 const RELUCTANCE = 0.2
 
-// Longer than the three after which a request is overdue. In between, a host that sends a message becomes the donor: the
+// Longer than the three after which a request is first overdue. In between, a host that sends a message becomes the donor: the
 // members that this replica knows may all be gone.
 const NEXT_DONOR_BEATS = 5
 

@@ -12,6 +12,9 @@ import { learn } from './learn.ts'
 // Each may have one message on its way or waiting, which bounds what is held in memory.
 const DONORS_MAX = 4
 
+// The longest wait for an answer: by default the time of four commands of 1 MiB at 0.5 Mbit/s.
+const BACKOFF_BEATS_MAX = 768
+
 /** Requests missing decided entries from a member, unless there are requests to others. */
 export function startPull(r: PaxosState, from: NodeId): void {
   if (r.fetch !== undefined) return
@@ -19,16 +22,20 @@ export function startPull(r: PaxosState, from: NodeId): void {
   // rest.
   if (r.pulling !== undefined) settle(r, r.pulling)
   if (r.pulling === undefined || r.pulling.stretches.length === 0) {
-    const first = newStretch(r.decided + 1, 0)
-    r.pulling = { stretches: [first], target: 0, failed: new Set() }
+    const first = newStretch(r, r.decided + 1, 0)
+    r.pulling = { stretches: [first], target: 0, failed: new Set(), backoffMs: 0 }
     ask(r, first, from)
     return
   }
   const { stretches, failed } = r.pulling
   failed.delete(from)
+  const beat = r.options.heartbeatIntervalMs
+  const waitMs = Math.max(3 * beat, r.pulling.backoffMs)
   for (const stretch of stretches) {
-    if (stretch.from === undefined || r.now < overdueAt(r, stretch)) continue
+    if (stretch.from === undefined || r.now < stretch.sentAt + waitMs) continue
     r.mark('paxos/pull/donor-silent')
+    // The answer may be on a slow line, which requests at a fixed rate would fill with copies of it.
+    r.pulling.backoffMs = Math.min(2 * waitMs, BACKOFF_BEATS_MAX * beat)
     if (stretch.from !== from) failed.add(stretch.from)
     stretch.from = undefined
   }
@@ -40,12 +47,8 @@ export function stopPull(r: PaxosState): void {
   r.pulling = undefined
 }
 
-function newStretch(next: LogIndex, last: LogIndex): Stretch {
-  return { next, last, from: undefined, sentAt: 0, entries: [], ballot: 0, config: 0 }
-}
-
-function overdueAt(r: PaxosState, stretch: Stretch): number {
-  return stretch.sentAt + 3 * r.options.heartbeatIntervalMs
+function newStretch(r: PaxosState, next: LogIndex, last: LogIndex): Stretch {
+  return { next, last, from: undefined, since: r.now, sentAt: 0, entries: [], ballot: 0, config: 0 }
 }
 
 function ask(r: PaxosState, stretch: Stretch, from: NodeId): void {
@@ -119,6 +122,7 @@ export function goOn(
   count: number,
 ): void {
   const { stretches, failed } = pulling
+  pulling.backoffMs = Math.min(pulling.backoffMs, 8 * (r.now - stretch.since))
   if (count > 0) failed.delete(from)
   else failed.add(from)
   if (stretches.includes(stretch)) {
@@ -135,7 +139,7 @@ function extend(r: PaxosState, { stretches, target }: Pulling, count: number): v
   let end = stretches[stretches.length - 1]?.last ?? r.decided
   while (stretches.length < DONORS_MAX && end < target) {
     const last = Math.min(end + count, target)
-    stretches.push(newStretch(end + 1, last))
+    stretches.push(newStretch(r, end + 1, last))
     end = last
   }
 }

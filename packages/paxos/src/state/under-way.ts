@@ -103,6 +103,8 @@ export interface Stretch {
   readonly last: LogIndex
   /** The donor; `undefined` while none is known. */
   from: NodeId | undefined
+  /** When it was first needed: no answer has taken longer than since then. */
+  readonly since: number
   sentAt: number
   /** What has come and waits for what is before it. */
   readonly entries: Entry[]
@@ -120,6 +122,8 @@ export interface Pulling {
   target: LogIndex
   /** Donors that did not answer, or did not have the requested entries. */
   readonly failed: Set<NodeId>
+  /** How long an answer may take on a slow line, or 0. */
+  backoffMs: number
 }
 
 /** A requested state transfer. */

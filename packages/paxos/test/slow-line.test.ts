@@ -1,0 +1,98 @@
+// A replica that fetches decided entries over a line on which one message takes longer than the wait for it.
+import type { NodeId } from '@quorate/core'
+import { CoreCluster } from '@quorate/sim'
+import { expect, test } from 'vitest'
+import { paxos } from '../src/index.ts'
+import { entriesOf, pulled } from './edge-bench.ts'
+import type { Group } from './group.ts'
+import { live } from './group.ts'
+import { Recorded, answerOf, b1 } from './recorded.ts'
+
+const ENTRIES = 12
+// What 1 Mbit/s is to a message of the default size.
+const ENTRY_MS = 2_000
+
+/** A group that `a` leads, with one entry in each message. All members have stored that most are decided. */
+function filled(): Group {
+  const group: Group = new CoreCluster({
+    consensus: paxos(),
+    members: { voters: ['a', 'b', 'c'] },
+    limits: { messageBytesMax: 1 },
+  })
+  group.campaign('a')
+  live(group, 200)
+  for (let n = 1; n <= ENTRIES; n++) {
+    if (n === ENTRIES) live(group, 1_000)
+    group.propose('a', Uint8Array.of(n))
+    group.stabilize()
+  }
+  return group
+}
+
+/** Lets time pass, while the messages to one replica arrive one after the other. */
+function liveBehindLine(group: Group, slow: NodeId, ms: number): void {
+  const arrivals = new Map<number, number>()
+  let busyUntil = 0
+  group.watch = (event) => {
+    if (event.type !== 'send' || event.message.to !== slow) return
+    const { id, message } = event.message
+    const count = 'entries' in message ? message.entries.length : 0
+    busyUntil = Math.max(busyUntil, group.now) + count * ENTRY_MS
+    arrivals.set(id, busyUntil)
+  }
+  for (let passed = 0; passed < ms; passed += 50) {
+    group.advance(50)
+    for (;;) {
+      for (const id of group.ids) group.persist(id)
+      const flight = group.messages.find(({ id }) => (arrivals.get(id) ?? 0) <= group.now)
+      if (flight === undefined) break
+      group.deliver(flight)
+    }
+  }
+}
+
+test('a damaged log is repaired in less than twice the time that its entries take', () => {
+  const group = filled()
+  group.damage('c', 1)
+  group.restart('c')
+  liveBehindLine(group, 'c', 2 * ENTRIES * ENTRY_MS)
+  expect(group.replica('c').appliedIndex).toBe(ENTRIES)
+})
+
+test('a new learner gets the log in less than three times the time that its entries take', () => {
+  const group = filled()
+  group.join('d')
+  group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['d'] })
+  liveBehindLine(group, 'd', 3 * ENTRIES * ENTRY_MS)
+  expect(group.replica('d').appliedIndex).toBe(ENTRIES + 1)
+})
+
+/** The times of the requests of a replica to which `c` announces decided entries at each heartbeat interval. */
+function requests(r: Recorded, ms: number): number[] {
+  const end = r.clear().now + ms
+  for (; r.now < end; r.now += 100) r.from('c', answerOf(0, { decided: 3 }))
+  return r.times('pull', 'c')
+}
+
+test('the wait for an answer doubles, and is short again on a new connection', () => {
+  const r = new Recorded()
+  expect(requests(r, 2_400)).toEqual([0, 300, 900, 2_100])
+  r.step({ type: 'peerReachable', peer: 'c' })
+  expect(requests(r, 1_000)).toEqual([0, 600])
+})
+
+test('the wait is short again after a quick answer', () => {
+  const r = new Recorded({ members: { voters: ['a', 'c'] } })
+  requests(r, 2_400)
+  for (const prev of [0, 1]) r.from('c', pulled(b1, prev, 3, entriesOf(prev + 1, b1)))
+  expect(requests(r, 1_000)).toEqual([300, 900])
+})
+
+test('a second answer to a repeated request causes no further request', () => {
+  const r = new Recorded()
+  requests(r, 400)
+  const first = pulled(b1, 0, 2, entriesOf(1, b1))
+  r.from('c', first)
+  r.clear().from('c', first)
+  expect(r.sent('pull')).toEqual([])
+})
