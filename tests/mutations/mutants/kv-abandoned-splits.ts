@@ -37,4 +37,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A split is abandoned because its hosts were down for a while.',
     killedBy,
   },
+  {
+    id: 'kv-abandoned-splits-yield-without-epoch',
+    file: 'packages/kv/src/machine/command.ts',
+    find: 'Math.min(header.epoch, step.next)',
+    replace: 'Math.max(header.epoch, step.next)',
+    breaks:
+      'A late yield without an epoch gives keys to a removed shard after a second split was abandoned.',
+    killedBy: ['packages/kv/test/placement/abandoned-splits.test.ts'],
+  },
 ]

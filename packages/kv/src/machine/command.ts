@@ -230,12 +230,17 @@ function readTransaction(reader: ByteReader): TransactionBody {
   return { comparisons, success, failure }
 }
 
-/** The shard and epoch that a command is for, without reading the rest. */
+/**
+ * The shard and epoch that a command is for, without reading the rest. A `yield` that names no epoch is for the one that it
+ * gives the shard: replicas apply it with any, so the leader has to refuse a late copy.
+ */
 export function peekHeader(bytes: Uint8Array): CommandHeader {
   const reader = new ByteReader(bytes)
   readVersion(reader)
-  reader.uint8()
-  return { timeMs: reader.uint53(), shard: reader.varint(), epoch: reader.varint() }
+  const type = KINDS[reader.uint8()]
+  const header = { timeMs: reader.uint53(), shard: reader.varint(), epoch: reader.varint() }
+  const step = type === 'yield' ? readRangeTransfer(reader, type) : undefined
+  return step?.type === 'yield' ? { ...header, epoch: Math.min(header.epoch, step.next) } : header
 }
 
 function readVersion(reader: ByteReader): number {

@@ -15,6 +15,8 @@ import type { ShardMap, ShardPlacement } from '../../src/placement/shard-map.ts'
 import { StalledSplits } from '../../src/placement/stalled-splits.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { bytes } from '../support/machine.ts'
+import { settled } from '../support/outcome.ts'
+import { ServedShard } from '../support/served-shards.ts'
 
 const PATIENCE_MS = 100
 const ALL = { start: '', end: undefined }
@@ -135,6 +137,24 @@ describe('a split whose new shard is silent', () => {
     const split = await abandoned()
     split.apply({ type: 'keep', handover: 9, epoch: 3, next: 5 })
     expect(() => split.apply({ ...yielding, epoch: 2 })).toThrow(/changed since/)
+  })
+
+  test('has a leader that refuses such a yield also where it names no epoch', async () => {
+    const shard = new ServedShard({ range: ALL })
+    const send = async ({ epoch = Number.MAX_SAFE_INTEGER, ...step }: Step): Promise<unknown> => {
+      const payload = encodeCommand({ ...step, shard: 0, epoch, timeMs: 0 })
+      const replies = shard.ask({ kind: 'command', timeoutMs: 700, payload })
+      await settled()
+      return replies[0]
+    }
+    await send({ type: 'keep', handover: 1, epoch: 1, next: 3 })
+    await send({ type: 'keep', handover: 9, epoch: 3, next: 5 })
+    const late = await send(yielding)
+    expect(shard.log.machine.range).toEqual(ALL)
+    expect(late).toMatchObject({ error: { code: 'EPOCH_MISMATCH' } })
+    const current = { ...yielding, handover: 12, to: 3, next: 6 }
+    for (const copy of [current, current]) expect(await send(copy)).toMatchObject({ ok: true })
+    expect(shard.log.machine.range).toEqual({ start: '', end: 'm' })
   })
 
   test('goes on once the keys are given away, also against a late keep', async () => {
