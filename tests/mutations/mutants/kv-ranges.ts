@@ -35,4 +35,14 @@ export const mutants: readonly Mutant[] = [
       'A watch that begins after a late step of a split was refused shows the keys of the new shard.',
     killedBy: [{ file: 'packages/kv/test/watch-ranges.test.ts', name: 'was refused' }],
   },
+  {
+    id: 'kv-ranges-unserved-keys-wait-for-room',
+    file: 'packages/kv/src/placement/range-transfer.ts',
+    find: 'return info?.ownership.outgoing?.handover === id',
+    replace: 'return info?.ownership.outgoing?.handover === -id',
+    breaks: 'Keys that no shard serves do not wait until other ranges are copied.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/stuck-transfers.test.ts', name: 'copied slowly' },
+    ],
+  },
 ]

@@ -66,6 +66,17 @@ export async function transferRange(
   await context.change({ type, shard, handover: handover.id })
 }
 
+/** Whether a shard has stopped serving the keys of its current transfer; `false` where it does not answer. */
+export async function hasYielded(
+  { router }: RangeTransferContext,
+  shard: ShardId,
+  { id }: ShardHandover,
+): Promise<boolean> {
+  const asked = router.query(shard, { type: 'info' }, PROBE, 'the status of a shard')
+  const info = await asked.catch(() => undefined)
+  return info?.ownership.outgoing?.handover === id
+}
+
 /** Makes a shard delete transferred keys. */
 export async function forgetGiven(
   { router, change, isStopped }: RangeTransferContext,

@@ -10,7 +10,7 @@ import type { Reconciler } from './reconciler.ts'
 import { nextMoves, planLeaders } from './planner.ts'
 import { decodeChangeResult, encodeChange } from './shard-map-machine.ts'
 import { Failures } from './failures.ts'
-import { forgetGiven, transferRange } from './range-transfer.ts'
+import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import { isBusy } from './range-changes.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
 import { rateLimiter } from './rate-limiter.ts'
@@ -95,6 +95,8 @@ export class Rebalancer {
   readonly #stop = new AbortController()
   /** Current range transfers, by the source shard; they take longer than a check. */
   readonly #rangeTransfers = new Map<ShardId, Promise<void>>()
+  /** Those of them that count towards the limit. */
+  readonly #counted = new Set<ShardId>()
   /** The shard at which the search for the next range transfer begins. */
   #nextTransfer = 0
 
@@ -157,7 +159,7 @@ export class Rebalancer {
     const now = (): ShardMap => map.machine.placement
     const dead = this.#dead(now())
     this.#measure(now())
-    this.#transferRanges(now())
+    await this.#transferRanges(now())
     await this.#rebalanceMap(now(), dead)
     await this.#carryOut(now(), dead)
     const hosts = Object.keys(now().hosts).filter((id) => this.#reachable(id))
@@ -239,7 +241,7 @@ export class Rebalancer {
   }
 
   /** Continues range transfers that are not running here. */
-  #transferRanges({ shards }: ShardMap): void {
+  async #transferRanges({ shards }: ShardMap): Promise<void> {
     const { store } = this.#context
     const context = {
       router: store.router,
@@ -260,15 +262,8 @@ export class Rebalancer {
       },
       isStopped: () => this.#closed,
     }
-    // In turn: transfers that wait for a quorum must not take all room from one whose keys no shard serves meanwhile.
-    const first = this.#nextTransfer
-    for (const at of shards.keys()) {
-      const shard = (first + at) % shards.length
-      const held = shards[shard] as ShardPlacement
+    const start = (shard: ShardId, held: ShardPlacement): void => {
       const { handover, forgetting } = held
-      if (this.#rangeTransfers.has(shard) || this.#rangeTransfers.size >= RANGE_TRANSFERS_MAX)
-        continue
-      if (handover === undefined && forgetting === undefined) continue
       const receiver = shards[handover?.to ?? shard] as ShardPlacement
       const run =
         forgetting === undefined
@@ -278,10 +273,29 @@ export class Rebalancer {
         .catch((error: unknown) => {
           store.host.logger.debug({ shard, error }, 'a range transfer waits')
         })
-        .finally(() => this.#rangeTransfers.delete(shard))
+        .finally(() => {
+          this.#rangeTransfers.delete(shard)
+          this.#counted.delete(shard)
+        })
       this.#rangeTransfers.set(shard, ended)
-      this.#nextTransfer = shard + 1
     }
+    // In turn: transfers that wait for a quorum must not take all room from the others.
+    const first = this.#nextTransfer
+    const continueTransfer = async (at: number): Promise<void> => {
+      const shard = (first + at) % shards.length
+      const held = shards[shard] as ShardPlacement
+      const { handover, forgetting } = held
+      if (this.#rangeTransfers.has(shard) || (handover ?? forgetting) === undefined) return
+      if (this.#counted.size < RANGE_TRANSFERS_MAX) {
+        this.#counted.add(shard)
+        this.#nextTransfer = shard + 1
+        start(shard, held)
+      } else if (handover !== undefined && (await hasYielded(context, shard, handover))) {
+        // No shard serves its keys, so it does not wait for room: the others may be copied slowly.
+        start(shard, held)
+      }
+    }
+    await Promise.all([...shards.keys()].map(continueTransfer))
   }
 
   /** Continues a move as far as possible: learner, caught up, replaced, completed. */
