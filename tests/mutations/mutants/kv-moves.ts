@@ -1,4 +1,4 @@
-// Which moves get the limited room while some shards have lost their majority.
+// Which moves get the limited room while some shards have lost their majority, and when a move is abandoned.
 import type { Mutant } from '../src/mutant.ts'
 
 const file = 'packages/kv/src/placement/planner.ts'
@@ -20,5 +20,23 @@ export const mutants: readonly Mutant[] = [
     replace: 'move !== undefined && shard >= 0',
     breaks: 'A host gets replicas although moves without a majority wait to give it others.',
     killedBy,
+  },
+  {
+    id: 'kv-moves-map-waits-for-failed-replica',
+    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    find: 'dead.has(id) || context.stopped?.has(id) === true',
+    replace: 'dead.has(id)',
+    breaks: 'A move of the map is abandoned if its new replica has failed.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/rebalancer.test.ts', name: 'its new replica fails' },
+    ],
+  },
+  {
+    id: 'kv-moves-unopened-map-not-reported',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: '        if (hold) this.#unopened.add(THE_MAP)\n',
+    replace: '',
+    breaks: 'A move of the map is abandoned if its new replica does not open.',
+    killedBy: [{ file: 'packages/kv/test/placement/stopped-map.test.ts', name: 'does not open' }],
   },
 ]

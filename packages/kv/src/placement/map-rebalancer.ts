@@ -60,7 +60,8 @@ async function step(
   const options = { ...within, expectedVersion: version }
   const missing = move.to.filter((id) => !voters.includes(id))
   const back = move.dead !== undefined && voters.includes(move.dead) && reachable(move.dead)
-  if (missing.length > 0 && (back || missing.some((id) => dead.has(id)))) {
+  const isLost = (id: NodeId): boolean => dead.has(id) || context.stopped?.has(id) === true
+  if (missing.length > 0 && (back || missing.some(isLost))) {
     const kept = learners.filter((id) => !missing.includes(id))
     if (kept.length < learners.length) {
       await replica.changeMembership({ voters, learners: kept }, options)

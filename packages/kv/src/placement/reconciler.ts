@@ -99,7 +99,7 @@ export class Reconciler implements Administration {
   #isConfirmed: boolean
   /** The shards that this host seems to found, and that no quorum has spoken of yet. */
   readonly #unconfirmed = new Set<ShardId>()
-  /** The shards whose replica here does not open, for example because of a damaged log. */
+  /** The shards whose replica here does not open, for example because of a damaged log; also {@link THE_MAP}. */
   readonly #unopened = new Set<ShardId>()
   /** The shards whose data could not be dropped here, for example on a full disk. */
   readonly #undropped = new Set<ShardId>()
@@ -197,7 +197,9 @@ export class Reconciler implements Administration {
         // The map may require it again meanwhile.
         const stays = !hold && this.#isMapHost(this.#placement)
         if (!this.#closed && !stays) await this.#context.holdMap(hold)
+        this.#unopened.delete(THE_MAP)
       } catch (error) {
+        if (hold) this.#unopened.add(THE_MAP)
         this.#clearing = false
         this.#context.store.host.logger.warn(
           { error },
@@ -351,7 +353,7 @@ export class Reconciler implements Administration {
       (shard) => this.#wants(shard) && (store.hasFailed(shard) || this.#unopened.has(shard)),
     )
     const map = this.#context.map()
-    const isStopped = map !== undefined && map.replica.status !== 'open'
+    const isStopped = map ? map.replica.status !== 'open' : this.#unopened.has(THE_MAP)
     if (isStopped && this.#isMapHost(this.#placement)) shards.push(THE_MAP)
     this.#isUnsound ||= shards.length > 0
     return { shards, isUnsound: this.#isUnsound }

@@ -555,6 +555,17 @@ describe('a move of the map', () => {
     expect(await world.check()).toEqual(['map: members abc+', 'map: map-cancel'])
   })
 
+  test('is given up where its new replica fails', async () => {
+    const world = moving('abd', { replaceAfterMs: 1_000 })
+    await world.check()
+    world.failed['d'] = { shards: [THE_MAP], isUnsound: true }
+    for (let checks = 0; checks < 6; checks++) await world.check()
+    expect([world.placement.map, world.map.membership.learners]).toEqual([
+      { hosts: ids('abc') },
+      [],
+    ])
+  })
+
   test.each([
     [3, []],
     [5, ['map: map-plan abcde']],

@@ -25,3 +25,19 @@ test('a replica of the map that has stopped is replaced although its host answer
     await cluster.close()
   }
 })
+
+test('a move of the map goes to another host where its new replica does not open', async () => {
+  const defect = defective('d', 'kv-map')
+  const { consensus } = defect
+  const managed = { intervalMs: 30, balanceLeaders: false, replaceAfterMs: 200 }
+  const spare = ['d', 'e']
+  await using cluster = await testCluster({ shards: 1, spare, kv: { consensus, managed } })
+  const { admin } = cluster.kv('b')
+  defect.shut()
+  for (const id of spare) await cluster.start(id)
+  await admin.join('d')
+  await admin.drain('c')
+  await eventually(async () => (await admin.placement()).map?.move?.to.includes('d'))
+  await admin.join('e')
+  await eventually(async () => (await admin.placement()).map?.hosts.join() === 'a,b,e')
+})
