@@ -39,4 +39,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move of the map is abandoned if its new replica does not open.',
     killedBy: [{ file: 'packages/kv/test/placement/stopped-map.test.ts', name: 'does not open' }],
   },
+  {
+    id: 'kv-moves-cancelled-by-deposed-leader',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: "await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })",
+    replace:
+      "if (kept.length < learners.length) await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })",
+    breaks: 'The map names the voters that the group of a shard has.',
+    killedBy: ['packages/kv/test/placement/deposed-leader.test.ts'],
+  },
 ]

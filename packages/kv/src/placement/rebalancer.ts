@@ -298,7 +298,10 @@ export class Rebalancer {
     await Promise.all([...shards.keys()].map(continueTransfer))
   }
 
-  /** Continues a move as far as possible: learner, caught up, replaced, completed. */
+  /**
+   * Continues a move as far as possible: learner, caught up, replaced, completed. A deposed leader may have reported the
+   * group, so a move ends only after a membership change: a quorum confirms also one to the same members.
+   */
   async #step(shard: ShardId, move: ShardMove, dead: ReadonlySet<NodeId>): Promise<void> {
     const { reconciler, options } = this.#context
     const group = await this.#group(shard)
@@ -326,11 +329,7 @@ export class Rebalancer {
       const stays = voters.find((id) => move.to.includes(id) && this.#successors.mayLead(id))
       if (stays !== undefined) return this.#transfer(shard, stays)
     }
-    const same = missing.length === 0 && voters.length === move.to.length && learners.length === 0
-    if (!same) {
-      const target = { voters: move.to, learners: [] }
-      await this.#onShard(shard, { op: 'membership', shard, ...target, version })
-    }
+    await this.#onShard(shard, { op: 'membership', shard, voters: move.to, learners: [], version })
     const held = this.#context.map.machine.placement.shards[shard]
     // A newer leader of the map may have completed the move: a later version of the shard does not
     // belong to it.
@@ -365,9 +364,7 @@ export class Rebalancer {
     const isLost = (id: NodeId): boolean => dead.has(id) || failed?.has(id) === true
     if (!back && !move.to.some((id) => !voters.includes(id) && isLost(id))) return false
     const kept = learners.filter((id) => !move.to.includes(id))
-    if (kept.length < learners.length) {
-      await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })
-    }
+    await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })
     await this.#change({ type: 'cancel', shard, move: move.id })
     return true
   }

@@ -251,7 +251,7 @@ describe('a move', () => {
     Object.assign(world.group.membership, { voters: ids('abd'), outgoing: ids('abc') })
     expect(await world.check()).toEqual([])
     world.group.membership.outgoing = []
-    expect(await world.check()).toEqual(['0: fence 2', '0: complete'])
+    expect(await world.check()).toEqual(['0: members abd+', '0: fence 2', '0: complete'])
   })
 
   test('is not continued by a leader that learns of its end', async () => {
@@ -314,7 +314,7 @@ describe('a move', () => {
   test('is completed where the failed host returns after it was replaced', async () => {
     const world = new World({}).order(PAUSE).move('abd', 'c')
     world.group.membership.voters = ids('abd')
-    expect(await world.check()).toEqual(['0: fence 2', '0: complete'])
+    expect(await world.check()).toEqual(['0: members abd+', '0: fence 2', '0: complete'])
   })
 
   test('leaves no learner in any shard, once its group is settled', async () => {
