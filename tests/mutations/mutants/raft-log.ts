@@ -258,10 +258,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-log-probe-not-repeated',
     file: `${src}/leader/acknowledgements.ts`,
-    find: `    p.probing = false
-    sendAppend(r, p)
-`,
-    replace: '',
+    find: 'it is sent again.\n    sendProbe(r, p)\n',
+    replace: 'it is sent again.\n',
     breaks: 'A probe that was lost is sent again.',
     killedBy: [
       {

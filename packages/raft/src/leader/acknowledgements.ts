@@ -25,8 +25,7 @@ export function handleHeartbeatReply(r: RaftState, p: Progress, m: HeartbeatRepl
   if (r.progress.get(p.id) !== p) return
   if (p.state === 'probe') {
     // The probe or its answer may be lost; after an answered heartbeat it is sent again.
-    p.probing = false
-    sendAppend(r, p)
+    sendProbe(r, p)
   } else if (p.state === 'replicate' && p.match < r.log.lastIndex) {
     // Nothing moved for an interval though something is missing: what was sent last may be lost,
     // even where the window is full. An empty message finds out.

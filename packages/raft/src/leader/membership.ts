@@ -12,6 +12,9 @@ import { appendOwn, broadcastAppend } from './replication.ts'
 import { sendHeartbeat, startRound, wakeLeader } from './rounds.ts'
 import { passOn } from './transfer.ts'
 
+// The slowest line that is assumed to a removed replica: 0.5 Mbit/s.
+const SLOW_BYTES_PER_MS = 64
+
 /** Changes the members to a target, in as many stages as necessary. */
 export function changeMembership(
   r: RaftState,
@@ -314,6 +317,8 @@ function sendRemoval(r: RaftState, to: NodeId, next: LogIndex): void {
   if (prevTerm === undefined) return
   const entries =
     next > r.log.lastIndex ? [] : r.log.slice(next, r.log.lastIndex, r.limits.messageBytesMax)
+  const bytes = entries.reduce((sum, { payload }) => sum + payload.length, 0)
+  r.tellRemovedAfter = r.now + Math.floor(bytes / SLOW_BYTES_PER_MS)
   r.appendId += 1
   r.out.send(to, {
     type: 'append',
@@ -335,6 +340,8 @@ export function tellRemoved(r: RaftState, m: VoteRequest): void {
   // One in a later term would answer with that, and depose this leader.
   if ((m.pre ? m.term - 1 : m.term) > r.term) return
   if (!r.log.matches(m.lastIndex, m.lastTerm)) return
+  // It repeats its request at a fixed rate, and each answer would be a copy of entries that are still on their way.
+  if (r.now < r.tellRemovedAfter) return
   r.mark('raft/membership/removal-told')
   sendRemoval(r, m.candidate, m.lastIndex + 1)
 }

@@ -76,7 +76,10 @@ function sendEntries(r: RaftState, p: Progress, entries: readonly Entry[]): void
   sendMessage(r, p, prevIndex, prevTerm, entriesFor(p, entries))
 }
 
-/** Sends one message that finds out whether the logs meet right before `next`, with entries where they are at hand. */
+/**
+ * Sends one message that finds out whether the logs meet right before `next`, with entries where they are at hand. A
+ * repeated one has none: the first may still be on a slow line, or wait for a slow or full disk.
+ */
 export function sendProbe(r: RaftState, p: Progress): void {
   const prevIndex = p.next - 1
   const prevTerm = r.log.epoch(prevIndex)
@@ -86,7 +89,12 @@ export function sendProbe(r: RaftState, p: Progress): void {
     offerSnapshot(r, p)
     return
   }
-  if (p.state === 'probe' && p.next >= r.log.windowFirst && p.next <= r.log.lastIndex) {
+  if (
+    p.state === 'probe' &&
+    !p.probing &&
+    p.next >= r.log.windowFirst &&
+    p.next <= r.log.lastIndex
+  ) {
     p.probing = true
     const entries = r.log.slice(p.next, r.log.lastIndex, r.limits.messageBytesMax)
     sendMessage(r, p, prevIndex, prevTerm, entriesFor(p, entries))
