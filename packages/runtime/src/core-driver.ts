@@ -254,7 +254,7 @@ export class CoreDriver
   #gate(envelopes: readonly Envelope[]): void {
     const seq = this.#storage.lastSeq
     if (this.#storage.durableSeq >= seq) this.#send(envelopes)
-    else this.#gates.hold(seq, envelopes)
+    else this.#gates.hold(seq, envelopes, this.#context.clock.now())
   }
 
   #install(snapshot: SnapshotMeta): void {

@@ -96,6 +96,23 @@ describe('messages', () => {
     expect(texts()).toHaveLength(2)
   })
 
+  it('do not pile up behind a batch that takes longer than ten seconds', async () => {
+    const { clock, storage, replica, core, texts } = await setUp((s) => void (s.auto = false))
+    let seq = 0
+    core.on('receive', ({ message }: { message: string }) => ({
+      persist: message === 'write' ? batch(++seq) : undefined,
+      sendAfterPersist: [{ to: 'b', message: `ack-${message}` }],
+    }))
+    for (const message of ['write', 'early', 'late', 'write']) {
+      replica.receive('b', message)
+      await clock.advance(6_000)
+    }
+    while (storage.writes.length > 0) storage.writes[0]?.resolve()
+    await clock.settle()
+    const sent = texts().join()
+    expect(sent.match(/ack-(write|early|late)/g)).toEqual(['ack-write', 'ack-early', 'ack-write'])
+  })
+
   it('of one turn share a frame', async () => {
     const { clock, wires, replica, core } = await setUp()
     core.on('receive', () => ({
