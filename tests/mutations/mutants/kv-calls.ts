@@ -84,4 +84,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A watch that waits for a new shard goes on after the store was closed.',
     killedBy: [{ file: 'packages/kv/test/store/following.test.ts', name: 'watch that waits' }],
   },
+  {
+    id: 'kv-calls-suspension-outvoted',
+    file: 'packages/kv/src/time/cluster-time.ts',
+    find: '    if (this.#noticeStep()) return\n',
+    replace: '',
+    breaks: 'A host that reads one clock after a suspension goes on with the time from before it.',
+    killedBy: [{ file: 'packages/kv/test/time/readings.test.ts', name: 'connected again' }],
+  },
 ]

@@ -99,12 +99,7 @@ export class ClusterTime {
 
   /** The current time, a whole number; `undefined` until it is known, see {@link whenKnown}. */
   now(): number | undefined {
-    // The wall clock was set, or the machine was suspended, and with it the monotonic clock. A process that
-    // is held up between the two clocks sees the same, but not twice.
-    if (this.#hasParted(this.#wallOffset) && this.#hasParted(this.#wallOffset)) {
-      this.#wallOffset = this.#readWall()
-      this.#findOut()
-    }
+    this.#noticeStep()
     if (!this.#isKnown) return undefined
     return Math.max(0, Math.floor(this.#context.host.clock.now() + (this.#offset as number)))
   }
@@ -144,6 +139,18 @@ export class ClusterTime {
 
   #hasParted(wallOffset: number): boolean {
     return Math.abs(this.#readWall() - wallOffset) > STEP_MS
+  }
+
+  /** Starts again after a step of the wall clock; returns whether there was one. */
+  #noticeStep(): boolean {
+    // The wall clock was set, or the machine was suspended, and with it the monotonic clock. A process that
+    // is held up between the two clocks sees the same, but not twice.
+    if (this.#hasParted(this.#wallOffset) && this.#hasParted(this.#wallOffset)) {
+      this.#wallOffset = this.#readWall()
+      this.#findOut()
+      return true
+    }
+    return false
   }
 
   /** The hosts whose clocks count. */
@@ -267,6 +274,8 @@ export class ClusterTime {
 
   /** Determines the time from the known clocks. */
   #settle(isLate: boolean): void {
+    // Readings from before a step would seem fresh, and outvote the new ones.
+    if (this.#noticeStep()) return
     const { host } = this.#context
     const all = this.#clocks()
     const oldest = host.clock.now() - READING_MAX_MS

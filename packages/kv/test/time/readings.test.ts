@@ -179,3 +179,17 @@ test('an agreed time stays where the other hosts fall silent, until its own cloc
   clock.suspendedMs += 501
   expect(time.now()).toBeUndefined()
 })
+
+test('a suspension is noticed where a host is connected again before the time is used', async () => {
+  const ahead = { b: 0, c: 0, d: 0, e: 0 }
+  const { clock, handlers, start, errorOf } = hostAmong(ahead)
+  const time = start()
+  await pass(clock, 2, 1)
+  const sleptMs = 60_000
+  clock.suspendedMs += sleptMs
+  ahead.b = ahead.c = ahead.d = ahead.e = sleptMs
+  const onPeer = [...handlers].at(-1) as (event: { peer: NodeId; state: string }) => void
+  onPeer({ peer: 'b', state: 'reachable' })
+  await pass(clock, 6, 1)
+  expect(Math.abs(errorOf(time) - sleptMs)).toBeLessThanOrEqual(2)
+})
