@@ -92,4 +92,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host that reads one clock after a suspension goes on with the time from before it.',
     killedBy: [{ file: 'packages/kv/test/time/readings.test.ts', name: 'connected again' }],
   },
+  {
+    id: 'kv-calls-scan-repeats-time-limit',
+    file: 'packages/kv/src/store/ranged-scan.ts',
+    find: 'context.page(route.shard, part, within)',
+    replace: 'context.page(route.shard, part, { ...within, timeoutMs: options.timeoutMs })',
+    breaks: 'A page of a scan gets its whole time again after a split.',
+    killedBy: [{ file: 'packages/kv/test/store/following.test.ts', name: 'one time limit' }],
+  },
 ]

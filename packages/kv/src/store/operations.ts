@@ -358,8 +358,8 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
     const keysOnly = options.keysOnly ?? false
     const type = options.lifetimes === true ? 'lasting' : 'range'
     const limit = options.limit ?? Number.POSITIVE_INFINITY
-    const page = (shard: ShardId, part: RangeQuery): Promise<Page> =>
-      router.query(shard, { type, ...part }, options, 'scan')
+    const page = (shard: ShardId, part: RangeQuery, within: CallOptions = options): Promise<Page> =>
+      router.query(shard, { type, ...part }, within, 'scan')
     const shards = shardsToScan(router, options.shard)
     const entries = router.ranged
       ? rangedScan({ router, range, limit, options, page })

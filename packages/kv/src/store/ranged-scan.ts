@@ -17,8 +17,8 @@ export interface RangedScanContext {
   /** At most this many entries in total. */
   readonly limit: number
   readonly options: CallOptions
-  /** Reads one page of one shard. */
-  page(shard: ShardId, range: RangeQuery): Promise<Page>
+  /** Reads one page of one shard, with the time that is left for it. */
+  page(shard: ShardId, range: RangeQuery, within: CallOptions): Promise<Page>
 }
 
 interface Step {
@@ -48,9 +48,9 @@ export async function* rangedScan(context: RangedScanContext): AsyncGenerator<Fo
 /** Reads the next page of what is left. */
 function read(context: RangedScanContext, range: RangeQuery): Promise<Step> {
   const { router, options } = context
-  return following(router, options, 'scan', async () => {
+  return following(router, options, 'scan', async (within) => {
     const { route, part, last } = range.reverse ? lastOf(router, range) : firstOf(router, range)
-    const { entries, more } = await context.page(route.shard, part)
+    const { entries, more } = await context.page(route.shard, part, within)
     const shown = entries.at(-1)
     if (more && shown !== undefined) return { entries, rest: after(range, shown.key) }
     return { entries, rest: last ? undefined : beyond(range, part) }

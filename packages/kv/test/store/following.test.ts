@@ -9,6 +9,7 @@ import { Operations } from '../../src/store/operations.ts'
 import { AskedRouter, refusal } from '../support/asked-router.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { outcomeOf, settled } from '../support/outcome.ts'
+import { TwoShards } from '../support/served-shards.ts'
 
 test.each([
   ['its deadline', 500, false, 'TIMEOUT'],
@@ -60,4 +61,16 @@ test.each(['get', 'watch'])('a %s that waits for the map ends with the store', a
     asked.clock.advance(100)
   }
   expect([call.state, asked.clock.pending]).toEqual(['CLOSED', 0])
+})
+
+test('a page of a scan has one time limit, also where its range changes meanwhile', async () => {
+  const store = await new TwoShards(true).fill('a')
+  store.instead = () => refusal('UNAVAILABLE')
+  const page = outcomeOf(store.kv.scan({ timeoutMs: 2_000 })[Symbol.asyncIterator]().next())
+  await store.pass(1_500)
+  store.router.routes.learn(0, 2, { start: '', end: 'h' })
+  await store.pass(300)
+  expect(page.state).toBe('waits')
+  await store.pass(200)
+  expect(page.state).toBe('TIMEOUT')
 })
