@@ -100,4 +100,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A page of a scan gets its whole time again after a split.',
     killedBy: [{ file: 'packages/kv/test/store/following.test.ts', name: 'one time limit' }],
   },
+  {
+    id: 'kv-calls-watch-stays-cut-off',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'if (hasNoNews()) this.#refuse',
+    replace: 'if (false) this.#refuse',
+    breaks: 'A watch gets empty pages for as long as its nearest replica is cut off.',
+    killedBy: [{ file: 'packages/kv/test/watch-cut-off.test.ts', name: 'leaves' }],
+  },
+  {
+    id: 'kv-calls-watch-waits-cut-off',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'after > this.machine.revision && hasNoNews()',
+    replace: 'false',
+    breaks: 'Each poll of a watch waits for seconds at a replica that is cut off.',
+    killedBy: [{ file: 'packages/kv/test/watch-cut-off.test.ts', name: 'leaves' }],
+  },
 ]

@@ -45,6 +45,13 @@ export function watchRedundancy(context: RedundancyContext): Unsubscribe {
   }
 }
 
+/** Whether a replica reaches no leader or no majority. One that hibernates may still name a leader. */
+export function isCutOff(host: Host, replica: Replica): boolean {
+  const { leader, membership } = replica.consensus()
+  if (leader === undefined || !host.reachable(leader)) return true
+  return answering(host, replica) * 2 <= membership.voters.length
+}
+
 /** The number of reachable voters of a group, as seen by this host. */
 function answering(host: Host, replica: Replica): number {
   const { membership, peers, role } = replica.consensus()

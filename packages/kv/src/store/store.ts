@@ -41,7 +41,7 @@ import type { Feature } from './features.ts'
 import { neededFeature } from './needed-feature.ts'
 import { decodeReport, encodeJson, statusOf } from './report.ts'
 import type { HostReport, ReplicaReport } from './report.ts'
-import { watchRedundancy } from './redundancy.ts'
+import { isCutOff, watchRedundancy } from './redundancy.ts'
 import { RequestTimes } from './request-times.ts'
 import { ShardReplica } from './shard-replica.ts'
 import { Suspicion } from './suspicion.ts'
@@ -200,6 +200,7 @@ export class Store {
       clock,
       time: this.#time,
       send: (to, request, respond) => this.#send(to, request, respond),
+      isCutOff: () => isCutOff(this.host, replica),
       sampled: this.routes.ranged,
       mapVersion: () => this.routes.version,
       featureOf: (payload) => neededFeature(payload, this.commandBytesMax),

@@ -28,6 +28,7 @@ function followerOf({ machine }: Log, nowMs: number) {
     time: { now: () => nowMs, onFound: () => () => {} } as unknown as ClusterTime,
     // The leader answers a barrier with its revision.
     send: (_to, _request, respond) => respond(ok(Uint8Array.of(machine.revision))),
+    isCutOff: () => false,
     sampled: false,
     mapVersion: () => 1,
     featureOf: () => 'lifetimes',

@@ -67,6 +67,7 @@ export class ServedShard {
       clock,
       time: { now, onFound: () => () => {} } as unknown as ClusterTime,
       send: (to, request, reply) => void this.sent.push({ to, request, reply }),
+      isCutOff: () => false,
       sampled: options.range !== undefined,
       mapVersion: () => 1,
       featureOf: () => 'lifetimes',

@@ -85,6 +85,7 @@ class Leader {
       clock,
       time: time as unknown as ClusterTime,
       send: () => {},
+      isCutOff: () => false,
       sampled: false,
       mapVersion: () => 1,
       featureOf: () => 'lifetimes',
