@@ -116,4 +116,28 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Each poll of a watch waits for seconds at a replica that is cut off.',
     killedBy: [{ file: 'packages/kv/test/watch-cut-off.test.ts', name: 'leaves' }],
   },
+  {
+    id: 'kv-calls-scan-page-exceeds-frame',
+    file: 'packages/kv/src/store/operations.ts',
+    find: 'Math.min(262_144, commandBytesMax)',
+    replace: 'Math.max(262_144, commandBytesMax)',
+    breaks: 'A scan never ends on hosts with small frames.',
+    killedBy: [{ file: 'packages/kv/test/small-frames.test.ts', name: 'by scan' }],
+  },
+  {
+    id: 'kv-calls-watch-page-exceeds-frame',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'Math.min(WATCH_BYTES_MAX,',
+    replace: 'Math.max(WATCH_BYTES_MAX,',
+    breaks: 'A watch that is behind ends with `COMPACTED` on hosts with small frames.',
+    killedBy: [{ file: 'packages/kv/test/small-frames.test.ts', name: 'by watch' }],
+  },
+  {
+    id: 'kv-calls-answers-exceed-frame',
+    file: 'packages/kv/src/client/serve.ts',
+    find: 'bytes > this.#server.store.commandBytesMax',
+    replace: 'bytes < 0',
+    breaks: 'Answers that together exceed a frame end the connection of a client.',
+    killedBy: [{ file: 'packages/kv/test/small-frames.test.ts', name: 'by gets' }],
+  },
 ]

@@ -17,7 +17,6 @@ import type { KvCaller } from '../access/access.ts'
 import { storeOf } from '../store/create-kv.ts'
 import type { Kv } from '../store/create-kv.ts'
 import type { KvOperations } from '../kv.ts'
-import { kvLimits } from '../limits.ts'
 import type { Store } from '../store/store.ts'
 import { sendable } from '../store/watch-page.ts'
 import { checkOptionNames } from '../options.ts'
@@ -316,8 +315,9 @@ class ClientConnection implements ConnectionHandlers {
   }
 
   #answer(id: number, reply: KvReply): void {
-    // With earlier answers a long one might exceed a frame.
-    if (reply.ok && reply.body.length > kvLimits.resultBytesMax) this.#flush()
+    // With earlier answers it might exceed a frame, which is only certain to hold a command.
+    const bytes = this.#out.length + (reply.ok ? reply.body.length : 0)
+    if (bytes > this.#server.store.commandBytesMax) this.#flush()
     if (this.#closed) return
     this.#out.reply(id, reply)
     if (this.#out.length >= FRAME_TARGET_BYTES) return this.#flush()

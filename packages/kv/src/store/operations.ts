@@ -354,7 +354,7 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
   async *scan(options: ScanOptions = {}): AsyncGenerator<KvEntry<Out>> {
     checkCallOptions('scan', options, SCAN)
     const router = this.#steady()
-    const range = rangeOf(options)
+    const range = rangeOf(options, this.#context.commandBytesMax)
     const keysOnly = options.keysOnly ?? false
     const type = options.lifetimes === true ? 'lasting' : 'range'
     const limit = options.limit ?? Number.POSITIVE_INFINITY
@@ -477,7 +477,8 @@ function resultOf<Type extends OpResult['type']>(
   throw new QuorateError('MALFORMED', `the response to a ${type} has the wrong type`)
 }
 
-function rangeOf(options: ScanOptions): Parameters<typeof mergedScan>[0]['range'] {
+/** The first page of a scan. It is no longer than a command, which fits into a frame. */
+function rangeOf(options: ScanOptions, commandBytesMax: number): RangeQuery {
   const {
     prefix,
     start,
@@ -499,7 +500,7 @@ function rangeOf(options: ScanOptions): Parameters<typeof mergedScan>[0]['range'
     reverse,
     keysOnly,
     limit: Math.min(limit ?? pageEntries, pageEntries, kvLimits.pageEntriesMax),
-    bytesMax: 262_144,
+    bytesMax: Math.min(262_144, commandBytesMax),
   }
 }
 

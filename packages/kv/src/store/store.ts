@@ -201,6 +201,7 @@ export class Store {
       time: this.#time,
       send: (to, request, respond) => this.#send(to, request, respond),
       isCutOff: () => isCutOff(this.host, replica),
+      commandBytesMax: this.commandBytesMax,
       sampled: this.routes.ranged,
       mapVersion: () => this.routes.version,
       featureOf: (payload) => neededFeature(payload, this.commandBytesMax),
