@@ -48,4 +48,15 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The map names the voters that the group of a shard has.',
     killedBy: ['packages/kv/test/placement/deposed-leader.test.ts'],
   },
+  {
+    id: 'kv-moves-leadership-offered-for-ever',
+    file: 'packages/kv/src/placement/successors.ts',
+    find: '    if (next !== undefined) hosts.add(next)\n',
+    replace: '',
+    breaks: 'A move away from a leader ends, whatever comes of the transfers of its leadership.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/rebalancer.test.ts', name: 'once to each host' },
+      'packages/kv/test/placement/leaving-leaders.test.ts',
+    ],
+  },
 ]

@@ -1,6 +1,7 @@
 // Replaces hosts of the map's group, on its leader: the new host joins as a learner, catches up,
 // replaces the old one, and the map records it.
 import type { NodeId, Replica } from '@quorate/core'
+import { THE_MAP } from './admin.ts'
 import type { Reconciler } from './reconciler.ts'
 import { planMap } from './map-group.ts'
 import type { MapMove, ShardMap } from './shard-map.ts'
@@ -82,7 +83,7 @@ async function step(
   if (!move.to.includes(replica.id)) {
     // If the leader itself is replaced, it first transfers leadership, and the next leader
     // continues; if no other host can lead, it is removed anyway.
-    const stays = voters.find((id) => move.to.includes(id) && successors.mayLead(id))
+    const stays = successors.next(THE_MAP, move, voters)
     if (stays !== undefined) {
       return successors.transfer(stays, () => replica.transferLeadership(stays, within))
     }

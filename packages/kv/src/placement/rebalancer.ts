@@ -326,7 +326,7 @@ export class Rebalancer {
     if (!move.to.includes(group.leader)) {
       // The leader goes first, so that no write waits for an election; where none of those that stay
       // should lead, it leaves all the same.
-      const stays = voters.find((id) => move.to.includes(id) && this.#successors.mayLead(id))
+      const stays = this.#successors.next(shard, move, voters)
       if (stays !== undefined) return this.#transfer(shard, stays)
     }
     await this.#onShard(shard, { op: 'membership', shard, voters: move.to, learners: [], version })

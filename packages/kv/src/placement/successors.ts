@@ -1,6 +1,6 @@
 // Chooses the target of leadership transfers for moves and balancing. A host that avoids leading
 // refuses, and repeated requests to it would block all later work.
-import type { Clock, NodeId } from '@quorate/core'
+import type { Clock, NodeId, ShardId } from '@quorate/core'
 
 /** How long a host is skipped after a failed transfer. */
 const REFUSED_MS = 10_000
@@ -11,6 +11,8 @@ export class Successors {
   readonly #reachable: (id: NodeId) => boolean
   /** When each host has refused last, on the monotonic clock. */
   readonly #refused = new Map<NodeId, number>()
+  /** The hosts that were offered the leadership of each group during its last move. */
+  readonly #offered = new Map<ShardId, { readonly move: number; readonly hosts: Set<NodeId> }>()
 
   constructor(clock: Pick<Clock, 'now'>, reachable: (id: NodeId) => boolean) {
     this.#clock = clock
@@ -22,6 +24,23 @@ export class Successors {
     const refusedAt = this.#refused.get(id)
     if (refusedAt !== undefined && this.#clock.now() - refusedAt < REFUSED_MS) return false
     return this.#reachable(id)
+  }
+
+  /**
+   * The next voter to take over from a leader that a move removes; `undefined`: the leader leaves without a transfer.
+   * Each is chosen once, since it may refuse every time, or return leadership to a host of higher priority.
+   */
+  next(
+    group: ShardId,
+    move: { readonly id: number; readonly to: readonly NodeId[] },
+    voters: readonly NodeId[],
+  ): NodeId | undefined {
+    const known = this.#offered.get(group)
+    const hosts = known?.move === move.id ? known.hosts : new Set<NodeId>()
+    this.#offered.set(group, { move: move.id, hosts })
+    const next = voters.find((id) => move.to.includes(id) && !hosts.has(id) && this.mayLead(id))
+    if (next !== undefined) hosts.add(next)
+    return next
   }
 
   /** Transfers leadership to a host; if that fails, others are tried before it next time. */

@@ -246,6 +246,22 @@ describe('a move', () => {
     expect(await world.check()).toContain('0: complete')
   })
 
+  test.each([
+    ['0', (world: World) => world.move('bcd')],
+    ['map', (world: World) => world.order({ type: 'map-plan', to: ids('bcd'), reason: 'a test' })],
+  ])(
+    'of group %s offers leadership once to each host, however rare checks are',
+    async (name, plan) => {
+      const world = plan(new World({}).order(PAUSE))
+      await world.check()
+      world.group.behind['d'] = world.map.behind['d'] = 0
+      world.refusing.add('b').add('c')
+      for (const step of ['lead b', 'lead c', 'members bcd+']) {
+        expect(await world.check(11_000)).toContain(`${name}: ${step}`)
+      }
+    },
+  )
+
   test('waits for a joint configuration, and is completed where only the map lacks its end', async () => {
     const world = new World({}).order(PAUSE).move('abd')
     Object.assign(world.group.membership, { voters: ids('abd'), outgoing: ids('abc') })
