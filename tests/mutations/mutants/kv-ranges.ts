@@ -45,4 +45,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/stuck-transfers.test.ts', name: 'copied slowly' },
     ],
   },
+  {
+    id: 'kv-ranges-fixed-time-for-pages',
+    file: 'packages/kv/src/placement/range-transfer.ts',
+    find: 'CALL_MS * 2 ** failures',
+    replace: 'CALL_MS',
+    breaks: 'A range transfer ends on a line on which a page takes seconds.',
+    killedBy: ['packages/kv/test/placement/slow-lines.test.ts'],
+  },
 ]

@@ -14,9 +14,12 @@ import type { ShardHandover, ShardPlacement } from './shard-map.ts'
 import type { ShardMapChange } from './shard-map-machine.ts'
 import type { StalledSplits } from './stalled-splits.ts'
 
-const CALL: CallOptions = { timeoutMs: 5_000 }
+const CALL_MS = 5_000
+const CALL: CallOptions = { timeoutMs: CALL_MS }
 /** Short, since other transfers wait while neither shard of a split answers. */
 const PROBE: CallOptions = { timeoutMs: 1_000 }
+/** An attempt gets no more time from a longer call. */
+const COPY_MAX_MS = 60_000
 const KEYS_PER_PAGE = 2_048
 const PAGE_BYTES = 262_144
 const FORGET_MAX = 1_024
@@ -51,18 +54,27 @@ export interface RangeTransferContext {
   readonly stalled: StalledSplits
   change(command: ShardMapChange): Promise<void>
   isStopped(): boolean
+  /** Ends calls that copy keys. */
+  readonly signal?: AbortSignal | undefined
 }
 
-/** Completes a range transfer from any point, or abandons a split whose new shard does not answer. */
+/**
+ * Completes a range transfer from any point, or abandons a split whose new shard does not answer.
+ *
+ * @param failures - how often it has failed; the time for a page or piece doubles with each, as the line may be slow
+ */
 export async function transferRange(
   context: RangeTransferContext,
   shard: ShardId,
   held: ShardPlacement,
   receiver: ShardPlacement,
+  failures: number = 0,
 ): Promise<void> {
   const { handover } = held
   if (handover === undefined) return
-  const type = await new RangeTransfer(context, shard, handover).run(held, receiver)
+  const timeoutMs = Math.min(CALL_MS * 2 ** failures, COPY_MAX_MS)
+  const copying = { timeoutMs, signal: context.signal }
+  const type = await new RangeTransfer(context, shard, handover, copying).run(held, receiver)
   await context.change({ type, shard, handover: handover.id })
 }
 
@@ -98,12 +110,20 @@ class RangeTransfer {
   readonly #from: ShardId
   readonly #transfer: ShardHandover
   readonly #range: ByteRange
+  /** For calls with pages and pieces. */
+  readonly #copying: CallOptions
   #token = 0
   #piece = 0
   /** Whether the giver serves the keys no more. */
   #isGiven = false
 
-  constructor(context: RangeTransferContext, from: ShardId, transfer: ShardHandover) {
+  constructor(
+    context: RangeTransferContext,
+    from: ShardId,
+    transfer: ShardHandover,
+    copying: CallOptions,
+  ) {
+    this.#copying = copying
     this.#context = context
     this.#from = from
     this.#transfer = transfer
@@ -226,7 +246,7 @@ class RangeTransfer {
       await limitRate(bytes, this.#isGiven)
       const piece = ++this.#piece
       const install = { type: 'install', handover: id, token: this.#token, piece } as const
-      await router.propose({ ...install, entries: some }, router.routes.route(to), CALL)
+      await router.propose({ ...install, entries: some }, router.routes.route(to), this.#copying)
     }
   }
 
@@ -252,7 +272,7 @@ class RangeTransfer {
     const bounds = { start, end, reverse: false, keysOnly }
     const limits = { limit: KEYS_PER_PAGE, bytesMax: PAGE_BYTES }
     const query = { type: 'sent', ...bounds, ...limits } as const
-    return this.#context.router.query(shard, query, CALL, 'copying keys')
+    return this.#context.router.query(shard, query, this.#copying, 'copying keys')
   }
 }
 

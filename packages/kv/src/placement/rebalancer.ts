@@ -97,6 +97,8 @@ export class Rebalancer {
   readonly #rangeTransfers = new Map<ShardId, Promise<void>>()
   /** Those of them that count towards the limit. */
   readonly #counted = new Set<ShardId>()
+  /** How often the range transfer of a source shard has failed since its last one ended. */
+  readonly #transferFailures = new Map<ShardId, number>()
   /** The shard at which the search for the next range transfer begins. */
   #nextTransfer = 0
 
@@ -261,16 +263,20 @@ export class Rebalancer {
         store.host.logger.warn({ shard: command.shard }, message)
       },
       isStopped: () => this.#closed,
+      signal: this.#stop.signal,
     }
     const start = (shard: ShardId, held: ShardPlacement): void => {
       const { handover, forgetting } = held
       const receiver = shards[handover?.to ?? shard] as ShardPlacement
+      const failures = this.#transferFailures.get(shard) ?? 0
       const run =
         forgetting === undefined
-          ? transferRange(context, shard, held, receiver)
+          ? transferRange(context, shard, held, receiver, failures)
           : forgetGiven(context, shard, forgetting)
       const ended = run
+        .then(() => void this.#transferFailures.delete(shard))
         .catch((error: unknown) => {
+          this.#transferFailures.set(shard, failures + 1)
           store.host.logger.debug({ shard, error }, 'a range transfer waits')
         })
         .finally(() => {

@@ -1,0 +1,55 @@
+// A range transfer over a line of 4 Mbit/s, on which the longest value takes two seconds.
+import { rangeTable } from '@quorate/ring'
+import type { Host } from '@quorate/runtime'
+import { expect, test } from 'vitest'
+import { kvLimits } from '../../src/index.ts'
+import { decodeCommand } from '../../src/machine/command.ts'
+import { readRequest } from '../../src/routing/wire.ts'
+import { StillHosts } from '../support/still-hosts.ts'
+import { pass, tracked } from '../support/turns.ts'
+
+const BYTES_PER_MS = 500
+
+/** A host whose store sends one answer after the other over the line; `before` precedes each request. */
+function behindLine(host: Host, before: (request: Uint8Array) => Promise<void>): Host {
+  const { clock } = host
+  let freeMs = 0
+  const serve: Host['serve'] = (service, handler) => {
+    if (service !== 'kv-kv') return host.serve(service, handler)
+    return host.serve(service, async (request, from) => {
+      await before(request)
+      const answer = await handler(request, from)
+      freeMs = Math.max(freeMs, clock.now()) + Math.floor(answer.length / BYTES_PER_MS)
+      await new Promise<void>((resolve) => clock.setTimer(freeMs - clock.now(), resolve))
+      return answer
+    })
+  }
+  return new Proxy(host, {
+    get(target, name) {
+      const value: unknown = name === 'serve' ? serve : Reflect.get(target, name, target)
+      return typeof value === 'function' ? (value.bind(target) as unknown) : value
+    },
+  })
+}
+
+test('a split ends although the longest value is written just before its source yields', async () => {
+  const still = new StillHosts('a', 'b')
+  const partitioner = rangeTable({ members: ['a', 'b'], splits: [], replicas: 1 })
+  expect(partitioner.owners(0)).toEqual(['a'])
+  const managed = { mapHosts: ['b'], balanceLeaders: false, ranges: false } as const
+  const value = new Uint8Array(kvLimits.valueBytesMax)
+  const host = behindLine(await still.host('a'), async (request) => {
+    const asked = readRequest(request.subarray(4))
+    if (asked.kind !== 'command' || decodeCommand(asked.payload).type !== 'yield') return
+    await near.put('y', value)
+  })
+  const far = await still.store('b', { partitioner, managed })
+  const near = await still.store('a', { partitioner, managed, host })
+  await still.run(near.put('z', 'v'))
+  await still.run(far.admin.split('t'))
+  await pass(still.clock, 40_000, 100)
+  const read = tracked(near.get('z'))
+  await pass(still.clock, 1_000, 10)
+  expect(read.value?.text()).toBe('v')
+  expect((await still.run(far.admin.placement())).shards[1]?.range).toBeDefined()
+})
