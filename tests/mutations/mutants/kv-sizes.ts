@@ -54,4 +54,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A watch gets all changes that fit into a frame.',
     killedBy: changes,
   },
+  {
+    id: 'kv-sizes-page-above-a-frame',
+    file: 'packages/kv/src/store/store.ts',
+    find: 'Math.floor(host.limits.frameBytesMax / 2)',
+    replace: 'Infinity',
+    breaks: 'Scans, splits and backups work with small frames.',
+    killedBy: [{ file: 'packages/kv/test/pages-between-hosts.test.ts', name: 'a backup' }],
+  },
 ]

@@ -89,7 +89,7 @@ class Captures {
   }
 
   /** A page of a state, which is released with the last page. */
-  page(id: number, from: RawKey, to: RawKey | undefined): Uint8Array {
+  page(id: number, from: RawKey, to: RawKey | undefined, bytesMax: number): Uint8Array {
     const held = this.#held.get(id)
     if (held === undefined) {
       throw new QuorateError('COMPACTED', 'the state of the shard is no longer held')
@@ -101,7 +101,7 @@ class Captures {
       const ttlMs = expiresMs === 0 ? 0 : expiresMs - held.timeMs
       // It is gone already, but for the command that removes it.
       if (ttlMs < 0 || (ttlMs === 0 && expiresMs > 0)) return true
-      if (writer.length > 0 && writer.length + key.length + value.length > PAGE_BYTES) {
+      if (writer.length > 0 && writer.length + key.length + value.length > bytesMax) {
         more = true
         return false
       }
@@ -170,17 +170,19 @@ export function holdState(
 /**
  * A page of a state that this host holds.
  *
+ * @param bytesMax - most bytes of it, where frames are too small for the usual ones
  * @throws QuorateError `COMPACTED` where it does not, or no longer
  */
 export function heldPage(
   machine: ShardMachine | undefined,
   request: CaptureRequest & { readonly op: 'captured' },
+  bytesMax: number = PAGE_BYTES,
 ): Uint8Array {
   const held = machine && captures.get(machine)
   if (held === undefined)
     throw new QuorateError('COMPACTED', 'the host holds no state of the shard')
   const { start, end } = rangeFromJson(request.range)
-  return held.page(request.capture, start, end)
+  return held.page(request.capture, start, end, Math.min(bytesMax, PAGE_BYTES))
 }
 
 /** The request for what follows the last key of a page. */

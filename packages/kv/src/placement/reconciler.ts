@@ -543,7 +543,7 @@ export async function answerForGroup(
   const { shard } = request
   const served = store.replica(shard)
   // A state is read where it is held, also once another host leads.
-  if (request.op === 'captured') return heldPage(served?.machine, request)
+  if (request.op === 'captured') return heldPage(served?.machine, request, store.pageBytesMax)
   if (request.op === 'mark' || request.op === 'digest' || request.op === 'refill') {
     return encodeAnswerJson(await answerDigest(served, request, store.host.clock, timeoutMs))
   }

@@ -83,6 +83,8 @@ export class Store {
   readonly owners: SessionOwners
   /** Most bytes of one command. */
   readonly commandBytesMax: number
+  /** Most bytes of a page of entries that is sure to fit into a frame. */
+  readonly pageBytesMax: number
   /** Where this host serves clients in other ways, by name. */
   readonly services: Map<string, string> = new Map()
   /** Hosts of the store that have sent requests here: they may know more of it than this host was given. */
@@ -106,6 +108,7 @@ export class Store {
     this.partitioner = partitioner
     this.fingerprint = fingerprint(partitioner)
     this.commandBytesMax = host.limits.commandBytesMax - COMMAND_OVERHEAD_BYTES
+    this.pageBytesMax = Math.floor(host.limits.frameBytesMax / 2)
     this.events = createEmitter(host.logger)
     const { clock, logger } = host
     this.access = new Access({ clock, logger, timeMs: () => this.timeMs() })
