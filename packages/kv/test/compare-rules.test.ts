@@ -117,6 +117,26 @@ describe('a comparison', () => {
     const { replicas } = await compareReplicas(group.store, group.served, true, 1_000)
     expect(replicas[2]).toEqual({ host: 'c', result, error })
   })
+
+  test.each(['mark', 'digest'])(
+    'restores a replica in time although another host is silent at "%s"',
+    async (step) => {
+      const group = new Group('xxxyx')
+      const answer = group.store.ask.bind(group.store)
+      group.store.ask = async (host, request) => {
+        const { op } = decodeAdmin((request as { payload: Uint8Array }).payload)
+        const needsMs = host === 'e' && op === step ? Number.POSITIVE_INFINITY : 10
+        const waitMs = Math.min(needsMs, request.timeoutMs)
+        await new Promise<void>((resolve) => group.clock.setTimer(waitMs, resolve))
+        if (waitMs === needsMs) return answer(host, request)
+        return errorReply(0, new QuorateError('OUTCOME_UNKNOWN', 'no answer'))
+      }
+      const found = tracked(compareReplicas(group.store, group.served, true, 1_000))
+      await pass(group.clock, 990, 5)
+      const results = found.value?.replicas.map(({ result }) => result)
+      expect(results).toEqual(['equal', 'equal', 'equal', 'restored', 'unknown'])
+    },
+  )
 })
 
 describe('the periodic comparison', () => {

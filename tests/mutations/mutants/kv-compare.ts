@@ -46,4 +46,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Replicas are compared at the same position, while writes go on.',
     killedBy: ['packages/kv/test/machine/marks.test.ts'],
   },
+  {
+    id: 'kv-compare-silent-host-takes-all-time',
+    file: 'packages/kv/src/compare/comparison.ts',
+    find: ' * SHARES[request.op]',
+    replace: '',
+    breaks: 'Replicas are compared and restored while another one is silent or lags.',
+    killedBy: [{ file: 'packages/kv/test/compare-rules.test.ts', name: 'another host is silent' }],
+  },
 ]

@@ -10,6 +10,13 @@ import type { Store } from '../store/store.ts'
 import { reportDifferences } from './differences.ts'
 import type { ComparedReplica, DigestRequest, ShardComparison } from './requests.ts'
 
+/** The part of the remaining time that each step gets: a silent or lagging host must leave some for the next steps. */
+const SHARES: Readonly<Record<DigestRequest['op'], number>> = {
+  mark: 1 / 4,
+  digest: 7 / 8,
+  refill: 7 / 8,
+}
+
 interface Answer {
   readonly host: NodeId
   readonly digest?: string
@@ -35,7 +42,7 @@ export async function compareReplicas(
   const { clock } = store.host
   const deadline = clock.now() + timeoutMs
   const ask = async (host: NodeId, request: DigestRequest): Promise<Answer> => {
-    const left = Math.max(1, deadline - clock.now())
+    const left = Math.max(1, Math.floor((deadline - clock.now()) * SHARES[request.op]))
     const reply = await store.ask(host, {
       kind: 'admin',
       timeoutMs: left,
