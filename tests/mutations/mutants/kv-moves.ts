@@ -59,4 +59,12 @@ export const mutants: readonly Mutant[] = [
       'packages/kv/test/placement/leaving-leaders.test.ts',
     ],
   },
+  {
+    id: 'kv-moves-lost-report-ends-failure',
+    file: 'packages/kv/src/placement/failures.ts',
+    find: "isQuorateError(error, 'MALFORMED') ? NONE : undefined",
+    replace: 'NONE',
+    breaks: 'A failed replica is replaced although some answers of its host are lost.',
+    killedBy: ['packages/kv/test/placement/failures.test.ts'],
+  },
 ]

@@ -1,6 +1,6 @@
 // Replicas that have stopped permanently on reachable hosts, such as one with a failed disk: they
 // are not noticed otherwise, and each reduces the failures that its shard can tolerate.
-import { decodeUtf8 } from '@quorate/core'
+import { decodeUtf8, isQuorateError } from '@quorate/core'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
 import type { FailedReplicas } from './admin.ts'
 import type { Reconciler } from './reconciler.ts'
@@ -40,13 +40,24 @@ export class Failures {
     if (host === undefined) return
     const before = this.#since.get(host)
     const now = this.#clock.now()
-    // One of the first release refuses the request.
-    const answer = await this.#reconciler.ask(host, { op: 'failed' }, ASK_MS).catch(() => undefined)
-    const { shards, isUnsound } =
-      answer === undefined ? NONE : (JSON.parse(decodeUtf8(answer)) as FailedReplicas)
+    const report = await this.#ask(host)
+    // A lost answer must not begin the time again.
+    if (report === undefined) return
+    const { shards, isUnsound } = report
     if (isUnsound) this.#unsound.add(host)
     else this.#unsound.delete(host)
     this.#since.set(host, new Map(shards.map((shard) => [shard, before?.get(shard) ?? now])))
+  }
+
+  /** The report of a host; `undefined` without an answer. */
+  async #ask(host: NodeId): Promise<FailedReplicas | undefined> {
+    try {
+      const answer = await this.#reconciler.ask(host, { op: 'failed' }, ASK_MS)
+      return JSON.parse(decodeUtf8(answer)) as FailedReplicas
+    } catch (error) {
+      // One of the first release refuses the request.
+      return isQuorateError(error, 'MALFORMED') ? NONE : undefined
+    }
   }
 
   /** The hosts, by shard, whose replica has failed at least this many milliseconds ago. */

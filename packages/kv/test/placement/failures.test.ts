@@ -1,5 +1,5 @@
 // For how long a replica has failed: since its host first reported it, however often that is asked.
-import { encodeUtf8 } from '@quorate/core'
+import { QuorateError, encodeUtf8 } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { Failures } from '../../src/placement/failures.ts'
 import { ManualClock } from '../support/manual-clock.ts'
@@ -17,3 +17,25 @@ test('a failure lasts from its first report until one without it', async () => {
   }
   expect(lasting).toEqual([[], [], [3], [4], [4]])
 })
+
+test.each([
+  ['OUTCOME_UNKNOWN', [3]],
+  // The host runs the first release by now.
+  ['MALFORMED', []],
+] as const)(
+  'after a request that ends with %s, the failed shards are %j',
+  async (code, lasting) => {
+    const clock = new ManualClock()
+    const report = encodeUtf8(JSON.stringify({ shards: [3], isUnsound: true }))
+    const ask = async (): Promise<Uint8Array> => {
+      if (clock.now() === 1_000) throw new QuorateError(code, 'no report')
+      return report
+    }
+    const failures = new Failures(clock, { ask })
+    for (let checks = 0; checks < 3; checks++) {
+      await failures.look(['a'])
+      clock.advance(1_000)
+    }
+    expect([...failures.lasting(3_000).keys()]).toEqual(lasting)
+  },
+)
