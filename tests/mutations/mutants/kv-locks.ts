@@ -39,10 +39,18 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-locks-lease-misses-renewal-after-put',
     file: lease,
-    find: 'before.version === undefined ? undefined : Math.max(before.version, putAt)',
-    replace: 'putAt',
+    find: 'before?.isUncertain ?? false',
+    replace: 'false',
     breaks: 'No key of a lease expires unless its signal was aborted.',
-    killedBy: [{ file: leases, name: 'is put again while a renewal' }],
+    killedBy: [{ file: leases, name: 'is answered during a renewal' }],
+  },
+  {
+    id: 'kv-locks-lease-takes-late-renewal-for-foreign',
+    file: lease,
+    find: 'first.isUncertain || ',
+    replace: '',
+    breaks: 'No key of a lease expires unless its signal was aborted.',
+    killedBy: [{ file: leases, name: 'commands later' }],
   },
   {
     id: 'kv-locks-lease-adopts-same-value',
@@ -127,9 +135,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-locks-lease-takes-foreign-keys',
     file: lease,
-    find: 'version === undefined ? { key, value } : { key, version }',
-    replace:
-      "version === undefined ? { key, value } : { key, version: 0, relation: '!=' as const }",
+    find: '({ key, version }) => ({ key, version })',
+    replace: "({ key }) => ({ key, version: 0, relation: '!=' as const })",
     breaks: 'A lease neither renews nor removes a key that another caller has written since.',
     killedBy: [{ file: leases, name: 'no others are touched' }],
   },

@@ -32,8 +32,10 @@ interface Leased {
   readonly value: Uint8Array
   /** The version of the put. */
   readonly putAt: number
-  /** The version of the last write; `undefined` while a renewal may have made another. */
-  version: number | undefined
+  /** The version of the last known write. */
+  version: number
+  /** Whether a write without an answer may have made another version, or may still do so. */
+  isUncertain: boolean
   /** When the last write that was answered was sent. */
   sent: Moment
   /** The last renewal, which may still be in flight. */
@@ -95,8 +97,11 @@ export class KeptKeys implements Lease {
       const { version } = result
       // The answer to a later put may have overtaken this one.
       if ((this.#keys.get(raw)?.putAt ?? 0) < version) {
-        const last = lastVersion(this.#keys.get(raw), version)
-        this.#keys.set(raw, { ...leased, putAt: version, version: last })
+        this.#keys.set(raw, {
+          ...leased,
+          putAt: version,
+          ...afterPut(this.#keys.get(raw), version),
+        })
         this.#oldest = earlier(this.#oldest, leased.sent)
         this.#watchExpiry()
       }
@@ -242,29 +247,33 @@ export class KeptKeys implements Lease {
     const sent = momentOf(this.#context.clock)
     const step = ({ key }: Leased): TransactionStep =>
       type === 'touch' ? { type, key, ttlMs: this.#ttlMs } : { type, key }
-    const conditions = group.map(({ key, value, version }) =>
-      version === undefined ? { key, value } : { key, version },
-    )
+    /** Empty until the write is sent. It always compares versions: one that arrives late then changes nothing. */
+    let conditions: readonly { readonly key: Uint8Array; readonly version: number }[] = []
     try {
-      const body = { if: conditions, do: group.map(step) }
-      const { succeeded, version } = await this.#context.store.transact(body, options)
-      if (succeeded) {
-        const written = type === 'touch' ? { sent, version } : { isDeleted: true }
-        for (const leased of group) Object.assign(leased, written)
-        return
+      const uncertain = group.filter((leased) => leased.isUncertain)
+      if (uncertain.length === 0 || (await this.#readVersions(uncertain, options))) {
+        conditions = group.map(({ key, version }) => ({ key, version }))
+        const body = { if: conditions, do: group.map(step) }
+        const { succeeded, version } = await this.#context.store.transact(body, options)
+        if (succeeded) {
+          const written = type === 'touch' ? { sent, version } : { isDeleted: true }
+          for (const leased of group) Object.assign(leased, written, { isUncertain: false })
+          return
+        }
       }
     } catch (error) {
       if (group.length === 1 || !needsSmallerGroups(error)) {
-        if (isUncertain(error)) for (const leased of group) leased.version = undefined
+        if (isUncertain(error)) for (const leased of group) leased.isUncertain = true
         throw error
       }
     }
     const [first] = group
     if (group.length === 1 && first !== undefined) {
-      if (type === 'delete') {
-        // The version may be that of a concurrent renewal, and not of another caller.
-        await Promise.allSettled([first.renewal])
-        if (first.version !== conditions[0]?.version) return this.#write(group, type, options)
+      const [compared] = conditions
+      // The version may be that of a concurrent or late renewal, and not of another caller.
+      if (type === 'delete') await Promise.allSettled([first.renewal])
+      if (compared !== undefined && (first.isUncertain || first.version !== compared.version)) {
+        return this.#write(group, type, options)
       }
       const raw = rawKey(first.key)
       // Unless it was written again by this owner.
@@ -277,15 +286,37 @@ export class KeptKeys implements Lease {
       this.#write(group.slice(middle), type, options),
     ])
   }
+
+  /** Learns the versions of keys of one shard; `false`: one has another value, or is no longer of this put. */
+  async #readVersions(group: readonly Leased[], options: CallOptions): Promise<boolean> {
+    const body = {
+      if: group.map(({ key, value }) => ({ key, value })),
+      do: group.map(({ key }): TransactionStep => ({ type: 'get', key })),
+    }
+    const { succeeded, results } = await this.#context.store.transact(body, options)
+    const isCurrent = (leased: Leased): boolean => this.#keys.get(rawKey(leased.key)) === leased
+    if (!succeeded || !group.every(isCurrent)) return false
+    for (const [at, leased] of group.entries()) {
+      const result = results[at]
+      if (result?.type === 'get')
+        leased.version = Math.max(leased.version, result.entry?.version ?? 0)
+    }
+    return true
+  }
 }
 
 /**
- * The version of a key after a put. A renewal that had no version to compare compares the value, so it
+ * What is known of a key after a put. An uncertain renewal reads the version of the key with its value, so it
  * can succeed after a put of the same value.
  */
-function lastVersion(before: Leased | undefined, putAt: number): number | undefined {
-  if (before === undefined) return putAt
-  return before.version === undefined ? undefined : Math.max(before.version, putAt)
+function afterPut(
+  before: Leased | undefined,
+  putAt: number,
+): Pick<Leased, 'version' | 'isUncertain'> {
+  return {
+    version: Math.max(before?.version ?? 0, putAt),
+    isUncertain: before?.isUncertain ?? false,
+  }
 }
 
 /** Whether nothing was written because a range was split between the keys, or the command was too large. */

@@ -1,7 +1,9 @@
 // Leases: keys of several shards by one clock that the test moves, beside other writers and shards that do not
 // answer; and the same calls on a cluster.
 import { QuorateError, createRandom, decodeUtf8, encodeUtf8, randomSeed } from '@quorate/core'
+import type { CallOptions } from '@quorate/core'
 import { expect, it } from 'vitest'
+import type { StepTransaction } from '../../src/kv-store.ts'
 import { KeptKeys } from '../../src/locks/lease.ts'
 import type { LeaseContext } from '../../src/locks/lease.ts'
 import type { TransactionBody } from '../../src/machine/command.ts'
@@ -210,6 +212,66 @@ it('keeps a key that is put again while a renewal without an answer is repeated'
   expect(lease.signal.aborted).toBe(false)
   expect(shards.held()).toEqual(new Map([['k', 'v']]))
 })
+
+it('keeps a key whose put is answered during a renewal that has read its version', async () => {
+  const shards = new Shards()
+  const { store } = shards
+  let answerPut = (): void => {}
+  let isHeld = false
+  const put = (async (key: string, value: string, options: CallOptions) => {
+    const result = await store.put(key, value, options)
+    if (isHeld) await new Promise<void>((resolve) => (answerPut = resolve))
+    return result
+  }) as typeof store.put
+  const transact = (async (body: StepTransaction, options: CallOptions) => {
+    const result = await store.transact(body, options)
+    if (isHeld && body.do?.[0]?.type === 'touch') {
+      answerPut()
+      await again
+    }
+    return result
+  }) as typeof store.transact
+  const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+  await lease.put('k', 'v')
+  shards.failure = 'OUTCOME_UNKNOWN'
+  shards.isDown.fill(true)
+  await shards.pass(TTL_MS / 2)
+  shards.isDown.fill(false)
+  isHeld = true
+  const again: Promise<unknown> = lease.put('k', 'v')
+  await new Promise((resolve) => setImmediate(resolve))
+  await shards.pass(2 * TTL_MS)
+  await again
+  expect(lease.signal.aborted).toBe(false)
+  expect(shards.held()).toEqual(new Map([['k', 'v']]))
+})
+
+it.each([0, 1, 2, 3])(
+  'keeps a key whose renewal without an answer is applied %i commands later',
+  async (commands) => {
+    for (const lostMax of [1, 2]) {
+      const shards = new Shards()
+      const { store } = shards
+      const lost: (() => Promise<unknown>)[] = []
+      let left = commands
+      const transact = (async (body: StepTransaction, options: CallOptions) => {
+        if (lost.length < lostMax && body.do?.[0]?.type === 'touch') {
+          lost.push(() => store.transact(body, options))
+          throw new QuorateError('OUTCOME_UNKNOWN', 'no answer')
+        }
+        if (lost.length === lostMax && left-- === 0) await lost.at(-1)?.()
+        return store.transact(body, options)
+      }) as typeof store.transact
+      const put = store.put.bind(store)
+      const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+      await lease.put('k', 'v')
+      await shards.pass(3 * TTL_MS)
+      expect(left).toBeLessThan(0)
+      expect(lease.signal.aborted).toBe(false)
+      expect(shards.held()).toEqual(new Map([['k', 'v']]))
+    }
+  },
+)
 
 it('leaves a key to another owner of the same value after a renewal that was not applied', async () => {
   const shards = new Shards()
