@@ -11,6 +11,7 @@ import { salvageStoreOn } from '../src/repair/salvage.ts'
 import type { SalvageReport } from '../src/repair/salvage.ts'
 import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from './fs/crash-run.ts'
 import { entry, segmentCount } from './fs/samples.ts'
+import { overwrite } from './fs/stores.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const random = createRandom(23)
@@ -315,4 +316,41 @@ describe('a store that has lost frames without a trace', () => {
     const { groups } = salvageStoreOn(disk, DIRECTORY, { dryRun: false })
     expect(groups.find(({ id }) => id === 'quiet')).toMatchObject({ lastIndex: 1, uncertain: true })
   })
+
+  it.each([
+    ['its header', false, false],
+    ['its header and its first frame', true, false],
+    ['its header, and the seal before it', false, true],
+  ])(
+    'finds the lost end of a last segment that has also lost %s',
+    async (_, hitsFirst, hitsSeal) => {
+      const fs = crashFs()
+      const storage = storageOver(fs, random)
+      await storage.open(contextWith(new HandClock()))
+      const log = storage.group('g', ALGORITHM)
+      // The second entry leaves a part of the first segment unused.
+      for (const seq of [1, 2]) await log.write({ seq, append: [entry(seq, 9000)] })
+      await log.write({ seq: 3, append: [entry(3, 8)], hardState: Uint8Array.of(1) })
+      await log.write({ seq: 4, append: [entry(4, 8)], hardState: Uint8Array.of(2) })
+      await storage.close()
+
+      const frames: Place[][] = recovered(fs.afterCrash([]), ({ segments }) =>
+        segments.map((segment) => {
+          const places: Place[] = []
+          const content = segmentReader()({ ...segment, end: undefined })
+          walkFrames(content, content.end, ({ offset }) =>
+            places.push({ path: segment.path, at: offset }),
+          )
+          return places
+        }),
+      )
+      const [seal, first, , lost] = [frames[0]!.at(-1)!, ...frames[1]!]
+      if (hitsSeal) zeroFrom(fs, seal)
+      overwrite(fs, first!.path, new Uint8Array(first!.at + (hitsFirst ? 512 : 0)))
+      zeroFrom(fs, lost!)
+      const { groups } = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+      expect(groups).toMatchObject([{ lastIndex: 3, uncertain: true }])
+      expect((await reopened(fs)).get('g')?.state.hardState).toEqual(Uint8Array.of(2))
+    },
+  )
 })

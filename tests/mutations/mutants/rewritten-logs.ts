@@ -146,4 +146,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A storage that fails to seal a segment closes the file of the next one.',
     killedBy: [{ file: 'packages/storage-fs/test/faults.test.ts', name: 'cannot be sealed' }],
   },
+  {
+    id: 'rewritten-logs-start-without-first-frame',
+    file: `${storage}/repair/salvage.ts`,
+    find: '  if (first !== undefined) return first.durable\n',
+    replace: '',
+    breaks: 'A salvage takes the position of a segment without a header from its first frame.',
+    killedBy: [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'finds the lost end' }],
+  },
+  {
+    id: 'rewritten-logs-start-without-seal',
+    file: `${storage}/repair/salvage.ts`,
+    find: '(frame.flags & FLAG_SEAL) !== 0',
+    replace: '(frame.flags & FLAG_SEAL) < 0',
+    breaks: 'A salvage takes the position of a segment without a header from the seal before it.',
+    killedBy: [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'finds the lost end' }],
+  },
 ]

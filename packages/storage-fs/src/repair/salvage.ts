@@ -4,13 +4,15 @@ import type { ClusterId, NodeId, SnapshotMeta } from '@quorate/core'
 import { QuorateError, entryKindByte } from '@quorate/core'
 import { readEntries } from '../log/entry-reader.ts'
 import type { Locate } from '../log/entry-reader.ts'
-import type { RecordDraft } from '../format/frame.ts'
-import { frameBytes, segmentSeed, writeFrame } from '../format/frame.ts'
+import type { FrameHeader, RecordDraft } from '../format/frame.ts'
+import { frameBytes, readFrameHeader, segmentSeed, writeFrame } from '../format/frame.ts'
 import type { Fs, FsFile } from '../files/fs.ts'
 import { namesIn, readFully } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import { encodeGroupState, encodeLost } from '../groups/group-state.ts'
 import {
+  ALIGNMENT,
+  FLAG_SEAL,
   FORMAT_VERSION,
   FRAME_HEADER_BYTES,
   LOG_DIRECTORY,
@@ -27,8 +29,8 @@ import { markRepaired } from './repair-mark.ts'
 import type { LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, hopeless } from './salvage-scan.ts'
 import { interruptedSalvage, keptLogs, keptName } from '../recovery/kept-logs.ts'
-import type { Segment } from '../format/segment.ts'
-import { offsetAt, positionAt } from '../format/segment.ts'
+import type { Segment, SegmentBytes } from '../format/segment.ts'
+import { offsetAt, positionAt, segmentReader } from '../format/segment.ts'
 import { createSegment } from '../format/segment-files.ts'
 import type { SegmentHeader } from '../format/segment-header.ts'
 import { checkSnapshot, snapshotPath } from '../format/snapshot-file.ts'
@@ -148,27 +150,56 @@ function tolerantly(
     const before = segments.at(-1)
     const after = found[at + 1]?.header
     const end = after?.seq === seq + 1 ? after.previousEnd : undefined
-    const start =
-      end !== undefined && after !== undefined
-        ? after.start - (end - SEGMENT_HEADER_BYTES)
-        : before === undefined
-          ? 0
-          : positionAt(before.header, before.end ?? before.file.size())
     const guessed: SegmentHeader = {
       version: FORMAT_VERSION,
       cluster,
       host,
       store,
       seq,
-      start,
+      start: 0,
       previousEnd: 0,
       previousCrc: 0,
       lsn: 1,
       nextGroup: 1,
     }
-    segments.push({ header: header ?? guessed, path, file, end })
+    const segment = { header: guessed, path, file, end }
+    segments.push({
+      ...segment,
+      header: header ?? { ...guessed, start: startOf(segment, before, after) },
+    })
   }
   return segments
+}
+
+/**
+ * The position of a segment without a valid header. With one that is too high, the log would seem to reach what
+ * `meta` calls durable although its end is lost. A segment is changed only while all is durable, so its first frame
+ * and the seal before it both have that position as the durable one.
+ */
+function startOf(
+  segment: Segment,
+  before: Segment | undefined,
+  after: SegmentHeader | undefined,
+): number {
+  const { end } = segment
+  if (end !== undefined && after !== undefined) return after.start - (end - SEGMENT_HEADER_BYTES)
+  const first = frameAt(segmentReader()(segment), SEGMENT_HEADER_BYTES)
+  if (first !== undefined) return first.durable
+  if (before === undefined) return 0
+  const content = segmentReader()(before)
+  for (let offset = SEGMENT_HEADER_BYTES; offset < content.end; offset += ALIGNMENT) {
+    const frame = frameAt(content, offset)
+    if (frame !== undefined && (frame.flags & FLAG_SEAL) !== 0) return frame.durable
+  }
+  return positionAt(before.header, before.file.size())
+}
+
+/** The header of the frame at an offset, if there is a valid one. */
+function frameAt(
+  { view, bytes, end, seed }: SegmentBytes,
+  offset: number,
+): FrameHeader | undefined {
+  return readFrameHeader(view, bytes, offset, end, seed, offset)
 }
 
 /** Writes the valid data into a new log, which replaces the old one when it is complete. */
