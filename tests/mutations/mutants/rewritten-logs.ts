@@ -162,4 +162,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvage takes the position of a segment without a header from the seal before it.',
     killedBy: [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'finds the lost end' }],
   },
+  {
+    id: 'rewritten-logs-spare-closed-twice',
+    file: `${storage}/log/spare-segments.ts`,
+    find: '    this.#building = undefined\n    const spare = await building\n',
+    replace: '    const spare = await building\n    this.#building = undefined\n',
+    breaks: 'An aborted close leaves a spare segment to the change of segments that waits for it.',
+    killedBy: ['packages/storage-fs/test/aborted-close.test.ts'],
+  },
+  {
+    id: 'rewritten-logs-segment-after-close',
+    file: `${storage}/log/journal.ts`,
+    find: '      if (this.#failure !== undefined) throw this.#failure\n',
+    replace: '',
+    breaks: 'A change of segments that ends after an aborted close leaves no file open.',
+    killedBy: ['packages/storage-fs/test/aborted-close.test.ts'],
+  },
 ]

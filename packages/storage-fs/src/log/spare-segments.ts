@@ -53,11 +53,12 @@ export class SpareSegments {
   /** The next segment's file, of at least this size, or the reason why there is none. */
   async take(bytesMin: number): Promise<Spare | QuorateError> {
     if (bytesMin > this.#bytes) return this.#reclaim(bytesMin)
-    this.prepare()
-    const spare = await this.#building
+    const building = this.#building ?? this.#build(this.#bytes)
+    // From now on the caller closes its file, also if `close` is called meanwhile.
     this.#building = undefined
+    const spare = await building
     // What failed a while ago may be possible now, and the reserve is for this.
-    return spare instanceof Error ? this.#reclaim(this.#bytes) : (spare as Spare)
+    return spare instanceof Error ? this.#reclaim(this.#bytes) : spare
   }
 
   async #reclaim(bytes: number): Promise<Spare | QuorateError> {
