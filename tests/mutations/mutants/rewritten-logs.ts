@@ -178,4 +178,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A change of segments that ends after an aborted close leaves no file open.',
     killedBy: ['packages/storage-fs/test/aborted-close.test.ts'],
   },
+  {
+    id: 'rewritten-logs-snapshot-at-same-index',
+    file: `${storage}/log/fs-log.ts`,
+    find: 'each.index >= index',
+    replace: 'each.index > index',
+    breaks: 'A finished snapshot keeps its file while another at the same index comes into force.',
+    killedBy: [{ file: 'packages/storage-fs/test/snapshot-files.test.ts', name: 'same index' }],
+  },
 ]
