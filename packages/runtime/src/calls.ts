@@ -10,7 +10,7 @@ import type {
   Random,
   Unsubscribe,
 } from '@quorate/core'
-import { abortError, checkId, QuorateError } from '@quorate/core'
+import { abortError, checkId, isBytes, QuorateError } from '@quorate/core'
 import { Arrivals } from './arrivals.ts'
 import type { FrameRecord } from './frame.ts'
 import { failureOf, writeCall, writeFailure, writeResult } from './frame.ts'
@@ -77,6 +77,7 @@ export class Calls {
     const { id: host, clock, limits, meters } = this.#host
     const pending = this.#pending
     const { signal } = options
+    if (!isBytes(request)) throw new TypeError('a request must be a Uint8Array')
     if (this.#closing.signal.aborted) throw new QuorateError('CLOSED', 'the host is closed')
     if (signal?.aborted) throw abortError(signal, `the call of "${service}"`)
     if (pending.size >= limits.pendingCallsMax) throw tooMany()
@@ -209,5 +210,7 @@ async function runHandler(
   body: Uint8Array,
   context: Parameters<CallHandler>[1],
 ): Promise<Uint8Array> {
-  return handler(body, context)
+  const result = await handler(body, context)
+  if (!isBytes(result)) throw new TypeError('a handler must return a Uint8Array')
+  return result
 }

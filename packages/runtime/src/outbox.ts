@@ -66,7 +66,15 @@ export function createOutbox(
       const { writer } = frame
       const start = writer.length
       if (start === 0) writer.uint8(FRAME_VERSION)
-      write(writer)
+      try {
+        write(writer)
+      } catch (error) {
+        // A part of a record would be read together with the records after it.
+        const before = writer.finish().subarray(0, start)
+        writer.reset()
+        writer.raw(before)
+        throw error
+      }
       if (writer.length > gatheredBytesMax) {
         // The records before this one leave on their own; this one starts a new frame.
         const bytes = writer.finish()

@@ -1,0 +1,41 @@
+// Handlers and callers in JavaScript that break their types: other calls in the same frame go on.
+import { encodeUtf8 } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { watch, world } from './fixtures/world.ts'
+
+test.each([undefined, 'text'])('a handler that returns %s fails only its call', async (result) => {
+  const { clock, start } = world()
+  const [a, b] = [await start('a'), await start('b')]
+  b.host.serve('wrong', () => result as never)
+  b.host.serve('echo', (request) => request)
+  const calls = ['wrong', 'echo'].map((name) => watch(a.host.call('b', name, encodeUtf8('x'))))
+  await clock.settle()
+  expect(calls).toMatchObject([{ state: 'OUTCOME_UNKNOWN' }, { value: encodeUtf8('x') }])
+})
+
+test.each([undefined, 'text'])('a request of %s fails only its call', async (request) => {
+  const { clock, start } = world()
+  const [a, b] = [await start('a'), await start('b')]
+  b.host.serve('echo', (body) => body)
+  const requests = [request as never, encodeUtf8('x')]
+  const calls = requests.map((each) => watch(a.host.call('b', 'echo', each)))
+  await clock.settle()
+  expect(calls).toMatchObject([{ state: 'TypeError' }, { value: encodeUtf8('x') }])
+})
+
+test.each([false, true])('a text is refused as a command (forward: %s)', async (forward) => {
+  const { clock, replica, inputs } = await world().member('a')
+  const proposal = watch(replica.propose('text' as never, { forward }))
+  await clock.settle()
+  expect([proposal.state, inputs('propose')]).toEqual(['TypeError', []])
+})
+
+test('a call without a service leaves no part of a record in its frame', async () => {
+  const { clock, start } = world()
+  const [a, b] = [await start('a'), await start('b')]
+  b.host.serve('echo', (body) => body)
+  const services = ['echo', undefined as never, 'echo']
+  const calls = services.map((name) => watch(a.host.call('b', name, encodeUtf8('x'))))
+  await clock.settle()
+  expect(calls.map(({ state }) => state)).toEqual(['done', 'TypeError', 'done'])
+})

@@ -1,0 +1,41 @@
+import type { Mutant } from '../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'callbacks-result-of-any-type',
+    file: 'packages/runtime/src/calls.ts',
+    find: '!isBytes(result)',
+    replace: 'false',
+    breaks:
+      'A handler without a result causes an unhandled rejection, and its caller gets bytes of another call.',
+    killedBy: [
+      { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a handler that returns' },
+    ],
+  },
+  {
+    id: 'callbacks-request-of-any-type',
+    file: 'packages/runtime/src/calls.ts',
+    find: '!isBytes(request)',
+    replace: 'false',
+    breaks: 'A text as a request arrives as zeros.',
+    killedBy: [{ file: 'packages/runtime/test/wrong-types.test.ts', name: 'a request of' }],
+  },
+  {
+    id: 'callbacks-command-of-any-type',
+    file: 'packages/runtime/src/replica.ts',
+    find: '!isBytes(command)',
+    replace: 'false',
+    breaks: 'A text as a command is committed as zeros.',
+    killedBy: [{ file: 'packages/runtime/test/wrong-types.test.ts', name: 'a text is refused' }],
+  },
+  {
+    id: 'callbacks-part-of-a-record',
+    file: 'packages/runtime/src/outbox.ts',
+    find: 'writer.finish().subarray(0, start)',
+    replace: 'writer.finish()',
+    breaks: 'A record that cannot be written damages the rest of its frame.',
+    killedBy: [
+      { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a call without a service' },
+    ],
+  },
+]
