@@ -29,7 +29,7 @@ const CAUSES_MAX = 5
 
 /**
  * The same logger, for errors with their text: those that write lines of JSON, as pino does, would print `{}` for an
- * error in a field.
+ * error in a field. If the logger throws, the line is lost and the caller continues.
  */
 export function readableErrors(logger: Logger): Logger {
   const readable = (fields: LogFields): LogFields => {
@@ -40,12 +40,16 @@ export function readableErrors(logger: Logger): Logger {
     }
     return fields
   }
-  return {
-    debug: (fields, message) => logger.debug(readable(fields), message),
-    info: (fields, message) => logger.info(readable(fields), message),
-    warn: (fields, message) => logger.warn(readable(fields), message),
-    error: (fields, message) => logger.error(readable(fields), message),
-  }
+  const at =
+    (level: keyof Logger) =>
+    (fields: LogFields, message: string): void => {
+      try {
+        logger[level](readable(fields), message)
+      } catch {
+        // Its disk may be full, and there is no other place for the report.
+      }
+    }
+  return { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
 }
 
 /** Also of another realm, as in tests with Jest. */

@@ -38,4 +38,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a call without a service' },
     ],
   },
+  {
+    id: 'callbacks-logger-throws',
+    file: 'packages/core/src/observability.ts',
+    find: '} catch {\n',
+    replace: '} catch (error) {\n        if (error !== undefined) throw error\n',
+    breaks: 'A logger on a full disk ends the process, or its replica never writes again.',
+    killedBy: [
+      { file: 'packages/runtime/test/failing-logger.test.ts', name: 'a replica outlasts' },
+    ],
+  },
 ]
