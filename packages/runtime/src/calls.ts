@@ -63,8 +63,11 @@ export class Calls {
     checkId(service, 'a service')
     if (this.#services.has(service))
       throw new QuorateError('CONFLICT', `service "${service}" is served already`)
-    this.#services.set(service, { handler, lane })
-    return () => void this.#services.delete(service)
+    const served = { handler, lane }
+    this.#services.set(service, served)
+    return () => {
+      if (this.#services.get(service) === served) this.#services.delete(service)
+    }
   }
 
   /** See `Host.call`. */

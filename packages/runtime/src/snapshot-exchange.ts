@@ -87,6 +87,7 @@ export function createSnapshotServer(
   // Chunks are requested in order: an open reader for each transfer saves a seek for each chunk.
   const readers = new Map<string, OpenReader>()
   let sweeper: Timer | undefined
+  let closed = false
 
   const forget = async (key: string): Promise<void> => {
     const reader = readers.get(key)
@@ -155,11 +156,13 @@ export function createSnapshotServer(
         await forget(key)
         reader.idle = false
         readers.set(key, reader)
-        sweeper ??= clock.setTimer(SWEEP_MS, sweep)
+        if (closed) await forget(key)
+        else sweeper ??= clock.setTimer(SWEEP_MS, sweep)
       }
       return chunk
     },
     async close() {
+      closed = true
       sweeper?.cancel()
       await Promise.all([...readers.keys()].map(forget))
     },

@@ -48,4 +48,20 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/runtime/test/failing-logger.test.ts', name: 'a replica outlasts' },
     ],
   },
+  {
+    id: 'callbacks-chunk-after-close',
+    file: 'packages/runtime/src/snapshot-exchange.ts',
+    find: 'closed = true',
+    replace: 'closed = false',
+    breaks: 'A chunk that is read during close leaves a timer and an open file.',
+    killedBy: [{ file: 'packages/runtime/test/late-ends.test.ts', name: 'a chunk that is read' }],
+  },
+  {
+    id: 'callbacks-service-ended-twice',
+    file: 'packages/runtime/src/calls.ts',
+    find: 'this.#services.get(service) === served',
+    replace: 'true',
+    breaks: 'The second end of a service removes its next handler.',
+    killedBy: [{ file: 'packages/runtime/test/late-ends.test.ts', name: 'ended twice' }],
+  },
 ]

@@ -1,0 +1,37 @@
+// What ends late or twice leaves nothing behind, and takes nothing of its successor.
+import type { LogStorage } from '@quorate/core'
+import { ByteWriter, defaultLimits, encodeUtf8 } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { createSnapshotServer } from '../src/snapshot-exchange.ts'
+import { manualClock } from './fixtures/manual-clock.ts'
+import { world } from './fixtures/world.ts'
+
+test('a chunk that is read while its host closes leaves no timer and no reader', async () => {
+  const clock = manualClock()
+  let readers = 0
+  async function* readSnapshot(): AsyncGenerator<Uint8Array> {
+    readers++
+    try {
+      await new Promise<void>((resolve) => clock.defer(resolve))
+      yield new Uint8Array(20)
+    } finally {
+      readers--
+    }
+  }
+  const log = { readSnapshot } as unknown as LogStorage
+  const server = createSnapshotServer(clock, defaultLimits, () => log)
+  const request = new ByteWriter()
+  for (const text of ['g', 'snap']) request.text(text)
+  for (const number of [0, 10]) request.varint(number)
+  await Promise.all([server.answer('b', request.finish()), server.close(), clock.settle()])
+  expect({ timers: clock.timers, readers }).toEqual({ timers: 0, readers: 0 })
+})
+
+test('a service that is ended twice keeps its next handler', async () => {
+  const { host } = await world().start('a')
+  const stop = host.serve('echo', (request) => request)
+  stop()
+  host.serve('echo', (request) => request)
+  stop()
+  expect(await host.call('a', 'echo', encodeUtf8('x'))).toEqual(encodeUtf8('x'))
+})
