@@ -243,7 +243,8 @@ export class Listening {
     stream.on('error', () => {})
     this.#identify(request, stream, upgrade).catch((error: unknown) => {
       // Who it is cannot be found out now.
-      this.#reject(request, stream, 503, printable((error as Error).message))
+      const reason = error instanceof Error ? error.message : 'authenticate failed'
+      this.#reject(request, stream, 503, printable(reason))
     })
   }
 
@@ -254,7 +255,8 @@ export class Listening {
     upgrade: (identity: string) => void,
   ): Promise<void> {
     const identity = await this.#gate.authenticate?.(request)
-    if (identity === undefined) return this.#reject(request, stream, 401, 'not authenticated')
+    // A program in JavaScript may refuse with `null` or `false`.
+    if (!identity && identity !== '') return this.#reject(request, stream, 401, 'not authenticated')
     if (!stream.destroyed) upgrade(identity)
   }
 

@@ -12,7 +12,7 @@ export interface PeerTlsOptions extends Pick<
   'ca' | 'cert' | 'key' | 'passphrase' | 'crl' | 'pfx'
 > {
   /**
-   * The host that a certificate was issued to; `undefined` where it is no host's. Default: the name
+   * The host that a certificate was issued to; `undefined`, or an exception, where it is no host's. Default: the name
    * in a URI `quorate://<cluster>/<host>` among its subject alternative names, or, without such a
    * URI, a DNS name there that equals the name the peer claims.
    */

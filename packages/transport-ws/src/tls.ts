@@ -27,7 +27,12 @@ export function speaksFor(
   host: NodeId,
   identify: PeerTlsOptions['identify'],
 ): boolean {
-  if (identify !== undefined) return identify(certificate) === host
+  try {
+    if (identify !== undefined) return identify(certificate) === host
+  } catch {
+    // The other side chooses the certificate, and must not be able to end this process.
+    return false
+  }
   const names = alternativeNames(certificate)
   const uris = names.filter((name) => name.startsWith('URI:quorate://'))
   if (uris.length > 0) return uris.includes(`URI:quorate://${cluster}/${host}`)

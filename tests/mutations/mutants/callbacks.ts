@@ -64,4 +64,37 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The second end of a service removes its next handler.',
     killedBy: [{ file: 'packages/runtime/test/late-ends.test.ts', name: 'ended twice' }],
   },
+  {
+    id: 'callbacks-identify-throws',
+    file: 'packages/transport-ws/src/tls.ts',
+    find: '    return false\n',
+    replace: "    throw new TypeError('identify')\n",
+    breaks: 'A certificate that `identify` does not expect ends the process.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/callbacks.test.ts', name: 'identify of the dialer' },
+    ],
+  },
+  {
+    id: 'callbacks-null-is-an-identity',
+    file: 'packages/transport-ws/src/listening.ts',
+    find: "!identity && identity !== ''",
+    replace: 'identity === undefined',
+    breaks: 'A client is accepted although `authenticate` returned null or false.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/callbacks.test.ts', name: 'authenticate returns' },
+    ],
+  },
+  {
+    id: 'callbacks-rejection-without-message',
+    file: 'packages/transport-ws/src/listening.ts',
+    find: "error instanceof Error ? error.message : 'authenticate failed'",
+    replace: '(error as Error).message',
+    breaks: 'An `authenticate` that rejects without an error ends the process.',
+    killedBy: [
+      {
+        file: 'packages/transport-ws/test/callbacks.test.ts',
+        name: 'authenticate rejects with nothing',
+      },
+    ],
+  },
 ]

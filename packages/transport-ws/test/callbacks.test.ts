@@ -1,0 +1,44 @@
+// Callbacks of a program that throw, answer in another way than their type says, or close their owner.
+import type { PeerCertificate } from 'node:tls'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
+import { webSocketDialer, webSocketListener } from '../src/index.ts'
+import { authority } from './certificates.ts'
+import { Caller, closeHosts, context, host } from './rig.ts'
+
+afterEach(closeHosts)
+
+test.each(['acceptor', 'dialer'])(
+  'a certificate is refused if identify of the %s throws',
+  async (role) => {
+    const ca = await authority('the authority')
+    // It expects a name that other certificates of the authority lack.
+    const identify = ({ subjectaltname }: PeerCertificate): string | undefined =>
+      /DNS:(\w+)\.hosts\.test/.exec(subjectaltname ?? '')![1]
+    const tlsOf = async (id: string) => ({
+      ca: ca.cert,
+      ...(await ca.issue({ uri: `quorate://c/${id}` })),
+    })
+    const a = await host('a', { tls: { ...(await tlsOf('a')), identify }, peers: { b: '' } })
+    const b = await host('b', { tls: await tlsOf('b'), peers: { a: '' } })
+    if (role === 'dialer') a.transport.setPeer('b', b.url)
+    else b.transport.setPeer('a', a.url)
+    await a.log.until((lines) => lines.length > 0)
+    expect(a.log.lines[0]).toContain("the certificate is not b's")
+  },
+)
+
+test.each<[string, () => unknown, string]>([
+  ['returns null', () => null, 'UNAUTHORIZED'],
+  ['returns false', () => false, 'UNAUTHORIZED'],
+  ['rejects with a text', () => Promise.reject('expired'), 'UNAVAILABLE'],
+  ['rejects with nothing', () => Promise.reject(), 'UNAVAILABLE'],
+])('a client is refused at once if authenticate %s', async (_name, authenticate, code) => {
+  const listener = webSocketListener({ authenticate: authenticate as () => undefined })
+  onTestFinished(() => listener.close())
+  await listener.start(context('a'), () => new Caller())
+  const dialed = webSocketDialer().dial(`ws://127.0.0.1:${listener.port}`, new Caller())
+  await expect(dialed).rejects.toMatchObject({
+    code,
+    message: expect.stringContaining('answered with status') as string,
+  })
+})
