@@ -209,8 +209,9 @@ class WsListener implements WebSocketListener {
 
   #scheduleChecks(): void {
     this.#checks = this.#context?.clock.setTimer(this.#checkIntervalMs, () => {
-      for (const each of this.#connections) each.check()
+      // First, since a handler may close the listener during a check.
       this.#scheduleChecks()
+      for (const each of this.#connections) each.check()
     })
   }
 }

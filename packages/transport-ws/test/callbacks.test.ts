@@ -1,9 +1,10 @@
 // Callbacks of a program that throw, answer in another way than their type says, or close their owner.
 import type { PeerCertificate } from 'node:tls'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
-import { webSocketDialer, webSocketListener } from '../src/index.ts'
+import { webSocketDialer, webSocketListener, webSockets } from '../src/index.ts'
 import { authority } from './certificates.ts'
-import { Caller, closeHosts, context, host } from './rig.ts'
+import { upgraded } from './raw.ts'
+import { Caller, closeHosts, context, host, Log, ManualClock } from './rig.ts'
 
 afterEach(closeHosts)
 
@@ -41,4 +42,36 @@ test.each<[string, () => unknown, string]>([
     code,
     message: expect.stringContaining('answered with status') as string,
   })
+})
+
+test('a listener that is closed when a check ends a connection leaves no timer', async () => {
+  const clock = new ManualClock()
+  const listener = webSocketListener()
+  await listener.start(context('a', { clock }), () => ({
+    onFrame() {},
+    onClose: () => void listener.close(),
+  }))
+  const { socket } = await upgraded(listener.port!)
+  while (listener.status === 'open') clock.advance(10_000)
+  await listener.close()
+  socket.destroy()
+  expect(clock.timers).toBe(0)
+})
+
+test('a transport that is closed when a check ends a connection leaves no timer', async () => {
+  const clock = new ManualClock()
+  const a = webSockets({ listen: 0, peers: { b: '' } })
+  const states = new Log()
+  await a.start(context('a', { clock }), {
+    onFrame() {},
+    onPeer(_peer, state) {
+      states.add(state)
+      if (state === 'unreachable') void a.close()
+    },
+  })
+  await host('b', { peers: { a: `ws://127.0.0.1:${a.port}` } })
+  await states.until('reachable')
+  while (a.status === 'open') clock.advance(3_000)
+  await a.close()
+  expect(clock.timers).toBe(0)
 })

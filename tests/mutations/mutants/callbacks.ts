@@ -97,4 +97,25 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'callbacks-transport-checks-after-close',
+    file: 'packages/transport-ws/src/transport.ts',
+    find: 'this.#scheduleChecks()\n      for (const channel of this.#channels.keys()) channel.check()',
+    replace:
+      'for (const channel of this.#channels.keys()) channel.check()\n      this.#scheduleChecks()',
+    breaks: 'A transport that is closed during a check keeps its timer for good.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/callbacks.test.ts', name: 'a transport that is closed' },
+    ],
+  },
+  {
+    id: 'callbacks-listener-checks-after-close',
+    file: 'packages/transport-ws/src/client-listener.ts',
+    find: 'this.#scheduleChecks()\n      for (const each of this.#connections) each.check()',
+    replace: 'for (const each of this.#connections) each.check()\n      this.#scheduleChecks()',
+    breaks: 'A listener that is closed during a check keeps its timer for good.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/callbacks.test.ts', name: 'a listener that is closed' },
+    ],
+  },
 ]
