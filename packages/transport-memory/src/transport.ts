@@ -101,9 +101,9 @@ export class MemoryTransport implements Transport {
     const limits = this.#context?.limits
     if (link === undefined || limits === undefined) return 'dropped'
     if (frame.length > limits.frameBytesMax) return 'dropped'
-    // An empty queue takes any frame: a larger one could otherwise never be sent.
+    // Up to half full it takes any frame: a busy queue is never empty, and a large one would never be sent.
     const isFull = link.queuedBytes + frame.length > limits.sendQueueBytesMax
-    if (isFull && link.queuedBytes > 0) return 'dropped'
+    if (isFull && link.queuedBytes > limits.sendQueueBytesMax / 2) return 'dropped'
     const cost = frame.length + FRAME_COST
     if (lane === 'bulk') {
       // Half of the queue stays free for the fast lane.

@@ -236,6 +236,18 @@ test('clients: a full queue and an oversized frame are dropped', async () => {
   await listener.close()
 })
 
+test('a frame that is larger than the queue is sent behind small ones', async () => {
+  const limits = resolveLimits({ sendQueueBytesMax: 10_000 })
+  const network = memoryNetwork({ limits })
+  const [a, b, inbox] = [network.transport(), network.transport(), new Inbox()]
+  await a.start(context('a', { limits }), new Inbox())
+  await b.start(context('b', { limits }), inbox)
+  await inbox.until('a reachable')
+  const outcomes = [100, 50_000, 50_000].map((size) => a.send('b', new Uint8Array(size)))
+  await Promise.all([a.close(), b.close()])
+  expect(outcomes).toEqual(['queued', 'queued', 'dropped'])
+})
+
 test('frames without a byte fill a queue too', async () => {
   const small = { frameBytesMax: 8_192, commandBytesMax: 1_024, messageBytesMax: 1_024 }
   const limits = resolveLimits({ ...small, sendQueueBytesMax: 10_000 })

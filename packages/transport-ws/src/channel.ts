@@ -65,7 +65,9 @@ export class Channel {
     this.#liveness = new Liveness(ws, socket)
     this.#sender = new PacedSender(ws)
     this.#owner = owner
-    this.#queue = new SendQueue(owner.limits.sendQueueBytesMax, unfilled)
+    const { sendQueueBytesMax } = owner.limits
+    // The queue of a busy link is never empty: a large frame must not have to wait for that.
+    this.#queue = new SendQueue(sendQueueBytesMax, unfilled, sendQueueBytesMax / 2)
     this.#tagBytes = peer.seals === undefined ? 0 : TAG_BYTES
     ws.on('message', this.#onMessage)
     ws.on('close', this.#onClose)

@@ -49,13 +49,16 @@ export class SendQueue {
   readonly #fast = new Fifo()
   readonly #bulk = new Fifo()
   readonly #bytesMax: number
+  readonly #lowBytes: number
   readonly #allocate: (bytes: number) => Uint8Array<ArrayBuffer>
 
   /**
    * @param allocate - makes the memory of a message, which is written over in full. Default: filled
    * with zeros, which costs a pass over it
+   * @param lowBytes - while it holds no more than this, it takes a frame of any size
    */
-  constructor(bytesMax: number, allocate: typeof zeros = zeros) {
+  constructor(bytesMax: number, allocate: typeof zeros = zeros, lowBytes = 0) {
+    this.#lowBytes = lowBytes
     this.#bytesMax = bytesMax
     this.#allocate = allocate
   }
@@ -77,7 +80,7 @@ export class SendQueue {
    */
   offer(frame: Uint8Array, lane: Lane): boolean {
     const held = this.heldBytes
-    if (held > 0 && held + frame.length > this.#bytesMax) return false
+    if (held > this.#lowBytes && held + frame.length > this.#bytesMax) return false
     if (lane === 'fast') {
       this.#fast.push(frame)
       return true

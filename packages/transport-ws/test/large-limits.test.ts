@@ -1,4 +1,4 @@
-// A limit on frames that is meant as none, and needs more than the 32 bits that `ws` keeps of it.
+// A limit on frames that needs more than the 32 bits that `ws` keeps of it, or exceeds the send queue.
 import { resolveLimits } from '@quorate/core'
 import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { webSocketDialer, webSocketListener } from '../src/index.ts'
@@ -32,3 +32,19 @@ test('a client and its listener exchange frames with the largest frameBytesMax',
   await caller.until((lines) => lines.length > 0)
   expect(caller.lines).toEqual(['1000 bytes'])
 })
+
+test.each(['fast', 'bulk'] as const)(
+  'a %s frame that exceeds the queue is sent behind small ones',
+  async (lane) => {
+    const small = { limits: resolveLimits({ sendQueueBytesMax: 10_000 }) }
+    const b = await host('b', { peers: { a: '' } }, small)
+    const a = await host('a', { peers: { b: b.url } }, small)
+    await a.inbox.until('b reachable')
+    a.transport.send('b', new Uint8Array(100))
+    const outcomes = [50_000, 50_000].map((size) =>
+      a.transport.send('b', new Uint8Array(size), lane),
+    )
+    expect(outcomes).toEqual(['queued', 'dropped'])
+    await b.inbox.until('a:50000 bytes')
+  },
+)

@@ -38,7 +38,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'host-limits-large-frame-never-sent',
     file: 'packages/transport-memory/src/transport.ts',
-    find: 'isFull && link.queuedBytes > 0',
+    find: 'isFull && link.queuedBytes > limits.sendQueueBytesMax / 2',
     replace: 'isFull',
     breaks: 'A command that is larger than the send queue stops all writes of its group.',
     killedBy: [
@@ -53,6 +53,26 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A limit on frames above 32 bits lets only tiny messages through.',
     killedBy: [
       { file: 'packages/transport-ws/test/large-limits.test.ts', name: 'hosts exchange frames' },
+    ],
+  },
+  {
+    id: 'host-limits-large-frame-starves',
+    file: 'packages/transport-ws/src/channel.ts',
+    find: 'sendQueueBytesMax / 2',
+    replace: '0',
+    breaks: 'A command that is larger than the send queue is never sent on a busy link.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/large-limits.test.ts', name: 'behind small ones' },
+    ],
+  },
+  {
+    id: 'host-limits-large-frame-starves-in-memory',
+    file: 'packages/transport-memory/src/transport.ts',
+    find: 'link.queuedBytes > limits.sendQueueBytesMax / 2',
+    replace: 'link.queuedBytes > 0',
+    breaks: 'A command that is larger than the send queue is never sent on a busy link.',
+    killedBy: [
+      { file: 'packages/transport-memory/test/network.test.ts', name: 'behind small ones' },
     ],
   },
 ]

@@ -89,8 +89,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'transport-queue-without-end',
     file: `${ws}/send-queue.ts`,
-    find: 'if (held > 0 && held + frame.length > this.#bytesMax) return false',
-    replace: 'if (held > 0 && held + frame.length > this.#bytesMax * 2) return false',
+    find: 'held + frame.length > this.#bytesMax)',
+    replace: 'held + frame.length > this.#bytesMax * 2)',
     breaks: 'The queue of a peer keeps to its bound.',
     killedBy: [queue],
   },
