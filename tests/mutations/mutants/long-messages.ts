@@ -20,4 +20,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica fetches decided entries in messages with any number of them.',
     killedBy: [{ file, name: 'arrives early' }],
   },
+  {
+    id: 'long-messages-read-spreads',
+    file: 'packages/storage-fs/src/log/entry-reader.ts',
+    find: 'for (const entry of read) entries.push(entry)',
+    replace: 'entries.push(...read)',
+    breaks: 'A log is read back with any number of entries in one part of a file.',
+    killedBy: ['packages/storage-fs/test/many-entries.test.ts'],
+  },
 ]
