@@ -28,9 +28,9 @@ export function handlePulled(r: PaxosState, from: NodeId, m: Pulled): void {
   pulling.target = Math.max(pulling.target, m.decided)
   const helped = hold(r, stretch, m) || r.decided > decided
   settle(r, pulling)
-  // A second answer to a request that was repeated: the one to the present request is still to come.
-  if (!helped && m.entries.length > 0 && m.prev + 1 < stretch.next) return
-  goOn(r, pulling, stretch, from, helped ? m.entries.length : 0)
+  // A second answer to a request that was repeated too soon: the one to the present request is still to come.
+  if (!helped && m.entries.length > 0 && m.prev + 1 < stretch.next) pulling.backoffMs *= 2
+  else goOn(r, pulling, stretch, from, helped ? m.entries.length : 0)
 }
 
 /**

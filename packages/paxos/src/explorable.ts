@@ -112,11 +112,12 @@ function copyUnderWay(copy: PaxosState, r: PaxosState): void {
   if (change !== undefined) copy.change = { ...change, joiners: new Map(change.joiners) }
 }
 
-function clonePulling({ stretches, target, failed, backoffMs }: Pulling): Pulling {
+function clonePulling({ stretches, target, failed, up, backoffMs }: Pulling): Pulling {
   return {
     stretches: stretches.map((each) => ({ ...each, entries: [...each.entries] })),
     target,
     failed: new Set(failed),
+    up: new Set(up),
     backoffMs,
   }
 }

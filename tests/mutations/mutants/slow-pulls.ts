@@ -2,6 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const killedBy = ['packages/paxos/test/slow-line.test.ts']
+const silent = ['packages/paxos/test/silent-donors.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {
@@ -15,8 +16,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-pulls-copy-is-a-failure',
     file: 'packages/paxos/src/arrivals.ts',
-    find: '  if (!helped && m.entries.length > 0 && m.prev + 1 < stretch.next) return\n',
-    replace: '',
+    find: 'm.prev + 1 < stretch.next',
+    replace: 'r.now < 0',
     breaks: 'A second answer to a repeated request causes no further request.',
     killedBy,
   },
@@ -34,6 +35,54 @@ export const mutants: readonly Mutant[] = [
     find: '  if (r.pulling !== undefined) r.pulling.backoffMs = 0\n',
     replace: '',
     breaks: 'A replica continues to catch up as soon as it is connected again.',
+    killedBy,
+  },
+  {
+    id: 'slow-pulls-new-donor-waits',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: 'isSender && !up.has(from) ? 3 * beat : longMs',
+    replace: 'longMs',
+    breaks: 'A donor that is up is asked soon, however long others were silent.',
+    killedBy: silent,
+  },
+  {
+    id: 'slow-pulls-gone-donor-counts',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: '!isSender || up.has(stretch.from)',
+    replace: 'r.now >= 0',
+    breaks: 'Members that are gone do not lengthen the wait for others.',
+    killedBy: silent,
+  },
+  {
+    id: 'slow-pulls-old-part-counts',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: '  for (const each of stretches) if (each.from === from) each.since = r.now\n',
+    replace: '',
+    breaks: 'A quick answer shortens the wait, however long its part has waited for a donor.',
+    killedBy: silent,
+  },
+  {
+    id: 'slow-pulls-one-member-for-ever',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: 'if (isAsked(r, donor)) r.askRound += 1',
+    replace: 'r.askRound += 1',
+    breaks: 'A damaged replica asks each member in turn.',
+    killedBy: silent,
+  },
+  {
+    id: 'slow-pulls-wait-outlasts-need',
+    file: 'packages/paxos/src/follower/heartbeats.ts',
+    find: 'if (r.decided >= m.decided) stopPull(r)',
+    replace: 'if (r.now < 0) stopPull(r)',
+    breaks: 'A request that the leader has made unnecessary does not delay the next one.',
+    killedBy: silent,
+  },
+  {
+    id: 'slow-pulls-copy-proves-nothing',
+    file: 'packages/paxos/src/arrivals.ts',
+    find: 'pulling.backoffMs *= 2',
+    replace: 'pulling.backoffMs *= 1',
+    breaks: 'A second answer to a repeated request lengthens the wait.',
     killedBy,
   },
 ]

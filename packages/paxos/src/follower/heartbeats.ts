@@ -8,7 +8,7 @@ import { becomeContent, becomeDiscontent } from './election-timer.ts'
 import { sendHeartbeatReply } from './heartbeat-reply.ts'
 import { advanceDecided } from './learn.ts'
 import { follow } from './promise.ts'
-import { startPull } from './pull.ts'
+import { startPull, stopPull } from './pull.ts'
 
 // Sending times are kept to match the answers; older ones are too old to prove freshness.
 const STAMPS_MAX = 64
@@ -26,6 +26,8 @@ export function handleHeartbeat(r: PaxosState, from: NodeId, m: Heartbeat): void
   becomeContent(r)
   if (r.accepted === m.ballot) advanceDecided(r, Math.min(m.decided, r.log.lastIndex))
   if (r.config !== m.config) return
+  // An unanswered request would delay the next one, which may be for a stop-sign.
+  if (r.decided >= m.decided) stopPull(r)
   askBriefing(r, from)
   noteFreshness(r, m)
   if (m.hibernate && r.decided === r.log.lastIndex && m.decided === r.decided) {

@@ -15,31 +15,41 @@ const DONORS_MAX = 4
 // The longest wait for an answer: by default the time of four commands of 1 MiB at 0.5 Mbit/s.
 const BACKOFF_BEATS_MAX = 768
 
-/** Requests missing decided entries from a member, unless there are requests to others. */
-export function startPull(r: PaxosState, from: NodeId): void {
+/**
+ * Requests missing decided entries from a member, unless there are requests to others.
+ *
+ * @param isSender - whether that member has just sent a message, and so is known to be up
+ */
+export function startPull(r: PaxosState, from: NodeId, isSender: boolean = true): void {
   if (r.fetch !== undefined) return
   // The leader may have sent the requested entries meanwhile, and there may be no request for the
   // rest.
   if (r.pulling !== undefined) settle(r, r.pulling)
   if (r.pulling === undefined || r.pulling.stretches.length === 0) {
     const first = newStretch(r, r.decided + 1, 0)
-    r.pulling = { stretches: [first], target: 0, failed: new Set(), backoffMs: 0 }
-    ask(r, first, from)
-    return
+    r.pulling = { stretches: [first], target: 0, failed: new Set(), up: new Set(), backoffMs: 0 }
   }
-  const { stretches, failed } = r.pulling
+  const { stretches, failed, up } = r.pulling
   failed.delete(from)
   const beat = r.options.heartbeatIntervalMs
-  const waitMs = Math.max(3 * beat, r.pulling.backoffMs)
+  const longMs = Math.min(Math.max(3 * beat, r.pulling.backoffMs), BACKOFF_BEATS_MAX * beat)
+  // The silence of other donors says nothing about one that has only now turned out to be up.
+  const waitMs = isSender && !up.has(from) ? 3 * beat : longMs
   for (const stretch of stretches) {
     if (stretch.from === undefined || r.now < stretch.sentAt + waitMs) continue
     r.mark('paxos/pull/donor-silent')
-    // The answer may be on a slow line, which requests at a fixed rate would fill with copies of it.
-    r.pulling.backoffMs = Math.min(2 * waitMs, BACKOFF_BEATS_MAX * beat)
+    // The answer may be on a slow line, which requests at a fixed rate would fill with copies of it. But
+    // a donor without any sign of life, while another sends messages, is probably gone.
+    if (!isSender || up.has(stretch.from)) r.pulling.backoffMs = 2 * longMs
     if (stretch.from !== from) failed.add(stretch.from)
     stretch.from = undefined
   }
   assign(r, r.pulling, from)
+  if (isSender && isAsked(r, from)) up.add(from)
+}
+
+function isAsked({ pulling }: PaxosState, donor: NodeId): boolean {
+  return pulling?.stretches.some(({ from }) => from === donor) === true
 }
 
 /** Cancels requests that a snapshot, or leadership, makes unnecessary. */
@@ -123,6 +133,7 @@ export function goOn(
 ): void {
   const { stretches, failed } = pulling
   pulling.backoffMs = Math.min(pulling.backoffMs, 8 * (r.now - stretch.since))
+  pulling.up.add(from)
   if (count > 0) failed.delete(from)
   else failed.add(from)
   if (stretches.includes(stretch)) {
@@ -132,6 +143,8 @@ export function goOn(
   if (count > 0) extend(r, pulling, count)
   if (stretches.length === 0) stopPull(r)
   else assign(r, pulling, from)
+  // The time that a part has waited for other donors says nothing about this line.
+  for (const each of stretches) if (each.from === from) each.since = r.now
 }
 
 /** Adds parts of this many entries, about as many as fit into one message. */
@@ -187,9 +200,12 @@ export function pullGoesOn(r: PaxosState, donor: NodeId): boolean {
  */
 export function askToRelearn(r: PaxosState): void {
   const donors = membersOf(r.membership).filter((id) => id !== r.id)
-  r.askRound += 1
-  const donor = donors[r.askRound % Math.max(1, donors.length)]
-  if (donor !== undefined) startPull(r, donor)
+  const donor = donors[(r.askRound + 1) % Math.max(1, donors.length)]
+  if (donor !== undefined) {
+    startPull(r, donor, false)
+    // Its turn ends only with a request: a wait of a whole number of rounds would always end at the same member.
+    if (isAsked(r, donor)) r.askRound += 1
+  }
   actLater(r)
 }
 

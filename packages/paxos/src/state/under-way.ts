@@ -103,8 +103,8 @@ export interface Stretch {
   readonly last: LogIndex
   /** The donor; `undefined` while none is known. */
   from: NodeId | undefined
-  /** When it was first needed: no answer has taken longer than since then. */
-  readonly since: number
+  /** When it was first needed, or requested right after an answer: no answer has taken longer than since then. */
+  since: number
   sentAt: number
   /** What has come and waits for what is before it. */
   readonly entries: Entry[]
@@ -122,6 +122,8 @@ export interface Pulling {
   target: LogIndex
   /** Donors that did not answer, or did not have the requested entries. */
   readonly failed: Set<NodeId>
+  /** Donors that have answered, or were asked when they had just sent a message. */
+  readonly up: Set<NodeId>
   /** How long an answer may take on a slow line, or 0. */
   backoffMs: number
 }

@@ -1,0 +1,98 @@
+// A replica that needs decided entries, after requests that had no answer: its long wait must not keep it from a donor that has them.
+import type { NodeId } from '@quorate/core'
+import { CoreCluster } from '@quorate/sim'
+import { expect, test } from 'vitest'
+import { paxos } from '../src/index.ts'
+import { accept, entriesOf, pulled } from './edge-bench.ts'
+import type { Group } from './group.ts'
+import { live, pass, statusOf } from './group.ts'
+import { Recorded, answerOf, b1, beat, follower } from './recorded.ts'
+
+/** A group that `a` leads. All members have stored that its first entry is decided. */
+function started(): Group {
+  const group: Group = new CoreCluster({
+    consensus: paxos({ hibernateAfterMs: 0 }),
+    members: { voters: ['a', 'b', 'c'] },
+  })
+  group.campaign('a')
+  live(group, 200)
+  for (const n of [1, 2]) {
+    group.propose('a', Uint8Array.of(n))
+    live(group, 1_000)
+  }
+  return group
+}
+
+/** Lets time pass, while the disks of some answer. */
+function liveWithDisks(group: Group, ms: number, disks: readonly NodeId[]): void {
+  for (let passed = 0; passed < ms; passed += 50) {
+    group.advance(50)
+    pass(group, group.ids, { disks })
+  }
+}
+
+test('a damaged voter soon elects a leader with a voter that is opened long after its host', () => {
+  const group = started()
+  group.crash('a')
+  group.crash('b')
+  group.damage('c', 1)
+  group.restart('c')
+  liveWithDisks(group, 80_000, ['c'])
+  group.restart('b')
+  live(group, 5_000)
+  expect(group.leader()).toBeDefined()
+})
+
+test('a voter fetches the stop-sign from another donor if the first has a full disk', () => {
+  const group = started()
+  group.partition(['a', 'b'], ['c'])
+  group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['l'] })
+  live(group, 2_000)
+  // This write of the leader never ends, and its answers with entries wait for it.
+  group.propose('a', Uint8Array.of(3))
+  group.heal()
+  liveWithDisks(group, 3_000, ['b', 'c'])
+  expect(statusOf(group, 'c').membership.version).toBe(2)
+})
+
+test('a damaged voter asks each member in turn, also at the longest wait', () => {
+  const group = started()
+  group.crash('a')
+  group.crash('b')
+  group.damage('c', 1)
+  group.restart('c')
+  liveWithDisks(group, 80_000, ['c'])
+  group.advance(240_000)
+  const requests = group.matching({ where: ({ type }) => type === 'pull' })
+  expect(new Set(requests.map(({ to }) => to))).toEqual(new Set(['a', 'b']))
+})
+
+test('the long wait ends once the leader has sent the entries', () => {
+  const r = follower()
+  for (r.now = 2_000; r.now < 60_000; r.now += 100) r.from('c', answerOf(0, { decided: 1 }))
+  r.from('b', accept(b1, [0, 0], entriesOf(1, b1), { decided: 1 }))
+  r.from('b', beat({ decided: 1 }))
+  r.clear()
+  for (; r.now < 60_500; r.now += 100) r.from('c', answerOf(0, { config: 2, decided: 2 }))
+  expect(r.times('pull', 'c')).toEqual([0, 300])
+})
+
+test('a member that is gone does not lengthen the wait for one that is up', () => {
+  const r = new Recorded()
+  r.from('c', answerOf(0, { decided: 3 }))
+  r.from('c', pulled(b1, 0, 3, entriesOf(1, b1)))
+  r.from('c', pulled(b1, 1, 3, entriesOf(2, b1)))
+  expect(r.receivers('pull')).toEqual(['c', 'c', 'b'])
+  for (r.clear(); r.now < 700; r.now += 100) r.from('c', answerOf(0, { decided: 3 }))
+  expect(r.times('pull', 'c')).toEqual([300, 600])
+})
+
+test('the wait is short again after a quick answer for a part that has waited long', () => {
+  const r = new Recorded({ members: { voters: ['a', 'c'] } })
+  r.from('c', answerOf(0, { decided: 4 }))
+  r.from('c', pulled(b1, 0, 4, entriesOf(1, b1)))
+  for (; r.now < 2_400; r.now += 100) r.from('c', answerOf(0, { decided: 4 }))
+  for (const prev of [1, 2]) r.from('c', pulled(b1, prev, 4, entriesOf(prev + 1, b1)))
+  for (r.clear(); r.now < 2_800; r.now += 100) r.from('c', answerOf(0, { decided: 4 }))
+  expect(r.times('pull', 'c')).toEqual([300])
+})
