@@ -5,7 +5,7 @@ import { becomeFollower } from './follower/become-follower.ts'
 import { learn } from './follower/learn.ts'
 import { lead } from './leader/lead.ts'
 import { sendHeartbeat } from './leader/rounds.ts'
-import { follows, replaceSuffix } from './state/log.ts'
+import { follows, replaceSuffix, sendForEntries } from './state/log.ts'
 import type { PaxosState } from './state/state.ts'
 import type { Standing } from './state/under-way.ts'
 import type { Ballot } from './wire/ballot.ts'
@@ -63,7 +63,7 @@ function isBetter(a: Standing, b: Standing): boolean {
 function pullNext(r: PaxosState): void {
   const adoption = r.adoption as NonNullable<PaxosState['adoption']>
   if (adoption.next > adoption.last) return complete(r)
-  r.out.send(adoption.from, {
+  sendForEntries(r, adoption.from, {
     type: 'pull',
     config: r.config,
     ballot: r.promised,

@@ -4,7 +4,7 @@
 import type { Entry, LogIndex, NodeId } from '@quorate/core'
 import { defined } from '@quorate/core'
 import { lostOfApplied, missing } from '../state/capability.ts'
-import { append, follows, replaceSuffix, wellFormed } from '../state/log.ts'
+import { append, follows, replaceSuffix, sendForEntries, wellFormed } from '../state/log.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Accept, Decide } from '../wire/messages.ts'
 import { becomeContent } from './election-timer.ts'
@@ -138,7 +138,7 @@ function acknowledgePart(
   gap: boolean,
 ): void {
   const { amnesiac: blank, promised: ballot } = r
-  r.out.send(to, { type: 'accepted', config, ballot, index, gap, partial: true, blank })
+  sendForEntries(r, to, { type: 'accepted', config, ballot, index, gap, partial: true, blank })
 }
 
 function acknowledge(r: PaxosState, to: NodeId, config: number, gap: boolean): void {

@@ -2,6 +2,7 @@
 // at once, each for a stretch as long as one message holds. What comes early waits for what is before.
 import type { Entry, LogIndex, NodeId } from '@quorate/core'
 import { membersOf } from '@quorate/core'
+import { isDiskBehind, sendForEntries } from '../state/log.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Pulling, Stretch } from '../state/under-way.ts'
 import type { Pulled } from '../wire/messages.ts'
@@ -21,7 +22,7 @@ const BACKOFF_BEATS_MAX = 768
  * @param isSender - whether that member has just sent a message, and so is known to be up
  */
 export function startPull(r: PaxosState, from: NodeId, isSender: boolean = true): void {
-  if (r.fetch !== undefined) return
+  if (r.fetch !== undefined || isDiskBehind(r)) return
   // The leader may have sent the requested entries meanwhile, and there may be no request for the
   // rest.
   if (r.pulling !== undefined) settle(r, r.pulling)
@@ -66,7 +67,7 @@ function ask(r: PaxosState, stretch: Stretch, from: NodeId): void {
   stretch.sentAt = r.now
   if (stretch.entries.length === 0) stretch.next = Math.max(stretch.next, r.decided + 1)
   const { next: first, last } = stretch
-  r.out.send(from, { type: 'pull', config: r.config, ballot: 0, first, last })
+  sendForEntries(r, from, { type: 'pull', config: r.config, ballot: 0, first, last })
 }
 
 /** Sets the members at the beginning of the log of a replica without members. */

@@ -1,7 +1,8 @@
 // Changes of a replica's log, in memory and for storage at once, and the checks of new entries:
 // received data may be invalid.
-import type { Entry, LogIndex } from '@quorate/core'
+import type { Entry, LogIndex, NodeId } from '@quorate/core'
 import { decode, membershipCodec } from '@quorate/core'
+import type { PaxosMessage } from '../wire/messages.ts'
 import type { PaxosState } from './state.ts'
 
 /** Whether a leader or a donor can have sent this; received data may be invalid. */
@@ -95,4 +96,18 @@ export function append(r: PaxosState, entries: readonly Entry[]): void {
     const entry = entries[at] as Entry
     if (entry.kind === 'membership') r.configs.append(entry)
   }
+}
+
+/**
+ * Whether the disk is too far behind for further entries: those that are not durable stay in memory, beyond
+ * the two windows that the log may keep.
+ */
+export function isDiskBehind({ log, limits }: PaxosState): boolean {
+  return log.windowBytes > 2 * limits.logWindowBytesMax + limits.inflightBytesMax
+}
+
+/** Sends a message that is answered with entries: at once, or when a disk that is behind has caught up. */
+export function sendForEntries(r: PaxosState, to: NodeId, message: PaxosMessage): void {
+  if (isDiskBehind(r)) r.out.sendAfterPersist(to, message)
+  else r.out.send(to, message)
 }

@@ -1,0 +1,90 @@
+// A replica that catches up while its disk is slow or full: the entries that wait for the disk are limited.
+import type { NodeId } from '@quorate/core'
+import { CoreCluster } from '@quorate/sim'
+import { expect, test } from 'vitest'
+import { paxos } from '../src/index.ts'
+import type { Group } from './group.ts'
+import { live, pass, statusOf } from './group.ts'
+
+const ENTRIES = 100
+const ENTRY_BYTES = 1_000
+// Two windows, the bytes in flight twice, and a message of each donor.
+const WAITING_MAX = 12
+
+/** A group that `a` leads, with one entry in each message, and two in a window or in flight. */
+function started(): Group {
+  const group: Group = new CoreCluster({
+    consensus: paxos(),
+    members: { voters: ['a', 'b', 'c'] },
+    limits: {
+      messageBytesMax: ENTRY_BYTES,
+      inflightBytesMax: 2 * ENTRY_BYTES,
+      logWindowBytesMax: 2 * ENTRY_BYTES,
+    },
+  })
+  group.campaign('a')
+  live(group, 200)
+  return group
+}
+
+/** Has entries decided, one in each heartbeat interval, while the disk of `c` stands still. */
+function write(group: Group): void {
+  for (let n = 0; n < ENTRIES; n++) {
+    group.propose('a', new Uint8Array(ENTRY_BYTES).fill(n))
+    group.advance(100)
+    pass(group, group.ids, { disks: ['a', 'b'] })
+  }
+}
+
+function waiting(group: Group, id: NodeId): number {
+  return statusOf(group, id).lastIndex - group.replica(id).durable.entries.length
+}
+
+test('a voter that reaches only a follower stops fetching until its disk has written', () => {
+  const group = started()
+  group.partition(['a', 'b'], ['b', 'c'])
+  // The leader stays although b has the better connections.
+  group.replica('b').running.avoidLeading?.(true)
+  write(group)
+  expect(waiting(group, 'c')).toBeLessThanOrEqual(WAITING_MAX)
+  group.persist('c')
+  expect(
+    group.matching({ from: 'c', where: ({ type }) => type === 'pull' }).length,
+  ).toBeLessThanOrEqual(2)
+  live(group, 1_000)
+  expect(group.replica('c').appliedIndex).toBe(ENTRIES)
+})
+
+test('a new leader repairs a log no faster than it is written', () => {
+  const group = started()
+  group.partition(['a', 'b'], ['c'])
+  write(group)
+  group.transfer('a', 'b')
+  live(group, 200)
+  group.heal()
+  group.step('b', { type: 'peerReachable', peer: 'c' })
+  pass(group, group.ids, { held: ['accept'] })
+  pass(group, group.ids, { disks: ['a', 'b'] })
+  expect(waiting(group, 'c')).toBeGreaterThan(0)
+  expect(waiting(group, 'c')).toBeLessThanOrEqual(WAITING_MAX)
+  group.stabilize()
+  expect(group.replica('c').appliedIndex).toBe(ENTRIES)
+})
+
+test('a proposer adopts a log no faster than it is written', () => {
+  const group = started()
+  group.partition(['a', 'b'], ['c'])
+  write(group)
+  group.crash('a')
+  group.advance(2_000)
+  group.heal()
+  for (let round = 0; round < 2; round++) {
+    group.wake('c')
+    pass(group, ['b', 'c'], { held: ['promise', 'pulled'] })
+  }
+  expect(statusOf(group, 'c').role).toBe('candidate')
+  pass(group, ['b', 'c'], { disks: ['b'] })
+  expect(waiting(group, 'c')).toBeLessThanOrEqual(WAITING_MAX)
+  group.stabilize(['b', 'c'])
+  expect(group.leader()).toBe('c')
+})

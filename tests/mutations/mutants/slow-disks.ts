@@ -1,0 +1,31 @@
+// Replicas of Paxos that catch up while their disk is slow or full.
+import type { Mutant } from '../src/mutant.ts'
+
+const killedBy = ['packages/paxos/test/slow-disk.test.ts']
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'slow-disks-asked-at-once',
+    file: 'packages/paxos/src/state/log.ts',
+    find: 'if (isDiskBehind(r)) r.out',
+    replace: 'if (r.now < 0) r.out',
+    breaks: 'The entries that wait for a disk are limited.',
+    killedBy,
+  },
+  {
+    id: 'slow-disks-requests-pile-up',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: 'r.fetch !== undefined || isDiskBehind(r)',
+    replace: 'r.fetch !== undefined',
+    breaks: 'A request that waits for the disk is not repeated.',
+    killedBy,
+  },
+  {
+    id: 'slow-disks-adopted-at-once',
+    file: 'packages/paxos/src/adopt.ts',
+    find: 'sendForEntries(r, adoption.from, {',
+    replace: 'r.out.send(adoption.from, {',
+    breaks: 'A proposer adopts a log no faster than it is written.',
+    killedBy,
+  },
+]
