@@ -31,8 +31,9 @@ export function act(r: PaxosState): void {
 }
 
 function ask(r: PaxosState): void {
-  r.asking = true
   r.askRound += 1
+  if (!r.asking) r.firstAskRound = r.askRound
+  r.asking = true
   r.answers.clear()
   r.actAt = r.now + r.options.heartbeatIntervalMs
   r.leader = undefined
@@ -53,7 +54,9 @@ export function handleAnswer(r: PaxosState, from: NodeId, m: Answer): void {
   if (r.watching) return successorAnswered(r, m)
   // The leader is unreachable, but not all peers: decided entries can be fetched from one of them.
   if (m.decided > r.decided && r.role === 'follower' && !isContent(r)) startPull(r, from)
-  if (!r.asking || m.round !== r.askRound || !r.membership.voters.includes(from)) return
+  // An answer counts in the round in which it arrives: its way may take longer than a round.
+  const isAwaited = r.asking && m.round >= r.firstAskRound && m.round <= r.askRound
+  if (!isAwaited || !r.membership.voters.includes(from)) return
   r.answers.set(from, m)
   weigh(r, false)
 }

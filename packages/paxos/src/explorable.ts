@@ -152,6 +152,7 @@ function writeFingerprint(writer: ByteWriter, r: PaxosState): void {
     Math.max(0, r.briefedSeq - r.durableSeq),
     r.fetch?.snapshot.index ?? 0,
     r.askRound,
+    r.asking ? r.firstAskRound : 0,
     r.patience,
     r.timeouts,
   ]) {

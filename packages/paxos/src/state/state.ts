@@ -146,6 +146,8 @@ export class PaxosState {
   askRound = 0
   /** Whether it is open. */
   asking = false
+  /** The round with which it began to ask, when it last lost its leader. */
+  firstAskRound = 0
   readonly answers: Map<NodeId, Answer> = new Map()
   /** With a priority of 0: how many election timeouts have passed without a leader. */
   timeouts = 0

@@ -1,0 +1,24 @@
+// Voters of Paxos between which a round trip takes longer than a heartbeat interval.
+import type { Mutant } from '../src/mutant.ts'
+
+const file = 'packages/paxos/src/election.ts'
+const killedBy = ['packages/paxos/test/distant-voters.test.ts']
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'distant-voters-answer-too-late',
+    file,
+    find: 'm.round >= r.firstAskRound',
+    replace: 'm.round >= r.askRound',
+    breaks: 'Voters elect a leader where a round trip takes longer than a heartbeat interval.',
+    killedBy,
+  },
+  {
+    id: 'distant-voters-old-answer-counts',
+    file,
+    find: 'm.round >= r.firstAskRound',
+    replace: 'm.round > 0',
+    breaks: 'Answers from before the last leader cause no election.',
+    killedBy,
+  },
+]
