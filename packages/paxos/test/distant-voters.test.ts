@@ -1,4 +1,5 @@
 // Voters between which a round trip takes longer than a heartbeat interval, and less than an election timeout.
+import { defined } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import { paxos } from '../src/index.ts'
@@ -31,7 +32,7 @@ test.each([120, 400, 800])('with a round trip of %i ms they elect a leader, and 
   const [group, live] = distant(ms)
   for (const n of [1, 2]) {
     live(5_000)
-    const leader = group.leader() ?? expect.unreachable('no leader')
+    const leader = defined(group.leader(), 'a leader')
     group.propose(leader, Uint8Array.of(n))
     live(1_000)
     expect(group.history.length).toBe(n)

@@ -53,7 +53,6 @@ function takeInStep(r: PaxosState, from: NodeId, m: Accept): void {
  */
 function takeRepair(r: PaxosState, from: NodeId, m: Accept): void {
   const { config } = r
-  const end = m.prev + m.entries.length
   const { repair } = r
   const held = repair === undefined ? 0 : repairEnd(repair)
   // All messages of one ballot's leader are from one log: parts that overlap or adjoin can be
