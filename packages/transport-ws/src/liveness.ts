@@ -7,6 +7,8 @@ import { WebSocket } from 'ws'
 const BAD_CHECKS_MAX = 3
 /** So much has to come between two checks for an answer to be behind it, on a slow line. */
 const BUSY_BYTES_MIN = 65_536
+/** Receiving so much between two checks is reported to the sender; pings and pongs alone stay below it. */
+const REPORTED_BYTES_MIN = 4_096
 /** An answer waits at most behind the largest message and what a socket buffers. */
 const AHEAD_BYTES_MAX = 18_874_368
 
@@ -49,6 +51,8 @@ export class Liveness {
     if (this.#silent >= BAD_CHECKS_MAX) return 'the other side does not respond'
     if (this.#stuck >= BAD_CHECKS_MAX) return 'the other side does not read'
     if (this.#silent > 0) this.#ping()
+    // The sender's next ping may be far behind in a large message (RFC 6455, section 5.5.3).
+    if (received >= REPORTED_BYTES_MIN && this.#isWritable()) this.#ws.pong()
     return undefined
   }
 
@@ -60,6 +64,10 @@ export class Liveness {
   }
 
   #ping(): void {
-    if (this.#ws.readyState === WebSocket.OPEN && !this.#socket.writableNeedDrain) this.#ws.ping()
+    if (this.#isWritable()) this.#ws.ping()
+  }
+
+  #isWritable(): boolean {
+    return this.#ws.readyState === WebSocket.OPEN && !this.#socket.writableNeedDrain
   }
 }

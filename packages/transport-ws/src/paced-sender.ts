@@ -33,6 +33,7 @@ export class PacedSender {
   /** Sends a binary message; `onWritten` runs once the system has accepted all of it. */
   send(message: Uint8Array, onWritten: (error?: Error | null) => void): void {
     const piece = Math.max(PIECE_BYTES, Math.ceil(message.length / PIECES_MAX))
+    if (this.#sincePing > 0 && this.#sincePing + message.length > PIECE_BYTES) this.#ping()
     let at = 0
     for (; message.length - at > piece; at += piece) {
       this.#ws.send(message.subarray(at, at + piece), PART)
@@ -44,7 +45,11 @@ export class PacedSender {
 
   #count(bytes: number): void {
     this.#sincePing += bytes
-    if (this.#sincePing < PIECE_BYTES || this.#ws.readyState !== WebSocket.OPEN) return
+    if (this.#sincePing >= PIECE_BYTES) this.#ping()
+  }
+
+  #ping(): void {
+    if (this.#ws.readyState !== WebSocket.OPEN) return
     this.#sincePing = 0
     this.#ws.ping()
   }

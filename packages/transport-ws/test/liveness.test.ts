@@ -1,6 +1,7 @@
 // Checks of life: a peer that talks on and never reads, one that was only slow, and one behind a line
 // over which a single message takes longer than a silent peer is given.
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
+import { defaultLimits } from '@quorate/core'
 import { afterEach, describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { webSocketDialer, webSocketListener } from '../src/index.ts'
@@ -9,7 +10,7 @@ import { Caller, closeHosts, context, host, ManualClock } from './rig.ts'
 
 function watched() {
   const socket = { bytesRead: 0, bytesWritten: 0, writableLength: 0, writableNeedDrain: false }
-  const ws = { readyState: WebSocket.OPEN, ping() {}, on() {} }
+  const ws = { readyState: WebSocket.OPEN, ping() {}, pong() {}, on() {} }
   const liveness = new Liveness(ws as unknown as WebSocket, socket as unknown as Socket)
   return { socket, check: () => liveness.check() }
 }
@@ -64,6 +65,7 @@ async function lineTo(port: number, direction: 'there' | 'back') {
       }
       if (waiting.length === 0) sender!.resume()
     },
+    cut: (): void => void sender?.destroy(),
     close: () => new Promise((resolve) => server.close(resolve)),
   }
   const server = createServer((near) => {
@@ -146,5 +148,44 @@ describe('over a line of 1 Mbit/s a message of 8 MB', () => {
     connection.close()
     await listener.close()
     await line.close()
+  })
+})
+
+describe('over a line of 230 kbit/s the connection to a host stays', () => {
+  afterEach(closeHosts)
+
+  /** Sends the frames, lets the line carry half a minute's worth, and returns the sender's events. */
+  const eventsOf = async (frames: Uint8Array[], receiverChecks: boolean): Promise<string[]> => {
+    const clock = new ManualClock()
+    const limits = { ...defaultLimits, frameBytesMax: 33_554_432 }
+    const ofReceiver = { limits, clock: receiverChecks ? clock : new ManualClock() }
+    const b = await host('b', { peers: { a: '' } }, ofReceiver)
+    const line = await lineTo(b.transport.port!, 'there')
+    const a = await host('a', { peers: { b: `ws://127.0.0.1:${line.port}` } }, { limits, clock })
+    clock.advance(0)
+    await a.inbox.until('b reachable')
+    line.slow = true
+    for (const frame of frames) expect(a.transport.send('b', frame)).toBe('queued')
+    for (let round = 0; round < 10; round++) {
+      for (let turn = 0; turn < 300; turn++) {
+        line.carry(288)
+        await new Promise<void>((done) => setImmediate(done))
+      }
+      clock.advance(3_000)
+    }
+    const events = [...a.inbox.lines]
+    line.cut()
+    await Promise.all([a, b].map((each) => each.transport.close({ signal: AbortSignal.abort() })))
+    await line.close()
+    return events
+  }
+
+  test('with messages a little below the distance of pings, which alone are answered', async () => {
+    const frames = Array.from({ length: 8 }, () => new Uint8Array(250_000))
+    expect(await eventsOf(frames, false)).toEqual(['b reachable'])
+  })
+
+  test('with a message whose pieces take longer than three checks', async () => {
+    expect(await eventsOf([new Uint8Array(30_000_000)], true)).toEqual(['b reachable'])
   })
 })

@@ -44,6 +44,7 @@ class SlowSocket extends EventEmitter {
     for (const written of this.#written.splice(0)) written()
   }
   ping = (): void => void this.seen.push('ping')
+  pong = (): void => void this.seen.push('pong')
   close = (): void => void this.seen.push('close')
   terminate = (): void => void this.seen.push('terminate')
 }

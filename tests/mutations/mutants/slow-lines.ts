@@ -1,0 +1,22 @@
+import type { Mutant } from '../src/mutant.ts'
+
+const liveness = 'packages/transport-ws/test/liveness.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'slow-lines-pings-twice-as-far-apart',
+    file: 'packages/transport-ws/src/paced-sender.ts',
+    find: 'this.#sincePing + message.length > PIECE_BYTES',
+    replace: 'this.#sincePing > PIECE_BYTES',
+    breaks: 'A line of 230 kbit/s is taken for dead while it carries messages of 250 kB.',
+    killedBy: [{ file: liveness, name: 'a little below the distance of pings' }],
+  },
+  {
+    id: 'slow-lines-reader-stays-silent',
+    file: 'packages/transport-ws/src/liveness.ts',
+    find: 'const REPORTED_BYTES_MIN = 4_096',
+    replace: 'const REPORTED_BYTES_MIN = Infinity',
+    breaks: 'A slow line is taken for dead during each piece of a very large message.',
+    killedBy: [{ file: liveness, name: 'whose pieces take longer than three checks' }],
+  },
+]
