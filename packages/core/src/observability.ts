@@ -87,7 +87,7 @@ export type MetricLabels = Readonly<Record<string, string>>
 
 /**
  * Makes metric series. Names are snake case and end in their unit (`_seconds`, `_bytes`,
- * `_total`); a second call with the same name and labels returns the same series.
+ * `_total`); a second call with the same name and labels returns the same series. A series must not throw.
  */
 export interface Metrics {
   /** Returns the counter of this name, which ends in `_total`, and these labels. */
