@@ -24,7 +24,14 @@ import { pause } from './waiting.ts'
 /** The service with which hosts fetch chunks. */
 export const SNAPSHOT_SERVICE = 'quorate-snapshots'
 
+/** The least time for a chunk. */
 const CHUNK_TIMEOUT_MS = 5_000
+/** A large chunk gets the time that it takes at 128 kbit/s: about half of the slowest supported line. */
+const SLOW_BYTES_PER_MS = 16
+/** The pause before a transfer that a full disk has ended is tried again. */
+const FULL_RETRY_MS = 5_000
+/** After this long it counts as failed: a newer snapshot may be small enough. */
+const FULL_WAIT_MS = 300_000
 /** More than a frame adds to the result of a call. */
 const RESULT_OVERHEAD_BYTES = 64
 const ROUNDS_MAX = 8
@@ -222,7 +229,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     return context
       .inWindow(donor, signal, () =>
         context.calls.call(donor, SNAPSHOT_SERVICE, request, {
-          timeoutMs: CHUNK_TIMEOUT_MS,
+          timeoutMs: Math.max(CHUNK_TIMEOUT_MS, Math.ceil(bytes / SLOW_BYTES_PER_MS)),
           signal,
         }),
       )
@@ -255,7 +262,11 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     }
   }
 
-  const fetch = async (meta: SnapshotMeta, signal: AbortSignal): Promise<boolean> => {
+  const fetch = async (
+    meta: SnapshotMeta,
+    signal: AbortSignal,
+    onError: (error: unknown) => void,
+  ): Promise<boolean> => {
     const writer = await context.log.snapshotWriter(meta)
     let keep = true
     try {
@@ -272,6 +283,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
             return true
           } catch (error) {
             if (signal.aborted || !keep) throw error
+            onError(error)
             if (donor === from[0]) gone = isQuorateError(error, 'SNAPSHOT_UNAVAILABLE')
             logger.info(
               { group: context.group, donor, error },
@@ -294,14 +306,22 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
   const run = async (meta: SnapshotMeta, signal: AbortSignal): Promise<void> => {
     const started = clock.now()
     let fetched = false
-    try {
-      fetched = await context.exclusive(() =>
-        signal.aborted ? Promise.resolve(false) : fetch(meta, signal),
-      )
-    } catch (error) {
-      if (!signal.aborted)
-        logger.warn({ group: context.group, error }, 'a snapshot could not be fetched')
-    }
+    let isFull = false
+    const onError = (error: unknown): void => void (isFull ||= isQuorateError(error, 'NO_SPACE'))
+    // After a few failures the core suspects the snapshot, and has its leader take another.
+    do {
+      if (isFull) await pause(clock, FULL_RETRY_MS, signal)
+      isFull = false
+      try {
+        fetched = await context.exclusive(() =>
+          signal.aborted ? Promise.resolve(false) : fetch(meta, signal, onError),
+        )
+      } catch (error) {
+        onError(error)
+        if (!signal.aborted)
+          logger.warn({ group: context.group, error }, 'a snapshot could not be fetched')
+      }
+    } while (isFull && !fetched && clock.now() - started < FULL_WAIT_MS)
     if (running?.abort.signal === signal) running = undefined
     if (signal.aborted) return
     if (fetched) {

@@ -1,11 +1,11 @@
-// A host that needs the snapshots of many groups gets them over a slow line too.
-import { createRandom, encodeUtf8 } from '@quorate/core'
+// A host gets the snapshots that it needs over a slow line too, and once its full disk has room.
+import { createRandom, defaultLimits, encodeUtf8 } from '@quorate/core'
 import type { Clock, ConsensusFactory, Replica } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
-import { memoryStorage } from '@quorate/storage-memory'
-import { expect, test } from 'vitest'
+import { memoryStorage, type MemoryStorageOptions } from '@quorate/storage-memory'
+import { describe, expect, test } from 'vitest'
 import { listMachine } from '../../../packages/runtime/test/fixtures/list-machine.ts'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
 import { createWires, type Wires } from '../../../packages/runtime/test/fixtures/wires.ts'
@@ -21,13 +21,13 @@ const QUEUE_CHUNKS = 128
 const timing = { electionTimeoutMs: 3_000, heartbeatIntervalMs: 1_000 }
 
 /** Bulk frames leave each host one after the other, and are dropped beyond a queue. */
-function narrow(wires: Wires, clock: Clock): void {
+function narrow(wires: Wires, clock: Clock, bytesPerMs = CHUNK_BYTES / CHUNK_MS): void {
   const busyUntil = new Map<string, number>()
   wires.lose = ({ from, to, lane, frame }) => {
     if (lane !== 'bulk') return false
     const waitMs = Math.max(0, (busyUntil.get(from) ?? 0) - clock.now())
     if (waitMs > QUEUE_CHUNKS * CHUNK_MS) return true
-    const delayMs = waitMs + (frame.length / CHUNK_BYTES) * CHUNK_MS
+    const delayMs = waitMs + frame.length / bytesPerMs
     busyUntil.set(from, clock.now() + delayMs)
     clock.setTimer(delayMs, () => wires.inject(from, to, frame))
     return true
@@ -72,4 +72,68 @@ test.each<[string, ConsensusFactory]>([
   const until = clock.now() + 4 * GROUPS * CHUNKS * CHUNK_MS
   while (restored() < GROUPS && clock.now() < until) await clock.advance(10_000)
   expect(restored()).toBe(GROUPS)
+})
+
+describe.each<[string, ConsensusFactory]>([
+  ['raft', raft(timing)],
+  ['paxos', paxos(timing)],
+])('a member of %s that starts late', (_name, consensus) => {
+  /** Two of three members, with a snapshot of a little more than two chunks. */
+  async function compacted(snapshotChunkBytes: number) {
+    const clock = manualClock()
+    const wires = createWires(clock)
+    const start = async (id: string, disk: MemoryStorageOptions = {}): Promise<Replica> => {
+      const host = await createHost({
+        id,
+        clock,
+        random: createRandom(1).fork(id),
+        limits: { snapshotChunkBytes, commandBytesMax: 4_194_304 },
+        storage: memoryStorage(disk),
+        transport: wires.transport(id),
+      })
+      return host.createReplica({
+        group: 'g',
+        consensus,
+        stateMachine: listMachine(),
+        members: { voters: ['a', 'b', 'c'] },
+        snapshots: { keepEntries: 0 },
+      })
+    }
+    const replicas = [await start('a'), await start('b')]
+    await clock.advance(20_000)
+    const leader = replicas.find((replica) => replica.consensus().role === 'leader')!
+    const write = (text: string): Promise<unknown> =>
+      Promise.all([leader.propose(encodeUtf8(text)), clock.advance(1_000)])
+    await write('x'.repeat(2 * snapshotChunkBytes + 1))
+    await Promise.all([...replicas.map((replica) => replica.takeSnapshot()), clock.advance(1_000)])
+    return { clock, wires, start, leader, write }
+  }
+
+  test.each([
+    [defaultLimits.snapshotChunkBytes, 230],
+    [1_048_576, 1_000],
+  ])('gets chunks of %i bytes over a line of %i kbit/s', async (bytes, kbits) => {
+    const { clock, wires, start } = await compacted(bytes)
+    narrow(wires, clock, kbits / 8)
+    const late = await start('c')
+    await clock.advance(120_000)
+    expect(late.consensus().appliedIndex).toBeGreaterThan(0)
+  })
+
+  test('with a full disk makes its leader take no snapshots, and catches up later', async () => {
+    const { clock, start, leader, write } = await compacted(CHUNK_BYTES)
+    let taken = 0
+    leader.on('snapshot', () => taken++)
+    let isFull = true
+    const late = await start('c', {
+      fault: ({ type }) => (isFull && type === 'snapshot-write' ? 'NO_SPACE' : undefined),
+    })
+    for (let second = 0; second < 300; second++) await write('y')
+    expect(taken).toBe(0)
+    // The snapshot that it waits for is replaced meanwhile.
+    await Promise.all([leader.takeSnapshot(), write('y')])
+    isFull = false
+    await clock.advance(30_000)
+    expect(late.consensus().appliedIndex).toBe(leader.consensus().appliedIndex)
+  })
 })
