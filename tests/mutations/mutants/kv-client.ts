@@ -124,8 +124,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-leaves-slow-leader',
     file: `${routing}/routed-call.ts`,
-    find: 'if (reply.ok || reply.mapVersion > 0) silence.answered(target)',
-    replace: 'if (reply.mapVersion < 0) silence.answered(target)',
+    find: 'silence.answered(target)',
+    replace: '',
     breaks: 'A leader that is slow and answers others is not left.',
     killedBy: [router],
   },

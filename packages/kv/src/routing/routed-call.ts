@@ -13,6 +13,10 @@ export const DEFAULT_TIMEOUT_MS = 10_000
 /** An attempt may take a quarter of the call's time, but not less or more than this. */
 const ATTEMPT_MIN_MS = 1_000
 const ATTEMPT_MAX_MS = 15_000
+/** An answer after this time marks a route as slow. */
+const SLOW_MS = 250
+/** The least time of an attempt on a slow route: a request takes one round trip to the leader, and one or two there. */
+const SLOW_ATTEMPT_MIN_MS = DEFAULT_TIMEOUT_MS / 4
 /** The interval of checks whether the requested host still answers. */
 const LOOK_EVERY_MS = 350
 const LOOKS_APART_MS = 100
@@ -171,7 +175,8 @@ export class RoutedCall<T> implements Expiring {
   }
 
   #attemptMs(): number {
-    return Math.max(ATTEMPT_MIN_MS, Math.min(this.#timeoutMs / 4, ATTEMPT_MAX_MS))
+    const minMs = this.#spec.route.isSlow === true ? SLOW_ATTEMPT_MIN_MS : ATTEMPT_MIN_MS
+    return Math.max(minMs, Math.min(this.#timeoutMs / 4, ATTEMPT_MAX_MS))
   }
 
   #timeOut(): void {
@@ -230,12 +235,23 @@ export class RoutedCall<T> implements Expiring {
     deadlines.add(this)
     const timeoutMs = Math.min(remaining, this.#attemptMs())
     exchange.send(target, this.#spec.request(timeoutMs), (reply) => {
-      if (reply.ok || reply.mapVersion > 0) silence.answered(target)
+      if (reply.ok || reply.mapVersion > 0) {
+        silence.answered(target)
+        this.#measure(clock.now() - now, reply.ok)
+      }
       if (this.#ended) return
       if (this.#waiting !== waiting) return this.#onLateReply(reply)
       this.#waiting = undefined
       this.#onReply(target, reply)
     })
+  }
+
+  /** Records whether the route is slow. A quick refusal, or a quick read at any replica, says nothing about the leader. */
+  #measure(tookMs: number, isDone: boolean): void {
+    const { route, anyReplica } = this.#spec
+    if (anyReplica) return
+    if (tookMs > SLOW_MS) route.isSlow = true
+    else if (isDone && route.isSlow === true) route.isSlow = false
   }
 
   /** A late success of an abandoned attempt is valid; a late refusal is ignored. */

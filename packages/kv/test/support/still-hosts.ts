@@ -1,5 +1,6 @@
 // Real hosts and stores on a clock that the test moves.
 import { createRandom } from '@quorate/core'
+import type { Transport } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { createHost, prometheusMetrics } from '@quorate/runtime'
@@ -17,6 +18,8 @@ export class StillHosts {
   readonly network = memoryNetwork()
   readonly hosts = new Map<string, Host>()
   readonly metrics = new Map<string, PrometheusMetrics>()
+  /** The round trip between hosts; frames have no delay on hosts that were started while it was 0. */
+  roundTripMs = 0
   readonly #ids: readonly string[]
 
   constructor(...ids: readonly string[]) {
@@ -38,13 +41,25 @@ export class StillHosts {
     const known = this.hosts.get(id)
     if (known !== undefined) return known
     const metrics = prometheusMetrics()
-    const parts = { storage: memoryStorage(), transport: this.network.transport(), metrics }
+    const parts = { storage: memoryStorage(), transport: this.#transport(), metrics }
     const random = createRandom(1).fork(id)
     const host = await this.run(createHost({ id, clock: this.clock, random, ...parts }))
     for (const other of this.#ids) if (other !== id) host.setPeer(other, `memory:${other}`)
     this.hosts.set(id, host)
     this.metrics.set(id, metrics)
     return host
+  }
+
+  #transport(): Transport {
+    const transport = this.network.transport()
+    if (this.roundTripMs === 0) return transport
+    const send = transport.send.bind(transport)
+    transport.send = (to, frame, lane) => {
+      const copy = frame.slice()
+      this.clock.setTimer(this.roundTripMs / 2, () => void send(to, copy, lane))
+      return 'queued'
+    }
+    return transport
   }
 
   /** Starts a store of one shard on all hosts, unless the options have another partitioner. */

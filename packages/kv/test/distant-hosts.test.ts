@@ -1,0 +1,53 @@
+// Hosts that are far apart: a request to a leader on another host takes two round trips, and more than a second.
+import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
+import { expect, test } from 'vitest'
+import type { Kv, KvOptions } from '../src/index.ts'
+import { outcomeOf, pass } from './support/outcome.ts'
+import { StillHosts } from './support/still-hosts.ts'
+
+const FIRST = ['a', 'b', 'c']
+
+/** One shard on three hosts, with all groups led by `a`; returns the store of the last host. */
+async function distant(
+  ids: readonly string[],
+  roundTripMs: number,
+  options: Partial<KvOptions> = {},
+): Promise<{ readonly still: StillHosts; readonly kv: Kv }> {
+  const still = new StillHosts(...ids)
+  still.roundTripMs = roundTripMs
+  const partitioner = hashRing({ members: FIRST, shards: 1, replicas: 3 })
+  const stores: Kv[] = []
+  for (const id of ids) {
+    const timing = { electionTimeoutMs: 3_000, heartbeatIntervalMs: 500 }
+    const consensus = raft({ ...timing, priority: id === 'a' ? 2 : 1 })
+    stores.push(await still.store(id, { partitioner, consensus, ...options }))
+  }
+  await pass(still.clock, 20_000, 50)
+  expect(stores[0]?.replica(0)?.consensus().role).toBe('leader')
+  return { still, kv: stores.at(-1) as Kv }
+}
+
+test('a write is done that has time for its round trips', async () => {
+  const { still, kv } = await distant(FIRST, 600)
+  await still.run(kv.put('first', 'v'))
+  const write = outcomeOf(kv.put('k', 'v', { timeoutMs: 4_000 }))
+  await pass(still.clock, 4_000, 50)
+  expect(write.state).toBe('done')
+})
+
+test('a lock is kept', async () => {
+  const { still, kv } = await distant(FIRST, 600)
+  const lock = await still.run(kv.lock('job'))
+  await pass(still.clock, 30_000, 50)
+  expect(lock?.signal.aborted).toBe(false)
+})
+
+test('a host joins, and replaces another', async () => {
+  const { still, kv } = await distant([...FIRST, 'd'], 700, { managed: {} })
+  await still.run(kv.admin.join('d'))
+  await still.run(kv.admin.drain('c'))
+  await pass(still.clock, 90_000, 50)
+  const { shards, map } = await still.run(kv.admin.placement())
+  expect([shards[0]?.voters, map?.hosts]).toEqual(Array(2).fill(['a', 'b', 'd']))
+})

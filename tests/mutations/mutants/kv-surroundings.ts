@@ -1,0 +1,13 @@
+// Stores among distant hosts, closed stores, unequal priorities and buffers of the caller.
+import type { Mutant } from '../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'kv-surroundings-short-attempts',
+    file: 'packages/kv/src/routing/routed-call.ts',
+    find: 'if (tookMs > SLOW_MS) route.isSlow = true',
+    replace: 'if (tookMs > SLOW_MS) route.isSlow = false',
+    breaks: 'A call between distant hosts is done if it has time for its round trips.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'has time for' }],
+  },
+]
