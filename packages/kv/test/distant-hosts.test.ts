@@ -43,6 +43,13 @@ test('a lock is kept', async () => {
   expect(lock?.signal.aborted).toBe(false)
 })
 
+test('the wait for a lock ends although each answer comes too late for its lifetime', async () => {
+  const { still, kv } = await distant(FIRST, 400)
+  const lock = outcomeOf(kv.lock('job', { ttlMs: 1_000, waitMs: 5_000 }))
+  await pass(still.clock, 15_000, 50)
+  expect(lock.state).toBe('TIMEOUT')
+})
+
 test('a host joins, and replaces another', async () => {
   const { still, kv } = await distant([...FIRST, 'd'], 700, { managed: {} })
   await still.run(kv.admin.join('d'))

@@ -10,4 +10,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A call between distant hosts is done if it has time for its round trips.',
     killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'has time for' }],
   },
+  {
+    id: 'kv-surroundings-endless-take',
+    file: 'packages/kv/src/locks/contender.ts',
+    find: 'holder.take({ signal }, deadlineMs)',
+    replace: 'holder.take({ signal })',
+    breaks: 'The wait for a lock ends after `waitMs`, however late answers are.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'too late' }],
+  },
 ]

@@ -119,8 +119,8 @@ export interface KvLocks {
    *
    * @param name - any text of 1 to 256 bytes
    * @throws QuorateError `ABORTED`, `LIMIT_EXCEEDED` if 1,000 callers are waiting already,
-   * `INVALID_ARGUMENT` and `INVALID_OPTIONS`, and the errors of a write if the store cannot be
-   * reached
+   * `INVALID_ARGUMENT` and `INVALID_OPTIONS`, `TIMEOUT` after `waitMs` if writes take most of `ttlMs`,
+   * and the errors of a write if the store cannot be reached
    */
   lock(name: string, options?: LockOptions): Promise<Lock | undefined>
   /**
