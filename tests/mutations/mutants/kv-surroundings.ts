@@ -18,4 +18,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The wait for a lock ends after `waitMs`, however late answers are.',
     killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'too late' }],
   },
+  {
+    id: 'kv-surroundings-chunk-not-copied',
+    file: 'packages/kv/src/backup/format.ts',
+    find: 'have < length ? new Uint8Array(value) : value',
+    replace: 'value',
+    breaks: 'A backup is read from a source that reuses its buffer.',
+    killedBy: [{ file: 'packages/kv/test/backup/streams.test.ts', name: 'one buffer' }],
+  },
 ]

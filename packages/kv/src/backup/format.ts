@@ -170,8 +170,9 @@ class Bytes {
     while (have < length) {
       const { done, value } = await this.#chunks.next()
       if (done === true) return undefined
-      parts.push(value)
       have += value.length
+      // The source may fill the same buffer again for its next chunk.
+      parts.push(have < length ? new Uint8Array(value) : value)
     }
     const all = parts.length === 1 ? this.#rest : joined(parts, have)
     this.#rest = all.subarray(length)

@@ -70,6 +70,19 @@ class Target {
   }
 }
 
+test('a backup is read from a source that fills one buffer again and again', async () => {
+  const whole = Buffer.concat(await backupOf(100))
+  async function* source(): AsyncGenerator<Uint8Array> {
+    const buffer = Buffer.alloc(16)
+    for (let at = 0; at < whole.length; at += buffer.length) {
+      yield buffer.subarray(0, whole.copy(buffer, 0, at))
+    }
+  }
+  const types: string[] = []
+  for await (const { type } of readBlocks(source())) types.push(type)
+  expect(types).toEqual(['header', 'begin', 'entries', 'end', 'complete'])
+})
+
 describe('a restore', () => {
   test('writes nothing of a backup with more bytes after its end', async () => {
     const target = new Target()
