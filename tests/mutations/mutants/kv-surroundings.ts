@@ -26,4 +26,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A backup is read from a source that reuses its buffer.',
     killedBy: [{ file: 'packages/kv/test/backup/streams.test.ts', name: 'one buffer' }],
   },
+  {
+    id: 'kv-surroundings-closed-store-kept',
+    file: 'packages/kv/src/placement/failures.ts',
+    find: "if (isQuorateError(error, 'UNAVAILABLE')) return 'closed'",
+    replace: '',
+    breaks: 'The replicas of a closed store are replaced although its host answers.',
+    killedBy: ['packages/kv/test/placement/closed-stores.test.ts'],
+  },
+  {
+    id: 'kv-surroundings-stopped-host-failed',
+    file: 'packages/kv/src/placement/failures.ts',
+    find: 'if (hosts.includes(id)) continue',
+    replace: 'if (id) continue',
+    breaks: 'A host that has stopped is replaced only by the rules for unreachable hosts.',
+    killedBy: [{ file: 'packages/kv/test/placement/failures.test.ts', name: 'closed store' }],
+  },
 ]

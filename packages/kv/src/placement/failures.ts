@@ -2,6 +2,7 @@
 // are not noticed otherwise, and each reduces the failures that its shard can tolerate.
 import { decodeUtf8, isQuorateError } from '@quorate/core'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
+import { THE_MAP } from './admin.ts'
 import type { FailedReplicas } from './admin.ts'
 import type { Reconciler } from './reconciler.ts'
 
@@ -15,6 +16,8 @@ export class Failures {
   /** The time since which each host's replicas are known to have failed, on the monotonic clock. */
   readonly #since = new Map<NodeId, ReadonlyMap<ShardId, number>>()
   readonly #unsound = new Set<NodeId>()
+  /** The hosts that can be reached, but do not run the store. */
+  readonly #closed = new Set<NodeId>()
   /** The number of requests to hosts. */
   #asked = 0
 
@@ -32,10 +35,20 @@ export class Failures {
   reset(): void {
     this.#since.clear()
     this.#unsound.clear()
+    this.#closed.clear()
   }
 
-  /** Asks the next one of some hosts. */
-  async look(hosts: readonly NodeId[]): Promise<void> {
+  /**
+   * Asks the next one of the reachable hosts.
+   *
+   * @param shardCount - the number of shards; all of them have failed on a host whose store is closed
+   */
+  async look(hosts: readonly NodeId[], shardCount: number = 0): Promise<void> {
+    // A host that stops closes its store first; from then on the rules for unreachable hosts apply.
+    for (const id of this.#closed) {
+      if (hosts.includes(id)) continue
+      for (const known of [this.#closed, this.#since, this.#unsound]) known.delete(id)
+    }
     const host = hosts[this.#asked++ % Math.max(1, hosts.length)]
     if (host === undefined) return
     const before = this.#since.get(host)
@@ -43,18 +56,21 @@ export class Failures {
     const report = await this.#ask(host)
     // A lost answer must not begin the time again.
     if (report === undefined) return
-    const { shards, isUnsound } = report
+    if (report === 'closed') this.#closed.add(host)
+    else this.#closed.delete(host)
+    const { shards, isUnsound } = report === 'closed' ? allFailed(shardCount) : report
     if (isUnsound) this.#unsound.add(host)
     else this.#unsound.delete(host)
     this.#since.set(host, new Map(shards.map((shard) => [shard, before?.get(shard) ?? now])))
   }
 
   /** The report of a host; `undefined` without an answer. */
-  async #ask(host: NodeId): Promise<FailedReplicas | undefined> {
+  async #ask(host: NodeId): Promise<FailedReplicas | 'closed' | undefined> {
     try {
       const answer = await this.#reconciler.ask(host, { op: 'failed' }, ASK_MS)
       return JSON.parse(decodeUtf8(answer)) as FailedReplicas
     } catch (error) {
+      if (isQuorateError(error, 'UNAVAILABLE')) return 'closed'
       // One of the first release refuses the request.
       return isQuorateError(error, 'MALFORMED') ? NONE : undefined
     }
@@ -72,4 +88,9 @@ export class Failures {
     }
     return found
   }
+}
+
+/** The report for a host without any running replica. */
+function allFailed(shardCount: number): FailedReplicas {
+  return { shards: [THE_MAP, ...Array(shardCount).keys()], isUnsound: true }
 }

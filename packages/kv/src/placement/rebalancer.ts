@@ -165,7 +165,7 @@ export class Rebalancer {
     await this.#rebalanceMap(now(), dead)
     await this.#carryOut(now(), dead)
     const hosts = Object.keys(now().hosts).filter((id) => this.#reachable(id))
-    await this.#attempt(() => this.#failures.look(hosts))
+    await this.#attempt(() => this.#failures.look(hosts, now().shards.length))
     // One shard or host that can never be as planned must not keep the others from it.
     await this.#attempt(() => this.#plan(now(), dead))
     await this.#lookAtGroups(now())

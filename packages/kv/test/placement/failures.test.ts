@@ -1,6 +1,7 @@
 // For how long a replica has failed: since its host first reported it, however often that is asked.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import { expect, test } from 'vitest'
+import { THE_MAP } from '../../src/placement/admin.ts'
 import { Failures } from '../../src/placement/failures.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
@@ -39,3 +40,13 @@ test.each([
     expect([...failures.lasting(3_000).keys()]).toEqual(lasting)
   },
 )
+
+test('the replicas of a closed store have failed only while its host can be reached', async () => {
+  const clock = new ManualClock()
+  const ask = (): Promise<Uint8Array> => Promise.reject(new QuorateError('UNAVAILABLE', 'no store'))
+  const failures = new Failures(clock, { ask })
+  await failures.look(['a'], 2)
+  expect([...failures.lasting(0).keys()]).toEqual([THE_MAP, 0, 1])
+  await failures.look([], 2)
+  expect([failures.lasting(0).size, failures.unsound.size]).toEqual([0, 0])
+})
