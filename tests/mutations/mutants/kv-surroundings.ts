@@ -42,4 +42,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host that has stopped is replaced only by the rules for unreachable hosts.',
     killedBy: [{ file: 'packages/kv/test/placement/failures.test.ts', name: 'closed store' }],
   },
+  {
+    id: 'kv-surroundings-leaders-back-and-forth',
+    file: 'packages/kv/src/placement/planner.ts',
+    find: 'if (resting.has(shard)) continue',
+    replace: 'if (resting.size < 0) continue',
+    breaks: 'Leadership that returns by its priority is not transferred at every check.',
+    killedBy: ['packages/kv/test/placement/preferred-leaders.test.ts'],
+  },
 ]

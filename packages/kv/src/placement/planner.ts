@@ -278,11 +278,13 @@ export interface LeaderTransfer {
  * differ by at most one leader.
  *
  * @param leaders - the leader of each shard, where it is known
+ * @param resting - shards that keep their leaders
  */
 export function planLeaders(
   placement: ShardMap,
   leaders: readonly (NodeId | undefined)[],
   alive: (id: NodeId) => boolean,
+  resting: ReadonlySet<ShardId> = new Set(),
 ): LeaderTransfer | undefined {
   const leads = new Map<NodeId, number>()
   for (const id of leaders) if (id !== undefined) leads.set(id, (leads.get(id) ?? 0) + 1)
@@ -293,6 +295,7 @@ export function planLeaders(
     const { voters } = held
     const from = leaders[shard]
     if (from === undefined || isBusy(held)) continue
+    if (resting.has(shard)) continue
     for (const to of voters) {
       const wanted = placement.hosts[to] === 'active' && alive(to)
       // A draining host should lead no shard, whatever the balance.

@@ -398,11 +398,19 @@ export class Rebalancer {
     const busy = placement.shards.some(isBusy)
     if (options.balanceLeaders === false || placement.paused || busy) return
     const leaders = placement.shards.map((_, shard) => this.#leaderOf(shard))
-    const transfer = planLeaders(placement, leaders, (id) => this.#successors.mayLead(id))
+    const successors = this.#successors
+    const transfer = planLeaders(
+      placement,
+      leaders,
+      (id) => successors.mayLead(id),
+      successors.resting(),
+    )
     if (transfer === undefined) return
     const { shard, to } = transfer
     const { leader } = await this.#group(shard)
-    if (leader === transfer.from) await this.#transfer(shard, to)
+    if (leader !== transfer.from) return
+    await this.#transfer(shard, to)
+    successors.balanced(shard)
   }
 
   #transfer(shard: ShardId, to: NodeId): Promise<void> {

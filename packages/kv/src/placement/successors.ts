@@ -4,6 +4,10 @@ import type { Clock, NodeId, ShardId } from '@quorate/core'
 
 /** How long a host is skipped after a failed transfer. */
 const REFUSED_MS = 10_000
+/** After this many transfers for balance, each soon after the one before, a shard keeps its leader for a while. */
+const BALANCED_MAX = 3
+const SOON_MS = 60_000
+const REST_MS = 600_000
 
 /** The possible targets. */
 export class Successors {
@@ -13,6 +17,8 @@ export class Successors {
   readonly #refused = new Map<NodeId, number>()
   /** The hosts that were offered the leadership of each group during its last move. */
   readonly #offered = new Map<ShardId, { readonly move: number; readonly hosts: Set<NodeId> }>()
+  /** The number of recent transfers for balance of each shard, and the time of the last one. */
+  readonly #balanced = new Map<ShardId, { readonly count: number; readonly atMs: number }>()
 
   constructor(clock: Pick<Clock, 'now'>, reachable: (id: NodeId) => boolean) {
     this.#clock = clock
@@ -41,6 +47,24 @@ export class Successors {
     const next = voters.find((id) => move.to.includes(id) && !hosts.has(id) && this.mayLead(id))
     if (next !== undefined) hosts.add(next)
     return next
+  }
+
+  /** Records a transfer for balance. */
+  balanced(shard: ShardId): void {
+    const atMs = this.#clock.now()
+    const last = this.#balanced.get(shard)
+    const before = last !== undefined && atMs - last.atMs < SOON_MS ? last.count : 0
+    this.#balanced.set(shard, { count: before + 1, atMs })
+  }
+
+  /** The shards that are not balanced now: their leadership keeps returning, as to a host of higher priority. */
+  resting(): ReadonlySet<ShardId> {
+    const now = this.#clock.now()
+    const resting = new Set<ShardId>()
+    for (const [shard, { count, atMs }] of this.#balanced) {
+      if (count >= BALANCED_MAX && now - atMs < REST_MS) resting.add(shard)
+    }
+    return resting
   }
 
   /** Transfers leadership to a host; if that fails, others are tried before it next time. */
