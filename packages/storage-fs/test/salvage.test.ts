@@ -321,6 +321,7 @@ describe('a store that has lost frames without a trace', () => {
     ['its header', false, false],
     ['its header and its first frame', true, false],
     ['its header, and the seal before it', false, true],
+    ['its header, its first frame, and the seal before it', true, true],
   ])(
     'finds the lost end of a last segment that has also lost %s',
     async (_, hitsFirst, hitsSeal) => {
@@ -347,6 +348,9 @@ describe('a store that has lost frames without a trace', () => {
       const [seal, first, , lost] = [frames[0]!.at(-1)!, ...frames[1]!]
       if (hitsSeal) zeroFrom(fs, seal)
       overwrite(fs, first!.path, new Uint8Array(first!.at + (hitsFirst ? 512 : 0)))
+      // Only an exact position shows that the log reaches what `meta` calls durable.
+      const whole = salvageStoreOn(fs, DIRECTORY, { dryRun: true })
+      expect(whole.groups).toMatchObject([{ lastIndex: 4, uncertain: hitsFirst && hitsSeal }])
       zeroFrom(fs, lost!)
       const { groups } = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
       expect(groups).toMatchObject([{ lastIndex: 3, uncertain: true }])

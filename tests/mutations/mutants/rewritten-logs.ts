@@ -59,8 +59,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'rewritten-logs-last-segment-not-missed',
     file: `${storage}/repair/salvage-scan.ts`,
-    find: 'if (isSealed || durable > this.end)',
-    replace: 'if (durable > this.end)',
+    find: 'if (isSealed || mayBeShort)',
+    replace: 'if (mayBeShort)',
     breaks: 'A salvage reports a lost last segment that the meta file does not reach into.',
     killedBy: traceless,
   },
@@ -185,5 +185,13 @@ export const mutants: readonly Mutant[] = [
     replace: 'each.index > index',
     breaks: 'A finished snapshot keeps its file while another at the same index comes into force.',
     killedBy: [{ file: 'packages/storage-fs/test/snapshot-files.test.ts', name: 'same index' }],
+  },
+  {
+    id: 'rewritten-logs-guessed-start-trusted',
+    file: `${storage}/repair/salvage-scan.ts`,
+    find: 'segments.some(({ isGuessed }) => isGuessed)',
+    replace: 'false',
+    breaks: 'A salvage is uncertain of every group where the position of a segment is an estimate.',
+    killedBy: [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'finds the lost end' }],
   },
 ]

@@ -54,6 +54,12 @@ export interface SalvagedGroup {
   readonly uncertain: boolean
 }
 
+/** A segment of a damaged log. */
+export interface FoundSegment extends Segment {
+  /** Whether its position is only an estimate. */
+  readonly isGuessed: boolean
+}
+
 /** What became doubtful of a group with a stretch that cannot be read. */
 interface Doubt {
   entries: boolean
@@ -76,9 +82,12 @@ export class SalvageScan {
   readonly #meta: MetaSlot | undefined
   /** Where the last stretch ends that cannot be read. */
   #lostUntil = -1
+  /** Whether a position is an estimate, so that those in `meta` cannot be compared with those of the log. */
+  readonly #isGuessed: boolean
 
-  constructor(segments: readonly Segment[], meta: MetaSlot | undefined) {
+  constructor(segments: readonly FoundSegment[], meta: MetaSlot | undefined) {
     this.#meta = meta
+    this.#isGuessed = segments.some(({ isGuessed }) => isGuessed)
     const read = segmentReader()
     let before: Segment | undefined
     let wasSealed = false
@@ -149,7 +158,8 @@ export class SalvageScan {
    */
   #endLog(isSealed: boolean): void {
     const durable = this.#meta?.durable ?? 0
-    if (isSealed || durable > this.end) this.#loseRest(durable)
+    const mayBeShort = this.#isGuessed || durable > this.end
+    if (isSealed || mayBeShort) this.#loseRest(durable)
   }
 
   #loseRest(until: number): void {
@@ -271,7 +281,7 @@ export class SalvageScan {
     }
     const doubt = this.#doubt(number)
     const copy = this.#meta?.hardStates.find(({ group }) => group === number)
-    const isNewer = copy !== undefined && copy.position > image.hardStateAt
+    const isNewer = copy !== undefined && (this.#isGuessed || copy.position > image.hardStateAt)
     // The second file repeats the newest hard state of every group, as of what it calls durable.
     const isCurrent = copy !== undefined && (this.#meta?.durable ?? 0) >= this.#lostUntil
     if (copy !== undefined && isNewer) image.setHardState(copy.bytes, copy.position)

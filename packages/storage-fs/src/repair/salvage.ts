@@ -26,7 +26,7 @@ import {
 import type { MetaHardState, MetaSlot } from '../format/meta-file.ts'
 import { metaOf, replaceMeta } from '../format/meta-file.ts'
 import { markRepaired } from './repair-mark.ts'
-import type { LostStretch, SalvagedGroup } from './salvage-scan.ts'
+import type { FoundSegment, LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, hopeless } from './salvage-scan.ts'
 import { interruptedSalvage, keptLogs, keptName } from '../recovery/kept-logs.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
@@ -124,7 +124,7 @@ function tolerantly(
   meta: MetaSlot | undefined,
   identity: { readonly cluster?: string | undefined; readonly host?: string | undefined },
   files: FsFile[],
-): Segment[] {
+): FoundSegment[] {
   const seqs = fs
     .readdir(folder)
     .map((name) => segmentSeq(name))
@@ -145,7 +145,7 @@ function tolerantly(
   if (store === undefined || cluster === undefined || host === undefined || found.length === 0) {
     throw hopeless(directory, 'no segment says whose data it is')
   }
-  const segments: Segment[] = []
+  const segments: FoundSegment[] = []
   for (const [at, { seq, path, file, header }] of found.entries()) {
     const before = segments.at(-1)
     const after = found[at + 1]?.header
@@ -163,9 +163,13 @@ function tolerantly(
       nextGroup: 1,
     }
     const segment = { header: guessed, path, file, end }
+    const exact = header?.start ?? startOf(segment, before, after)
+    const start =
+      exact ?? (before === undefined ? 0 : positionAt(before.header, before.file.size()))
     segments.push({
       ...segment,
-      header: header ?? { ...guessed, start: startOf(segment, before, after) },
+      header: header ?? { ...guessed, start },
+      isGuessed: exact === undefined,
     })
   }
   return segments
@@ -174,24 +178,24 @@ function tolerantly(
 /**
  * The position of a segment without a valid header. With one that is too high, the log would seem to reach what
  * `meta` calls durable although its end is lost. A segment is changed only while all is durable, so its first frame
- * and the seal before it both have that position as the durable one.
+ * and the seal before it both have that position as the durable one. `undefined` where nothing has it.
  */
 function startOf(
   segment: Segment,
   before: Segment | undefined,
   after: SegmentHeader | undefined,
-): number {
+): number | undefined {
   const { end } = segment
   if (end !== undefined && after !== undefined) return after.start - (end - SEGMENT_HEADER_BYTES)
   const first = frameAt(segmentReader()(segment), SEGMENT_HEADER_BYTES)
   if (first !== undefined) return first.durable
-  if (before === undefined) return 0
+  if (before === undefined) return undefined
   const content = segmentReader()(before)
   for (let offset = SEGMENT_HEADER_BYTES; offset < content.end; offset += ALIGNMENT) {
     const frame = frameAt(content, offset)
     if (frame !== undefined && (frame.flags & FLAG_SEAL) !== 0) return frame.durable
   }
-  return positionAt(before.header, before.file.size())
+  return undefined
 }
 
 /** The header of the frame at an offset, if there is a valid one. */
