@@ -38,7 +38,7 @@ import type { LogPipe } from './pipe/log-pipe.ts'
 import type { FsStorageOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
 import type { RecoveredLog, RecoveryReport } from './recovery/recovery.ts'
-import { recoverLog } from './recovery/recovery.ts'
+import { recoverLog, refuseFaults } from './recovery/recovery.ts'
 import type { FaultyRange, ScrubFinding } from './scrub/scrubber.ts'
 import { isRepaired } from './repair/repair-mark.ts'
 import { Scrubber } from './scrub/scrubber.ts'
@@ -199,6 +199,8 @@ class DirectoryStorage implements FsStorage {
       this.#recovery = log.report
       this.#isRepaired = isRepaired(fs, directory)
       this.#fallbacks = checkSnapshots(fs, this.directory, log.store, log.groups.byNumber.values())
+      // An older snapshot needs earlier entries.
+      if (onDamage === 'halt') refuseFaults(log.groups)
     } catch (error) {
       log.metaFile.close()
       for (const { file } of log.segments) file.close()

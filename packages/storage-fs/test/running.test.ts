@@ -326,6 +326,19 @@ describe('a snapshot', () => {
     expect([state.snapshot, indexes(state.tail)]).toEqual([older, [3, 4, 5, 6]])
     expect((await store({}, next.crashed())).storage.fallbacks).toEqual([])
   })
+
+  it('is replaced by one that needs a damaged entry only with "repair"', async () => {
+    const one = await storeWith(6)
+    await one.write({ snapshot: await snapshotAt(one.log, 2), compactTo: 2 })
+    const snapshot = await snapshotAt(one.log, 5)
+    await one.write({ snapshot, compactTo: 5 })
+    const fs = await one.closed()
+    damage(fs, 'entry', 4)
+    flipIn(fs, `/data/snapshots/1.${snapshot.id}.snap`, 72)
+    await expect(store({}, fs)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+    const { log } = await store({ onDamage: 'repair' }, fs)
+    expect(await log.load()).toMatchObject({ firstIndex: 3, faulty: [{ first: 4, last: 4 }] })
+  })
 })
 
 describe('old segments', () => {

@@ -194,4 +194,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvage is uncertain of every group where the position of a segment is an estimate.',
     killedBy: [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'finds the lost end' }],
   },
+  {
+    id: 'rewritten-logs-fallback-with-faults',
+    file: `${storage}/fs-storage.ts`,
+    find: "      if (onDamage === 'halt') refuseFaults(log.groups)\n",
+    replace: '',
+    breaks: 'With "halt", a start from the previous snapshot refuses damaged entries after it.',
+    killedBy: [{ file: 'packages/storage-fs/test/running.test.ts', name: 'needs a damaged entry' }],
+  },
 ]

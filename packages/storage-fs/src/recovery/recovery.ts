@@ -429,13 +429,23 @@ function settle(context: RecoveryContext, log: RecoveredLog): RecoveredLog {
         `the log of group ${image.identity?.id ?? image.number} has gaps`,
       )
     }
-    const [fault] = image.table.faults(image.first, image.last)
-    if (fault !== undefined && context.onDamage === 'halt') {
-      throw damaged(
-        image.table.position(fault.first),
-        `entries ${fault.first} to ${fault.last} of group "${image.identity.id}" cannot be read`,
-      )
-    }
   }
+  if (context.onDamage === 'halt') refuseFaults(log.groups)
   return log
+}
+
+/**
+ * Refuses a log in which a group needs an entry that cannot be read.
+ *
+ * @throws QuorateError `STORAGE_CORRUPT`
+ */
+export function refuseFaults({ byNumber }: Groups): void {
+  for (const { table, first, last, identity } of byNumber.values()) {
+    const [fault] = table.faults(first, last)
+    if (fault === undefined) continue
+    throw damaged(
+      table.position(fault.first),
+      `entries ${fault.first} to ${fault.last} of group "${identity?.id}" cannot be read`,
+    )
+  }
 }
