@@ -2,10 +2,25 @@
 // still be closed exactly once. A second close of a descriptor would close whichever file has its number by then.
 import { crashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
+import type { LogPipe } from '../src/pipe/log-pipe.ts'
 import { entry, settled } from './fs/samples.ts'
-import { store } from './fs/stores.ts'
+import { Store, store } from './fs/stores.ts'
 
-it('closes each file once, at whichever step of two changes of the segment', async () => {
+/** Makes a pipe finish its jobs before it closes, as the writer thread does. */
+function finishing(pipe: LogPipe): LogPipe {
+  const close = pipe.close.bind(pipe)
+  pipe.close = async () => {
+    await pipe.run([])
+    await settled()
+    await close()
+  }
+  return pipe
+}
+
+it.each([
+  ['drops', (pipe: LogPipe): LogPipe => pipe],
+  ['finishes', finishing],
+])('closes each file once, at whichever step, if the pipe %s its jobs', async (_, adapt) => {
   for (let abortsAt = 0; abortsAt < 30; abortsAt++) {
     const fs = crashFs()
     const open = fs.open.bind(fs)
@@ -21,7 +36,9 @@ it('closes each file once, at whichever step of two changes of the segment', asy
       }
       return file
     }
-    const one = await store({}, fs)
+    const one = new Store({}, fs)
+    one.adapt = adapt
+    await one.open()
     const steps: (() => void)[] = []
     one.pace = () => new Promise((resolve) => void steps.push(resolve))
     const written = Promise.allSettled(
@@ -41,5 +58,32 @@ it('closes each file once, at whichever step of two changes of the segment', asy
       closes.filter(({ count }) => count !== 1),
       `step ${abortsAt}`,
     ).toEqual([])
+  }
+})
+
+it('leaves the directory to the next storage, at whichever step', async () => {
+  for (let abortsAt = 0; abortsAt < 30; abortsAt++) {
+    const one = await store()
+    const steps: (() => void)[] = []
+    one.pace = () => new Promise((resolve) => void steps.push(resolve))
+    const written = Promise.allSettled(
+      [1, 2, 3].map((index) => one.write({ append: [entry(index, 9000)] })),
+    )
+    const step = async (): Promise<void> => {
+      steps.shift()?.()
+      await settled()
+    }
+    for (let done = 0; done < abortsAt; done++) await step()
+    const closed = one.storage.close({ signal: AbortSignal.abort() })
+    await settled()
+    while (one.storage.status !== 'closed') await step()
+    await Promise.all([closed, written])
+
+    const next = await store({}, one.fs)
+    const late: string[] = []
+    one.fs.hook = ({ name, path }) => void late.push(`${name} ${path}`)
+    while (steps.length > 0) await step()
+    await store({}, next.crashed())
+    expect(late, `step ${abortsAt}`).toEqual([])
   }
 })

@@ -202,4 +202,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'With "halt", a start from the previous snapshot refuses damaged entries after it.',
     killedBy: [{ file: 'packages/storage-fs/test/running.test.ts', name: 'needs a damaged entry' }],
   },
+  {
+    id: 'rewritten-logs-steps-after-close',
+    file: `${storage}/pipe/paced-pipe.ts`,
+    find: '    if (isOfWriter && this.#closed) throw pipeClosed()\n',
+    replace: '',
+    breaks: 'A storage touches no file after an aborted close has unlocked its directory.',
+    killedBy: [{ file: 'packages/storage-fs/test/aborted-close.test.ts', name: 'next storage' }],
+  },
 ]

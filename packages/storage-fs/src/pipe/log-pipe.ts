@@ -61,7 +61,7 @@ export interface LogPipe {
   run(ops: readonly FsOp[]): Promise<void>
   /** Runs steps elsewhere, so that they delay no write. Stops at the first failure. */
   background(ops: readonly FsOp[]): Promise<void>
-  /** Ends the threads, once all jobs are done. */
+  /** Ends the threads. No step happens after it has resolved, and later jobs fail. */
   close(): Promise<void>
 }
 

@@ -26,6 +26,7 @@ interface Job {
   /** The number of bytes published before it: those are written first. */
   readonly after: number
   run(): Promise<void>
+  reject(error: Error): void
 }
 
 const paceOf: Readonly<Record<Step['op'], PaceStep>> = {
@@ -55,6 +56,7 @@ class PacedPipe implements LogPipe {
   #working = false
   #full = false
   #failed = false
+  #closed = false
   #background: Promise<unknown> = Promise.resolve()
 
   constructor(fs: Fs, ringBytes: number, pace: Pace) {
@@ -100,16 +102,17 @@ class PacedPipe implements LogPipe {
     return this.#queue(async () => {
       for (const op of ops) {
         if (op.op === 'target') this.#target = { file: op.file, position: op.position }
-        else await this.#step(op)
+        else await this.#step(op, true)
       }
     })
   }
 
   background(ops: readonly FsOp[]): Promise<void> {
+    if (this.#closed) return Promise.reject(pipeClosed())
     const done = this.#background.then(async () => {
       for (const op of ops) {
         if (op.op === 'target') throw new Error('a target is set on the writing thread')
-        await this.#step(op)
+        await this.#step(op, false)
       }
     })
     this.#background = done.catch(() => undefined)
@@ -117,10 +120,12 @@ class PacedPipe implements LogPipe {
   }
 
   #queue(run: () => Promise<void>): Promise<void> {
+    if (this.#closed) return Promise.reject(pipeClosed())
     return new Promise((resolve, reject) => {
       this.#jobs.push({
         after: this.#space.count,
         run: () => run().then(resolve, reject),
+        reject,
       })
       this.#wake()
     })
@@ -134,13 +139,13 @@ class PacedPipe implements LogPipe {
   }
 
   async #work(): Promise<void> {
-    for (;;) {
+    while (!this.#closed) {
       const [job] = this.#jobs
       const before = this.#pieces.filter(({ end }) => job === undefined || end <= job.after)
       if (before.length > 0 && !this.#full && !this.#failed) await this.#flush(before)
       else if (job !== undefined) {
-        this.#jobs.shift()
         await job.run()
+        this.#jobs.shift()
       } else break
     }
     this.#working = false
@@ -155,6 +160,7 @@ class PacedPipe implements LogPipe {
     let wrote = false
     try {
       await this.#pace('write')
+      if (this.#closed) return
       writeGathered(
         target.file,
         pieces.map((piece) => piece.bytes),
@@ -162,6 +168,7 @@ class PacedPipe implements LogPipe {
       )
       wrote = true
       await this.#pace('sync')
+      if (this.#closed) return
       target.file.datasync()
     } catch (error) {
       if (!wrote && isNoSpace(error)) {
@@ -178,8 +185,9 @@ class PacedPipe implements LogPipe {
     this.#events?.durable(this.#durable, bytes, 0)
   }
 
-  async #step(op: Step): Promise<void> {
+  async #step(op: Step, isOfWriter: boolean): Promise<void> {
     await this.#pace(paceOf[op.op])
+    if (isOfWriter && this.#closed) throw pipeClosed()
     try {
       runOp(this.#fs, op)
     } catch (error) {
@@ -187,7 +195,15 @@ class PacedPipe implements LogPipe {
     }
   }
 
+  /** Does not wait for the writer, whose steps are dropped instead: another storage may have the directory by then. */
   async close(): Promise<void> {
+    this.#closed = true
+    for (const job of this.#jobs.splice(0)) job.reject(pipeClosed())
     await this.#background
   }
+}
+
+/** The error of a job that a close has ended. */
+function pipeClosed(): Error {
+  return new Error('the storage is closed')
 }

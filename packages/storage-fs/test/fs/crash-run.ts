@@ -15,6 +15,7 @@ import { crashFs } from '@quorate/sim'
 import { makeDirectories } from '../../src/files/directories.ts'
 import { createFsStorage } from '../../src/fs-storage.ts'
 import type { FsStorage } from '../../src/fs-storage.ts'
+import type { LogPipe } from '../../src/pipe/log-pipe.ts'
 import { pacedPipe } from '../../src/pipe/paced-pipe.ts'
 import type { FsStorageOptions } from '../../src/options.ts'
 import { recoverLog } from '../../src/recovery/recovery.ts'
@@ -62,6 +63,7 @@ export function storageOver(
   random: Random,
   options: FsStorageOptions = {},
   pace: () => Promise<void> = () => Promise.resolve(),
+  adapt: (pipe: LogPipe) => LogPipe = (pipe) => pipe,
 ): FsStorage {
   return createFsStorage(
     DIRECTORY,
@@ -75,7 +77,7 @@ export function storageOver(
     },
     {
       fs,
-      pipe: (bytes) => pacedPipe(fs, bytes, pace),
+      pipe: (bytes) => adapt(pacedPipe(fs, bytes, pace)),
       newStore: () => Uint8Array.from({ length: 16 }, () => random.below(256)),
     },
   )

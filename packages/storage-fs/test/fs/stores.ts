@@ -7,6 +7,7 @@ import { offsetAt, segmentAt } from '../../src/format/segment.ts'
 import { closeFiles, openSegments } from '../../src/format/segment-files.ts'
 import type { FsStorage } from '../../src/fs-storage.ts'
 import type { FsStorageOptions } from '../../src/options.ts'
+import type { LogPipe } from '../../src/pipe/log-pipe.ts'
 import type { DumpedRecord } from '../../src/repair/inspect.ts'
 import { dumpStoreOn } from '../../src/repair/inspect.ts'
 import { contextWith, storageOver } from './crash-run.ts'
@@ -26,12 +27,20 @@ export class Store {
   readonly watch = new Watch()
   /** Awaited before each step of the disk. */
   pace = (): Promise<void> => Promise.resolve()
+  /** Gets the pipe when the storage is opened. */
+  adapt = (pipe: LogPipe): LogPipe => pipe
   #log: LogStorage | undefined
   #seq = 0
 
   constructor(options: FsStorageOptions = {}, fs = crashFs(), seed = 1) {
     this.fs = fs
-    this.storage = storageOver(fs, createRandom(seed), options, () => this.pace())
+    this.storage = storageOver(
+      fs,
+      createRandom(seed),
+      options,
+      () => this.pace(),
+      (pipe) => this.adapt(pipe),
+    )
   }
 
   async open(): Promise<this> {
