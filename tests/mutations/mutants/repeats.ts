@@ -7,8 +7,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'repeats-probe-with-entries',
     file: 'packages/raft/src/leader/replication.ts',
-    find: "p.state === 'probe' && !p.probing && p.next",
-    replace: "p.state === 'probe' && p.next",
+    find: '    !p.probing &&\n    p.next',
+    replace: '    p.next',
     breaks: 'A new voter behind a slow line joins.',
     killedBy: [{ file: slowLine, name: 'a new voter' }],
   },
