@@ -2,14 +2,15 @@
 import { defined } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
+import type { PaxosOptions } from '../src/index.ts'
 import { paxos } from '../src/index.ts'
 import type { Group } from './group.ts'
 import { answerOf, beat, follower } from './recorded.ts'
 
 /** A new group, and a function that lets time pass while each message takes half a round trip. */
-function distant(roundTripMs: number): [Group, (ms: number) => void] {
+function distant(roundTripMs: number, options: PaxosOptions = {}): [Group, (ms: number) => void] {
   const group: Group = new CoreCluster({
-    consensus: paxos(),
+    consensus: paxos(options),
     members: { voters: ['a', 'b', 'c'] },
     persistAtOnce: true,
   })
@@ -48,4 +49,20 @@ test('answers from before the last leader do not count', () => {
   for (const id of ['b', 'c']) r.from(id, answerOf(1))
   r.tick()
   expect(r.sent('prepare')).toEqual([])
+})
+
+test.each([360, 800])('with a round trip of %i ms a quorum read passes during writes', (ms) => {
+  const [group, live] = distant(ms, { quorumReads: true })
+  live(5_000)
+  const leader = defined(group.leader(), 'a leader')
+  const write = (times: number): void => {
+    for (let n = 0; n < times; n++) {
+      group.propose(leader, Uint8Array.of(n))
+      live(50)
+    }
+  }
+  write(20)
+  const read = group.read(leader === 'a' ? 'b' : 'a')
+  write(25)
+  expect(group.calls.get(read).state).toBe('done')
 })

@@ -21,4 +21,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Answers from before the last leader cause no election.',
     killedBy,
   },
+  {
+    id: 'distant-voters-read-takes-later-length',
+    file: 'packages/paxos/src/follower/quorum-read.ts',
+    find: 'Math.min(length, lengths.get(id) ?? length)',
+    replace: 'length',
+    breaks: 'A read without a leader passes while a distant leader goes on writing.',
+    killedBy,
+  },
 ]

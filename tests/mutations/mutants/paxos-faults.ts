@@ -110,9 +110,9 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-faults-first-answer-stays',
     file: `${src}/follower/quorum-read.ts`,
-    find: '  inspection.lengths.set(from, m.length)\n',
+    find: '  noteLength(inspection, from, m.length)\n',
     replace: '  if (!inspection.lengths.has(from)) inspection.lengths.set(from, m.length)\n',
-    breaks: 'A read without a leader goes by the last answer of each voter.',
+    breaks: 'A read without a leader goes by a later answer of a voter whose log was cut back.',
     killedBy: [edges],
   },
   {

@@ -23,11 +23,19 @@ function send(r: PaxosState, inspection: Inspection): void {
   inspection.sentAt = r.now
   r.retryInspectionsAt = Math.min(r.retryInspectionsAt, r.now + retryMs(r))
   // Its own log counts as far as it is durable: no quorum can have counted other entries.
-  if (r.isVoter && !countsNothing(r)) lengths.set(r.id, r.log.stableIndex)
+  if (r.isVoter && !countsNothing(r)) noteLength(inspection, r.id, r.log.stableIndex)
   for (const id of r.membership.voters) {
     if (id === r.id || (lengths.get(id) ?? Number.POSITIVE_INFINITY) <= r.decided) continue
     r.out.send(id, { type: 'inspect', config: r.config, ballot: r.promised, token })
   }
+}
+
+/**
+ * Keeps the shortest length of a voter: each one since the read began is valid, and under load a later one may be replaced
+ * before it is decided, again and again.
+ */
+function noteLength({ lengths }: Inspection, id: NodeId, length: LogIndex): void {
+  lengths.set(id, Math.min(length, lengths.get(id) ?? length))
 }
 
 function retryMs(r: PaxosState): number {
@@ -55,7 +63,7 @@ function countsNothing(r: PaxosState): boolean {
 export function handleInspected(r: PaxosState, from: NodeId, m: Inspected): void {
   const inspection = r.inspections.get(m.token)
   if (inspection === undefined || m.blank || !r.membership.voters.includes(from)) return
-  inspection.lengths.set(from, m.length)
+  noteLength(inspection, from, m.length)
   settle(r, inspection)
 }
 

@@ -161,6 +161,6 @@ export interface Inspection {
   readonly deadline: number
   /** When it was last sent. */
   sentAt: number
-  /** The last reported end of the log of each voter that has answered. */
+  /** The shortest reported length of the log of each voter that has answered. */
   readonly lengths: Map<NodeId, LogIndex>
 }
