@@ -10,6 +10,9 @@ import type { Outbox } from './outbox.ts'
 /** So many election timeouts the largest message may take to a follower that can still send: 16 MiB at 1 Mbit/s. */
 const SLOW_TIMEOUTS = 150
 
+/** A leader's disk that completes no write for so many election timeouts is stalled. */
+const STALLED_TIMEOUTS = 5
+
 /**
  * A current leadership transfer, at the leader and, until its end is known, at the former leader.
  */
@@ -168,6 +171,21 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     if (target === undefined) return
     r.handOverAfter = r.now + 10 * r.options.electionTimeoutMs
     this.#start(r, undefined, target, false)
+  }
+
+  /**
+   * Transfers leadership away from a stalled disk: its leader applies nothing, and so answers no call, while its
+   * heartbeats prevent an election. To be called once in each heartbeat interval.
+   *
+   * @param r - its `stalledBeats` counts these calls; the algorithm sets it to 0 when a write completes
+   * @param isBehind - whether the others have committed entries that are not durable here
+   */
+  watchDisk(r: R & { stalledBeats: number }, isBehind: boolean): void {
+    const { heartbeatIntervalMs, electionTimeoutMs } = r.options
+    r.stalledBeats = isBehind && r.transfer === undefined ? r.stalledBeats + 1 : 0
+    if (r.stalledBeats * heartbeatIntervalMs < STALLED_TIMEOUTS * electionTimeoutMs) return
+    const target = this.best(r)
+    if (target !== undefined && target.priority > 0) this.#start(r, undefined, target, true)
   }
 
   /**

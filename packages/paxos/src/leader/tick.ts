@@ -23,6 +23,7 @@ export function tickLeader(r: PaxosState): void {
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   if (r.decided >= r.syncIndex && !r.sealed) transfer.improve(r)
   transfer.chooseAgain(r)
+  transfer.watchDisk(r, r.decided > r.log.stableIndex)
   const idle = isIdle(r, r.decided) && r.peers.every((p) => mayHibernate(r, p))
   if (!idle || !hibernate(r)) startRound(r, idle)
 }

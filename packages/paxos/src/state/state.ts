@@ -211,6 +211,8 @@ export class PaxosState {
   transfer: Transfer | undefined
   /** The earliest time of the next automatic leadership transfer or stop-sign. */
   handOverAfter = 0
+  /** For how many heartbeat intervals committed entries have waited for a leader's disk without a completed write. */
+  stalledBeats = 0
   change: PendingChange | undefined
   /** The latest snapshot in storage. */
   snapshot: SnapshotMeta | undefined

@@ -24,6 +24,7 @@ export function tickLeader(r: RaftState): void {
   appendReadmissionEntry(r)
   if (r.commitIndex >= r.termStart) transfer.improve(r)
   transfer.chooseAgain(r)
+  transfer.watchDisk(r, r.commitIndex > r.log.stableIndex)
   // A peer that has lost its state needs heartbeats until it is readmitted.
   const idle = isIdle(r, r.commitIndex) && !r.peers.some((p) => p.amnesiac)
   if (!idle || !hibernate(r)) startRound(r, idle)

@@ -210,6 +210,8 @@ export class RaftState {
   transfer: Transfer | undefined
   /** The earliest time of the next automatic leadership transfer. */
   handOverAfter = 0
+  /** For how many heartbeat intervals committed entries have waited for a leader's disk without a completed write. */
+  stalledBeats = 0
   /** When the last entries for a removed replica have arrived, even over a slow line. */
   tellRemovedAfter: number = Number.NEGATIVE_INFINITY
   change: PendingChange | undefined

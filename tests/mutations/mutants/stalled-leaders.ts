@@ -1,0 +1,47 @@
+// A leader whose disk completes no write.
+import type { Mutant } from '../src/mutant.ts'
+
+const killedBy = ['tests/integration/test/stalled-disk.test.ts']
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'stalled-leaders-raft-stays',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: 'r.commitIndex > r.log.stableIndex',
+    replace: 'false',
+    breaks: 'A leader with a stalled disk lets another voter lead.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-raft-slow-disk-leaves',
+    file: 'packages/raft/src/core.ts',
+    find: '  r.stalledBeats = 0\n',
+    replace: '',
+    breaks: 'A leader whose disk still writes keeps leading.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-paxos-stays',
+    file: 'packages/paxos/src/leader/tick.ts',
+    find: 'r.decided > r.log.stableIndex',
+    replace: 'false',
+    breaks: 'A leader with a stalled disk lets another voter lead.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-paxos-slow-disk-leaves',
+    file: 'packages/paxos/src/core.ts',
+    find: '  r.stalledBeats = 0\n',
+    replace: '',
+    breaks: 'A leader whose disk still writes keeps leading.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-to-priority-0',
+    file: 'packages/core/src/algorithm/transfer.ts',
+    find: ' && target.priority > 0',
+    replace: '',
+    breaks: 'No leader transfers leadership to priority 0 by itself.',
+    killedBy,
+  },
+]
