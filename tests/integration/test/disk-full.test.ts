@@ -68,9 +68,9 @@ describe('a full disk', () => {
     'refuses writes, keeps what was acknowledged, and goes on once there is room (needs root)',
     async () => {
       expect(possible, 'not root, or mounts are not allowed').toBe(true)
+      const cluster = await processCluster({ ids: ['a'], consensus: 'raft', shards: 2 })
       const disk = await mkdtemp(join(tmpdir(), 'quorate-disk-'))
       execFileSync('mount', ['-t', 'tmpfs', '-o', `size=${SIZE_MB}m`, 'tmpfs', disk])
-      const cluster = await processCluster({ ids: ['a'], consensus: 'raft', shards: 2 })
       try {
         const filler = join(disk, 'filler')
         await writeFile(filler, new Uint8Array(FILLER_MB * 2 ** 20))
