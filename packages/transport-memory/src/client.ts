@@ -28,6 +28,8 @@ class End implements Connection {
   readonly #turn: Turn
   readonly #gone: (end: End) => void
   #inboxBytes = 0
+  /** What the other end calls once this inbox is empty. */
+  #waiter: (() => void) | undefined
   #closing: string | undefined
   #ended = false
 
@@ -46,6 +48,15 @@ class End implements Connection {
     other.#inboxBytes += frame.length + FRAME_COST
     other.#turn.schedule()
     return 'queued'
+  }
+
+  mustWait(bytes: number, onRoom: () => void): boolean {
+    const { other } = this
+    const held = other.#inboxBytes
+    if (this.#closing !== undefined || held === 0) return false
+    if (held + bytes <= this.#limits.sendQueueBytesMax) return false
+    other.#waiter = onRoom
+    return true
   }
 
   close(reason = 'closed'): void {
@@ -75,6 +86,9 @@ class End implements Connection {
       if (this.#inbox.length > 0) this.#turn.schedule()
       else if (this.#closing !== undefined) this.#end(this.#closing, handlers)
     }
+    const waiter = this.#waiter
+    this.#waiter = undefined
+    waiter?.()
   }
 
   #end(reason: string, handlers: ConnectionHandlers): void {

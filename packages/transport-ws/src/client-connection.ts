@@ -43,6 +43,7 @@ export class ClientConnection implements Connection {
   readonly #limits: ConnectionLimits
   readonly #queue: SendQueue
   #handlers: ConnectionHandlers | undefined
+  #waiter: (() => void) | undefined
   #scheduled = false
   #closing = false
   #ended = false
@@ -68,6 +69,13 @@ export class ClientConnection implements Connection {
     if (!this.#queue.offer(frame, 'fast')) return 'dropped'
     this.#schedule()
     return 'queued'
+  }
+
+  mustWait(bytes: number, onRoom: () => void): boolean {
+    const held = this.#queue.heldBytes
+    if (this.#closing || held === 0 || held + bytes <= this.#limits.queueBytesMax) return false
+    this.#waiter = onRoom
+    return true
   }
 
   close(reason = 'closed'): void {
@@ -111,6 +119,9 @@ export class ClientConnection implements Connection {
   readonly #onTurn = (): void => {
     this.#scheduled = false
     this.#flush(SOCKET_BYTES_MAX)
+    const waiter = this.#waiter
+    this.#waiter = undefined
+    waiter?.()
   }
 
   /** The socket may have room: sends more of what waits. Returns whether anything does, or a new frame would. */

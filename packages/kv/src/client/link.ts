@@ -10,6 +10,8 @@ import { FrameWriter, eachRecord, readReplyRecord, readWelcome } from './frames.
 import type { Welcome } from './frames.ts'
 
 const FRAME_TARGET_BYTES = 262_144
+/** Most bytes of a record besides its payload and target. */
+const RECORD_OVERHEAD_BYTES = 64
 const HANDSHAKE_TIMEOUT_MS = 5_000
 const REDIAL_MIN_MS = 50
 const REDIAL_MAX_MS = 2_000
@@ -43,6 +45,8 @@ export interface LinkContext {
 
 interface Pending extends Expiring {
   readonly id: number
+  readonly request: KvRequest
+  readonly target: string
   respond(reply: KvReply): void
 }
 
@@ -71,6 +75,10 @@ export class Link {
   #flushing = false
   /** Requests that are not sent yet. */
   #unsent: number[] = []
+  /** Requests that wait for room in the connection, oldest first. */
+  readonly #backlog = new Set<Pending>()
+  /** Most bytes of requests that share a frame, which is only certain to hold a command. */
+  #batchBytesMax = 0
 
   constructor(context: LinkContext) {
     this.#context = context
@@ -169,6 +177,7 @@ export class Link {
     const welcome = readWelcome(reply.body)
     this.#context.onOpen(this, welcome)
     this.host = welcome.host
+    this.#batchBytesMax = welcome.commandBytesMax
     this.#open = true
     this.#failures = 0
     this.#refusal = undefined
@@ -198,13 +207,48 @@ export class Link {
     const id = ++this.#lastId
     const pending: Pending = {
       id,
+      request,
+      target,
       place: undefined,
       deadline: this.#context.clock.now() + request.timeoutMs,
       respond,
-      expire: () => this.#settle(id, unknown(`${this.address} gave no answer in time`)),
+      expire: () => {
+        const late = `${this.address} gave no answer in time`
+        this.#settle(id, this.#backlog.has(pending) ? this.#full() : unknown(late))
+      },
     }
     this.#pending.add(pending)
     this.#deadlines.add(pending)
+    if (this.#backlog.size > 0 || !this.#makeRoom(pending)) this.#backlog.add(pending)
+    else this.#append(pending, request)
+  }
+
+  /** Whether a request can join the next frame; if not, the connection calls back. */
+  #makeRoom({ request, target }: Pending): boolean {
+    const own = 'payload' in request ? request.payload : 'prefix' in request ? request.prefix : ''
+    const bytes = own.length + 3 * target.length + RECORD_OVERHEAD_BYTES
+    if (this.#out.length + bytes > this.#batchBytesMax) this.#flush()
+    if (this.#connection?.mustWait?.(this.#out.length + bytes, this.#onRoom) !== true) return true
+    this.#flush()
+    return false
+  }
+
+  readonly #onRoom = (): void => {
+    for (const pending of this.#backlog) {
+      if (!this.#makeRoom(pending)) return
+      this.#backlog.delete(pending)
+      const timeoutMs = pending.deadline - this.#context.clock.now()
+      try {
+        this.#append(pending, { ...pending.request, timeoutMs })
+      } catch (error) {
+        // No caller is on the stack to get it.
+        const message = `the request cannot be encoded: ${String(error)}`
+        this.#settle(pending.id, errorReply(0, new QuorateError('INVALID_ARGUMENT', message)))
+      }
+    }
+  }
+
+  #append({ id, target }: Pending, request: KvRequest): void {
     this.#out.request(id, target, request)
     this.#unsent.push(id)
     if (this.#out.length >= FRAME_TARGET_BYTES) return this.#flush()
@@ -220,8 +264,11 @@ export class Link {
     const sent = this.#unsent
     this.#unsent = []
     if (this.#connection?.send(frame) === 'queued') return
-    for (const id of sent)
-      this.#settle(id, unavailable(`the connection to ${this.address} is full`))
+    for (const id of sent) this.#settle(id, this.#full())
+  }
+
+  #full(): KvReply {
+    return unavailable(`the connection to ${this.address} is full`)
   }
 
   #settle(id: number, reply: KvReply): void {
@@ -229,6 +276,7 @@ export class Link {
     if (pending === undefined) return
     this.#pending.remove(pending)
     this.#deadlines.remove(pending)
+    this.#backlog.delete(pending)
     pending.respond(reply)
   }
 
@@ -259,6 +307,7 @@ export class Link {
     this.#open = false
     this.#out.take()
     const unsent = new Set(this.#unsent)
+    for (const { id } of this.#backlog) unsent.add(id)
     this.#unsent = []
     for (const { id } of this.#pending.matching()) {
       const why = `the connection to ${this.address} was lost: ${reason}`

@@ -22,7 +22,7 @@ import { sendable } from '../store/watch-page.ts'
 import { checkOptionNames } from '../options.ts'
 import type { OptionNames } from '../options.ts'
 import { errorReply } from '../routing/wire.ts'
-import type { KvReply } from '../routing/wire.ts'
+import type { KvReply, KvRequest } from '../routing/wire.ts'
 import { handleFor } from './guarded.ts'
 import { FrameWriter, eachRecord, readHello, readRequestRecord } from './frames.ts'
 import type { RequestRecord } from './frames.ts'
@@ -40,6 +40,13 @@ const OPTIONS: OptionNames<ServeKvOptions> = {
 const SIGN_IN_TTL_MS = 43_200_000
 const HELLO_TIMEOUT_MS = 5_000
 const FRAME_TARGET_BYTES = 262_144
+/** While so many bytes wait for room in a connection, the answer to a read is not kept: it is read again later. */
+const READ_AHEAD_BYTES = 4_194_304
+/** Most bytes that wait for room in all connections together. */
+const HELD_BYTES_MAX = 134_217_728
+/** What a waiting frame costs besides its bytes. */
+const FRAME_COST = 256
+const TOO_SLOW = 'answers are not read fast enough'
 
 /** What a store is served by. */
 export interface ServeKvOptions {
@@ -103,6 +110,7 @@ class Server implements KvServer {
   readonly #options: ServeKvOptions
   readonly #random: Random
   readonly #clients = new Set<ClientConnection>()
+  #heldBytes = 0
   #lifecycle: Lifecycle = 'opening'
   #closing: Promise<void> | undefined
   #forget: Unsubscribe = () => {}
@@ -158,6 +166,14 @@ class Server implements KvServer {
     return (this.#options.signInTtlMs ?? SIGN_IN_TTL_MS) * (1 - this.#random.fraction() / 10)
   }
 
+  /** Counts bytes that wait for clients. Over the limit, the client with most of them is disconnected. */
+  count(bytes: number): void {
+    this.#heldBytes += bytes
+    if (bytes <= 0 || this.#heldBytes <= HELD_BYTES_MAX) return
+    const clients = [...this.#clients]
+    clients.reduce((a, b) => (b.heldBytes > a.heldBytes ? b : a)).drop(TOO_SLOW)
+  }
+
   forget(client: ClientConnection): void {
     this.#clients.delete(client)
   }
@@ -187,6 +203,16 @@ function callerByIdentity({ identity }: Connection): KvCaller | undefined {
   return { user: identity, address: '' }
 }
 
+/** A request in flight. */
+interface Call extends RequestRecord {
+  /** The length of its record. */
+  readonly bytes: number
+  /** When its client stops waiting, on the monotonic clock. */
+  readonly untilMs: number
+  /** The length of the answer for which there was no room; 0 before that. */
+  answerBytes: number
+}
+
 /** One client, seen from the host. */
 class ClientConnection implements ConnectionHandlers {
   /** The user that it has signed in as. */
@@ -195,6 +221,12 @@ class ClientConnection implements ConnectionHandlers {
   readonly #connection: Connection
   readonly #clock: Clock
   readonly #out = new FrameWriter()
+  /** Frames that wait for room in the connection. */
+  readonly #held: Uint8Array[] = []
+  /** Reads whose answers had no room, oldest first. */
+  readonly #postponed: Call[] = []
+  /** The expected bytes of answers to reads that are being repeated. */
+  #expectedBytes = 0
   #helloTimer: Timer | undefined
   #signInTimer: Timer | undefined
   #greeted = false
@@ -205,6 +237,8 @@ class ClientConnection implements ConnectionHandlers {
   /** Polls of watches among the requests in flight. */
   #polls = 0
   inFlight = 0
+  /** The memory of frames that wait for room. */
+  heldBytes = 0
 
   constructor(server: Server, connection: Connection, clock: Clock, caller: KvCaller | undefined) {
     this.caller = caller
@@ -233,6 +267,8 @@ class ClientConnection implements ConnectionHandlers {
     this.#helloTimer?.cancel()
     this.#signInTimer?.cancel()
     this.#server.forget(this)
+    this.#held.length = this.#postponed.length = 0
+    this.#count(-this.heldBytes)
   }
 
   /**
@@ -241,7 +277,9 @@ class ClientConnection implements ConnectionHandlers {
    */
   leave(): void {
     this.#isLeaving = true
-    if (this.inFlight === this.#polls) this.end('sign in again')
+    if (this.inFlight !== this.#polls) return
+    this.#flush()
+    if (this.#held.length === 0) this.end('sign in again')
   }
 
   #expireLater(): void {
@@ -251,10 +289,15 @@ class ClientConnection implements ConnectionHandlers {
     })
   }
 
-  /** Ends the connection, with what has been answered so far. */
+  /** Ends the connection, with the answers that it has room for. */
   end(reason: string): void {
-    if (this.#closed) return
     this.#flush()
+    this.drop(reason)
+  }
+
+  /** Ends the connection without the answers that wait. */
+  drop(reason: string): void {
+    if (this.#closed) return
     this.onClose()
     this.#connection.close(reason)
   }
@@ -300,18 +343,45 @@ class ClientConnection implements ConnectionHandlers {
       const error = new QuorateError('UNAVAILABLE', 'this connection ends: sign in again')
       return this.#answer(id, errorReply(store.routes.version, error))
     }
-    const polls = request.kind === 'watch' ? 1 : 0
     this.inFlight++
-    this.#polls += polls
+    if (request.kind === 'watch') this.#polls++
     this.#inFlightBytes += bytes
-    const respond = (reply: KvReply): void => {
-      this.inFlight--
-      this.#polls -= polls
-      this.#inFlightBytes -= bytes
-      this.#answer(id, sendable(request, reply, store.host.limits.frameBytesMax))
-      if (this.#isLeaving) this.leave()
+    const untilMs = this.#clock.now() + request.timeoutMs
+    this.#run({ id, target, request, bytes, untilMs, answerBytes: 0 }, request)
+  }
+
+  #run(call: Call, request: KvRequest): void {
+    this.#expectedBytes += call.answerBytes
+    handleFor(this.#server.store, this.caller, call.target, request, (reply) => {
+      this.#expectedBytes -= call.answerBytes
+      const isRead = request.kind === 'query' || request.kind === 'watch'
+      if (!isRead || !reply.ok || this.heldBytes < READ_AHEAD_BYTES)
+        return this.#finish(call, reply)
+      call.answerBytes = reply.body.length
+      this.#postponed.push(call)
+    })
+  }
+
+  #finish({ id, request, bytes }: Call, reply: KvReply): void {
+    this.inFlight--
+    if (request.kind === 'watch') this.#polls--
+    this.#inFlightBytes -= bytes
+    this.#answer(id, sendable(request, reply, this.#server.store.host.limits.frameBytesMax))
+    if (this.#isLeaving) this.leave()
+  }
+
+  /** Repeats as many postponed reads as there is room for. */
+  #resume(): void {
+    while (this.heldBytes + this.#expectedBytes < READ_AHEAD_BYTES) {
+      const call = this.#postponed.shift()
+      if (call === undefined) return
+      const timeoutMs = call.untilMs - this.#clock.now()
+      if (timeoutMs > 0) this.#run(call, { ...call.request, timeoutMs })
+      else {
+        const error = new QuorateError('TIMEOUT', `${TOO_SLOW}: make fewer reads at once`)
+        this.#finish(call, errorReply(this.#server.store.routes.version, error))
+      }
     }
-    handleFor(store, this.caller, target, request, respond)
   }
 
   #answer(id: number, reply: KvReply): void {
@@ -320,19 +390,42 @@ class ClientConnection implements ConnectionHandlers {
     if (bytes > this.#server.store.commandBytesMax) this.#flush()
     if (this.#closed) return
     this.#out.reply(id, reply)
-    if (this.#out.length >= FRAME_TARGET_BYTES) return this.#flush()
+    if (this.#out.length >= FRAME_TARGET_BYTES) this.#flush()
     if (this.#flushing) return
     this.#flushing = true
-    this.#clock.defer(() => this.#flush())
+    this.#clock.defer(() => {
+      this.#flushing = false
+      this.#flush()
+      this.#resume()
+    })
   }
 
   #flush(): void {
-    this.#flushing = false
     if (this.#closed || this.#out.length === 0) return
-    // The answers for a client that does not read would fill this host's memory.
-    if (this.#connection.send(this.#out.take()) === 'dropped') {
-      this.onClose()
-      this.#connection.close('answers are not read fast enough')
+    const frame = this.#out.take()
+    this.#held.push(frame)
+    this.#count(frame.length + FRAME_COST)
+    this.#sendHeld()
+  }
+
+  #sendHeld(): void {
+    for (let frame = this.#held[0]; frame !== undefined; frame = this.#held[0]) {
+      if (this.#connection.mustWait?.(frame.length, this.#onRoom) === true) return
+      this.#held.shift()
+      this.#count(-frame.length - FRAME_COST)
+      // If the connection cannot tell when it has room, nothing ends the wait for a client that does not read.
+      if (this.#connection.send(frame) === 'dropped') this.drop(TOO_SLOW)
     }
+  }
+
+  readonly #onRoom = (): void => {
+    this.#sendHeld()
+    this.#resume()
+    if (this.#isLeaving) this.leave()
+  }
+
+  #count(bytes: number): void {
+    this.heldBytes += bytes
+    this.#server.count(bytes)
   }
 }

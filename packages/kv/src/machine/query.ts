@@ -2,7 +2,7 @@
 // has the revision of its state.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
-import { rawKeyBytes } from '../key.ts'
+import { rawKey, rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { SentEntry } from './range-transfer-command.ts'
 import { readOwnership, writeOwnership } from './ownership.ts'
@@ -29,6 +29,8 @@ const KINDS = [
   'lasting-get',
 ] as const
 type QueryKind = Exclude<(typeof KINDS)[number], 'malformed' | 'elsewhere'>
+/** Most bytes of an answer besides its values or entries. */
+const ANSWER_OVERHEAD_BYTES = 16
 const NO_BYTES = new Uint8Array(0)
 const writer = new ByteWriter(4_096)
 
@@ -224,6 +226,45 @@ export function decodeAnswer(bytes: Uint8Array): KvAnswer {
   const answer = readAnswer(reader, type, revision)
   reader.end()
   return answer
+}
+
+/**
+ * The beginning of an answer, within so many bytes: the first values, or a page with more after it. Returns `undefined`
+ * if it has no parts, or its first one is too long.
+ */
+export function shortAnswer(bytes: Uint8Array, bytesMax: number): Uint8Array | undefined {
+  const answer = decodeAnswer(bytes)
+  const parts = new ByteWriter(4_096)
+  let [count, end] = [0, 0]
+  const fits = (): boolean => {
+    if (parts.length + ANSWER_OVERHEAD_BYTES > bytesMax) return false
+    count++
+    end = parts.length
+    return true
+  }
+  if ('found' in answer) {
+    for (const found of answer.found) {
+      writeFound(parts, found, found?.ttlMs)
+      if (!fits()) break
+    }
+  } else if (answer.type === 'sent') {
+    for (const { key, stored } of answer.entries) {
+      writeSent(parts, rawKey(key), stored as Stored, false)
+      if (!fits()) break
+    }
+  } else if ('entries' in answer) {
+    for (const entry of answer.entries) {
+      parts.bytes(entry.key)
+      writeFound(parts, entry, entry.ttlMs)
+      if (!fits()) break
+    }
+  }
+  if (count === 0) return undefined
+  const short = beginAnswer(answer.type, answer.revision)
+  if ('found' in answer) short.varint(count)
+  short.raw(parts.view().subarray(0, end))
+  if ('more' in answer) short.uint8(answer.more || count < answer.entries.length ? 1 : 0)
+  return short.finish()
 }
 
 function readAnswer(reader: ByteReader, type: (typeof KINDS)[number], revision: number): KvAnswer {

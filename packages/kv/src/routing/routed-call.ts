@@ -4,7 +4,7 @@ import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Random, Timer } from '@quorate/core'
 import type { Deadlines, Expiring } from './deadlines.ts'
 import type { Route } from './routes.ts'
-import { errorOf } from './wire.ts'
+import { EXCEEDS_FRAME, errorOf } from './wire.ts'
 import type { KvReply, KvRequest, ReplyError } from './wire.ts'
 import type { Silence } from './silence.ts'
 
@@ -318,6 +318,7 @@ export class RoutedCall<T> implements Expiring {
         this.#context.refresh()
         return this.#try()
       case 'OUTCOME_UNKNOWN':
+        if (error.message.startsWith(EXCEEDS_FRAME)) return this.#end(errorOf(error))
         // With the same sequence number a repeated command is applied once in any case.
         this.#mayHaveRun = this.#spec.write
         return this.#elsewhere(target, error)

@@ -3,8 +3,8 @@
 // time.
 import type { NodeId } from '@quorate/core'
 
-// Longer than the transfer of the largest value on a line of 4 Mbit/s, which is one answer.
-const SILENT_AFTER_MS = 2_500
+/** Longer than the transfer of the largest value on a line of 4 Mbit/s, which is one answer. */
+export const SILENT_AFTER_MS = 2_500
 /** Older requests without an answer are ignored. */
 const FORGET_AFTER_MS = 10_000
 

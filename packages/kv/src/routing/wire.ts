@@ -67,6 +67,9 @@ export type KvReply =
   | { readonly ok: true; readonly mapVersion: number; readonly body: Uint8Array }
   | { readonly ok: false; readonly mapVersion: number; readonly error: ReplyError }
 
+/** How the message begins where a request was handled and its answer cannot be sent: a retry does not help. */
+export const EXCEEDS_FRAME = 'the answer exceeds a frame'
+
 /** The greatest sum of flags of a watch. */
 const FLAGS_MAX = 3
 const MODES = ['quorum', 'lease', 'local', 'follower'] as const

@@ -4,7 +4,8 @@ import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import { CHANGE_BYTES_MIN, readChange, writeChange } from '../machine/change.ts'
 import type { ReadChange } from '../machine/change.ts'
 import type { Change } from '../machine/change.ts'
-import { errorReply } from '../routing/wire.ts'
+import { shortAnswer } from '../machine/query.ts'
+import { EXCEEDS_FRAME, errorReply } from '../routing/wire.ts'
 import type { KvReply, KvRequest } from '../routing/wire.ts'
 
 /** Bytes that a reply may need in a frame besides its body. */
@@ -48,10 +49,24 @@ export function decodeWatchPage(bytes: Uint8Array): WatchPage {
   return { revision, changes }
 }
 
-/** The reply as it can be sent: a page that no frame holds becomes an error, or the watch would ask for it for ever. */
+/**
+ * The reply as it can be sent. If no frame holds it, the answer to a query is shortened, and the caller asks for the
+ * rest. Anything else becomes an error, or the caller would ask for it again and again.
+ */
 export function sendable({ kind }: KvRequest, reply: KvReply, frameBytesMax: number): KvReply {
-  if (kind !== 'watch' || !reply.ok) return reply
+  if (!reply.ok) return reply
   if (reply.body.length + REPLY_OVERHEAD_BYTES <= frameBytesMax) return reply
+  if (kind !== 'watch') {
+    const bytesMax = frameBytesMax - REPLY_OVERHEAD_BYTES
+    const body = kind === 'query' ? shortAnswer(reply.body, bytesMax) : undefined
+    if (body !== undefined) return { ...reply, body }
+    const isWrite = kind === 'command' || kind === 'admin'
+    const why =
+      `${EXCEEDS_FRAME}: it has ${reply.body.length} bytes, and frameBytesMax is ${frameBytesMax}; ` +
+      `raise that limit of the hosts or ask for less${isWrite ? '. The call may have been done' : ''}`
+    const code = isWrite ? 'OUTCOME_UNKNOWN' : 'LIMIT_EXCEEDED'
+    return errorReply(reply.mapVersion, new QuorateError(code, why, { retryable: false }))
+  }
   const message =
     `the next changes have ${reply.body.length} bytes, more than the limit frameBytesMax lets a host send: ` +
     'read the keys again and watch from now on'

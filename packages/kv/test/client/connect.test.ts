@@ -373,6 +373,16 @@ describe('requests', () => {
 })
 
 describe('status', () => {
+  test('asks the next host while the first is silent', async () => {
+    const client = await hosts.connect({ addresses: ['a', 'b'] })
+    await settled()
+    const status = outcomeOf(client.status({ timeoutMs: 1_000 }))
+    await hosts.next()
+    ;(await hosts.next(510)).reply(STATUS)
+    await settled()
+    expect(status.state).toBe('done')
+  })
+
   test.each([undefined, 300])('with timeoutMs %s ends then', async (timeoutMs) => {
     const client = await hosts.connect()
     const status = outcomeOf(client.status({ timeoutMs }))

@@ -8,6 +8,7 @@ import { encodeCommand } from '../../src/machine/command.ts'
 import { encodeQuery } from '../../src/machine/query.ts'
 import { decodeResult } from '../../src/machine/result.ts'
 import type { KvReply, KvRequest } from '../../src/routing/wire.ts'
+import { storeOf } from '../../src/store/create-kv.ts'
 import { Log, bytes } from '../support/machine.ts'
 import { pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
@@ -20,13 +21,21 @@ class Peer {
   readonly handlers: ConnectionHandlers
   outcome: SendOutcome = 'queued'
   isClosed = false
+  /** How many more frames its queue takes. */
+  room = Number.POSITIVE_INFINITY
+  onRoom = (): void => {}
   #id = 0
 
   constructor(accept: (connection: Connection) => ConnectionHandlers, identity?: string) {
     this.handlers = accept({
       identity,
       close: () => void (this.isClosed = true),
+      mustWait: (_, onRoom) => {
+        this.onRoom = onRoom
+        return this.room === 0
+      },
       send: (frame) => {
+        this.room--
         this.frames.push(frame.length)
         eachRecord(frame, (record) => void this.replies.push(readReplyRecord(record).reply))
         return this.outcome
@@ -105,13 +114,47 @@ describe('a connection', () => {
     expect([peer.isClosed, server.connections]).toEqual([true, 0])
   })
 
-  test('is ended where its client does not read', async () => {
+  test('is ended where it drops a frame', async () => {
     const { dial, clock, server } = await serving()
     const peer = dial().hello()
     peer.outcome = 'dropped'
     peer.send({ kind: 'report', timeoutMs: 1 })
     clock.advance(0)
     expect([peer.isClosed, server.connections]).toEqual([true, 0])
+  })
+
+  test('that is full keeps few answers, and has the other reads repeated while their time lasts', async () => {
+    const { dial, clock, server } = await serving()
+    const [slow, late] = [dial().hello(), dial().hello()]
+    for (const peer of [slow, late]) {
+      peer.room = 0
+      peer.send(read(0, encodeQuery({ type: 'get', keys: [bytes('k')] })), 100)
+    }
+    await pass(clock, 10, 1)
+    expect(server.inFlight).toBe(2 * 58)
+    for (const peer of [slow, late]) {
+      peer.room = Number.POSITIVE_INFINITY
+      peer.onRoom()
+      await pass(clock, 100, 1)
+    }
+    expect([slow.replies.length, slow.refusals.length, server.inFlight]).toEqual([101, 0, 0])
+    expect(late.refusals).toMatchObject(Array(58).fill({ code: 'TIMEOUT' }))
+  })
+
+  test('that holds most is ended once 128 MiB wait for all', async () => {
+    const { dial, clock, kv, server } = await serving()
+    const body = new Uint8Array(1_000_000)
+    vi.spyOn(storeOf(kv), 'handle').mockImplementation((_, respond) =>
+      respond({ ok: true, mapVersion: 1, body }),
+    )
+    const [most, less] = [dial().hello(), dial().hello()]
+    most.room = less.room = 0
+    most.send({ kind: 'report', timeoutMs: 1 }, 100)
+    less.send({ kind: 'report', timeoutMs: 1 }, 34)
+    expect(server.connections).toBe(2)
+    less.send({ kind: 'report', timeoutMs: 1 }, 5)
+    clock.advance(0)
+    expect([most.isClosed, less.isClosed]).toEqual([true, false])
   })
 
   test('gets answers in frames of little more than 256 KiB', async () => {

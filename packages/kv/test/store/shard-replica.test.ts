@@ -278,10 +278,14 @@ describe('a poll', () => {
     expect(codes(polls.flatMap((one) => shard.ask(one)))).toEqual(['COMPACTED', 'ok', 'COMPACTED'])
   })
 
-  test('that no frame holds is COMPACTED, and other answers are left alone', () => {
+  test('that no frame holds is COMPACTED, and other answers are LIMIT_EXCEEDED', () => {
     const reply = ok(new Uint8Array(1_000))
     const sent = [sendable(poll(0), reply, 2_024), sendable(poll(0), reply, 2_023)]
-    expect(codes([...sent, sendable(barrier, reply, 1)])).toEqual(['ok', 'COMPACTED', 'ok'])
+    expect(codes([...sent, sendable(barrier, reply, 1)])).toEqual([
+      'ok',
+      'COMPACTED',
+      'LIMIT_EXCEEDED',
+    ])
   })
 })
 

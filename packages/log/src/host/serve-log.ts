@@ -18,6 +18,9 @@ const SERVER_BYTES_MAX = 134_217_728
 /** What a pending request counts besides its bytes. */
 const REQUEST_BYTES = 4_096
 
+/** Most dropped replies of one connection that its client has not learnt of. */
+const UNREPORTED_MAX = 65_536
+
 /** What a server is made of. */
 export interface ServeLogOptions {
   /** A log of `createLog`. */
@@ -69,14 +72,25 @@ export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
       serverBytes -= cost
       return reply
     }
+    /** The calls whose replies were dropped. Without a report, the client would take this host for stalled. */
+    const unreported: number[] = []
+    const report = (): void => {
+      for (let head = unreported.at(-1); head !== undefined; head = unreported.at(-1)) {
+        const frame = numbered(head, dropped)
+        if (connection.mustWait?.(frame.length, report) === true) return
+        unreported.pop()
+        connection.send(frame)
+      }
+    }
     return {
       onFrame(frame) {
         const call = unnumbered(frame)
         if (call === undefined) return connection.close('a malformed frame')
         answer(call.body)
           .then((reply) => {
-            if (connection.send(numbered(call.head, reply)) === 'dropped')
-              connection.send(numbered(call.head, dropped))
+            if (connection.send(numbered(call.head, reply)) !== 'dropped') return
+            if (unreported.push(call.head) <= UNREPORTED_MAX) report()
+            else connection.close('replies are not read fast enough')
           })
           .catch(() => connection.close('a reply could not be sent'))
       },
