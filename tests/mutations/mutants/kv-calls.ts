@@ -117,14 +117,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/watch-cut-off.test.ts', name: 'leaves' }],
   },
   {
-    id: 'kv-calls-scan-page-exceeds-frame',
-    file: 'packages/kv/src/store/operations.ts',
-    find: 'Math.min(262_144, commandBytesMax)',
-    replace: 'Math.max(262_144, commandBytesMax)',
-    breaks: 'A scan never ends on hosts with small frames.',
-    killedBy: [{ file: 'packages/kv/test/small-frames.test.ts', name: 'by scan' }],
-  },
-  {
     id: 'kv-calls-watch-page-exceeds-frame',
     file: 'packages/kv/src/store/shard-replica.ts',
     find: 'Math.min(WATCH_BYTES_MAX,',

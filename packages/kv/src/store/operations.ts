@@ -354,7 +354,7 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
   async *scan(options: ScanOptions = {}): AsyncGenerator<KvEntry<Out>> {
     checkCallOptions('scan', options, SCAN)
     const router = this.#steady()
-    const range = rangeOf(options, this.#context.commandBytesMax)
+    const range = rangeOf(options)
     const keysOnly = options.keysOnly ?? false
     const type = options.lifetimes === true ? 'lasting' : 'range'
     const limit = options.limit ?? Number.POSITIVE_INFINITY
@@ -477,8 +477,8 @@ function resultOf<Type extends OpResult['type']>(
   throw new QuorateError('MALFORMED', `the response to a ${type} has the wrong type`)
 }
 
-/** The first page of a scan. It is no longer than a command, which fits into a frame. */
-function rangeOf(options: ScanOptions, commandBytesMax: number): RangeQuery {
+/** The first page of a scan. */
+function rangeOf(options: ScanOptions): RangeQuery {
   const {
     prefix,
     start,
@@ -500,7 +500,7 @@ function rangeOf(options: ScanOptions, commandBytesMax: number): RangeQuery {
     reverse,
     keysOnly,
     limit: Math.min(limit ?? pageEntries, pageEntries, kvLimits.pageEntriesMax),
-    bytesMax: Math.min(262_144, commandBytesMax),
+    bytesMax: 262_144,
   }
 }
 

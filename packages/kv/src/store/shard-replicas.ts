@@ -99,7 +99,7 @@ export class ShardReplicas {
     const { history } = this.#options
     const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX
     const savesHistory = (): boolean => isLong && store.allHave('histories')
-    return { shard, range, history, savesHistory, now, pageBytesMax: store.pageBytesMax }
+    return { shard, range, history, savesHistory, now }
   }
 }
 
