@@ -89,8 +89,13 @@ describe('a client', () => {
   test('that knows one host learns of the others and goes to the leaders', async () => {
     // Every host leads something, so that there is a reason to go to each.
     for (const [shard, id] of cluster.ids.entries()) {
-      const from = await cluster.leader(shard)
-      if (from !== id) await cluster.kv(from).replica(shard)?.transferLeadership(id)
+      await eventually(async () => {
+        const from = await cluster.leader(shard)
+        const replica = from === id ? undefined : cluster.kv(from).replica(shard)
+        // An election may have changed the leader meanwhile.
+        await replica?.transferLeadership(id).catch(() => {})
+        return from === id
+      })
     }
     const client = await cluster.client(['client:b'])
     for (let n = 0; client.hosts.length < 3; n++) await client.put(`k/${n}`, `${n}`)

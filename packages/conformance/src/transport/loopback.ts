@@ -219,7 +219,7 @@ class Loopback implements Transport {
     const hidden = this.#has('hides-losses') && other?.storage.store === undefined
     if (hidden && this.#wire.gone.has(peer)) this.#tell(peer, 'unreachable')
     if (this.#has('tells-frames-first') && this.id > peer) {
-      this.context?.clock.setTimer(5, () => this.#tell(peer, 'reachable'))
+      this.context?.clock.setTimer(50, () => this.#tell(peer, 'reachable'))
     } else this.#tell(peer, 'reachable')
   }
 
