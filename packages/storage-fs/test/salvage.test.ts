@@ -5,13 +5,13 @@ import { createRandom } from '@quorate/core'
 import { beforeAll, describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
-import { segmentName } from '../src/format/layout.ts'
+import { META_FILE, segmentName } from '../src/format/layout.ts'
 import { segmentReader, walkFrames } from '../src/format/segment.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import type { SalvageReport } from '../src/repair/salvage.ts'
 import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from './fs/crash-run.ts'
 import { entry, segmentCount } from './fs/samples.ts'
-import { overwrite } from './fs/stores.ts'
+import { contentOf, overwrite } from './fs/stores.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const random = createRandom(23)
@@ -120,6 +120,20 @@ function zeroFrom(fs: CrashFs, { path, at }: Place): void {
   const file = fs.open(path, 'r+')
   file.writev([new Uint8Array(file.size() - at)], at)
   file.close()
+}
+
+/** The start of every frame, by segment. */
+function framesOf(fs: CrashFs): Place[][] {
+  return recovered(fs.afterCrash([]), ({ segments }) =>
+    segments.map((segment) => {
+      const places: Place[] = []
+      const content = segmentReader()({ ...segment, end: undefined })
+      walkFrames(content, content.end, ({ offset }) =>
+        places.push({ path: segment.path, at: offset }),
+      )
+      return places
+    }),
+  )
 }
 
 function cutAt(fs: CrashFs, { path, at }: Place): void {
@@ -335,16 +349,7 @@ describe('a store that has lost frames without a trace', () => {
       await log.write({ seq: 4, append: [entry(4, 8)], hardState: Uint8Array.of(2) })
       await storage.close()
 
-      const frames: Place[][] = recovered(fs.afterCrash([]), ({ segments }) =>
-        segments.map((segment) => {
-          const places: Place[] = []
-          const content = segmentReader()({ ...segment, end: undefined })
-          walkFrames(content, content.end, ({ offset }) =>
-            places.push({ path: segment.path, at: offset }),
-          )
-          return places
-        }),
-      )
+      const frames = framesOf(fs)
       const [seal, first, , lost] = [frames[0]!.at(-1)!, ...frames[1]!]
       if (hitsSeal) zeroFrom(fs, seal)
       overwrite(fs, first!.path, new Uint8Array(first!.at + (hitsFirst ? 512 : 0)))
@@ -357,4 +362,27 @@ describe('a store that has lost frames without a trace', () => {
       expect((await reopened(fs)).get('g')?.state.hardState).toEqual(Uint8Array.of(2))
     },
   )
+
+  it('keeps a vote that is newer than the one in meta, wherever its segment starts', async () => {
+    const running = crashFs()
+    const storage = storageOver(running, random)
+    await storage.open(contextWith(new HandClock()))
+    const log = storage.group('g', ALGORITHM)
+    for (const seq of [1, 2]) await log.write({ seq, append: [entry(seq, 9000)] })
+    await log.write({ seq: 3, append: [entry(3, 8)], hardState: Uint8Array.of(1) })
+    const meta = `${DIRECTORY}/${META_FILE}`
+    const earlier = contentOf(running, meta).slice()
+    await log.write({ seq: 4, append: [entry(4, 8)], hardState: Uint8Array.of(2) })
+    // A crash after the sync of the log, before the write of `meta`.
+    const fs = running.afterCrash(running.effects)
+    overwrite(fs, meta, earlier)
+    await storage.close()
+
+    const [sealed, last] = framesOf(fs)
+    zeroFrom(fs, sealed!.at(-1)!)
+    overwrite(fs, last![0]!.path, new Uint8Array(last![0]!.at + 512))
+    const { groups } = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+    expect((await reopened(fs)).get('g')?.state.hardState).toEqual(Uint8Array.of(2))
+    expect(groups).toMatchObject([{ lastIndex: 4, uncertain: true }])
+  })
 })

@@ -195,6 +195,16 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'finds the lost end' }],
   },
   {
+    id: 'rewritten-logs-older-vote-from-meta',
+    file: `${storage}/repair/salvage-scan.ts`,
+    find: '(this.#hardStateAfter.get(number) ?? -1)',
+    replace: '-1',
+    breaks: 'A salvage keeps a readable vote that is newer than the one in the meta file.',
+    killedBy: [
+      { file: 'packages/storage-fs/test/salvage.test.ts', name: 'keeps a vote that is newer' },
+    ],
+  },
+  {
     id: 'rewritten-logs-fallback-with-faults',
     file: `${storage}/fs-storage.ts`,
     find: "      if (onDamage === 'halt') refuseFaults(log.groups)\n",

@@ -84,6 +84,8 @@ export class SalvageScan {
   #lostUntil = -1
   /** Whether a position is an estimate, so that those in `meta` cannot be compared with those of the log. */
   readonly #isGuessed: boolean
+  /** By group, a position that its last readable hard state is certain to follow: the durable one of its frame. */
+  readonly #hardStateAfter = new Map<number, number>()
 
   constructor(segments: readonly FoundSegment[], meta: MetaSlot | undefined) {
     this.#meta = meta
@@ -128,8 +130,12 @@ export class SalvageScan {
       if (records !== undefined && header !== undefined) {
         this.lsn = header.lsn + 1
         isSealed = (header.flags & FLAG_SEAL) !== 0
-        for (const record of records)
-          this.#apply(bytes, record, positionAt(segment, offset) + record.at - offset)
+        for (const record of records) {
+          const position = positionAt(segment, offset) + record.at - offset
+          this.#apply(bytes, record, position)
+          if (this.groups.byNumber.get(record.group)?.hardStateAt === position)
+            this.#hardStateAfter.set(record.group, header.durable)
+        }
         offset += header.bytes
         continue
       }
@@ -281,7 +287,8 @@ export class SalvageScan {
     }
     const doubt = this.#doubt(number)
     const copy = this.#meta?.hardStates.find(({ group }) => group === number)
-    const isNewer = copy !== undefined && (this.#isGuessed || copy.position > image.hardStateAt)
+    const known = this.#isGuessed ? (this.#hardStateAfter.get(number) ?? -1) : image.hardStateAt
+    const isNewer = copy !== undefined && copy.position > known
     // The second file repeats the newest hard state of every group, as of what it calls durable.
     const isCurrent = copy !== undefined && (this.#meta?.durable ?? 0) >= this.#lostUntil
     if (copy !== undefined && isNewer) image.setHardState(copy.bytes, copy.position)
