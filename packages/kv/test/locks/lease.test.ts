@@ -155,6 +155,11 @@ it('keeps a key whose writes are answered in another order than they were done',
   await lease.put('k', 'second')
   answerFirst()
   await first
+  // After a renewal without an answer the key is recognised by its value.
+  shards.failure = 'OUTCOME_UNKNOWN'
+  shards.isDown.fill(true)
+  await shards.pass(TTL_MS / 2)
+  shards.isDown.fill(false)
   await shards.pass(2 * TTL_MS)
   expect(lease.signal.aborted).toBe(false)
   expect(shards.held()).toEqual(new Map([['k', 'second']]))

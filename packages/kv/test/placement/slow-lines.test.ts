@@ -1,4 +1,4 @@
-// A range transfer over a line of 4 Mbit/s, on which the longest value takes two seconds.
+// A range transfer over a line of 2 Mbit/s, on which the longest value takes four seconds.
 import { rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import { expect, test } from 'vitest'
@@ -8,7 +8,7 @@ import { readRequest } from '../../src/routing/wire.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 import { pass, tracked } from '../support/turns.ts'
 
-const BYTES_PER_MS = 500
+const BYTES_PER_MS = 250
 
 /** A host whose store sends one answer after the other over the line; `before` precedes each request. */
 function behindLine(host: Host, before: (request: Uint8Array) => Promise<void>): Host {
@@ -47,7 +47,7 @@ test('a split ends although the longest value is written just before its source 
   const near = await still.store('a', { partitioner, managed, host })
   await still.run(near.put('z', 'v'))
   await still.run(far.admin.split('t'))
-  await pass(still.clock, 40_000, 100)
+  await pass(still.clock, 80_000, 100)
   const read = tracked(near.get('z'))
   await pass(still.clock, 1_000, 10)
   expect(read.value?.text()).toBe('v')
