@@ -26,12 +26,12 @@ beforeEach(async () => {
     },
   })
   kv = cluster.kv('b')
-  expect(kv.replica(0)).toBeUndefined()
   for (const key of KEYS) await kv.put(key, new Uint8Array(20_000))
 })
 afterEach(() => cluster.close())
 
 test('a range is split', async () => {
+  expect(kv.replica(0)).toBeUndefined()
   await kv.admin.split('c')
   await eventually(async () => (await kv.admin.placement()).shards[1]?.range !== undefined)
   expect(await kv.count()).toBe(KEYS.length)

@@ -30,7 +30,7 @@ test.each([
     const client = await hosts.run(connect(options))
     await hosts.run(client.put('first', 'v'))
     // The client polls the first of the replicas.
-    const [nearest, other] = (await hosts.run(client.status())).shards[0]?.owners as string[]
+    const [nearest, other] = (await hosts.run(client.status())).shards[0]?.owners ?? []
     const writer = stores.get(other as string) as Kv
     const leader = (role === 'leader' ? nearest : other) as string
     await hosts.run(writer.admin.transferLeader(0, leader))

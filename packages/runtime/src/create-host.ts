@@ -441,7 +441,7 @@ class RunningHost implements Host {
       this.#checkOpen()
     }
     this.#replicas.set(group, replica)
-    if (this.#draining !== undefined) void replica.drain()
+    if (this.#draining !== undefined) replica.drain().catch(() => {})
     return replica
   }
 

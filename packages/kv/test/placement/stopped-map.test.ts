@@ -40,4 +40,5 @@ test('a move of the map goes to another host where its new replica does not open
   await eventually(async () => (await admin.placement()).map?.move?.to.includes('d'))
   await admin.join('e')
   await eventually(async () => (await admin.placement()).map?.hosts.join() === 'a,b,e')
+  expect((await cluster.kv('e').put('k', 'v')).version).toBeGreaterThan(0)
 })
