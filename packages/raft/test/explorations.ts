@@ -111,7 +111,7 @@ export const elections: readonly Exploration[] = [
   {
     name: 'two candidates',
     options: { ...base, ...nothing, timeouts: 2 },
-    expected: { states: 100_000, transitions: 291_758, depth: 13, complete: false },
+    expected: { states: 100_001, transitions: 290_789, depth: 13, complete: false },
   },
   {
     name: 'a first election with a crash at any moment',
@@ -121,7 +121,7 @@ export const elections: readonly Exploration[] = [
   {
     name: 'elections from logs that differ',
     options: { ...base, ...nothing, prepare: diverged, timeouts: 2 },
-    expected: { states: 100_000, transitions: 348_310, depth: 21, complete: false },
+    expected: { states: 100_000, transitions: 290_841, depth: 18, complete: false },
   },
   {
     name: 'elections from logs that differ, with a crash and a disk that answers at once',
@@ -133,7 +133,7 @@ export const elections: readonly Exploration[] = [
       crashes: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_000, transitions: 258_035, depth: 12, complete: false },
+    expected: { states: 100_003, transitions: 254_255, depth: 12, complete: false },
   },
   {
     name: 'a change of leader while an entry is on its way, with a message that comes twice',
@@ -146,7 +146,7 @@ export const elections: readonly Exploration[] = [
       duplicates: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_001, transitions: 301_338, depth: 11, complete: false },
+    expected: { states: 100_001, transitions: 301_263, depth: 11, complete: false },
   },
   {
     name: 'a member that comes back without its data, while what it said before is under way',
@@ -159,7 +159,7 @@ export const elections: readonly Exploration[] = [
       persistAtOnce: true,
       statesMax: statesMax(50_000),
     },
-    expected: { states: 50_003, transitions: 125_178, depth: 8, complete: false },
+    expected: { states: 50_000, transitions: 125_156, depth: 8, complete: false },
   },
 ]
 
@@ -180,7 +180,7 @@ export const changes: readonly Exploration[] = [
       crashes: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_000, transitions: 239_131, depth: 9, complete: false },
+    expected: { states: 100_004, transitions: 239_154, depth: 9, complete: false },
   },
   {
     name: 'a read while the leader changes',
@@ -205,7 +205,7 @@ export const changes: readonly Exploration[] = [
       targets: [{ voters: ['a', 'b'] }],
       statesMax: statesMax(200_000),
     },
-    expected: { states: 120_918, transitions: 546_725, depth: 43, complete: true },
+    expected: { states: 127_204, transitions: 573_270, depth: 45, complete: true },
   },
   {
     name: 'joint consensus while the leader changes',
@@ -218,7 +218,7 @@ export const changes: readonly Exploration[] = [
       targets: [{ voters: ['a', 'c'] }],
       persistAtOnce: true,
     },
-    expected: { states: 14_763, transitions: 44_451, depth: 32, complete: true },
+    expected: { states: 15_863, transitions: 47_921, depth: 34, complete: true },
   },
   {
     name: 'a snapshot fetched while the leader changes',
@@ -230,7 +230,7 @@ export const changes: readonly Exploration[] = [
       proposals: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_001, transitions: 262_500, depth: 9, complete: false },
+    expected: { states: 100_003, transitions: 262_794, depth: 9, complete: false },
   },
   {
     name: 'leadership transferred, with a crash',
@@ -257,6 +257,6 @@ export const changes: readonly Exploration[] = [
       persistAtOnce: true,
       statesMax: statesMax(50_000),
     },
-    expected: { states: 50_001, transitions: 136_773, depth: 7, complete: false },
+    expected: { states: 50_006, transitions: 136_807, depth: 7, complete: false },
   },
 ]
