@@ -200,7 +200,8 @@ export function rangeSuite(
         for await (const event of watch) {
           seen.push(event.keyText())
           if (event.token !== undefined) tokens.push(event.token)
-          if (event.keyText() === 'end') stop.abort()
+          // Shards are independent: the last put may be shown before one in another range.
+          if (seen.length >= 141 && seen.includes('end')) stop.abort()
         }
       })()
       await eventually(() => started)
@@ -240,7 +241,7 @@ export function rangeSuite(
         const rest: string[] = []
         for await (const event of kv.watch({ after: tokens[at] as string })) {
           rest.push(event.keyText())
-          if (event.keyText() === 'end') break
+          if (rest.length === seen.length - at - 1) break
         }
         expect(rest.toSorted()).toEqual(seen.slice(at + 1).toSorted())
       }
