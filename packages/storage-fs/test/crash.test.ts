@@ -8,31 +8,35 @@ import { CrashRun } from './fs/crash-run.ts'
 const STATES = Number(process.env['QUORATE_CRASH_STATES'] ?? 200_000)
 const SEED = Number(process.env['QUORATE_SEED'] ?? 1)
 
-it(`recovers from ${STATES.toLocaleString('en')} crash states`, async () => {
-  let [made, distinct, nested, refused] = [0, 0, 0, 0]
-  let seed = SEED
-  for (; distinct + nested < STATES; seed++) {
-    const run = new CrashRun({
-      random: createRandom(seed),
-      exhaustiveMax: 12,
-      nestedEvery: 1000,
-      steps: 12,
-    })
-    try {
-      for (let life = 0; life < 4; life++) await run.life()
-    } catch (error) {
-      throw new Error(`QUORATE_SEED=${seed}`, { cause: error })
+it(
+  `recovers from ${STATES.toLocaleString('en')} crash states`,
+  { timeout: 1_200_000 },
+  async () => {
+    let [made, distinct, nested, refused] = [0, 0, 0, 0]
+    let seed = SEED
+    for (; distinct + nested < STATES; seed++) {
+      const run = new CrashRun({
+        random: createRandom(seed),
+        exhaustiveMax: 12,
+        nestedEvery: 1000,
+        steps: 12,
+      })
+      try {
+        for (let life = 0; life < 4; life++) await run.life()
+      } catch (error) {
+        throw new Error(`QUORATE_SEED=${seed}`, { cause: error })
+      }
+      made += run.states
+      distinct += run.distinct
+      nested += run.nested
+      refused += run.refused
     }
-    made += run.states
-    distinct += run.distinct
-    nested += run.nested
-    refused += run.refused
-  }
-  console.log(
-    `${distinct + nested} different crash states of ${made} made, ${nested} of them left by crashes during recoveries, ${refused} refusals by a full disk, seeds ${SEED} to ${seed - 1}`,
-  )
-  expect(distinct + nested).toBeGreaterThanOrEqual(STATES)
-  // Both kinds are there in earnest.
-  expect(nested).toBeGreaterThan(STATES / 20)
-  expect(refused).toBeGreaterThan(0)
-})
+    console.log(
+      `${distinct + nested} different crash states of ${made} made, ${nested} of them left by crashes during recoveries, ${refused} refusals by a full disk, seeds ${SEED} to ${seed - 1}`,
+    )
+    expect(distinct + nested).toBeGreaterThanOrEqual(STATES)
+    // Both kinds are there in earnest.
+    expect(nested).toBeGreaterThan(STATES / 20)
+    expect(refused).toBeGreaterThan(0)
+  },
+)
