@@ -173,3 +173,17 @@ describe('a file that grew and was truncated', () => {
     expect(fs.afterCrash([]).open('/file', 'r').size()).toBe(10)
   })
 })
+
+describe('the signature', () => {
+  it.each([0, 513, 1_024, 1_026])('changes with byte %i, also when written in place', (at) => {
+    const fs = withFile()
+    const file = fs.open('/a', 'r+')
+    file.writev([bytes(3, 1)], 1_024)
+    const before = fs.signature()
+    file.writev([bytes(1, 2)], at)
+    expect(fs.signature()).not.toBe(before)
+    file.writev([bytes(1, 1)], at)
+    expect(fs.signature()).toBe(before)
+    expect(fs.afterCrash(fs.effects).signature()).toBe(before)
+  })
+})

@@ -2,11 +2,11 @@
 // 512 bytes are written completely or not at all; unsynced sectors, sizes and names survive in any
 // combination; a failed sync leaves pages that can be read but are not on the disk.
 import type { Random } from '@quorate/core'
-import { crc32c } from '@quorate/core'
 import type { InodeEffect, NameChange } from './inode.ts'
 import { Inode, SECTOR, applyNames, settleFile, treeAfter } from './inode.ts'
 import type { RotMode } from './rot.ts'
 import { rotSector } from './rot.ts'
+import { signatureOf } from './signature.ts'
 
 const TOTAL_BYTES = 1e12
 
@@ -186,12 +186,7 @@ class MemoryFs implements CrashFs {
   }
 
   signature(): string {
-    const describe = (inode: Inode): string => {
-      if (!inode.isDirectory) return `${inode.size}.${contentCrc(inode.bytes, inode.size)}`
-      const entries = [...inode.entries].sort(([a], [b]) => (a < b ? -1 : 1))
-      return `{${entries.map(([name, child]) => `${name}:${describe(child)}`).join()}}`
-    }
-    return describe(this.#root)
+    return signatureOf(this.#root)
   }
 
   open(path: string, flags: 'r' | 'r+' | 'wx+'): CrashFile {
@@ -421,15 +416,4 @@ function failure(code: string, path: string): Error {
   const error = Object.assign(new Error(`${code}: ${path}`), { code })
   engine.stackTraceLimit = stackTraceLimit
   return error
-}
-
-/** Many states share what was durable before: its checksum is made once. */
-const knownCrcs = new WeakMap<Uint8Array, { readonly size: number; readonly crc: number }>()
-
-function contentCrc(bytes: Uint8Array, size: number): number {
-  const known = knownCrcs.get(bytes)
-  if (known?.size === size) return known.crc
-  const crc = crc32c(bytes, 0, 0, size)
-  knownCrcs.set(bytes, { size, crc })
-  return crc
 }
