@@ -30,10 +30,15 @@ class ExplorableRaftCore extends RaftCore {
 
 /**
  * An independent copy; the randomness is shared, and so is the outbox, which is empty between steps.
- * Copied field by field, because an exploration makes millions of them.
+ * Made by the constructor, so that copies have the shape that all code is compiled for: an exploration
+ * makes millions of them.
  */
 function cloneState(r: RaftState): RaftState {
-  const copy = Object.create(RaftState.prototype) as RaftState
+  const { id, limits, random, tracer, now, term, vote, initial, amnesiac } = r
+  const { lostIndex, lostTerm, lacksCommands, commitIndex: commit } = r
+  const context = { id, limits, random, tracer, now, appliedIndex: r.applied }
+  const hard = { term, vote, initial, amnesiac, lostIndex, lostTerm, lacksCommands, commit }
+  const copy = new RaftState(context, r.options, hard, r.log, r.configs, commit)
   const peers = r.peers.length === 0 ? r.peers : r.peers.map((p) => p.clone())
   return Object.assign(copy, r, {
     log: r.log.clone(),
