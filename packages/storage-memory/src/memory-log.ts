@@ -46,7 +46,9 @@ export class MemoryLog implements LogStorage {
   readonly #visible: LogImage
   #loaded = false
   #closed = false
-  #writing = false
+  #writer: SnapshotWriter | undefined
+  /** Payload bytes of the batches that are not durable yet. */
+  #unsyncedBytes = 0
   #nextSeq = 1
   #refusedSeq: number | undefined
   #last: Promise<unknown> = Promise.resolve()
@@ -56,6 +58,11 @@ export class MemoryLog implements LogStorage {
     this.#home = home
     this.#algorithm = algorithm
     this.#visible = visible
+  }
+
+  /** Bytes that it has accepted and that the disk does not count yet. */
+  get pendingBytes(): number {
+    return this.#unsyncedBytes + (this.#writer?.offset ?? 0)
   }
 
   async load(
@@ -84,16 +91,20 @@ export class MemoryLog implements LogStorage {
       named === undefined || this.#home.disk.snapshotsOf(this.id).has(named.id),
       'a batch names a finished snapshot',
     )
-    this.#admitWrite(batch)
+    const bytes = batch.append.reduce((sum, entry) => sum + entry.payload.length, 0)
+    this.#admitWrite(batch, bytes)
+    this.#unsyncedBytes += bytes
     this.#nextSeq++
     this.#visible.apply(batch)
-    const durable = this.#home.submit(() => this.#commit(batch))
+    const durable = this.#home.submit(() => {
+      this.#unsyncedBytes -= bytes
+      this.#commit(batch)
+    })
     this.#last = durable.catch(() => undefined)
     return durable
   }
 
-  #admitWrite(batch: WriteBatch): void {
-    const bytes = batch.append.reduce((sum, entry) => sum + entry.payload.length, 0)
+  #admitWrite(batch: WriteBatch, bytes: number): void {
     this.#refusedSeq = undefined
     try {
       this.#home.admit({ type: 'write', group: this.id, batch }, bytes)
@@ -133,9 +144,8 @@ export class MemoryLog implements LogStorage {
 
   async snapshotWriter(target: SnapshotTarget): Promise<SnapshotWriter> {
     this.#assertOpen()
-    assert(!this.#writing, 'one snapshot is written at a time')
-    this.#writing = true
-    return new MemorySnapshotWriter(
+    assert(this.#writer === undefined, 'one snapshot is written at a time')
+    this.#writer = new MemorySnapshotWriter(
       {
         disk: this.#home.disk,
         group: this.id,
@@ -148,10 +158,11 @@ export class MemoryLog implements LogStorage {
           this.#home.admit({ type: 'snapshot-write', group: this.id }, bytes)
         },
         alive: () => this.#home.alive(),
-        release: () => void (this.#writing = false),
+        release: () => void (this.#writer = undefined),
       },
       target,
     )
+    return this.#writer
   }
 
   async *readSnapshot(

@@ -47,7 +47,8 @@ export class MemorySnapshotWriter implements SnapshotWriter {
   async write(chunk: Uint8Array): Promise<void> {
     this.#assertOpen()
     this.#sink.admit(chunk.length)
-    const copy = chunk.slice()
+    // The `slice` of a Buffer is a view.
+    const copy = new Uint8Array(chunk)
     this.#chunks.push(copy)
     this.#count(copy)
   }

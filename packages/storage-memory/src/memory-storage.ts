@@ -27,7 +27,10 @@ export interface MemoryStorageOptions {
    * turn.
    */
   readonly syncMs?: (() => number) | undefined
-  /** How many bytes the disk holds; a write beyond is refused with `NO_SPACE`. Default: no bound. */
+  /**
+   * How many bytes the disk holds, pending writes and unfinished snapshots included; a write beyond is refused with
+   * `NO_SPACE`. Default: no bound.
+   */
   readonly capacityBytes?: number | undefined
   /** Free bytes below which `spaceLow` is set. Default: a sixteenth of `capacityBytes`. */
   readonly lowWaterBytes?: number | undefined
@@ -81,9 +84,17 @@ class InMemoryStorage implements MemoryStorage {
   get spaceLow(): boolean {
     const { capacityBytes } = this.#options
     if (capacityBytes === undefined) return false
-    return (
-      capacityBytes - this.#disk.usedBytes < (this.#options.lowWaterBytes ?? capacityBytes / 16)
-    )
+    return capacityBytes - this.#takenBytes() < (this.#options.lowWaterBytes ?? capacityBytes / 16)
+  }
+
+  /** As on a real disk, pending writes and unfinished snapshots take space too. */
+  #takenBytes(): number {
+    let bytes = this.#disk.usedBytes
+    for (const log of this.#logs.values()) bytes += log.pendingBytes
+    for (const { chunks } of this.#disk.partials.values()) {
+      for (const chunk of chunks) bytes += chunk.length
+    }
+    return bytes
   }
 
   async open(context: StorageContext): Promise<void> {
@@ -168,7 +179,7 @@ class InMemoryStorage implements MemoryStorage {
       throw fault
     }
     const { capacityBytes } = this.#options
-    if (bytes > 0 && capacityBytes !== undefined && this.#disk.usedBytes + bytes > capacityBytes) {
+    if (bytes > 0 && capacityBytes !== undefined && this.#takenBytes() + bytes > capacityBytes) {
       throw new QuorateError('NO_SPACE', `the disk of ${capacityBytes} bytes is full`)
     }
   }

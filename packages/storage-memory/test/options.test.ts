@@ -107,6 +107,33 @@ describe('capacityBytes', () => {
     await log.write({ seq: 3, append: [], hardState: Uint8Array.of(1) })
   })
 
+  it('counts the writes of all groups that wait for their sync, and counts them once', async () => {
+    const { storage, log, clock } = await opened({ capacityBytes: 100, syncMs: () => 1 })
+    const other = storage.group('h', ALGORITHM)
+    const writes = [append(log, 1, 95), append(other, 1, 6)].map(outcome)
+    const wasLow = storage.spaceLow
+    await clock.fire()
+    writes.push(outcome(append(log, 2, 5)))
+    await clock.fire()
+    await clock.fire()
+    expect([wasLow, await Promise.all(writes)]).toEqual([true, ['ok', 'NO_SPACE', 'ok']])
+  })
+
+  it('counts the chunks of an unfinished snapshot until they are discarded', async () => {
+    const { log } = await opened({ capacityBytes: 100 })
+    const target = { ...POSITION, id: 'x' }
+    const writer = await log.snapshotWriter(target)
+    await writer.write(new Uint8Array(60))
+    expect(await outcome(writer.write(new Uint8Array(41)))).toBe('NO_SPACE')
+    await writer.close({ keep: true })
+    expect(await outcome(append(log, 1, 41))).toBe('NO_SPACE')
+    const resumed = await log.snapshotWriter(target)
+    await resumed.write(new Uint8Array(40))
+    await resumed.close()
+    await snapshotAt(log, 1, 60)
+    await append(log, 1, 40)
+  })
+
   it('lets a disk that is more than full be compacted', async () => {
     const first = await opened()
     await append(first.log, 1, 200)
@@ -219,10 +246,12 @@ describe('the disk', () => {
     await log.write({ seq: 2, append: [], snapshot: newer })
   })
 
-  it('has a copy of the bytes of a snapshot, and gives copies', async () => {
+  it.each([
+    ['Uint8Array', Uint8Array.of(1)],
+    ['Buffer', Buffer.of(1)],
+  ])('has a copy of the bytes of a snapshot, and gives copies: %s', async (_name, bytes) => {
     const { log } = await opened()
     const writer = await log.snapshotWriter(POSITION)
-    const bytes = Uint8Array.of(1)
     await writer.write(bytes)
     bytes[0] = 2
     const { id } = await writer.finish()

@@ -37,4 +37,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A finished snapshot stays readable while an older one comes into force.',
     killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'keeps a finished' }],
   },
+  {
+    id: 'storage-reports-capacity-without-pending',
+    file: 'packages/storage-memory/src/memory-storage.ts',
+    find: 'bytes += log.pendingBytes',
+    replace: 'bytes += 0 * log.pendingBytes',
+    breaks: 'A disk in memory takes no more than its capacity.',
+    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'counts the' }],
+  },
+  {
+    id: 'storage-reports-view-of-a-buffer',
+    file: 'packages/storage-memory/src/memory-snapshot.ts',
+    find: 'new Uint8Array(chunk)',
+    replace: 'chunk.slice()',
+    breaks: 'A snapshot keeps its bytes when the state machine reuses a Buffer.',
+    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'has a copy' }],
+  },
 ]
