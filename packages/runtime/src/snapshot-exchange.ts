@@ -4,6 +4,7 @@
 import type {
   Clock,
   GroupId,
+  HostStorage,
   Limits,
   Logger,
   LogStorage,
@@ -180,6 +181,8 @@ export function createSnapshotServer(
 export interface SnapshotFetcherContext {
   readonly group: GroupId
   readonly log: LogStorage
+  /** The host's storage, for its free space. */
+  readonly storage: Pick<HostStorage, 'spaceLow'>
   /** Limits the requests for chunks of all groups. */
   readonly inWindow: InWindow
   /** Calls to other hosts. */
@@ -311,7 +314,8 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     // After a few failures the core suspects the snapshot, and has its leader take another.
     do {
       if (isFull) await pause(clock, FULL_RETRY_MS, signal)
-      isFull = false
+      // The disk is still full if the donor has dropped this snapshot: it would write the next one in vain.
+      isFull &&= !signal.aborted && context.storage.spaceLow
       try {
         fetched = await context.exclusive(() =>
           signal.aborted ? Promise.resolve(false) : fetch(meta, signal, onError),

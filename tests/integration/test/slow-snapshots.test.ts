@@ -1,6 +1,6 @@
 // A host gets the snapshots that it needs over a slow line too, and once its full disk has room.
 import { createRandom, defaultLimits, encodeUtf8 } from '@quorate/core'
-import type { Clock, ConsensusFactory, Replica } from '@quorate/core'
+import type { Clock, ConsensusFactory, Replica, StateMachine } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
@@ -79,7 +79,11 @@ describe.each<[string, ConsensusFactory]>([
   ['paxos', paxos(timing)],
 ])('a member of %s that starts late', (_name, consensus) => {
   /** Two of three members, with a snapshot of a little more than two chunks. */
-  async function compacted(snapshotChunkBytes: number) {
+  async function compacted(
+    snapshotChunkBytes: number,
+    machine: () => StateMachine = listMachine,
+    everyEntries?: number,
+  ) {
     const clock = manualClock()
     const wires = createWires(clock)
     const start = async (id: string, disk: MemoryStorageOptions = {}): Promise<Replica> => {
@@ -94,9 +98,9 @@ describe.each<[string, ConsensusFactory]>([
       return host.createReplica({
         group: 'g',
         consensus,
-        stateMachine: listMachine(),
+        stateMachine: machine(),
         members: { voters: ['a', 'b', 'c'] },
-        snapshots: { keepEntries: 0 },
+        snapshots: { keepEntries: 0, everyEntries },
       })
     }
     const replicas = [await start('a'), await start('b')]
@@ -133,6 +137,29 @@ describe.each<[string, ConsensusFactory]>([
     // The snapshot that it waits for is replaced meanwhile.
     await Promise.all([leader.takeSnapshot(), write('y')])
     isFull = false
+    await clock.advance(30_000)
+    expect(late.consensus().appliedIndex).toBe(leader.consensus().appliedIndex)
+  })
+
+  test('with a full disk causes no further copies of a durable state machine, and catches up later', async () => {
+    let copies = 0
+    const durable = (): StateMachine => {
+      const list = listMachine()
+      const snapshot: StateMachine['snapshot'] = () => (copies++, list.snapshot())
+      const own = { snapshots: 'on-demand', appliedIndex: 0, flush() {}, snapshot }
+      return { ...list, ...own }
+    }
+    const { clock, start, leader, write } = await compacted(CHUNK_BYTES, durable, 10)
+    copies = 0
+    let capacityBytes = CHUNK_BYTES + 10
+    const late = await start('c', {
+      get capacityBytes() {
+        return capacityBytes
+      },
+    })
+    for (let second = 0; second < 150; second++) await write('y')
+    expect(copies).toBe(0)
+    capacityBytes *= 100
     await clock.advance(30_000)
     expect(late.consensus().appliedIndex).toBe(leader.consensus().appliedIndex)
   })

@@ -25,4 +25,15 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A follower with a full disk makes its leader take one snapshot after the other.',
     killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'with a full disk' }],
   },
+  {
+    id: 'slow-snapshots-full-disk-is-forgotten',
+    file: 'packages/runtime/src/snapshot-exchange.ts',
+    find: 'isFull &&= !signal.aborted && context.storage.spaceLow',
+    replace: 'isFull = false',
+    breaks:
+      'A follower with a full disk makes its leader copy a durable state machine every minute.',
+    killedBy: [
+      { file: 'tests/integration/test/slow-snapshots.test.ts', name: 'no further copies' },
+    ],
+  },
 ]
