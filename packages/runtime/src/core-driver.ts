@@ -81,6 +81,8 @@ export class CoreDriver
   readonly #storage: StorageLane
   readonly #taker: SnapshotTaker
   #fetcher: SnapshotFetcher | undefined
+  /** Counts towards the next snapshot, or the log of a host that restarts often would never be truncated. */
+  #contained: ReplicaStart['contained']
   #inputs: Input[] = []
   #driving = false
   /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
@@ -96,7 +98,7 @@ export class CoreDriver
     context: ReplicaContext,
     owner: CoreDriverOwner,
     options: ReplicaOptions,
-    { log, core, random, appliedIndex, newest }: ReplicaStart,
+    { log, core, random, appliedIndex, contained, newest }: ReplicaStart,
   ) {
     this.group = options.group
     this.log = log
@@ -106,6 +108,7 @@ export class CoreDriver
     this.#core = core
     this.#suspendedMs = context.suspensions.totalMs()
     this.#random = random
+    this.#contained = contained
     this.#apply = new ApplyLane(context, options.stateMachine, appliedIndex, this)
     this.#storage = new StorageLane(log, context.clock, this)
     let policy = options.snapshots ?? DEFAULT_POLICY
@@ -302,6 +305,11 @@ export class CoreDriver
   onApplied(index: LogIndex, entries: number, bytes: number): void {
     this.drive({ type: 'applied', index })
     this.#owner.onApplied(index)
+    if (this.#contained !== undefined) {
+      entries += this.#contained.entries
+      bytes += this.#contained.bytes
+      this.#contained = undefined
+    }
     this.#taker.applied(entries, bytes)
     this.checkpointer?.applied(entries, bytes)
   }

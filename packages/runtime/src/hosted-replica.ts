@@ -80,6 +80,8 @@ export interface ReplicaStart {
   readonly random: Random
   /** What the state machine contains. */
   readonly appliedIndex: LogIndex
+  /** The entries after the newest snapshot that the state machine contains, and an estimate of their payload bytes. */
+  readonly contained: { readonly entries: number; readonly bytes: number } | undefined
   /** Its newest snapshot. */
   readonly newest: SnapshotMeta | undefined
 }

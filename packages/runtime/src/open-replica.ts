@@ -1,9 +1,9 @@
 // How a replica starts: what storage holds becomes a core and a state machine that agree.
-import type { LogStorage, SnapshotMeta, StateMachine } from '@quorate/core'
+import type { DurableState, LogIndex, LogStorage, SnapshotMeta, StateMachine } from '@quorate/core'
 import { isDurableStateMachine, membershipOf, QuorateError } from '@quorate/core'
 import { isCheckpoint, restoreState } from './checkpoint.ts'
 import type { ReplicaOptions } from './host.ts'
-import type { HostedReplica, ReplicaContext } from './hosted-replica.ts'
+import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import { RunningReplica } from './replica.ts'
 
 /** Recovers a replica from its log and starts it. */
@@ -38,10 +38,22 @@ export async function openReplica(
     core,
     random,
     appliedIndex,
+    contained: containedOf(recovered, appliedIndex),
     newest: snapshot,
   })
   replica.start(recovered.faulty.length > 0)
   return replica
+}
+
+/** Only the tail of the log is in memory: the other entries are taken to be of its mean size. */
+function containedOf(
+  { snapshot, tail }: DurableState,
+  appliedIndex: LogIndex,
+): ReplicaStart['contained'] {
+  const entries = appliedIndex - (snapshot?.index ?? 0)
+  if (entries === 0) return undefined
+  const tailBytes = tail.reduce((sum, { payload }) => sum + payload.length, 0)
+  return { entries, bytes: (entries * tailBytes) / Math.max(1, tail.length) }
 }
 
 /** A checkpoint holds no state, so the state machine must have it. */

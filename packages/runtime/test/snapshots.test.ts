@@ -317,6 +317,20 @@ describe('a durable state machine', () => {
     },
   )
 
+  it.each([
+    [{ everyEntries: 4 }, ['checkpoint 11']],
+    [{ everyBytes: 44 }, ['checkpoint 11']],
+    [{ everyEntries: 6, everyBytes: 66 }, []],
+  ])('counts the entries that it contains at its start: %j', async (snapshots, expected) => {
+    const { clock, start } = world()
+    const storage = storageAt(7, CHECKPOINT_TEXT)
+    const tail = [9, 10].map((index) => entry(index, new Uint8Array(11)))
+    storage.recovered = { ...storage.recovered, lastIndex: 10, tail }
+    const { open } = await start('a', {}, storage)
+    await write({ clock, ...(await open({ stateMachine: durable(10).machine, snapshots })) }, 2)
+    expect(recorded({ storage })).toEqual(expected)
+  })
+
   it('has no checkpoint before its flush has ended, and stops where that fails', async () => {
     const a = await checkpointed()
     let fail: ((error: Error) => void) | undefined

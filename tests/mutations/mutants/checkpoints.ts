@@ -37,4 +37,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A checkpoint is never restored as if it held state.',
     killedBy: [{ file, name: 'is copied only when a follower needs it' }],
   },
+  {
+    id: 'checkpoints-count-from-the-start',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: 'this.#contained = contained',
+    replace: 'void contained',
+    breaks: 'The log of a host that restarts often is truncated.',
+    killedBy: [{ file: 'packages/runtime/test/snapshots.test.ts', name: 'contains at its start' }],
+  },
 ]
