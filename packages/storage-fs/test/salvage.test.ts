@@ -10,8 +10,8 @@ import { segmentReader, walkFrames } from '../src/format/segment.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import type { SalvageReport } from '../src/repair/salvage.ts'
 import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from './fs/crash-run.ts'
-import { entry, segmentCount } from './fs/samples.ts'
-import { contentOf, overwrite } from './fs/stores.ts'
+import { entry, segmentCount, settled, snapshotAt } from './fs/samples.ts'
+import { contentOf, flip, overwrite, positionOf, storeWith } from './fs/stores.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const random = createRandom(23)
@@ -245,6 +245,18 @@ describe('a store whose headers are damaged', () => {
     const report = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
     expect(report.lost).toHaveLength(1)
     expect(lies(report, await reopened(fs))).toEqual([])
+  })
+
+  it('drops only the group that has lost the record of a snapshot far ahead of its log', async () => {
+    const index = 20_000_000
+    const host = await storeWith(1)
+    await host.write({ snapshot: await snapshotAt(host.log, index), compactTo: index })
+    await host.append(index + 1, index + 2)
+    await host.storage.group('other', ALGORITHM).write({ seq: 1, append: [entry(1)] })
+    const fs = await host.closed()
+    flip(fs, positionOf(fs, 'compact', index))
+    expect(salvageStoreOn(fs, DIRECTORY, { dryRun: false }).namelessGroups).toBe(1)
+    expect([...(await reopened(fs)).keys()]).toEqual(['other'])
   })
 
   it('needs to be told whose data it is where no header says', async () => {

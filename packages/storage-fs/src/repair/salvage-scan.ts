@@ -28,6 +28,12 @@ import { Groups, isOfNobody } from '../recovery/replay.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { positionAt, segmentReader } from '../format/segment.ts'
 
+/**
+ * The most entries in a row that are reported as lost; each takes memory. A longer gap comes from the lost record of
+ * a snapshot from another host.
+ */
+const LOST_ENTRIES_MAX = 8_388_608
+
 /** A stretch of the log that cannot be read. */
 export interface LostStretch {
   /** Where it begins. */
@@ -192,6 +198,10 @@ export class SalvageScan {
   #apply(bytes: Uint8Array, record: RecordView, position: number): void {
     const { type, index, epoch, kind, payloadBytes } = record
     if (isOfNobody(this.groups, record)) return
+    if (type === TYPE_ENTRY && index - this.groups.at(record.group).last > LOST_ENTRIES_MAX) {
+      // The group is then as one whose earlier segments are gone: only a later state record identifies it.
+      this.groups.byNumber.delete(record.group)
+    }
     const image = this.groups.at(record.group)
     const doubt = this.#doubt(record.group)
     const sound = payloadIsSound(bytes, record)
