@@ -375,16 +375,22 @@ describe('a store that has lost frames without a trace', () => {
     },
   )
 
-  it('keeps a vote that is newer than the one in meta, wherever its segment starts', async () => {
+  it.each([
+    ['after', false],
+    ['during', true],
+  ])('keeps a vote that is newer than the one in meta, made %s its sync', async (_, overlaps) => {
     const running = crashFs()
-    const storage = storageOver(running, random)
+    const storage = storageOver(running, random, {}, settled)
     await storage.open(contextWith(new HandClock()))
     const log = storage.group('g', ALGORITHM)
     for (const seq of [1, 2]) await log.write({ seq, append: [entry(seq, 9000)] })
-    await log.write({ seq: 3, append: [entry(3, 8)], hardState: Uint8Array.of(1) })
+    const first = log.write({ seq: 3, append: [entry(3, 8)], hardState: Uint8Array.of(1) })
+    await (overlaps ? settled() : first)
+    const second = log.write({ seq: 4, append: [entry(4, 8)], hardState: Uint8Array.of(2) })
+    await first
     const meta = `${DIRECTORY}/${META_FILE}`
     const earlier = contentOf(running, meta).slice()
-    await log.write({ seq: 4, append: [entry(4, 8)], hardState: Uint8Array.of(2) })
+    await second
     // A crash after the sync of the log, before the write of `meta`.
     const fs = running.afterCrash(running.effects)
     overwrite(fs, meta, earlier)

@@ -197,7 +197,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'rewritten-logs-older-vote-from-meta',
     file: `${storage}/repair/salvage-scan.ts`,
-    find: '(this.#hardStateAfter.get(number) ?? -1)',
+    find: 'this.#hardStateFrom.get(number) ?? -1',
     replace: '-1',
     breaks: 'A salvage keeps a readable vote that is newer than the one in the meta file.',
     killedBy: [

@@ -90,8 +90,8 @@ export class SalvageScan {
   #lostUntil = -1
   /** Whether a position is an estimate, so that those in `meta` cannot be compared with those of the log. */
   readonly #isGuessed: boolean
-  /** By group, a position that its last readable hard state is certain to follow: the durable one of its frame. */
-  readonly #hardStateAfter = new Map<number, number>()
+  /** By group, the least position that its last readable hard state can have. */
+  readonly #hardStateFrom = new Map<number, number>()
 
   constructor(segments: readonly FoundSegment[], meta: MetaSlot | undefined) {
     this.#meta = meta
@@ -102,7 +102,7 @@ export class SalvageScan {
     for (const segment of segments) {
       if (before !== undefined && segment.header.seq !== before.header.seq + 1)
         this.#lose(this.end, segment.header.start)
-      const isSealed = this.#scan(read(segment))
+      const isSealed = this.#scan(read(segment), segment.isGuessed)
       if (segment === segments.at(-1)) this.#endLog(isSealed ?? wasSealed)
       else this.#endSegment(segment, isSealed ?? false)
       before = segment
@@ -125,22 +125,25 @@ export class SalvageScan {
   }
 
   /** Returns whether the last valid frame announces another segment; `undefined` if there is no valid frame. */
-  #scan(content: SegmentBytes): boolean | undefined {
+  #scan(content: SegmentBytes, isGuessed: boolean): boolean | undefined {
     const { bytes, view, seed, end, header: segment } = content
     this.groups.nextNumber = Math.max(this.groups.nextNumber, segment.nextGroup)
     let offset = SEGMENT_HEADER_BYTES
     let isSealed: boolean | undefined
+    // The least start of the segment: no frame lies before the position that it calls durable.
+    let startMin = isGuessed ? Number.NEGATIVE_INFINITY : segment.start
     while (offset + FRAME_HEADER_BYTES <= end) {
       const header = readFrameHeader(view, bytes, offset, end, seed, offset)
       const records = header && readRecords(view, bytes, offset, end, seed, offset, header)
       if (records !== undefined && header !== undefined) {
         this.lsn = header.lsn + 1
         isSealed = (header.flags & FLAG_SEAL) !== 0
+        startMin = Math.max(startMin, header.durable - (offset - SEGMENT_HEADER_BYTES))
         for (const record of records) {
           const position = positionAt(segment, offset) + record.at - offset
           this.#apply(bytes, record, position)
           if (this.groups.byNumber.get(record.group)?.hardStateAt === position)
-            this.#hardStateAfter.set(record.group, header.durable)
+            this.#hardStateFrom.set(record.group, position - segment.start + startMin)
         }
         offset += header.bytes
         continue
@@ -297,7 +300,7 @@ export class SalvageScan {
     }
     const doubt = this.#doubt(number)
     const copy = this.#meta?.hardStates.find(({ group }) => group === number)
-    const known = this.#isGuessed ? (this.#hardStateAfter.get(number) ?? -1) : image.hardStateAt
+    const known = this.#hardStateFrom.get(number) ?? -1
     const isNewer = copy !== undefined && copy.position > known
     // The second file repeats the newest hard state of every group, as of what it calls durable.
     const isCurrent = copy !== undefined && (this.#meta?.durable ?? 0) >= this.#lostUntil
