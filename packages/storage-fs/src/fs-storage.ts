@@ -38,7 +38,7 @@ import type { LogPipe } from './pipe/log-pipe.ts'
 import type { FsStorageOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
 import type { RecoveredLog, RecoveryReport } from './recovery/recovery.ts'
-import { recoverLog, refuseFaults } from './recovery/recovery.ts'
+import { recoverLog, refuseFaults, refuseFaultsOf } from './recovery/recovery.ts'
 import type { FaultyRange, ScrubFinding } from './scrub/scrubber.ts'
 import { isRepaired } from './repair/repair-mark.ts'
 import { Scrubber } from './scrub/scrubber.ts'
@@ -400,6 +400,9 @@ class DirectoryStorage implements FsStorage {
       directory: this.directory,
       store: this.#store,
       assertOpen: () => this.#assertOpen(),
+      checkFaults: (image) => {
+        if (this.#options.onDamage === 'halt') refuseFaultsOf(image)
+      },
       makeRoom: async () => (await this.#ballast?.release()) ?? false,
       known: (image) => {
         if (image.identity !== undefined) this.#images.set(image.identity.id, image)

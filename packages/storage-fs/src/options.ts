@@ -11,9 +11,10 @@ export interface FsStorageOptions {
    */
   readonly segmentBytes?: number | undefined
   /**
-   * What becomes of entries that can no longer be read. `halt`: opening fails with
-   * `STORAGE_CORRUPT`. `repair`: they are reported as faulty, for an algorithm that fetches them
-   * from other hosts. Damage that no peer could repair always halts. Default `halt`.
+   * What becomes of entries that can no longer be read. `halt`: opening the storage, or loading
+   * their group, fails with `STORAGE_CORRUPT`. `repair`: they are reported as faulty, for an
+   * algorithm that fetches them from other hosts. Damage that no peer could repair always halts.
+   * Default `halt`.
    */
   readonly onDamage?: 'halt' | 'repair' | undefined
   /** Free bytes below which `spaceLow` is set. Default: four segments. */

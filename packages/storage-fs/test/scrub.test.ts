@@ -7,6 +7,7 @@ import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import type { FsStorageOptions } from '../src/options.ts'
 import { contextWith, storageOver } from './fs/crash-run.ts'
+import { snapshotAt } from './fs/samples.ts'
 import { SteppedClock } from './fs/stepped-clock.ts'
 import { Watch } from './fs/watch.ts'
 
@@ -82,6 +83,34 @@ describe('the scrubber', () => {
     const read = await log.read({ first: 1, last: 60, bytesMax: 1e9 })
     expect(read.length).toBe(at > 0 ? 4 : 60)
     await log.write({ seq: 61, append: [entry(61)] })
+    await storage.close()
+  })
+
+  it.each(['halt', 'repair'] as const)(
+    'lets a damaged group be loaded again only for a repair: %s',
+    async (onDamage) => {
+      const { fs, clock, storage, log } = await filled({ onDamage })
+      damage(fs, 5, 32)
+      await clock.pass(120_000)
+      await log.close()
+      const loaded = storage.group('g', ALGORITHM).load()
+      expect(await loaded.catch((error: unknown) => error)).toMatchObject(
+        onDamage === 'halt' ? { code: 'STORAGE_CORRUPT' } : { faulty: [{ first: 5, last: 5 }] },
+      )
+      await storage.close()
+    },
+  )
+
+  it('reaches the snapshots where the log grows faster than it is read', async () => {
+    const { fs, clock, storage, log } = await filled()
+    const snapshot = await snapshotAt(log, 60)
+    await log.write({ seq: 61, append: [], snapshot })
+    fs.unlink(`/data/snapshots/1.${snapshot.id}.snap`)
+    for (let index = 61; index <= 300; index++) {
+      await log.write({ seq: index + 1, append: [entry(index)] })
+      await clock.pass(75)
+    }
+    expect(storage.damagedSnapshots).toMatchObject([{ damaged: snapshot.id }])
     await storage.close()
   })
 

@@ -13,6 +13,7 @@ import {
   SEGMENT_HEADER_BYTES,
   SNAPSHOT_DIRECTORY,
 } from '../format/layout.ts'
+import type { GroupImage } from '../groups/group-image.ts'
 import { interruptedSalvage } from './kept-logs.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
 import { META_SLOT_BYTES, encodeMetaSlot, readMeta } from '../format/meta-file.ts'
@@ -440,12 +441,19 @@ function settle(context: RecoveryContext, log: RecoveredLog): RecoveredLog {
  * @throws QuorateError `STORAGE_CORRUPT`
  */
 export function refuseFaults({ byNumber }: Groups): void {
-  for (const { table, first, last, identity } of byNumber.values()) {
-    const [fault] = table.faults(first, last)
-    if (fault === undefined) continue
-    throw damaged(
-      table.position(fault.first),
-      `entries ${fault.first} to ${fault.last} of group "${identity?.id}" cannot be read`,
-    )
-  }
+  for (const image of byNumber.values()) refuseFaultsOf(image)
+}
+
+/**
+ * Refuses a group that needs an entry that cannot be read.
+ *
+ * @throws QuorateError `STORAGE_CORRUPT`
+ */
+export function refuseFaultsOf({ table, first, last, identity }: GroupImage): void {
+  const [fault] = table.faults(first, last)
+  if (fault === undefined) return
+  throw damaged(
+    table.position(fault.first),
+    `entries ${fault.first} to ${fault.last} of group "${identity?.id}" cannot be read`,
+  )
 }

@@ -60,6 +60,8 @@ export class Scrubber {
   #scrub: Scrub | undefined
   /** The number of the segment that was read last. */
   #lastSegment = 0
+  /** The segment that was being written when the round began: the log may grow faster than it is read. */
+  #roundEnd = 0
   /** The snapshots that are left in this round. */
   #snapshots: Iterator<KeptSnapshot, undefined> | undefined
   #timer: Timer | undefined
@@ -95,11 +97,13 @@ export class Scrubber {
     return bytes
   }
 
-  /** The next finished segment; after the newest the snapshots, and then the oldest segment again. */
+  /** The next segment of the round; after its last one the snapshots, and then the oldest segment again. */
   #next(): Scrub | undefined {
     if (this.#snapshots === undefined) {
-      const segment = this.#context.journal.segments.find(
-        ({ header, end }) => end !== undefined && header.seq > this.#lastSegment,
+      const { segments } = this.#context.journal
+      if (this.#lastSegment === 0) this.#roundEnd = segments.at(-1)?.header.seq ?? 0
+      const segment = segments.find(
+        ({ header: { seq } }) => seq > this.#lastSegment && seq < this.#roundEnd,
       )
       if (segment !== undefined) return this.#openSegment(segment)
       this.#snapshots = this.#eachSnapshot()
