@@ -231,6 +231,7 @@ class DirectoryStorage implements FsStorage {
       lowWaterBytes: this.#options.lowWaterBytes,
       measured: (freeBytes) => {
         this.#ballast?.keep(freeBytes)
+        if (freeBytes < this.#options.lowWaterBytes) this.#journal?.reclaim()
         this.#meters?.setFaulty(this.#faultyCount())
       },
     })

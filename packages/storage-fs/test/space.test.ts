@@ -8,6 +8,8 @@ import { crashFs } from '@quorate/sim'
 import type { FsStorage } from '../src/fs-storage.ts'
 import type { FsStorageOptions } from '../src/options.ts'
 import { DIRECTORY, HandClock, contextWith, storageOver } from './fs/crash-run.ts'
+import { snapshotAt } from './fs/samples.ts'
+import { store } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -131,6 +133,46 @@ describe('a disk that is nearly full', () => {
     fs.freeBytes = 1e6
     clock.fire()
     expect(storage.spaceLow).toBe(false)
+    await storage.close()
+  })
+
+  // A host refuses proposals below the mark, so that no new segment starts a collection.
+  it.each([
+    ['more of them than one collection removes', 0, false],
+    ['they follow entries that are still needed', 12, false],
+    ['it was restarted', 12, true],
+  ])('gives segments back without further writes: %s', async (_, needed, restarts) => {
+    const options = { lowWaterBytes: 14 * SEGMENT }
+    let host = await store(options)
+    const append = Array.from({ length: needed }, (_entry, at) => entry(at + 1))
+    const quiet = host.storage.group('quiet', ALGORITHM)
+    for (const one of append) await quiet.write({ seq: one.index, append: [one] })
+    await host.append(1, 240)
+    host.fs.freeBytes = 2 * SEGMENT
+    await host.write({ snapshot: await snapshotAt(host.log, 240), compactTo: 240 })
+    if (restarts) {
+      const fs = await host.closed()
+      fs.freeBytes = 2 * SEGMENT
+      host = await store(options, fs)
+    }
+    await host.clock.pass(30_000)
+    expect(host.storage.spaceLow).toBe(false)
+    const { storage } = await store({}, host.crashed())
+    expect((await storage.group('quiet', ALGORITHM).load()).tail).toEqual(append)
+    await Promise.all([storage.close(), host.storage.close()])
+  })
+
+  it('does not move the states of groups for ever', async () => {
+    const { fs, storage, clock, watch } = await store({ lowWaterBytes: 1000 * SEGMENT })
+    fs.freeBytes = 100 * SEGMENT
+    const batch = { seq: 1, append: [], hardState: new Uint8Array(3000) }
+    for (let at = 0; at < 12; at++) await storage.group(`g${at}`, ALGORITHM).write(batch)
+    const log = storage.group('g', ALGORITHM)
+    await log.write({ seq: 1, append: [], snapshot: await snapshotAt(log, 1), compactTo: 1 })
+    await clock.pass(100_000)
+    const written = watch.sum('quorate_storage_written_bytes_total')
+    await clock.pass(10_000)
+    expect(watch.sum('quorate_storage_written_bytes_total')).toBe(written)
     await storage.close()
   })
 })

@@ -12,6 +12,17 @@ import { positionAt } from '../format/segment.ts'
 /** Most segments that are removed together: writes wait meanwhile. */
 const SEGMENTS_MAX = 8
 
+/** The most of a segment that is kept, on a full disk, for what gives space back. */
+const KEPT_BYTES_MAX = 65_536
+
+/** How a collection ended: `done` for now, with `more` to do, or `cramped`: its next part does not fit. */
+export type Collected = 'done' | 'more' | 'cramped'
+
+/** How much of a segment of this size is kept, on a full disk, for what gives space back. */
+export function keptBytes(size: number): number {
+  return Math.min(size / 8, KEPT_BYTES_MAX)
+}
+
 /** A log at a moment at which nothing else writes it. */
 export interface QuietLog {
   readonly groups: Groups
@@ -38,21 +49,36 @@ export interface QuietLog {
  * as leaves room for `waiting` bytes of a frame in turn and for what is new; the rest follows with the
  * next segments, so that no amount of it holds them back.
  */
-export async function collect(log: QuietLog, waiting: number): Promise<void> {
+export async function collect(log: QuietLog, waiting: number): Promise<Collected> {
   const { groups, segments, segmentBytes, locate } = log
   const isFresh = log.offset() === SEGMENT_HEADER_BYTES
   let room = (log.size() - log.offset() - waiting) / 2
   for (let round = 0; round < SEGMENTS_MAX; round++) {
     const current = segments.at(-1)
-    if (current === undefined) return
+    if (current === undefined) return 'done'
     const end = positionAt(current.header, log.offset())
     const plan = planCollection(groups, segments, end, segmentBytes)
-    if (plan === undefined) return
+    if (plan === undefined) return 'done'
     const drafted = draftMoves(plan.moves, locate, room, isFresh && round === 0)
-    if (!(await move(log, drafted, waiting)) || drafted.rest !== 'all') return
+    if (!(await move(log, drafted, waiting)) || drafted.rest === 'unreadable') return 'done'
+    if (drafted.rest === 'more') return round === 0 && drafted.bytes === 0 ? 'cramped' : 'more'
     room -= drafted.bytes
-    if (!(await log.removeOldest())) return
+    if (!(await log.removeOldest())) return 'done'
   }
+  return 'more'
+}
+
+/**
+ * One step of collection for a log that gets no new segments from its writes: changes the segment itself where that
+ * is necessary. Returns whether there is more to do.
+ */
+export async function reclaim(log: QuietLog): Promise<boolean> {
+  const step = (): Promise<Collected> => collect(log, keptBytes(log.size()))
+  let collected = await step()
+  // At once, before any write: only an empty segment takes a part of any size.
+  if (collected === 'cramped' && (await log.makeRoom(log.size() - log.offset())))
+    collected = await step()
+  return collected === 'more'
 }
 
 /** Writes what is moved; returns whether there was room for it. */
