@@ -16,6 +16,7 @@ import type { Sent } from './support/asked-router.ts'
 import { AskedRouter, command, ok, refusal, result } from './support/asked-router.ts'
 import { put } from './support/machine.ts'
 import type { ManualClock } from './support/manual-clock.ts'
+import { settled } from './support/outcome.ts'
 
 describe('the router', () => {
   let asked: AskedRouter
@@ -558,12 +559,17 @@ describe('the router', () => {
     expect(await watching).toBe(page)
   })
 
-  test('changes that no replica has any more are COMPACTED', async () => {
+  test('changes that no replica has any more are COMPACTED, also while a host is down', async () => {
     const watching = router.watch(0, 3, new Uint8Array(0), {}).catch((error: unknown) => error)
     for (let asked = 0; asked < 4; asked++) {
       while (sent.length === 0) await Promise.resolve()
-      next().reply(refusal('COMPACTED'))
+      const one = next()
+      one.reply(
+        one.to === 'c' ? { ...refusal('UNAVAILABLE'), mapVersion: 0 } : refusal('COMPACTED'),
+      )
     }
+    await settled()
+    expect(clock.pending).toBe(0)
     expect(await watching).toMatchObject({ code: 'COMPACTED' })
   })
 

@@ -4,6 +4,7 @@ import { raft } from '@quorate/raft'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../src/index.ts'
 import type { Kv } from '../src/index.ts'
+import { AskedRouter, refusal } from './support/asked-router.ts'
 import { outcomeOf, pass } from './support/outcome.ts'
 import { StillHosts } from './support/still-hosts.ts'
 
@@ -48,5 +49,47 @@ test.each([
     await hosts.run(writer.put('later', 'v'))
     await pass(clock, 200, 10)
     expect(second.value?.value?.keyText()).toBe('later')
+  },
+)
+
+test('a watch that reaches only a restarted replica waits for one with the changes', async () => {
+  const hosts = new StillHosts(...IDS)
+  const { clock, network } = hosts
+  const consensus = raft({ electionTimeoutMs: 2_000, heartbeatIntervalMs: 400 })
+  const options = { consensus, snapshots: { everyEntries: 2 } }
+  const a = await hosts.store('a', { consensus })
+  const b = await hosts.store('b', options)
+  const c = await hosts.store('c', { consensus })
+  await hosts.run(c.put('first', 'v'))
+  await hosts.run(c.admin.transferLeader(0, 'c'))
+  const first = outcomeOf(a.watch()[Symbol.asyncIterator]().next())
+  await pass(clock, 100, 25)
+
+  network.cut('a', 'b')
+  network.cut('a', 'c')
+  for (const key of ['k', 'l', 'm', 'n']) await hosts.run(c.put(key, 'v'))
+  await pass(clock, 100, 25)
+  await hosts.run(b.close())
+  await hosts.store('b', options)
+  await pass(clock, 6_000, 200)
+  network.heal('a', 'b')
+  await pass(clock, 10_000, 200)
+  network.heal()
+  await pass(clock, 2_000, 200)
+  expect(first.value?.value?.keyText()).toBe('k')
+})
+
+test.each(['COMPACTED', 'CLOSED'])(
+  'the wait for a replica that stays cut off ends with %s',
+  async (code) => {
+    const { router, clock, sent } = new AskedRouter()
+    const poll = outcomeOf(router.watch(0, 3, new Uint8Array(0), { timeoutMs: 2_000 }))
+    for (let turn = 0; turn < 100 && poll.state === 'waits'; turn++) {
+      for (const one of sent.splice(0))
+        one.reply(refusal(one.to === 'a' ? 'UNAVAILABLE' : 'COMPACTED'))
+      if (turn === 10 && code === 'CLOSED') router.close()
+      await pass(clock, 50)
+    }
+    expect(poll.state).toBe(code)
   },
 )

@@ -117,6 +117,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/watch-cut-off.test.ts', name: 'leaves' }],
   },
   {
+    id: 'kv-calls-watch-compacted-cut-off',
+    file: 'packages/kv/src/routing/router.ts',
+    find: 'if (!isCutOff) break',
+    replace: 'break',
+    breaks: 'A watch at a replica that was cut off ends if it reaches a restarted one first.',
+    killedBy: [{ file: 'packages/kv/test/watch-cut-off.test.ts', name: 'restarted replica' }],
+  },
+  {
     id: 'kv-calls-watch-page-exceeds-frame',
     file: 'packages/kv/src/store/shard-replica.ts',
     find: 'Math.min(WATCH_BYTES_MAX,',
