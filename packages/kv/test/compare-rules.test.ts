@@ -137,6 +137,28 @@ describe('a comparison', () => {
       expect(results).toEqual(['equal', 'equal', 'equal', 'restored', 'unknown'])
     },
   )
+
+  test('waits briefly for a mark and for a replica that lags, however much time it has', async () => {
+    const group = new Group('x')
+    const waits: number[] = []
+    const reached = async (_: number, timeoutMs: number): Promise<void> =>
+      void waits.push(timeoutMs)
+    Object.assign(group.served, { reached })
+    const answer = group.store.ask.bind(group.store)
+    group.store.ask = (host, request) => {
+      waits.push(request.timeoutMs)
+      return answer(host, request)
+    }
+    await compareReplicas(group.store, group.served, true, 800_000)
+    const digest = answerDigest(
+      group.served,
+      { op: 'digest', shard: 0, revision: 1 },
+      group.clock,
+      700_000,
+    )
+    await expect(digest).rejects.toMatchObject({ code: 'COMPACTED' })
+    expect(waits).toEqual([5_000, 700_000, 15_000])
+  })
 })
 
 describe('the periodic comparison', () => {

@@ -54,4 +54,28 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Replicas are compared and restored while another one is silent or lags.',
     killedBy: [{ file: 'packages/kv/test/compare-rules.test.ts', name: 'another host is silent' }],
   },
+  {
+    id: 'kv-compare-short-attempts',
+    file: 'packages/kv/src/placement/admin.ts',
+    find: 'isLong: true',
+    replace: 'isLong: false',
+    breaks: 'A comparison can use all of its time.',
+    killedBy: [{ file: 'packages/kv/test/compare-large.test.ts', name: 'all of its time' }],
+  },
+  {
+    id: 'kv-compare-long-wait-for-mark',
+    file: 'packages/kv/src/compare/comparison.ts',
+    find: 'Math.min(left, MARK_MAX_MS)',
+    replace: 'Math.max(left, MARK_MAX_MS)',
+    breaks: 'A silent host delays a comparison only briefly.',
+    killedBy: [{ file: 'packages/kv/test/compare-rules.test.ts', name: 'waits briefly' }],
+  },
+  {
+    id: 'kv-compare-long-wait-for-lag',
+    file: 'packages/kv/src/compare/digest.ts',
+    find: 'Math.min(timeoutMs, LAG_MAX_MS)',
+    replace: 'Math.max(timeoutMs, LAG_MAX_MS)',
+    breaks: 'A replica that lags delays a comparison only briefly.',
+    killedBy: [{ file: 'packages/kv/test/compare-rules.test.ts', name: 'waits briefly' }],
+  },
 ]

@@ -17,6 +17,9 @@ const SHARES: Readonly<Record<DigestRequest['op'], number>> = {
   refill: 7 / 8,
 }
 
+/** A mark takes no work, whatever the size of the shard. */
+const MARK_MAX_MS = 5_000
+
 interface Answer {
   readonly host: NodeId
   readonly digest?: string
@@ -45,7 +48,7 @@ export async function compareReplicas(
     const left = Math.max(1, Math.floor((deadline - clock.now()) * SHARES[request.op]))
     const reply = await store.ask(host, {
       kind: 'admin',
-      timeoutMs: left,
+      timeoutMs: request.op === 'mark' ? Math.min(left, MARK_MAX_MS) : left,
       payload: encodeAdmin(request),
     })
     if (reply.ok) return { host, digest: JSON.parse(decodeUtf8(reply.body)) as string }

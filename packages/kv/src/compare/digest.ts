@@ -7,6 +7,8 @@ import type { DigestRequest } from './requests.ts'
 
 /** Blocks of a state, of 64 KiB each, that are read without a pause. */
 const BLOCKS_AT_ONCE = 4
+/** A replica that lags for longer is not compared: the shards after this one wait meanwhile. */
+const LAG_MAX_MS = 15_000
 
 /** Answers a request about a replica; the answer is empty but for a digest. */
 export async function answerDigest(
@@ -27,7 +29,7 @@ export async function answerDigest(
       await replica.refill({ timeoutMs })
       return ''
     case 'digest': {
-      await served.reached(request.revision, timeoutMs)
+      await served.reached(request.revision, Math.min(timeoutMs, LAG_MAX_MS))
       const state = machine.marks.take(request.revision)
       if (state !== undefined) return digestOf(state, clock)
       throw new QuorateError('COMPACTED', 'the replica got this state from another one')

@@ -13,6 +13,8 @@ export const DEFAULT_TIMEOUT_MS = 10_000
 /** An attempt may take a quarter of the call's time, but not less or more than this. */
 const ATTEMPT_MIN_MS = 1_000
 const ATTEMPT_MAX_MS = 15_000
+/** The most time of an attempt of a long call, which may have no time limit. */
+const LONG_ATTEMPT_MAX_MS = 3_600_000
 /** An answer after this time marks a route as slow. */
 const SLOW_MS = 250
 /** The least time of an attempt on a slow route: a request takes one round trip to the leader, and one or two there. */
@@ -65,6 +67,8 @@ export interface CallSpec<T> {
   readonly anyReplica: boolean
   /** Whether the host answers only once something happens, so that its silence means nothing. */
   readonly polls?: boolean | undefined
+  /** Whether an attempt gets all the remaining time, since the next one would begin its work again. */
+  readonly isLong?: boolean | undefined
   /** In words, for messages. */
   readonly what: string
   /** The request of one attempt; called for each attempt. */
@@ -175,6 +179,7 @@ export class RoutedCall<T> implements Expiring {
   }
 
   #attemptMs(): number {
+    if (this.#spec.isLong === true) return LONG_ATTEMPT_MAX_MS
     const minMs = this.#spec.route.isSlow === true ? SLOW_ATTEMPT_MIN_MS : ATTEMPT_MIN_MS
     return Math.max(minMs, Math.min(this.#timeoutMs / 4, ATTEMPT_MAX_MS))
   }
