@@ -53,4 +53,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A range transfer ends on a line on which a page takes seconds.',
     killedBy: ['packages/kv/test/placement/slow-lines.test.ts'],
   },
+  {
+    id: 'kv-ranges-not-retired-by-hand',
+    file: 'packages/kv/src/placement/ranges.ts',
+    find: '    await this.#retire(placement)',
+    replace: '    if (options !== false) await this.#retire(placement)',
+    breaks: 'The shard that a merge has emptied is removed, whatever planned the merge.',
+    killedBy: [{ file: 'packages/kv/test/placement/emptied-shards.test.ts', name: 'is removed' }],
+  },
 ]

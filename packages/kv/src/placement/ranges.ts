@@ -33,8 +33,8 @@ interface Seen {
 /** What ranges are looked after with. */
 export interface RangesContext {
   readonly store: Store
-  /** When they are split and merged. */
-  readonly options: RangeOptions
+  /** When they are split and merged; `false`: only on request. */
+  readonly options: RangeOptions | false
   change(command: ShardMapChange): Promise<void>
 }
 
@@ -59,9 +59,11 @@ export class Ranges {
   async look(placement: ShardMap): Promise<void> {
     const { store, options } = this.#context
     if (!store.routes.ranged) return
-    const stats = this.#measure(placement, await store.status(CALL))
-    for (const planned of planRanges(placement, stats, options)) {
-      await this.#attempt(planned.shard, () => this.#plan(planned, placement))
+    if (options !== false) {
+      const stats = this.#measure(placement, await store.status(CALL))
+      for (const planned of planRanges(placement, stats, options)) {
+        await this.#attempt(planned.shard, () => this.#plan(planned, placement))
+      }
     }
     await this.#retire(placement)
   }
@@ -118,7 +120,7 @@ export class Ranges {
 
   #betweenRows(shard: ShardId, key: string, range: RangeJson): string | undefined {
     const { store, options } = this.#context
-    if (options.rowPrefixBytes === undefined) return key
+    if (options === false || options.rowPrefixBytes === undefined) return key
     try {
       return rowBoundary(key, range, options.rowPrefixBytes)
     } catch (error) {

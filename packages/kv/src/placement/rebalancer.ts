@@ -82,7 +82,7 @@ export class Rebalancer {
   readonly #moving: Gauge
   readonly #copied: Counter
   readonly #limiter: RateLimiter
-  readonly #ranges: Ranges | undefined
+  readonly #ranges: Ranges
   readonly #successors: Successors
   readonly #failures: Failures
   readonly #stalled: StalledSplits
@@ -116,8 +116,7 @@ export class Rebalancer {
     const { moveBytesPerSecond = Number.POSITIVE_INFINITY, ranges } = options
     this.#limiter = rateLimiter(store.host.clock, moveBytesPerSecond)
     const change = (command: ShardMapChange): Promise<void> => this.#change(command)
-    this.#ranges =
-      ranges === false ? undefined : new Ranges({ store, options: ranges ?? {}, change })
+    this.#ranges = new Ranges({ store, options: ranges ?? {}, change })
     this.#failures = new Failures(store.host.clock, context.reconciler)
     this.#stalled = new StalledSplits(store.host.clock, options.replaceAfterMs ?? REPLACE_AFTER_MS)
     this.#successors = new Successors(store.host.clock, (id) => this.#reachable(id))
@@ -149,7 +148,7 @@ export class Rebalancer {
       this.#seen.clear()
       this.#failures.reset()
       this.#stalled.reset()
-      this.#ranges?.reset()
+      this.#ranges.reset()
     }
     this.#leading = leads
     // Only the one that leads counts: what it counted before is no longer so.
@@ -171,7 +170,7 @@ export class Rebalancer {
     await this.#lookAtGroups(now())
     await this.#attempt(() => this.#spreadLeaders(now()))
     await this.#attempt(async () => {
-      if (!now().paused) await this.#ranges?.look(now())
+      if (!now().paused) await this.#ranges.look(now())
     })
   }
 
