@@ -67,4 +67,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A failed replica is replaced although some answers of its host are lost.',
     killedBy: ['packages/kv/test/placement/failures.test.ts'],
   },
+  {
+    id: 'kv-moves-full-groups-unreported',
+    file: 'packages/kv/src/placement/managed.ts',
+    find: 'voters < membersMax',
+    replace: 'voters <= membersMax',
+    breaks: 'A limit that leaves no room for a learner is reported.',
+    killedBy: [{ file: 'packages/kv/test/placement/host-limits.test.ts', name: 'membersMax' }],
+  },
+  {
+    id: 'kv-moves-large-value-unreported',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: 'store.host.logger.warn({ shard, error }, message)',
+    replace: 'store.host.logger.debug({ shard, error }, message)',
+    breaks: 'A split that waits for a higher limit is reported.',
+    killedBy: [{ file: 'packages/kv/test/placement/host-limits.test.ts', name: 'commandBytesMax' }],
+  },
 ]

@@ -134,6 +134,7 @@ export async function managedPlacement(
     dropMap,
   })
   administration.start(reconciler)
+  warnOfFullGroups(store, Math.max(partitioner.replicas, mapHosts.length))
   try {
     await reconciler.start()
   } catch (error) {
@@ -208,6 +209,14 @@ interface HeldMap {
   readonly replica: Replica
   readonly machine: ShardMapMachine
   rebalancer?: Rebalancer
+}
+
+/** A move adds its new replica as a learner before it removes the old one. */
+function warnOfFullGroups({ host, name }: Store, voters: number): void {
+  const { membersMax } = host.limits
+  if (voters < membersMax) return
+  const message = 'replicas cannot be moved or replaced: raise membersMax above their number'
+  host.logger.warn({ store: name, replicas: voters, membersMax }, message)
 }
 
 /** Nothing on the disk says whether a store that began on one host has got others, which would have the map. */

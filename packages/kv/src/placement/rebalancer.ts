@@ -1,6 +1,6 @@
 // Plans and carries out moves, on the leader of the map's group. Each check depends only on the
 // current state, so the next leader can continue from any point.
-import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, Counter, Gauge, NodeId, Replica, ShardId, Timer } from '@quorate/core'
 import { renamedGauge } from '../gauges.ts'
 import type { Store } from '../store/store.ts'
@@ -99,6 +99,8 @@ export class Rebalancer {
   readonly #counted = new Set<ShardId>()
   /** How often the range transfer of a source shard has failed since its last one ended. */
   readonly #transferFailures = new Map<ShardId, number>()
+  /** The last range transfer of each source shard that was reported to exceed a limit. */
+  readonly #tooLarge = new Map<ShardId, number | undefined>()
   /** The shard at which the search for the next range transfer begins. */
   #nextTransfer = 0
 
@@ -277,6 +279,11 @@ export class Rebalancer {
         .catch((error: unknown) => {
           this.#transferFailures.set(shard, failures + 1)
           store.host.logger.debug({ shard, error }, 'a range transfer waits')
+          if (!isQuorateError(error, 'LIMIT_EXCEEDED') || error.retryable) return
+          if (this.#tooLarge.get(shard) === handover?.id) return
+          this.#tooLarge.set(shard, handover?.id)
+          const message = 'a split or merge waits for a limit: raise commandBytesMax on all hosts'
+          store.host.logger.warn({ shard, error }, message)
         })
         .finally(() => {
           this.#rangeTransfers.delete(shard)
