@@ -1,8 +1,11 @@
 // Hosts that are far apart: a request to a leader on another host takes two round trips, and more than a second.
 import { raft } from '@quorate/raft'
-import { hashRing } from '@quorate/ring'
+import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import type { Kv, KvOptions } from '../src/index.ts'
+import { hasYielded } from '../src/placement/range-transfer.ts'
+import type { RangeTransferContext } from '../src/placement/range-transfer.ts'
+import { storeOf } from '../src/store/create-kv.ts'
 import { outcomeOf, pass } from './support/outcome.ts'
 import { StillHosts } from './support/still-hosts.ts'
 
@@ -57,4 +60,32 @@ test('a host joins, and replaces another', async () => {
   await pass(still.clock, 90_000, 50)
   const { shards, map } = await still.run(kv.admin.placement())
   expect([shards[0]?.voters, map?.hosts]).toEqual(Array(2).fill(['a', 'b', 'd']))
+})
+
+/** One range that `a` leads, with the map on `b`. */
+function ranged(): Partial<KvOptions> {
+  return {
+    partitioner: rangeTable({ members: FIRST, splits: [], replicas: 3 }),
+    managed: { mapHosts: ['b'], replaceAfterMs: 10_000, ranges: false },
+  }
+}
+
+test('a split is abandoned whose new shard does not open', async () => {
+  const { still, kv } = await distant(FIRST, 600, ranged())
+  for (const host of still.hosts.values()) {
+    host.createReplica = () => Promise.reject(new Error('the disk is full'))
+  }
+  await still.run(kv.admin.split('t'))
+  await pass(still.clock, 50_000, 50)
+  expect((await still.run(kv.admin.placement())).shards[1]?.voters).toEqual([])
+})
+
+test('a shard is found to have yielded its keys', async () => {
+  const { still, kv } = await distant(FIRST, 600, ranged())
+  const { router } = storeOf(kv)
+  const range = { start: Uint8Array.of(0x74), end: new Uint8Array(0) }
+  const step = { type: 'yield', handover: 7, to: 1, next: 1, ...range } as const
+  await still.run(router.propose(step, router.routes.route(0), {}))
+  const asked = hasYielded({ router } as RangeTransferContext, 0, { id: 7, to: 1, start: '74' })
+  expect(await still.run(asked)).toBe(true)
 })

@@ -8,8 +8,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-abandoned-splits-never',
     file: transfer,
-    find: "receiver.range === undefined && (await this.#keep(giver))) return 'abandoned'",
-    replace: "receiver.range !== undefined && (await this.#keep(giver))) return 'abandoned'",
+    find: "asked !== false && (await this.#keep(giver, await asked))) return 'abandoned'",
+    replace: "asked === false && (await this.#keep(giver, undefined))) return 'abandoned'",
     breaks: 'A split whose new shard has no leader never ends, and the old shard cannot be moved.',
     killedBy,
   },
@@ -45,5 +45,21 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A late yield without an epoch gives keys to a removed shard after a second split was abandoned.',
     killedBy: ['packages/kv/test/placement/abandoned-splits.test.ts'],
+  },
+  {
+    id: 'kv-abandoned-splits-short-probe',
+    file: 'packages/kv/src/placement/range-transfer.ts',
+    find: 'this.#info(this.#from).catch(',
+    replace: "router.query(this.#from, { type: 'info' }, { timeoutMs: 1_000 }, '').catch(",
+    breaks: 'A split without a new leader is abandoned also between distant hosts.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'a split is abandoned' }],
+  },
+  {
+    id: 'kv-abandoned-splits-short-probe-of-yield',
+    file: 'packages/kv/src/placement/range-transfer.ts',
+    find: '{ ...CALL, signal }',
+    replace: '{ timeoutMs: 1_000, signal }',
+    breaks: 'Keys that no shard serves are noticed also between distant hosts.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'to have yielded' }],
   },
 ]

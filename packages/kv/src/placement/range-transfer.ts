@@ -16,8 +16,6 @@ import type { StalledSplits } from './stalled-splits.ts'
 
 const CALL_MS = 5_000
 const CALL: CallOptions = { timeoutMs: CALL_MS }
-/** Short, since other transfers wait while neither shard of a split answers. */
-const PROBE: CallOptions = { timeoutMs: 1_000 }
 /** An attempt gets no more time from a longer call. */
 const COPY_MAX_MS = 60_000
 const KEYS_PER_PAGE = 2_048
@@ -54,7 +52,7 @@ export interface RangeTransferContext {
   readonly stalled: StalledSplits
   change(command: ShardMapChange): Promise<void>
   isStopped(): boolean
-  /** Ends calls that copy keys. */
+  /** Ends calls that copy keys, and that of {@link hasYielded}. */
   readonly signal?: AbortSignal | undefined
 }
 
@@ -80,11 +78,11 @@ export async function transferRange(
 
 /** Whether a shard has stopped serving the keys of its current transfer; `false` where it does not answer. */
 export async function hasYielded(
-  { router }: RangeTransferContext,
+  { router, signal }: RangeTransferContext,
   shard: ShardId,
   { id }: ShardHandover,
 ): Promise<boolean> {
-  const asked = router.query(shard, { type: 'info' }, PROBE, 'the status of a shard')
+  const asked = router.query(shard, { type: 'info' }, { ...CALL, signal }, 'the status of a shard')
   const info = await asked.catch(() => undefined)
   return info?.ownership.outgoing?.handover === id
 }
@@ -135,12 +133,14 @@ class RangeTransfer {
     const { router, stalled } = this.#context
     const { id, to } = this.#transfer
     const [giverEpoch, receiverEpoch] = [giver.epoch + 1, receiver.epoch + 1]
+    // Both shards of a split are asked at once, since other transfers wait while neither answers.
+    const asked = receiver.range === undefined && this.#info(this.#from).catch(() => undefined)
     try {
       const { received } = (await this.#info(to)).ownership
       stalled.forget(to)
       if (received === id) return 'handed'
     } catch (error) {
-      if (receiver.range === undefined && (await this.#keep(giver))) return 'abandoned'
+      if (asked !== false && (await this.#keep(giver, await asked))) return 'abandoned'
       throw error
     }
     const receive = { type: 'receive', handover: id, ...this.#range } as const
@@ -169,10 +169,9 @@ class RangeTransfer {
   }
 
   /** Lets the giver keep the keys if only the receiver has been silent for too long; resolves with whether it keeps them. */
-  async #keep(giver: ShardPlacement): Promise<boolean> {
+  async #keep(giver: ShardPlacement, source: ShardInfo | undefined): Promise<boolean> {
     const { router, stalled, canAbandon } = this.#context
     const { id, to } = this.#transfer
-    const source = await this.#info(this.#from, PROBE).catch(() => undefined)
     if (source === undefined) {
       stalled.forget(to)
       return false
@@ -187,8 +186,8 @@ class RangeTransfer {
     return true
   }
 
-  async #info(shard: ShardId, options: CallOptions = CALL): Promise<ShardInfo> {
-    return this.#context.router.query(shard, { type: 'info' }, options, 'the status of a shard')
+  async #info(shard: ShardId): Promise<ShardInfo> {
+    return this.#context.router.query(shard, { type: 'info' }, CALL, 'the status of a shard')
   }
 
   /** Makes the receiver's entries those of the giver; resolves with how many differed. */

@@ -97,6 +97,8 @@ export class Rebalancer {
   readonly #rangeTransfers = new Map<ShardId, Promise<void>>()
   /** Those of them that count towards the limit. */
   readonly #counted = new Set<ShardId>()
+  /** Source shards that are being asked whether they have yielded; a check does not wait for that. */
+  readonly #probed = new Set<ShardId>()
   /** How often the range transfer of a source shard has failed since its last one ended. */
   readonly #transferFailures = new Map<ShardId, number>()
   /** The last range transfer of each source shard that was reported to exceed a limit. */
@@ -162,7 +164,7 @@ export class Rebalancer {
     const now = (): ShardMap => map.machine.placement
     const dead = this.#dead(now())
     this.#measure(now())
-    await this.#transferRanges(now())
+    this.#transferRanges(now())
     await this.#rebalanceMap(now(), dead)
     await this.#carryOut(now(), dead)
     const hosts = Object.keys(now().hosts).filter((id) => this.#reachable(id))
@@ -244,7 +246,7 @@ export class Rebalancer {
   }
 
   /** Continues range transfers that are not running here. */
-  async #transferRanges({ shards }: ShardMap): Promise<void> {
+  #transferRanges({ shards }: ShardMap): void {
     const { store } = this.#context
     const context = {
       router: store.router,
@@ -293,7 +295,7 @@ export class Rebalancer {
     }
     // In turn: transfers that wait for a quorum must not take all room from the others.
     const first = this.#nextTransfer
-    const continueTransfer = async (at: number): Promise<void> => {
+    const continueTransfer = (at: number): void => {
       const shard = (first + at) % shards.length
       const held = shards[shard] as ShardPlacement
       const { handover, forgetting } = held
@@ -302,12 +304,20 @@ export class Rebalancer {
         this.#counted.add(shard)
         this.#nextTransfer = shard + 1
         start(shard, held)
-      } else if (handover !== undefined && (await hasYielded(context, shard, handover))) {
-        // No shard serves its keys, so it does not wait for room: the others may be copied slowly.
-        start(shard, held)
+      } else if (handover !== undefined && !this.#probed.has(shard)) {
+        this.#probed.add(shard)
+        hasYielded(context, shard, handover)
+          .finally(() => this.#probed.delete(shard))
+          .then((isUnserved) => {
+            // No shard serves its keys, so it does not wait for room: the others may be copied slowly.
+            if (isUnserved && !this.#closed && !this.#rangeTransfers.has(shard)) start(shard, held)
+          })
+          .catch((error: unknown) =>
+            store.host.logger.debug({ shard, error }, 'a probe has failed'),
+          )
       }
     }
-    await Promise.all([...shards.keys()].map(continueTransfer))
+    for (const at of shards.keys()) continueTransfer(at)
   }
 
   /**
