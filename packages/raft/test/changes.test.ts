@@ -282,7 +282,9 @@ describe('a transfer of leadership', () => {
     const a = leader()
     const transfer = a.transfer('b')
     a.from('b', vote({ candidate: 'b', transfer: true }))
-    a.runTo(1_500)
+    a.runTo(2_499)
+    expect(transfer.outcome).toBeUndefined()
+    a.runTo(2_500)
     expect(transfer.outcome).toBe('TIMEOUT')
   })
 

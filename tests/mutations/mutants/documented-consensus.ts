@@ -196,7 +196,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'documented-consensus-raft-promotes-lagging-learner',
     file: 'packages/raft/src/leader/membership.ts',
-    find: 'r.options.promoteLagEntries >= r.log.lastIndex',
+    find: 'r.options.promoteLagEntries >= catchUpIndex(r)',
     replace: 'r.options.promoteLagEntries >= r.configs.lastIndex',
     breaks: 'A learner becomes a voter however many entries it lacks after the last membership.',
     killedBy: [

@@ -110,7 +110,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-consensus-raft-lagging-learner-promoted',
     file: 'packages/raft/src/leader/membership.ts',
-    find: 'return p.match + r.options.promoteLagEntries >= r.log.lastIndex',
+    find: 'return p.match + r.options.promoteLagEntries >= catchUpIndex(r)',
     replace: 'return p.match + r.options.promoteLagEntries >= r.configs.lastIndex',
     breaks: 'A learner becomes a voter although it lacks more than `promoteLagEntries` entries.',
     killedBy: [

@@ -3,6 +3,8 @@
 import type { CallId } from '../consensus.ts'
 import type { LogIndex, NodeId } from '../ids.ts'
 import type { LogFields } from '../observability.ts'
+import type { CatchingUp } from './catch-up.ts'
+import { catchUpIndex } from './catch-up.ts'
 import type { Leasing } from './lease.ts'
 import { renounceLease, surrenderLease } from './lease.ts'
 import type { Outbox } from './outbox.ts'
@@ -23,9 +25,14 @@ export interface Transfer {
   to: NodeId
   /** Whether this leader chose the voter, and may choose another. */
   readonly chosen: boolean
-  /** The time at which it is abandoned. */
-  readonly deadline: number
-  /** Whether the target was asked to lead. */
+  /** When it began. */
+  readonly since?: number
+  /**
+   * The time at which it is abandoned. Each stage takes a round trip, and has an election timeout: the target catches up,
+   * it ends this leadership, it is elected.
+   */
+  deadline: number
+  /** Whether the target was asked to lead, and the last stage has not begun. */
   told: boolean
 }
 
@@ -45,6 +52,10 @@ export interface TransferPeer {
 
 /** The part of a replica's state that is needed here. */
 export interface Transferring<P extends TransferPeer> extends Leasing {
+  /** The log; without it, automatic transfers wait for a peer that has all of it. */
+  readonly log?: CatchingUp['log']
+  /** The current round of catching up. */
+  catchUp?: CatchingUp['catchUp']
   /** The host of this replica. */
   readonly id: NodeId
   /** The leader, where known. */
@@ -128,7 +139,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     r.event('transfer', { to: target.id })
     this.#rules.wake(r)
     const deadline = r.now + r.options.electionTimeoutMs
-    r.transfer = { id, to: target.id, chosen, deadline, told: false }
+    r.transfer = { id, to: target.id, chosen, since: r.now, deadline, told: false }
     // Voters will elect the target without waiting for the end of the lease.
     surrenderLease(r)
     this.proceed(r, target)
@@ -139,6 +150,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     const { transfer } = r
     if (transfer === undefined || transfer.told || !this.#rules.isComplete(r, p)) return
     transfer.told = true
+    transfer.deadline = r.now + r.options.electionTimeoutMs
     // The message may arrive at any later time, and voters then accept the target despite a live
     // leader: there is no lease in this epoch any more, even if the transfer is abandoned. Rounds that
     // were sent while the target caught up may have renewed it.
@@ -153,7 +165,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
   chooseAgain(r: R): void {
     const { transfer } = r
     if (transfer === undefined || !transfer.chosen) return
-    const since = transfer.deadline - r.options.electionTimeoutMs
+    const { since = r.now } = transfer
     const target = r.progress.get(transfer.to)
     if (target !== undefined && target.heardAt > since) return
     const next = this.best(r, since)
@@ -226,8 +238,13 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
 
   #isReady(r: R, p: P): boolean {
     if (p.heardAt <= r.now - 2 * r.options.heartbeatIntervalMs || p.priority === 0) return false
-    return this.#rules.canLead(r, p) && this.#rules.isComplete(r, p)
+    return this.#rules.canLead(r, p) && (this.#rules.isComplete(r, p) || keepsUp(r, p))
   }
+}
+
+/** Whether a peer lacks only recent entries: it has those soon after the transfer has stopped proposals. */
+function keepsUp(r: Transferring<TransferPeer>, { match }: TransferPeer): boolean {
+  return match < (r.log?.lastIndex ?? 0) && match >= catchUpIndex(r as CatchingUp)
 }
 
 /**
@@ -253,10 +270,15 @@ export function transfers<R extends Transferring<P>, P extends TransferPeer>(
   return new Transfers(rules)
 }
 
-/** Abandons a transfer that takes longer than an election. Proposals are accepted again. */
+/** Abandons a transfer of which a stage takes longer than an election timeout. Proposals are accepted again. */
 export function expireTransfer(r: Transferring<TransferPeer>): void {
   const { transfer } = r
   if (transfer === undefined || r.now < transfer.deadline) return
+  if (transfer.told && r.role !== 'leader') {
+    transfer.told = false
+    transfer.deadline += r.options.electionTimeoutMs
+    return
+  }
   r.markShared('transfer/gave-up')
   r.transfer = undefined
   if (transfer.id === undefined) return

@@ -2,7 +2,7 @@
 // is appended; the next steps follow here when it is committed.
 import type { CallId, LogIndex, Membership, MembershipTarget, NodeId } from '@quorate/core'
 import { isMember, isQuorateError, membershipOf, membersOf, sameMembers } from '@quorate/core'
-import { membershipPayload } from '@quorate/core/algorithm'
+import { catchUpIndex, membershipPayload } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import { Progress } from '../state/progress.ts'
 import { committable } from '../state/quorums.ts'
@@ -105,7 +105,7 @@ function caughtUp(r: RaftState, id: NodeId): boolean {
   // It must have the membership that names it: only from that a former witness knows that it lacks
   // commands.
   if (p === undefined || p.amnesiac || p.match < Math.max(1, r.configs.lastIndex)) return false
-  return p.match + r.options.promoteLagEntries >= r.log.lastIndex
+  return p.match + r.options.promoteLagEntries >= catchUpIndex(r)
 }
 
 /**
@@ -353,6 +353,7 @@ export function tellRemoved(r: RaftState, m: VoteRequest): void {
 function stepAside(r: RaftState): void {
   r.mark('raft/membership/leader-removed')
   for (const p of r.peers) sendHeartbeat(r, p, false, false)
-  passOn(r)
+  // Under steady writes later entries are still on their way; the request follows them.
+  passOn(r, r.commitIndex)
   becomeFollower(r, r.term, undefined)
 }

@@ -1,6 +1,6 @@
 // What a leader does when time has passed: steps down without a quorum, or begins another round.
 import type { NodeId } from '@quorate/core'
-import { hibernate, isIdle } from '@quorate/core/algorithm'
+import { catchUpIndex, hibernate, isIdle } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import type { Progress } from '../state/progress.ts'
 import { committable, confirmed } from '../state/quorums.ts'
@@ -67,5 +67,5 @@ function canCommit(r: RaftState): boolean {
 
 /** Whether a peer that lost its state counts all the same, and has nearly all of the log again. */
 function isBack(r: RaftState, { match }: Progress): boolean {
-  return countsAmnesiacs(r) && match > 0 && match + r.options.promoteLagEntries >= r.log.lastIndex
+  return countsAmnesiacs(r) && match > 0 && match + r.options.promoteLagEntries >= catchUpIndex(r)
 }

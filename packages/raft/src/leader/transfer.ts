@@ -1,5 +1,6 @@
 // Leadership transfer in Raft (Ongaro, section 3.10): who can take over, and the message that lets it
 // campaign despite a live leader.
+import type { LogIndex } from '@quorate/core'
 import type { Transfers } from '@quorate/core/algorithm'
 import { transfers } from '@quorate/core/algorithm'
 import { leaderPriority } from '../follower/election-timer.ts'
@@ -20,10 +21,12 @@ export const transfer: Transfers<RaftState, Progress> = transfers({
 /**
  * Asks a successor to campaign at once: for a leader that is removed, or whose quorum only the
  * successor may reach.
+ *
+ * @param least - what the successor must have acknowledged
  */
-export function passOn(r: RaftState): void {
+export function passOn(r: RaftState, least: LogIndex = r.log.lastIndex): void {
   const heir = transfer.best(r)
-  if (heir === undefined || heir.match < r.log.lastIndex) return
+  if (heir === undefined || heir.match < least) return
   r.out.send(heir.id, { type: 'timeoutNow', term: r.term })
 }
 

@@ -15,6 +15,7 @@ import type {
 } from '@quorate/core'
 import { isVoter, membersOf } from '@quorate/core'
 import type {
+  CatchingUp,
   ConfigHistory,
   Inflight,
   Outbox,
@@ -208,6 +209,8 @@ export class RaftState {
   /** With a priority of 0: how many election timeouts have passed without a leader. */
   timeouts = 0
   transfer: Transfer | undefined
+  /** The current round of catching up. */
+  catchUp: CatchingUp['catchUp']
   /** The earliest time of the next automatic leadership transfer. */
   handOverAfter = 0
   /** For how many heartbeat intervals committed entries have waited for a leader's disk without a completed write. */
