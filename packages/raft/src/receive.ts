@@ -126,6 +126,8 @@ function follow(r: RaftState, from: NodeId): boolean {
 
 /** A member has no leader, or lacks entries that this leader has recorded as matching. */
 function handleWake(r: RaftState, from: NodeId): void {
+  // A leader sends nothing to any other replica, whose requests would keep the group awake.
+  if (!isMember(r.membership, from)) return
   stirred(r)
   const p = r.progress.get(from)
   if (p === undefined) return

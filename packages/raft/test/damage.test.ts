@@ -419,3 +419,38 @@ describe('an unreadable last entry whose term the storage knows', () => {
 test('an unreadable last entry of an unknown term may be of the current one', () => {
   expect(start(0, [{ first: 6, last: 6 }]).votes(6)).toBe(false)
 })
+
+describe('a replica that does not know the members of a hibernating group', () => {
+  /** A group in which `c` has missed nothing, and whose other members have been replaced. */
+  function replaced(): Group {
+    const group: Group = new CoreCluster({ consensus: raft({ hibernateAfterMs: 500 }), members })
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    for (const id of ['d', 'e']) group.join(id)
+    group.changeMembership('a', { voters: ['c', 'd', 'e'] })
+    live(group, 1_000)
+    for (const id of ['a', 'b']) group.crash(id)
+    group.transfer(group.leader() as NodeId, 'd')
+    live(group, 2_000)
+    return group
+  }
+
+  test.each(['damaged', 'empty'])('asks again after a lost message, if it is %s', (kind) => {
+    const group = replaced()
+    if (kind === 'damaged') group.damage('c', 2)
+    else group.loseDisk('c')
+    group.restart('c')
+    for (const peer of ['d', 'e']) group.step('c', { type: 'peerReachable', peer })
+    for (const flight of group.matching()) group.drop(flight)
+    live(group, 4_000)
+    expect(group.replica('c').running.status().membership.voters).toEqual(['c', 'd', 'e'])
+  })
+
+  test('does not wake a group of which it is no member', () => {
+    const group = replaced()
+    group.join('f')
+    group.step('f', { type: 'peerReachable', peer: 'd' })
+    group.stabilize()
+    expect(group.replica('d').running.wakeAt).toBe(Number.POSITIVE_INFINITY)
+  })
+})

@@ -54,4 +54,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A damaged replica of Paxos asks hosts that its log does not name.',
     killedBy: [{ file: 'tests/integration/test/reopened-replica.test.ts', name: 'paxos repairs' }],
   },
+  {
+    id: 'hibernating-repairs-raft-asks-once',
+    file: 'packages/raft/src/follower/election-timer.ts',
+    find: '  if (!r.contacts.includes(peer)) r.contacts = [...r.contacts, peer]\n',
+    replace: '',
+    breaks: 'A replica of Raft that does not know the members asks again after a lost message.',
+    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'asks again after a lost' }],
+  },
+  {
+    id: 'hibernating-repairs-raft-woken-by-any-host',
+    file: 'packages/raft/src/receive.ts',
+    find: '  if (!isMember(r.membership, from)) return\n',
+    replace: '',
+    breaks: 'A replica that is no member lets a group of Raft hibernate.',
+    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'of which it is no member' }],
+  },
 ]

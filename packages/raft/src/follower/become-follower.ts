@@ -26,6 +26,7 @@ export function becomeFollower(r: RaftState, term: Epoch, leader: NodeId | undef
   if (wasLeader) stopLeading(r)
   if (leader !== undefined) {
     r.ledLast = false
+    r.contacts = []
     concede(r, leader)
     settleTransfer(r)
     leaderFound(r)

@@ -99,15 +99,23 @@ export function upToDate(
 function seeks(r: RaftState): boolean {
   const { membership, options } = r
   if (options.hibernateAfterMs === 0 || r.leader !== undefined) return false
-  // One that is no member would only keep the others awake. The entry that made it one may be among
+  if (r.contacts.length > 0) return true
+  // One that is no member would get no answer. The entry that made it one may be among
   // those that a damaged log has lost.
   return isMember(membership, r.id) || (r.lostIndex > 0 && membership.voters.length > 0)
 }
 
-/** Asks all members to wake their leader, or to become it. */
+/** Asks a host that may be a member to wake its leader, and again after each election timeout without one. */
+export function seekAt(r: RaftState, peer: NodeId): void {
+  r.out.send(peer, { type: 'wake', term: r.term })
+  if (!r.contacts.includes(peer)) r.contacts = [...r.contacts, peer]
+  if (r.electionDeadline === Number.POSITIVE_INFINITY) resetElectionDeadline(r)
+}
+
+/** Asks all that may be members to wake their leader, or to become it. */
 function seekLeader(r: RaftState): void {
   r.mark('raft/hibernation/leader-sought')
-  for (const id of membersOf(r.membership)) {
+  for (const id of new Set([...membersOf(r.membership), ...r.contacts])) {
     if (id !== r.id) r.out.send(id, { type: 'wake', term: r.term })
   }
 }

@@ -228,6 +228,8 @@ export class RaftState {
     times: 0,
   }
   refill: PendingRefill | undefined
+  /** The hosts that connected while it knew neither a leader nor, for certain, the members. */
+  contacts: readonly NodeId[] = []
   /** When there was last anything to do. */
   busyAt: number
   /** Whether it has stopped waiting for or sending heartbeats. */
