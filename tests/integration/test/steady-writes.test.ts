@@ -27,7 +27,7 @@ function busyGroup(
     algorithm({ priority: id !== undefined && id === preferred ? 2 : 1, promoteLagEntries: 0 })
   const consensus: ConsensusFactory = { ...of(), create: (init) => of(init.id).create(init) }
   const group = new CoreCluster({ consensus, members })
-  const other = preferred === undefined ? undefined : group.replica(preferred).running
+  const other = preferred === 'b' ? group.replica(preferred).running : undefined
   other?.avoidLeading?.(true)
   group.campaign('a')
   group.stabilize()
@@ -90,6 +90,15 @@ describe.each<[string, Algorithm]>([
     group.cut('c', 'a')
     write(5_000)
     expect(group.leader()).toBe('b')
+  })
+
+  test('keeps leadership from a better connected voter that would return it', () => {
+    const [group, write] = busyGroup(algorithm, { voters: abc }, () => 50, 'a')
+    const { epoch } = group.replica('a').running.status()
+    group.cut('a', 'c')
+    group.cut('c', 'a')
+    write(8_000)
+    expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
   })
 
   test.each([400, 800])('completes a transfer with a round trip of %i ms', (roundTripMs) => {

@@ -22,6 +22,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: killer('refuses no command'),
   },
   {
+    id: 'steady-writes-leadership-alternates',
+    file,
+    find: 'p.priority >= this.#rules.ownPriority(r) && ',
+    replace: '',
+    breaks: 'Priority and connectivity do not interrupt steady writes in turn.',
+    killedBy: killer('would return it'),
+  },
+  {
     id: 'steady-writes-catching-up-uses-all-time',
     file,
     find: '    transfer.deadline = r.now + r.options.electionTimeoutMs\n',

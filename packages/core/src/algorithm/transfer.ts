@@ -238,7 +238,10 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
 
   #isReady(r: R, p: P): boolean {
     if (p.heardAt <= r.now - 2 * r.options.heartbeatIntervalMs || p.priority === 0) return false
-    return this.#rules.canLead(r, p) && (this.#rules.isComplete(r, p) || keepsUp(r, p))
+    if (!this.#rules.canLead(r, p)) return false
+    if (this.#rules.isComplete(r, p)) return true
+    // A voter of lower priority would return leadership, and each transfer interrupts the writes.
+    return p.priority >= this.#rules.ownPriority(r) && keepsUp(r, p)
   }
 }
 
