@@ -62,7 +62,7 @@ export class Channel {
     this.peer = peer
     this.dialedBy = dialedBy
     this.#ws = ws
-    this.#liveness = new Liveness(ws, socket)
+    this.#liveness = new Liveness(ws, socket, owner.limits.frameBytesMax)
     this.#sender = new PacedSender(ws)
     this.#owner = owner
     const { sendQueueBytesMax } = owner.limits

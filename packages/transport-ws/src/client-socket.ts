@@ -48,7 +48,7 @@ export function nodeConnection(
     limits,
   )
   const sender = new PacedSender(ws)
-  const liveness = new Liveness(ws, socket)
+  const liveness = new Liveness(ws, socket, limits.frameBytesMax)
   const abort = (reason: string): void => {
     connection.ended(reason)
     ws.terminate()

@@ -1,7 +1,9 @@
 // Checks whether the other side of a socket answers and reads. It counts checks, not time: a
 // process that was paused must first handle the messages that arrived meanwhile.
 import type { Socket } from 'node:net'
+import { defaultLimits } from '@quorate/core'
 import { WebSocket } from 'ws'
+import { payloadBytesMax } from './paced-sender.ts'
 
 /** Bad checks in a row before the connection ends. */
 const BAD_CHECKS_MAX = 3
@@ -10,12 +12,14 @@ const BUSY_BYTES_MIN = 65_536
 /** Receiving so much between two checks is reported to the sender; pings and pongs alone stay below it. */
 const REPORTED_BYTES_MIN = 4_096
 /** An answer waits at most behind the largest message and what a socket buffers. */
-const AHEAD_BYTES_MAX = 18_874_368
+const BUFFERED_BYTES_MAX = 2_097_152
 
 /** Watches one socket. */
 export class Liveness {
   readonly #ws: WebSocket
   readonly #socket: Socket
+  /** Most bytes that the other side sends before an answer. */
+  readonly #aheadBytesMax: number
   #bytesRead = 0
   #silent = 0
   #pending = 0
@@ -25,9 +29,13 @@ export class Liveness {
   /** What has been received since the last answer. */
   #unanswered = 0
 
-  constructor(ws: WebSocket, socket: Socket) {
+  /** @param frameBytesMax - the largest frame of the other side */
+  constructor(ws: WebSocket, socket: Socket, frameBytesMax: number) {
     this.#ws = ws
     this.#socket = socket
+    // Many small frames are buffered ahead of an answer too.
+    const largest = Math.max(frameBytesMax, defaultLimits.frameBytesMax)
+    this.#aheadBytesMax = payloadBytesMax(largest) + BUFFERED_BYTES_MAX
     ws.on('pong', () => (this.#answered = true))
   }
 
@@ -42,7 +50,7 @@ export class Liveness {
     // progress.
     const taken = bytesWritten - this.#socket.writableLength
     this.#unanswered = this.#answered ? 0 : this.#unanswered + received
-    const mayFollow = received >= BUSY_BYTES_MIN && this.#unanswered <= AHEAD_BYTES_MAX
+    const mayFollow = received >= BUSY_BYTES_MIN && this.#unanswered <= this.#aheadBytesMax
     const reads = this.#answered || mayFollow
     const stuck = this.#socket.writableLength > 0 && taken === this.#pending && !reads
     this.#answered = false

@@ -8,10 +8,14 @@ import { webSocketDialer, webSocketListener } from '../src/index.ts'
 import { Liveness } from '../src/liveness.ts'
 import { Caller, closeHosts, context, host, ManualClock } from './rig.ts'
 
-function watched() {
+function watched(frameBytesMax = defaultLimits.frameBytesMax) {
   const socket = { bytesRead: 0, bytesWritten: 0, writableLength: 0, writableNeedDrain: false }
   const ws = { readyState: WebSocket.OPEN, ping() {}, pong() {}, on() {} }
-  const liveness = new Liveness(ws as unknown as WebSocket, socket as unknown as Socket)
+  const liveness = new Liveness(
+    ws as unknown as WebSocket,
+    socket as unknown as Socket,
+    frameBytesMax,
+  )
   return { socket, check: () => liveness.check() }
 }
 
@@ -35,17 +39,20 @@ test('a peer that reads a little between checks stays', () => {
   }
 })
 
-test('a peer whose answers wait behind what it sends stays as long as they can take', () => {
-  const { socket, check } = watched()
-  Object.assign(socket, { bytesWritten: 1_000, writableLength: 600 })
-  check()
-  let received = 0
-  for (; check() === undefined && received < 1e9; received += 1_000_000) {
-    socket.bytesRead += 1_000_000
-  }
-  expect(received).toBeGreaterThan(16_000_000)
-  expect(received).toBeLessThan(32_000_000)
-})
+test.each([16_777_216, 67_108_864])(
+  'a peer whose answers wait behind what it sends stays as long as they can take: %i bytes',
+  (frameBytesMax) => {
+    const { socket, check } = watched(frameBytesMax)
+    Object.assign(socket, { bytesWritten: 1_000, writableLength: 600 })
+    check()
+    let received = 0
+    for (; check() === undefined && received < 1e9; received += 1_000_000) {
+      socket.bytesRead += 1_000_000
+    }
+    expect(received).toBeGreaterThan(frameBytesMax)
+    expect(received).toBeLessThan(frameBytesMax + 15_000_000)
+  },
+)
 
 /** A line to `port` that carries one direction only as the test lets it, once it is `slow`. */
 async function lineTo(port: number, direction: 'there' | 'back') {

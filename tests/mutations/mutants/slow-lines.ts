@@ -19,4 +19,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A slow line is taken for dead during each piece of a very large message.',
     killedBy: [{ file: liveness, name: 'whose pieces take longer than three checks' }],
   },
+  {
+    id: 'slow-lines-large-frames-both-ways',
+    file: 'packages/transport-ws/src/liveness.ts',
+    find: 'Math.max(frameBytesMax, defaultLimits.frameBytesMax)',
+    replace: 'defaultLimits.frameBytesMax',
+    breaks:
+      'Hosts that send each other frames above 18 MiB over a slow line close their connection.',
+    killedBy: [{ file: liveness, name: 'answers wait behind' }],
+  },
 ]
