@@ -16,8 +16,10 @@ const SOCKET_BYTES_MAX = 1_048_576
 
 /** Bounds of one connection. */
 export interface ConnectionLimits {
-  /** Largest frame, in both directions. */
+  /** Largest frame of the other side. */
   readonly frameBytesMax: number
+  /** Largest frame to the other side. Default: `frameBytesMax`. */
+  readonly sentBytesMax?: number | undefined
   /** Most bytes that wait to be sent. */
   readonly queueBytesMax: number
 }
@@ -39,6 +41,7 @@ export interface ClientSocket {
 /** A connection over a socket. Its owner passes the events of the socket to it. */
 export class ClientConnection implements Connection {
   identity: string | undefined
+  readonly frameBytesMax: number
   readonly #socket: ClientSocket
   readonly #limits: ConnectionLimits
   readonly #queue: SendQueue
@@ -49,6 +52,7 @@ export class ClientConnection implements Connection {
   #ended = false
 
   constructor(socket: ClientSocket, limits: ConnectionLimits) {
+    this.frameBytesMax = limits.frameBytesMax
     this.#socket = socket
     this.#limits = limits
     this.#queue = new SendQueue(limits.queueBytesMax)
@@ -65,7 +69,8 @@ export class ClientConnection implements Connection {
   }
 
   send(frame: Uint8Array): SendOutcome {
-    if (this.#closing || frame.length > this.#limits.frameBytesMax) return 'dropped'
+    const { sentBytesMax = this.frameBytesMax } = this.#limits
+    if (this.#closing || frame.length > sentBytesMax) return 'dropped'
     if (!this.#queue.offer(frame, 'fast')) return 'dropped'
     this.#schedule()
     return 'queued'

@@ -185,8 +185,11 @@ class WsListener implements WebSocketListener {
     this.#sockets.add(ws)
     const context = this.#context
     if (this.#status !== 'open' || context === undefined) return ws.terminate()
+    const frameBytesMax = this.#frameBytesMax(context)
     const limits = {
-      frameBytesMax: this.#frameBytesMax(context),
+      frameBytesMax,
+      // A host sizes its answers by its own limit.
+      sentBytesMax: Math.max(frameBytesMax, context.limits.frameBytesMax),
       queueBytesMax: this.#queueBytesMax,
     }
     const each = nodeConnection(ws, socket, limits, this.#budget)

@@ -58,3 +58,26 @@ test.each(Object.entries(ENDS))(
   },
   60_000,
 )
+
+test('a listener with small frames serves bursts and long values, and long commands are refused', async () => {
+  const listener = webSocketListener({ port: 0, frameBytesMax: 16_384 })
+  const transport = memoryNetwork().transport()
+  await using host = await createHost({ id: 'a', transport, storage: memoryStorage() })
+  const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
+  await using kv = await createKv({ host, consensus: raft(), partitioner })
+  await using _server = await serveKv({ kv, listener })
+  const addresses = [`ws://127.0.0.1:${listener.port}`]
+  await using client = await connect({ addresses, dialer: webSocketDialer() })
+  const long = new Uint8Array(20_000)
+  await kv.put('long', long)
+  const calls = await Promise.allSettled([
+    client.get('long'),
+    client.put('k', long),
+    Promise.all(Array.from({ length: 100 }, () => client.put('k', new Uint8Array(5_000)))),
+  ])
+  expect(calls).toMatchObject([
+    { status: 'fulfilled' },
+    { reason: { code: 'LIMIT_EXCEEDED' } },
+    { status: 'fulfilled' },
+  ])
+}, 60_000)

@@ -85,4 +85,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A frozen host uses up the time limit of `status`.',
     killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'first is silent' }],
   },
+  {
+    id: 'full-connections-listener-limits-answers',
+    file: 'packages/transport-ws/src/client-listener.ts',
+    find: 'Math.max(frameBytesMax, context.limits.frameBytesMax)',
+    replace: 'frameBytesMax',
+    breaks: 'A listener with small frames ends the connection at each long answer.',
+    killedBy: [{ file: BURSTS, name: 'listener with small frames' }],
+  },
+  {
+    id: 'full-connections-listener-limit-unknown',
+    file: 'packages/kv/src/client/serve.ts',
+    find: 'Math.min(store.commandBytesMax, fitting)',
+    replace: 'Math.max(store.commandBytesMax, fitting)',
+    breaks: 'Clients send frames that their listener refuses, until their time is over.',
+    killedBy: [{ file: BURSTS, name: 'listener with small frames' }],
+  },
 ]

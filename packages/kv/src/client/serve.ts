@@ -46,6 +46,8 @@ const READ_AHEAD_BYTES = 4_194_304
 const HELD_BYTES_MAX = 134_217_728
 /** What a waiting frame costs besides its bytes. */
 const FRAME_COST = 256
+/** Most bytes that a request needs in a frame besides its command. */
+const REQUEST_OVERHEAD_BYTES = 256
 const TOO_SLOW = 'answers are not read fast enough'
 
 /** What a store is served by. */
@@ -319,11 +321,14 @@ class ClientConnection implements ConnectionHandlers {
     this.#greeted = true
     this.#helloTimer?.cancel()
     if (this.caller !== undefined) this.#expireLater()
+    // A client keeps its commands, and the requests that share a frame, within this size.
+    const { frameBytesMax = Number.POSITIVE_INFINITY } = this.#connection
+    const fitting = Math.max(0, Math.floor(frameBytesMax) - REQUEST_OVERHEAD_BYTES)
     this.#out.welcome({
       host: store.host.id,
       cluster: store.host.cluster,
       fingerprint: store.fingerprint,
-      commandBytesMax: store.commandBytesMax,
+      commandBytesMax: Math.min(store.commandBytesMax, fitting),
       inFlightMax,
       map: store.map(),
     })
