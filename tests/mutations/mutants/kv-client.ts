@@ -297,4 +297,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A backup keeps no states of shards that it does not read.',
     killedBy: [{ file: backup, name: 'ends before the first key' }],
   },
+  {
+    id: 'kv-client-old-address-redialled',
+    file: 'packages/kv/src/client/connect.ts',
+    find: 'return hosts.some((host) => this.#members.has(host))',
+    replace: 'return true',
+    breaks: 'A client dials the address of a removed host for ever.',
+    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'at its old address' }],
+  },
 ]

@@ -41,6 +41,8 @@ export interface LinkContext {
   onRefused(error: QuorateError): void
   /** The connection failed; the next attempt follows after a while. */
   onFailed(error: unknown): void
+  /** Asked before each repeated attempt. Without one, the link waits for the next `dial` or `send`. */
+  shouldRedial(link: Link): boolean
 }
 
 interface Pending extends Expiring {
@@ -199,7 +201,9 @@ export class Link {
     const jittered = delay * (0.5 + this.#context.random.fraction() / 2)
     this.#redial = this.#context.clock.setTimer(jittered, () => {
       this.#redial = undefined
-      this.dial()
+      if (this.#waiting.length > 0 || this.#context.shouldRedial(this)) this.dial()
+      // No attempt would show that a refusal has ended.
+      else this.#refusal = undefined
     })
   }
 

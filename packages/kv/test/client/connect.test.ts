@@ -218,6 +218,23 @@ describe('a lost host', () => {
     expect(client.hosts).toEqual(['a'])
   })
 
+  test.each<[string, Partial<ClusterMap>]>([
+    ['another address', { addresses: new Map([['b', 'new']]) }],
+    ['no replica', { shards: [{ epoch: 2, leader: 'a', members: ['a'] }] }],
+  ])('is no longer dialled at its old address once it has %s', async (_, change) => {
+    hosts.map = mapOf('b')
+    const client = await hosts.connect()
+    hosts.does['b'] = new Error('gone')
+    outcomeOf(client.get('k'))
+    ;(await hosts.next()).reply({ ...ABSENT, mapVersion: 2 })
+    const asking = await hosts.next(1_000)
+    expect(hosts.dials.length).toBeGreaterThan(2)
+    asking.reply(ok(encodeMap({ ...hosts.map, version: 2, ...change })))
+    hosts.dials.length = 0
+    await pass(hosts.clock, 10_000, 1_000)
+    expect([hosts.dials, hosts.clock.pending]).toEqual([[], 0])
+  })
+
   test('is dialled again if its connection ends in the turn of the welcome', async () => {
     const dial: ClientDialer['dial'] = async (address, ...rest) => {
       const connection = await hosts.dial(address, ...rest)
