@@ -305,4 +305,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A client dials the address of a removed host for ever.',
     killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'at its old address' }],
   },
+  {
+    id: 'kv-client-late-answer-discarded',
+    file: 'packages/kv/src/client/link.ts',
+    find: 'if (reply.ok) respond(reply)',
+    replace: 'void reply',
+    breaks: 'A read whose answer takes longer than an attempt never succeeds.',
+    killedBy: [
+      { file: 'packages/kv/test/client/connect.test.ts', name: 'where each answer takes' },
+    ],
+  },
 ]

@@ -49,6 +49,7 @@ interface Pending extends Expiring {
   readonly id: number
   readonly request: KvRequest
   readonly target: string
+  deadline: number
   respond(reply: KvReply): void
 }
 
@@ -107,14 +108,23 @@ export class Link {
     })
   }
 
-  /** Sends a request, `target` being another host to pass it on to, and calls `respond` once. */
-  send(request: KvRequest, target: string, respond: (reply: KvReply) => void): void {
-    if (this.#open) return this.#write(request, target, respond)
+  /**
+   * Sends a request, `target` being another host to pass it on to, and calls `respond` once.
+   *
+   * @param lateUntilMs - until then, a success that arrives after the request's timeout causes a second call
+   */
+  send(
+    request: KvRequest,
+    target: string,
+    respond: (reply: KvReply) => void,
+    lateUntilMs = 0,
+  ): void {
+    if (this.#open) return this.#write(request, target, respond, lateUntilMs)
     this.dial()
     if (this.#dialing === undefined) return respond(this.#silent())
     // What waits here ends with the dialling, which has a time of its own.
     this.#waiting.push(() => {
-      if (this.#open) this.#write(request, target, respond)
+      if (this.#open) this.#write(request, target, respond, lateUntilMs)
       else respond(this.#silent())
     })
   }
@@ -207,7 +217,12 @@ export class Link {
     })
   }
 
-  #write(request: KvRequest, target: string, respond: (reply: KvReply) => void): void {
+  #write(
+    request: KvRequest,
+    target: string,
+    respond: (reply: KvReply) => void,
+    lateUntilMs: number,
+  ): void {
     const id = ++this.#lastId
     const pending: Pending = {
       id,
@@ -218,7 +233,15 @@ export class Link {
       respond,
       expire: () => {
         const late = `${this.address} gave no answer in time`
-        this.#settle(id, this.#backlog.has(pending) ? this.#full() : unknown(late))
+        if (this.#backlog.has(pending)) return this.#settle(id, this.#full())
+        if (lateUntilMs <= pending.deadline) return this.#settle(id, unknown(late))
+        // On a slow line the answer to each repetition would be as late.
+        pending.deadline = lateUntilMs
+        pending.respond = (reply) => {
+          if (reply.ok) respond(reply)
+        }
+        this.#deadlines.add(pending)
+        respond(unknown(late))
       },
     }
     this.#pending.add(pending)

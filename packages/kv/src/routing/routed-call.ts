@@ -30,8 +30,17 @@ const DELAY_MAX_MS = 250
 
 /** How requests leave. */
 export interface Exchange {
-  /** Sends a request and calls `respond` exactly once, within the request's timeout. */
-  send(to: NodeId, request: KvRequest, respond: (reply: KvReply) => void): void
+  /**
+   * Sends a request and calls `respond` exactly once, within the request's timeout.
+   *
+   * @param lateUntilMs - until this time on the monotonic clock, a success after that timeout may cause a second call
+   */
+  send(
+    to: NodeId,
+    request: KvRequest,
+    respond: (reply: KvReply) => void,
+    lateUntilMs?: number,
+  ): void
   /** The best of these hosts for what any of them can answer. */
   nearest(hosts: readonly NodeId[]): NodeId | undefined
 }
@@ -239,7 +248,7 @@ export class RoutedCall<T> implements Expiring {
     this.deadline = this.#nextLook(now)
     deadlines.add(this)
     const timeoutMs = Math.min(remaining, this.#attemptMs())
-    exchange.send(target, this.#spec.request(timeoutMs), (reply) => {
+    const respond = (reply: KvReply): void => {
       if (reply.ok || reply.mapVersion > 0) {
         silence.answered(target)
         this.#measure(clock.now() - now, reply.ok)
@@ -248,7 +257,8 @@ export class RoutedCall<T> implements Expiring {
       if (this.#waiting !== waiting) return this.#onLateReply(reply)
       this.#waiting = undefined
       this.#onReply(target, reply)
-    })
+    }
+    exchange.send(target, this.#spec.request(timeoutMs), respond, this.#until)
   }
 
   /** Records whether the route is slow. A quick refusal, or a quick read at any replica, says nothing about the leader. */

@@ -330,6 +330,24 @@ describe('requests', () => {
     }
   })
 
+  test.each([
+    [10_000, 3_000],
+    [60_000, 16_000],
+  ])(
+    'with timeoutMs %i succeed on a line where each answer takes %i ms',
+    async (timeoutMs, takesMs) => {
+      const client = await hosts.connect()
+      const read = outcomeOf(client.get('k', { timeoutMs }))
+      while (read.state === 'waits') {
+        for (const { request, reply } of hosts.requests.splice(0)) {
+          if (request.kind === 'query') hosts.clock.setTimer(takesMs, () => reply(ABSENT))
+        }
+        await pass(hosts.clock, 250)
+      }
+      expect(read.state).toBe('done')
+    },
+  )
+
   test('for any replica go to one that is connected', async () => {
     const client = await hosts.connect({ addresses: ['b'] })
     outcomeOf(client.get('k', { consistency: 'local' }))
