@@ -52,8 +52,8 @@ export interface PaxosOptions {
    */
   readonly hibernateAfterMs?: number | undefined
   /**
-   * A new voter is admitted when it lacks at most this many entries of the leader's log. Default
-   * 1,024.
+   * A new voter is admitted when it lacks at most this many entries of the leader's log, as that was at most
+   * three election timeouts ago. Default 1,024.
    */
   readonly promoteLagEntries?: number | undefined
   /** A read that could not be confirmed for so many milliseconds is rejected with `NO_QUORUM`. Default 10,000. */

@@ -1,10 +1,12 @@
 // Voters between which a round trip takes longer than a heartbeat interval, and less than an election timeout.
+import type { NodeId } from '@quorate/core'
 import { defined } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { PaxosOptions } from '../src/index.ts'
 import { paxos } from '../src/index.ts'
 import type { Group } from './group.ts'
+import { statusOf } from './group.ts'
 import { answerOf, beat, follower } from './recorded.ts'
 
 /** A new group, and a function that lets time pass while each message takes half a round trip. */
@@ -65,4 +67,42 @@ test.each([360, 800])('with a round trip of %i ms a quorum read passes during wr
   const read = group.read(leader === 'a' ? 'b' : 'a')
   write(25)
   expect(group.calls.get(read).state).toBe('done')
+})
+
+/** A distant group with a leader, and a function that lets time pass during 100 writes per second. */
+function busy(): [Group, NodeId, NodeId, (ms: number) => void] {
+  // As 1,024 entries are to 25,600 writes per second.
+  const [group, live] = distant(400, { promoteLagEntries: 4 })
+  live(3_000)
+  const leader = defined(group.leader(), 'a leader')
+  const write = (ms: number): void => {
+    for (let passed = 0; passed < ms; passed += 50) {
+      group.propose(leader, ...Array.from({ length: 5 }, () => Uint8Array.of(1)))
+      live(50)
+    }
+  }
+  return [group, leader, leader === 'a' ? 'b' : 'a', write]
+}
+
+describe('with a round trip of 400 ms, during writes,', () => {
+  const abc = ['a', 'b', 'c']
+
+  test.each(['learner', 'new member'])('a %s becomes a voter', (kind) => {
+    const [group, leader, , write] = busy()
+    group.join('d')
+    if (kind === 'learner') group.changeMembership(leader, { voters: abc, learners: ['d'] })
+    write(2_000)
+    group.changeMembership(leader, { voters: [...abc, 'd'] })
+    write(kind === 'learner' ? 1_500 : 6_000)
+    expect(statusOf(group, leader).membership.voters).toContain('d')
+  })
+
+  test('a voter that has lost its disk is readmitted', () => {
+    const [group, leader, other, write] = busy()
+    write(500)
+    group.loseDisk(other)
+    group.restart(other)
+    write(5_000)
+    expect(statusOf(group, leader).membership.version).toBe(2)
+  })
 })

@@ -205,7 +205,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-consensus-paxos-lagging-voter-admitted',
     file: 'packages/paxos/src/leader/membership.ts',
-    find: 'if (index === undefined || index + r.options.promoteLagEntries < r.log.lastIndex) return false',
+    find: 'if (index === undefined || !isNear(r, index)) return false',
     replace: 'if (index === undefined) return false',
     breaks:
       'The stop-sign is proposed while a new voter lacks more than `promoteLagEntries` entries.',

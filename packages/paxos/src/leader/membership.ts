@@ -11,6 +11,9 @@ import type { PendingChange } from '../state/under-way.ts'
 import { appendOwn, becomeAmnesiac, broadcastAccept } from './replication.ts'
 import { joins, newVoters, startRound, wakeLeader } from './rounds.ts'
 
+// A round of catching up lasts so many election timeouts.
+const CATCH_UP_TIMEOUTS = 3
+
 /** Changes the members to a target: new voters catch up, then the stop-sign is proposed. */
 export function changeMembership(
   r: PaxosState,
@@ -72,6 +75,7 @@ function wishedMembers(r: PaxosState, target: MembershipTarget): Membership | st
 
 function begin(r: PaxosState, id: CallId | undefined, target: Membership): void {
   r.change = changeOf(r, id, target, 'learn')
+  r.catchUpUntil = r.now
   // The new voters report their progress.
   if (!sealWhenReady(r)) startRound(r)
 }
@@ -94,6 +98,18 @@ function comeTo(r: PaxosState, change: PendingChange, id: NodeId): LogIndex | un
 }
 
 /**
+ * Whether a member has caught up. Its report is up to three round trips old, so under load it is never near the present
+ * end of the log: it has to come near the end as it was when a round of catching up began (Ongaro, section 4.2.1).
+ */
+function isNear(r: PaxosState, index: LogIndex): boolean {
+  if (r.now >= r.catchUpUntil) {
+    r.catchUpTo = r.log.lastIndex
+    r.catchUpUntil = r.now + CATCH_UP_TIMEOUTS * r.options.electionTimeoutMs
+  }
+  return index + r.options.promoteLagEntries >= r.catchUpTo
+}
+
+/**
  * Proposes the stop-sign once all new voters are near the end of the log, so that the next
  * configuration need not wait for them, and once enough voters can vote there.
  */
@@ -102,7 +118,7 @@ export function sealWhenReady(r: PaxosState): boolean {
   if (change === undefined || change.stage !== 'learn' || r.transfer !== undefined) return false
   for (const id of newVoters(r, change)) {
     const index = comeTo(r, change, id)
-    if (index === undefined || index + r.options.promoteLagEntries < r.log.lastIndex) return false
+    if (index === undefined || !isNear(r, index)) return false
   }
   if (!canVoteNext(r, change)) return false
   seal(r, change)
@@ -181,7 +197,7 @@ export function noteAmnesiac(r: PaxosState, p: Progress, amnesiac: boolean): voi
   if (!p.amnesiac || !p.briefed || !r.membership.voters.includes(p.id)) return
   if (r.change !== undefined || r.sealed || r.decided < r.syncIndex || r.now < r.handOverAfter)
     return
-  if (p.decided + r.options.promoteLagEntries < r.log.lastIndex) return
+  if (!isNear(r, p.decided)) return
   r.mark('paxos/reconfigure/for-an-amnesiac-voter')
   r.handOverAfter = r.now + 10 * r.options.electionTimeoutMs
   begin(r, undefined, { ...r.membership, version: r.config + 1 })

@@ -214,6 +214,10 @@ export class PaxosState {
   /** For how many heartbeat intervals committed entries have waited for a leader's disk without a completed write. */
   stalledBeats = 0
   change: PendingChange | undefined
+  /** Where the leader's log ended when the current round of catching up began. */
+  catchUpTo: LogIndex = 0
+  /** When that round ends. */
+  catchUpUntil: number = Number.NEGATIVE_INFINITY
   /** The latest snapshot in storage. */
   snapshot: SnapshotMeta | undefined
   fetch: PendingFetch | undefined
