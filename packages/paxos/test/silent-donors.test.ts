@@ -5,7 +5,7 @@ import { expect, test } from 'vitest'
 import { paxos } from '../src/index.ts'
 import { accept, entriesOf, pulled } from './edge-bench.ts'
 import type { Group } from './group.ts'
-import { live, pass, statusOf } from './group.ts'
+import { live, loseAll, pass, statusOf } from './group.ts'
 import { Recorded, answerOf, b1, beat, follower } from './recorded.ts'
 
 /** A group that `a` leads. All members have stored that its first entry is decided. */
@@ -31,16 +31,47 @@ function liveWithDisks(group: Group, ms: number, disks: readonly NodeId[]): void
   }
 }
 
-test('a damaged voter soon elects a leader with a voter that is opened long after its host', () => {
+/** A group of which only `c` is up. Its log is damaged, and its wait for an answer has become the longest. */
+function damagedAndAlone(): Group {
   const group = started()
   group.crash('a')
   group.crash('b')
   group.damage('c', 1)
   group.restart('c')
   liveWithDisks(group, 80_000, ['c'])
+  return group
+}
+
+test('a damaged voter soon elects a leader with a voter that is opened long after its host', () => {
+  const group = damagedAndAlone()
   group.restart('b')
   live(group, 5_000)
   expect(group.leader()).toBeDefined()
+})
+
+test('a damaged voter soon elects a leader with a donor that returns after a long silence', () => {
+  const group = damagedAndAlone()
+  group.restart('b')
+  group.cut('c', 'b')
+  live(group, 3_000)
+  group.partition(['b'], ['c'])
+  liveWithDisks(group, 80_000, ['b', 'c'])
+  group.heal()
+  live(group, 5_000)
+  expect(group.leader()).toBeDefined()
+})
+
+test('a damaged voter repeats its wake to each connected host in turn', () => {
+  const group = damagedAndAlone()
+  for (const peer of ['d', 'e', 'f']) {
+    group.join(peer)
+    group.step('c', { type: 'peerReachable', peer })
+  }
+  group.step('c', { type: 'peerUnreachable', peer: 'f' })
+  loseAll(group)
+  group.advance(2_000)
+  const wakes = group.matching({ from: 'c', where: ({ type }) => type === 'wake' })
+  expect(wakes.map(({ to }) => to)).toEqual(['d', 'e', 'd', 'e'])
 })
 
 test('a voter fetches the stop-sign from another donor if the first has a full disk', () => {
@@ -56,12 +87,7 @@ test('a voter fetches the stop-sign from another donor if the first has a full d
 })
 
 test('a damaged voter asks each member in turn, also at the longest wait', () => {
-  const group = started()
-  group.crash('a')
-  group.crash('b')
-  group.damage('c', 1)
-  group.restart('c')
-  liveWithDisks(group, 80_000, ['c'])
+  const group = damagedAndAlone()
   group.advance(240_000)
   const requests = group.matching({ where: ({ type }) => type === 'pull' })
   expect(new Set(requests.map(({ to }) => to))).toEqual(new Set(['a', 'b']))

@@ -85,4 +85,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A second answer to a repeated request lengthens the wait.',
     killedBy,
   },
+  {
+    id: 'slow-pulls-returning-donor-waits',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: 'if (!isSender) up.delete(stretch.from)',
+    replace: 'if (r.now < 0) up.delete(stretch.from)',
+    breaks: 'A donor that returns after a long silence is asked soon.',
+    killedBy: silent,
+  },
+  {
+    id: 'slow-pulls-single-wake',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: 'host !== undefined && r.relearn !== undefined',
+    replace: 'host !== undefined && r.now < 0',
+    breaks: 'A damaged replica repeats a wake that may have been lost.',
+    killedBy: silent,
+  },
 ]

@@ -42,6 +42,8 @@ export function startPull(r: PaxosState, from: NodeId, isSender: boolean = true)
     // The answer may be on a slow line, which requests at a fixed rate would fill with copies of it. But
     // a donor without any sign of life, while another sends messages, is probably gone.
     if (!isSender || up.has(stretch.from)) r.pulling.backoffMs = 2 * longMs
+    // Its next message may be the end of an outage, which must not be followed by a wait as long.
+    if (!isSender) up.delete(stretch.from)
     if (stretch.from !== from) failed.add(stretch.from)
     stretch.from = undefined
   }
@@ -207,7 +209,25 @@ export function askToRelearn(r: PaxosState): void {
     // Its turn ends only with a request: a wait of a whole number of rounds would always end at the same member.
     if (isAsked(r, donor)) r.askRound += 1
   }
+  // The members that it knows may all be gone, and a `wake` may be lost.
+  const [host] = r.hostsToWake
+  if (host !== undefined && r.relearn !== undefined) wakeGroupAt(r, host)
   actLater(r)
+}
+
+/**
+ * Asks a connected host to wake the group, and again when its turn comes. A damaged replica does not know its
+ * configuration, like one that has lost its disk.
+ */
+export function wakeGroupAt(r: PaxosState, host: NodeId): void {
+  forgetHost(r, host)
+  r.hostsToWake = [...r.hostsToWake, host]
+  r.out.send(host, { type: 'wake', config: 0, ballot: r.promised })
+}
+
+/** Sends a host no further `wake`. */
+export function forgetHost(r: PaxosState, host: NodeId): void {
+  r.hostsToWake = r.hostsToWake.filter((id) => id !== host)
 }
 
 /**

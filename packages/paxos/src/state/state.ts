@@ -224,6 +224,8 @@ export class PaxosState {
   /** The last one that could not be fetched. */
   failedFetch: FailedFetch = { id: '', index: 0, times: 0 }
   pulling: Pulling | undefined
+  /** The connected hosts that a damaged replica asks to wake its group, the next one first. */
+  hostsToWake: readonly NodeId[] = []
   refill: PendingRefill | undefined
   /** Old entries being read for others, by the read. */
   readonly donations: Map<number, Donation> = new Map()

@@ -122,7 +122,7 @@ export interface Pulling {
   target: LogIndex
   /** Donors that did not answer, or did not have the requested entries. */
   readonly failed: Set<NodeId>
-  /** Donors that have answered, or were asked when they had just sent a message. */
+  /** Donors that have answered, or were asked when they had just sent a message; until the timer finds them silent. */
   readonly up: Set<NodeId>
   /** How long an answer may take on a slow line, or 0. */
   backoffMs: number
