@@ -24,6 +24,9 @@ export function act(r: PaxosState): void {
     actLater(r)
   } else if (leadsAlone(r) || !r.options.asks) {
     takeOver(r, false)
+  } else if (r.now < r.givesWayUntil) {
+    r.asking = false
+    r.actAt = r.givesWayUntil
   } else {
     if (r.asking) weigh(r, true)
     if (r.role === 'follower') ask(r)

@@ -174,7 +174,8 @@ function writeFingerprint(writer: ByteWriter, r: PaxosState): void {
       flag(r.now >= r.resendAt, 2) |
       flag(r.now >= r.prepareDeadline, 3) |
       flag(r.now >= r.retryReadsAt, 4) |
-      flag(r.now >= r.retryInspectionsAt, 5),
+      flag(r.now >= r.retryInspectionsAt, 5) |
+      flag(r.now < r.givesWayUntil, 6),
   )
   for (const run of r.log.runs()) {
     writer.varint(run.from)

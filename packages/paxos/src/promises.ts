@@ -38,6 +38,10 @@ export function tickPreparing(r: PaxosState): void {
 export function handlePromise(r: PaxosState, from: NodeId, m: Promise1b): void {
   if (m.ballot !== r.promised || r.role === 'follower') {
     r.mark('paxos/prepare/stale-promise')
+    // Entries that take longer than an attempt would do so again. Their sender needs none, and goes first.
+    if (m.ballot === r.promised && m.entries.length > 0) {
+      r.givesWayUntil = r.now + 3 * r.options.electionTimeoutMs
+    }
     return
   }
   if (r.role === 'leader') return promisedLate(r, from, m)
@@ -45,7 +49,10 @@ export function handlePromise(r: PaxosState, from: NodeId, m: Promise1b): void {
   if (m.decided > m.length) return
   const began = r.adoption !== undefined
   const { accepted, length, decided, blank, floor, prev, entries } = m
-  r.promises.set(from, { accepted, length, decided, blank, floor, prev, entries })
+  // A repeated promise has no entries, and must not replace the one that has.
+  if ((r.promises.get(from)?.entries.length ?? 0) === 0) {
+    r.promises.set(from, { accepted, length, decided, blank, floor, prev, entries })
+  }
   if (began) adoptionArrived(r, from, m)
   else tally(r)
 }

@@ -1,12 +1,14 @@
 // A replica that fetches decided entries over a line on which one message takes longer than the wait for it.
 import type { NodeId } from '@quorate/core'
+import { defined } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
+import type { PaxosMessage } from '../src/index.ts'
 import { paxos } from '../src/index.ts'
-import { entriesOf, pulled } from './edge-bench.ts'
+import { entriesOf, promise, pulled } from './edge-bench.ts'
 import type { Group } from './group.ts'
-import { live } from './group.ts'
-import { Recorded, answerOf, b1 } from './recorded.ts'
+import { live, loseAll, pass, statusOf } from './group.ts'
+import { Recorded, answerOf, b1, five, follower } from './recorded.ts'
 
 const ENTRIES = 12
 // What 1 Mbit/s is to a message of the default size.
@@ -30,14 +32,14 @@ function filled(): Group {
 }
 
 /** Lets time pass, while the messages to one replica arrive one after the other. */
-function liveBehindLine(group: Group, slow: NodeId, ms: number): void {
+function liveBehindLine(group: Group, slow: NodeId, ms: number, entryMs: number = ENTRY_MS): void {
   const arrivals = new Map<number, number>()
   let busyUntil = 0
   group.watch = (event) => {
     if (event.type !== 'send' || event.message.to !== slow) return
     const { id, message } = event.message
     const count = 'entries' in message ? message.entries.length : 0
-    busyUntil = Math.max(busyUntil, group.now) + count * ENTRY_MS
+    busyUntil = Math.max(busyUntil, group.now) + count * entryMs
     arrivals.set(id, busyUntil)
   }
   for (let passed = 0; passed < ms; passed += 50) {
@@ -65,6 +67,41 @@ test('a new learner gets the log in less than three times the time that its entr
   group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['d'] })
   liveBehindLine(group, 'd', 3 * ENTRIES * ENTRY_MS)
   expect(group.replica('d').appliedIndex).toBe(ENTRIES + 1)
+})
+
+test('a voter that lacks an entry which takes longer than an election lets the other one lead', () => {
+  const group = filled()
+  group.propose('a', Uint8Array.of(0))
+  pass(group, ['a', 'b'], { held: ['accepted'] })
+  group.crash('a')
+  loseAll(group)
+  liveBehindLine(group, 'c', 12_000, 3_300)
+  expect(group.replica('c').appliedIndex).toBe(ENTRIES + 1)
+})
+
+/** One of five voters that prepares, and the promise of its former leader, which has one more entry. */
+function lacking(): [Recorded, PaxosMessage] {
+  const r = follower({ members: five })
+  r.campaign()
+  r.sync()
+  return [r, promise(r.status.epoch, { accepted: b1, length: 1, entries: entriesOf(1, b1) })]
+}
+
+test('entries that come after the end of an attempt put the next one off', () => {
+  const [r, longer] = lacking()
+  r.until(1_200)
+  r.clear().from('b', longer)
+  r.until(3_050)
+  expect(r.times('ask', 'b')).toEqual([3_000])
+})
+
+test('the entries of a promise are adopted although a repeated one has none', () => {
+  const [r, longer] = lacking()
+  const { epoch } = r.status
+  r.from('b', longer)
+  r.from('b', promise(epoch, { accepted: b1, length: 1 }))
+  r.from('c', promise(epoch))
+  expect(r.status).toMatchObject({ role: 'leader', lastIndex: 1 })
 })
 
 /** The times of the requests of a replica to which `c` announces decided entries at each heartbeat interval. */
@@ -95,4 +132,24 @@ test('a second answer to a repeated request causes no further request', () => {
   r.from('c', first)
   r.clear().from('c', first)
   expect(r.sent('pull')).toEqual([])
+})
+
+test('one lost message to a voter that has lost its disk repeats the later ones once', () => {
+  const group = filled()
+  group.loseDisk('c')
+  group.restart('c')
+  // Without the answer to its read it stays a voter that does not count.
+  for (let n = 0; n < 10; n++) {
+    group.advance(100)
+    pass(group, group.ids, { held: ['read'] })
+  }
+  let sent = 0
+  for (let n = 0; n < ENTRIES; n++) group.propose('a', Uint8Array.of(n))
+  group.drop(defined(group.matching({ from: 'a', to: 'c' })[0], 'the first entry'))
+  group.watch = (event) => {
+    if (event.type !== 'send' || event.message.to !== 'c') return
+    if (event.message.message.type === 'accept') sent += event.message.message.entries.length
+  }
+  pass(group, group.ids, { held: ['read'] })
+  expect([statusOf(group, 'c').lastIndex, sent]).toEqual([2 * ENTRIES, ENTRIES])
 })

@@ -14,9 +14,11 @@ import { becomeContent, wake } from './election-timer.ts'
 export function handlePrepare(r: PaxosState, from: NodeId, m: Prepare): void {
   if (m.ballot < r.promised) return sendNack(r, from)
   if (!mayFollow(r, from, m.ballot, leaseGivenUp(r, m))) return
-  if (m.ballot === r.promised) r.mark('paxos/prepare/again')
+  const isRepeated = m.ballot === r.promised
+  if (isRepeated) r.mark('paxos/prepare/again')
   else promise(r, m.ballot)
-  sendPromise(r, from, m)
+  // The first answer may be on a slow line, where copies of its entries would hold up every election.
+  sendPromise(r, from, isRepeated ? undefined : m)
 }
 
 /**

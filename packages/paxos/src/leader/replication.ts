@@ -51,7 +51,10 @@ export function promisedLate(r: PaxosState, from: string, m: Promise1b): void {
   const p = r.progress.get(from)
   if (p === undefined) return
   r.mark('paxos/prepare/late-promise')
+  // Each message in flight after a lost one causes the same report; one reaction is enough, until the next probe.
+  if (p.state === 'accept' && !p.inStep && p.gapAt === m.length) return
   beginStream(r, p, m)
+  p.gapAt = m.length
   sendAccept(r, p)
 }
 

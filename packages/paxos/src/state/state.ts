@@ -153,6 +153,8 @@ export class PaxosState {
   timeouts = 0
   /** How many rounds it has left to a neighbour of higher priority. */
   patience = 0
+  /** Until then it leaves the election to a voter whose entries arrived too late for its own attempt. */
+  givesWayUntil: number = Number.NEGATIVE_INFINITY
   /** The time of each voter's last request for a leader, if it is recent. */
   readonly leaderlessAt: Map<NodeId, number> = new Map()
 
