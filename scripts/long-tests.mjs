@@ -69,6 +69,7 @@ export const longTests = [
   'tests/integration/test/runtime-soak.test.ts',
   'tests/integration/test/secured-host.test.ts',
   'tests/integration/test/sim-directed.test.ts',
+  'tests/integration/test/sim-distant.test.ts',
   'tests/integration/test/sim-durable.test.ts',
   'tests/integration/test/sim-files.test.ts',
   'tests/integration/test/sim-kv-clock-faults.test.ts',

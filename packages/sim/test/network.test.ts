@@ -95,6 +95,19 @@ describe('the simulated network', () => {
     expect(got.at(-1)?.byte).toBe(5)
   })
 
+  it('keeps the delay and the bandwidth of a line in both directions when it is mended', async () => {
+    const { timeline, network, got, send } = await setting({ delayMinMs: 0, delayMeanMs: 0 })
+    network.setLines([{ hosts: ['a', 'b'], roundTripMs: 400, bytesPerSecond: 10 }])
+    network.mend()
+    send('a', 'b', 0)
+    send('a', 'b', 1)
+    send('b', 'a', 2)
+    send('a', 'c', 3)
+    await timeline.run(1_000)
+    const arrivals = Object.fromEntries(got.map(({ byte, ms }) => [byte, ms - 10]))
+    expect(arrivals).toEqual({ 0: 300, 1: 400, 2: 300, 3: 0 })
+  })
+
   it('keeps order unless it is told not to', async () => {
     const bytes = async (faults: Partial<NetworkFaults>): Promise<number[]> => {
       const { timeline, got, send } = await setting({ delayMeanMs: 10, ...faults })

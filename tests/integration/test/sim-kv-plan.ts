@@ -4,11 +4,16 @@ import type { ConsensusFactory, NodeId, Random } from '@quorate/core'
 import { createRandom } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
-import type { DiskFaults, Fault, NetworkFaults, PartitionMode } from '@quorate/sim'
+import type { DiskFaults, Distances, Fault, NetworkFaults, PartitionMode } from '@quorate/sim'
 import type { Algorithm, SimRanges } from './sim-kv-store.ts'
 
 /** Clocks of two hosts may differ by twice as much, which is less than leases allow for. */
 const DRIFT_MAX = 0.04
+
+/** Regions on different continents, with lines of 1 Mbit/s or more. */
+const DISTANCES: Distances = { roundTripMaxMs: 300, bytesPerSecondMin: 125_000 }
+/** How many times as long timeouts and faults are between such regions. */
+const DISTANT_STRETCH = 2.5
 
 /** What an operator orders, or what happens to hosts and clients. Times are in simulated milliseconds. */
 export type Order = { readonly atMs: number } & (
@@ -39,10 +44,12 @@ export interface Sleep {
 
 /** What a schedule is decided by, besides its seed. */
 export interface DrawOptions {
-  /** How long things go wrong. Default 4,000. */
+  /** How long things go wrong. Default 4,000, and 10,000 for distant hosts. */
   readonly durationMs?: number | undefined
   /** Whether groups may fall asleep; otherwise all is the same but that none does. Default `true`. */
   readonly sleeps?: boolean | undefined
+  /** Whether hosts are far apart. Default `false`. */
+  readonly isDistant?: boolean | undefined
 }
 
 /** Everything about one schedule. */
@@ -65,6 +72,8 @@ export interface Schedule {
   readonly lagEntriesMax: number
   readonly durationMs: number
   readonly network: NetworkFaults
+  /** Absent where all hosts are close. */
+  readonly distances?: Distances | undefined
   readonly disk: DiskFaults
   readonly faults: readonly Fault[]
   readonly orders: readonly Order[]
@@ -80,8 +89,9 @@ export function drawAlgorithm(
   name: AlgorithmName,
   random: Random,
   hibernateAfterMs = 0,
+  stretch = 1,
 ): Algorithm {
-  const electionTimeoutMs = 150 + random.below(250)
+  const electionTimeoutMs = Math.floor(stretch * (150 + random.below(250)))
   const heartbeatIntervalMs = Math.floor(electionTimeoutMs / (3 + random.below(3)))
   const timing = { electionTimeoutMs, heartbeatIntervalMs, clockDriftMax: 0.1, hibernateAfterMs }
   const consensus: ConsensusFactory =
@@ -97,8 +107,11 @@ export function drawAlgorithm(
 export function drawSchedule(
   name: AlgorithmName,
   seed: number,
-  { durationMs = 4_000, sleeps = true }: DrawOptions = {},
+  options: DrawOptions = {},
 ): Schedule {
+  const { sleeps = true, isDistant = false } = options
+  const stretch = isDistant ? DISTANT_STRETCH : 1
+  const { durationMs = 4_000 * stretch } = options
   const root = createRandom(seed).fork('schedule')
   const size = root.fork('size')
   const members = hostNames(1, 4 + size.below(2))
@@ -111,7 +124,7 @@ export function drawSchedule(
   const sleep = sleeps ? drawSleep(root.fork('sleep'), durationMs) : AWAKE
   return {
     seed,
-    algorithm: drawAlgorithm(name, root.fork('algorithm'), sleep.hibernateAfterMs),
+    algorithm: drawAlgorithm(name, root.fork('algorithm'), sleep.hibernateAfterMs, stretch),
     sleep,
     members,
     spares,
@@ -125,10 +138,11 @@ export function drawSchedule(
       keepEntries: snapshots.below(20),
     },
     intervalMs: 40 + timing.below(80),
-    replaceAfterMs: 800 + timing.below(1_500),
+    replaceAfterMs: Math.floor(stretch * (800 + timing.below(1_500))),
     lagEntriesMax: timing.below(64),
     durationMs,
     network: drawNetwork(root.fork('network')),
+    ...(isDistant && { distances: DISTANCES }),
     disk: drawDisk(root.fork('disk')),
     faults: drawFaults(root.fork('faults'), hosts, durationMs),
     orders: drawOrders(root.fork('orders'), hosts, spares, shards, durationMs),

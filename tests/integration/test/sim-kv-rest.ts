@@ -12,11 +12,12 @@ export interface Standing {
   readonly why: string | undefined
 }
 
-/** Looks whether a store has come to rest, with these hosts gone for good. */
+/** Looks whether a store has come to rest, with these hosts gone for good; a replica may lag by `lagMax` entries. */
 export async function settled(
   store: SimKv,
   client: KvClient,
   destroyed: ReadonlySet<NodeId>,
+  lagMax = 0,
 ): Promise<Standing> {
   let placement: ShardMap | undefined
   try {
@@ -24,7 +25,7 @@ export async function settled(
     const status = await client.status({ timeoutMs: 2_000 })
     const why =
       unplaced(store, placement, destroyed) ??
-      unlike(store, placement, destroyed) ??
+      unlike(store, placement, destroyed, lagMax) ??
       untrue(store, placement, status)
     return { placement, why }
   } catch (error) {
@@ -88,6 +89,7 @@ function unlike(
   { cluster, hosts, options, kv }: SimKv,
   placement: ShardMap,
   destroyed: ReadonlySet<NodeId>,
+  lagMax: number,
 ): string | undefined {
   for (const id of hosts) {
     if (destroyed.has(id)) continue
@@ -112,7 +114,8 @@ function unlike(
       if (!rest || !equal)
         return `${id} has members ${JSON.stringify(membership)} of shard ${shard}, unlike the map`
       const all = cluster.committed(groupOf(shard))
-      if (appliedIndex < all) return `${id} has applied ${appliedIndex} of ${all} of shard ${shard}`
+      if (appliedIndex + lagMax < all)
+        return `${id} has applied ${appliedIndex} of ${all} of shard ${shard}`
       if (epoch < 1) return `shard ${shard} has no epoch`
     }
   }

@@ -17,6 +17,8 @@ import { groupOf, simKv } from './sim-kv-store.ts'
 const COMPARE_EVERY_MS = 2_000
 const COMPARED = 'compared'
 const RECOVERY_MS = 60_000
+/** While clients write, distant replicas are never level: they may lag by this many entries. */
+const DISTANT_LAG_MAX = 20
 /** The last reads may take so long. */
 const READ_BACK_MS = 20_000
 /** A watch that lags behind may take so long. */
@@ -203,14 +205,18 @@ class Run {
     let placement: ShardMap | undefined
     let why: string | undefined = 'nothing was looked at'
     let restedMs = 0
+    let lagMax = this.#schedule.distances === undefined ? 0 : DISTANT_LAG_MAX
     for (;;) {
-      ;({ placement, why } = await settled(this.#store, client, this.#destroyed))
+      ;({ placement, why } = await settled(this.#store, client, this.#destroyed, lagMax))
       const { nowMs } = cluster
       if (why !== undefined) restedMs = 0
       else if (restedMs === 0) restedMs = nowMs
       // It has come to rest where it also stays as it is for a while.
       else if (nowMs - restedMs >= 300) break
-      if (why === undefined) this.#clients.stop()
+      if (why === undefined) {
+        this.#clients.stop()
+        lagMax = 0
+      }
       // An order to pause can be on its way for long.
       if (placement?.paused === true) await this.#insist(() => client.admin.resume())
       if (nowMs - fromMs > RECOVERY_MS) {

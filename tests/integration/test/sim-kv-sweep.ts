@@ -40,6 +40,7 @@ export async function kvSweep(
   usual: number,
   storage?: SimKvOptions['storage'],
   hasDatabases = false,
+  options: DrawOptions = {},
 ): Promise<KvSweepResult> {
   const count = Number(process.env.SIM_KV_SEEDS ?? usual)
   const first = Number(process.env.SIM_KV_FIRST_SEED ?? 1)
@@ -49,7 +50,7 @@ export async function kvSweep(
   const file = hasDatabases ? 'sim-kv-database' : storage && 'sim-kv-files'
   const started = process.cpuUsage()
   for (let seed = first; seed < first + count && failures.length < 3; seed++) {
-    const result = await runSchedule(draw(name, layout, seed), storage, hasDatabases)
+    const result = await runSchedule(draw(name, layout, seed, options), storage, hasDatabases)
     total.schedules++
     total.simulatedMs += result.simulatedMs
     total.events += result.events
@@ -59,7 +60,7 @@ export async function kvSweep(
       happened[what] = (happened[what] ?? 0) + times
     if (result.failure !== undefined) failures.push(report(name, result, file))
     else if (createRandom(seed).fork('recheck').fraction() < 0.05) {
-      const again = await runSchedule(draw(name, layout, seed), storage, hasDatabases)
+      const again = await runSchedule(draw(name, layout, seed, options), storage, hasDatabases)
       if (again.traceHash === result.traceHash) total.rechecked++
       else failures.push(`seed ${seed} gave ${result.traceHash}, then ${again.traceHash}`)
     }
@@ -78,7 +79,8 @@ export function report(name: AlgorithmName, result: ScheduleResult, file?: strin
   const { schedule, failure, traceHash, events } = result
   if (failure === undefined) return ''
   const kind = schedule.ranges === undefined ? 'sim-kv' : 'sim-kv-ranges'
-  const test = file !== undefined ? `${file}.test.ts -t ${name}` : `${kind}-${name}.test.ts`
+  const usual = file !== undefined ? `${file}.test.ts -t ${name}` : `${kind}-${name}.test.ts`
+  const test = schedule.distances ? `sim-distant.test.ts -t "store over ${name}"` : usual
   const { faults, orders, algorithm: _algorithm, ...rest } = schedule
   const plan = [...faults, ...orders].toSorted((a, b) => a.atMs - b.atMs)
   const text = String(failure.error instanceof Error ? failure.error.stack : failure.error)

@@ -32,13 +32,15 @@ export type AlgorithmName = 'raft' | 'paxos'
 const algorithms: Readonly<
   Record<
     AlgorithmName,
-    Pick<SimulateOptions, 'promises'> & { consensus(random: Random): ConsensusFactory }
+    Pick<SimulateOptions, 'promises'> & {
+      consensus(random: Random, timeoutMinMs?: number): ConsensusFactory
+    }
   >
 > = {
   raft: {
-    consensus(random) {
+    consensus(random, timeoutMinMs = 150) {
       const own = random.fork('raft')
-      const electionTimeoutMs = 150 + own.below(850)
+      const electionTimeoutMs = timeoutMinMs + own.below(1_000 - timeoutMinMs)
       return raft({
         electionTimeoutMs,
         heartbeatIntervalMs: Math.max(10, Math.floor(electionTimeoutMs / (3 + own.below(8)))),
@@ -50,9 +52,9 @@ const algorithms: Readonly<
     },
   },
   paxos: {
-    consensus(random) {
+    consensus(random, timeoutMinMs = 150) {
       const own = random.fork('paxos')
-      const electionTimeoutMs = 150 + own.below(850)
+      const electionTimeoutMs = timeoutMinMs + own.below(1_000 - timeoutMinMs)
       return paxos({
         electionTimeoutMs,
         heartbeatIntervalMs: Math.max(10, Math.floor(electionTimeoutMs / (3 + own.below(8)))),
@@ -82,6 +84,16 @@ export function settingsOf(name: AlgorithmName): Omit<SimulateOptions, 'seed'> {
     driftMax: DRIFT_MAX,
     reads: ['quorum', 'lease', 'quorum', { maxStalenessMs: 500 }],
     faults: faultKinds,
+  }
+}
+
+/** What changes for hosts that are far apart, with round trips that an election timeout just allows. */
+export function distantOf(name: AlgorithmName): Partial<SweepOptions> {
+  return {
+    consensus: (random) => algorithms[name].consensus(random, 800),
+    distances: { roundTripMaxMs: 750, bytesPerSecondMin: 4_000 },
+    steadyWrites: true,
+    recoveryMs: 120_000,
   }
 }
 

@@ -11,7 +11,14 @@ export const mutants: readonly Mutant[] = [
     find: 'm.round >= r.firstAskRound',
     replace: 'm.round >= r.askRound',
     breaks: 'Voters elect a leader where a round trip takes longer than a heartbeat interval.',
-    killedBy,
+    killedBy: [
+      ...killedBy,
+      {
+        file: 'tests/integration/test/sim-distant.test.ts',
+        name: 'groups of paxos',
+        env: { SIM_MINIMISE: '0' },
+      },
+    ],
   },
   {
     id: 'distant-voters-old-answer-counts',

@@ -44,7 +44,7 @@ export class Clients {
   readonly records: OperationRecord[] = []
   readonly #context: ClientsContext
   #active = false
-  #open = 0
+  readonly #open = new Set<OperationRecord>()
 
   /** Clients that do nothing yet. */
   constructor(context: ClientsContext) {
@@ -53,7 +53,12 @@ export class Clients {
 
   /** How many operations have no outcome yet. */
   get open(): number {
-    return this.#open
+    return this.#open.size
+  }
+
+  /** Whether the client of an operation still waits. */
+  isOpen(record: OperationRecord): boolean {
+    return this.#open.has(record)
   }
 
   start(count: number): void {
@@ -69,9 +74,15 @@ export class Clients {
     this.#active = false
   }
 
-  /** One command at a host, outside of what clients do, to see whether the group serves. */
-  probe(host: SimHost, group: string, operation: Operation, sequence: number): OperationRecord {
-    return this.#perform(PROBE, sequence, group, operation, host, 'quorum', 5_000, 0, () => {})
+  /** One operation at a host, outside of what clients do, to see whether the group serves. */
+  probe(
+    host: SimHost,
+    group: string,
+    operation: Operation,
+    sequence: number,
+    client: number = PROBE,
+  ): OperationRecord {
+    return this.#perform(client, sequence, group, operation, host, 'quorum', 5_000, 0, () => {})
   }
 
   #think(client: Client, random: Random): void {
@@ -130,12 +141,9 @@ export class Clients {
       code: undefined,
     }
     this.records.push(record)
-    this.#open++
-    let over = false
+    this.#open.add(record)
     const end = (settle: () => void): void => {
-      if (over) return
-      over = true
-      this.#open--
+      if (!this.#open.delete(record)) return
       settle()
       timeline.trace(3, client * 1_000 + sequence)
       then(record)

@@ -10,6 +10,7 @@ import type {
   TransportContext,
   TransportHandlers,
 } from '@quorate/core'
+import type { Line } from './distances.ts'
 import type { HostScope } from './host-clock.ts'
 import type { Timeline } from './timeline.ts'
 
@@ -71,6 +72,10 @@ interface Link {
   narrowUntilMs: number
   /** When the last frame will have left. */
   busyUntilMs: number
+  /** What its line adds to each delay. */
+  lineMs: number
+  /** The bandwidth of its line. */
+  lineBytesPerMs: number
 }
 
 /** The network of one run. */
@@ -103,6 +108,8 @@ export class SimNetwork {
             bytesPerMs: 0,
             narrowUntilMs: 0,
             busyUntilMs: 0,
+            lineMs: 0,
+            lineBytesPerMs: Infinity,
           })
         }
       }
@@ -112,6 +119,17 @@ export class SimNetwork {
   /** Changes how bad it is. */
   setFaults(faults: NetworkFaults): void {
     this.#faults = faults
+  }
+
+  /** Puts hosts far apart, for good. */
+  setLines(lines: readonly Line[]): void {
+    for (const { hosts, roundTripMs, bytesPerSecond = Infinity } of lines) {
+      for (const name of [hosts.join('>'), hosts.toReversed().join('>')]) {
+        const link = this.#links.get(name) as Link
+        link.lineMs = roundTripMs / 2
+        link.lineBytesPerMs = bytesPerSecond / 1_000
+      }
+    }
   }
 
   /** The transport of one start of a host. */
@@ -251,8 +269,10 @@ export class SimNetwork {
   /** When a frame has left its host; `undefined`: the queue is full. */
   #leavesMs(link: Link, bytes: number): number | undefined {
     const { nowMs } = this.#timeline
-    if (nowMs >= link.narrowUntilMs) return nowMs
-    const leavesMs = Math.max(nowMs, link.busyUntilMs) + bytes / link.bytesPerMs
+    const narrowed = nowMs < link.narrowUntilMs ? link.bytesPerMs : Infinity
+    const bytesPerMs = Math.min(narrowed, link.lineBytesPerMs)
+    if (bytesPerMs === Infinity) return nowMs
+    const leavesMs = Math.max(nowMs, link.busyUntilMs) + bytes / bytesPerMs
     // One frame may take longer, or large ones would never arrive.
     if (link.busyUntilMs > nowMs + QUEUE_MS) return undefined
     link.busyUntilMs = leavesMs
@@ -264,7 +284,7 @@ export class SimNetwork {
     const stretch = this.#random.fraction() < tail ? 50 : 1
     const drawn = delayMinMs + exponential(this.#random, delayMeanMs) * stretch
     const { nowMs } = this.#timeline
-    let arrival = Math.max(leavesMs, link.cloggedUntilMs) + drawn
+    let arrival = Math.max(leavesMs, link.cloggedUntilMs) + drawn + link.lineMs
     if (!reorder) arrival = Math.max(arrival, link.lastArrivalMs)
     link.lastArrivalMs = Math.max(link.lastArrivalMs, arrival)
     return arrival - nowMs

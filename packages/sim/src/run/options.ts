@@ -13,6 +13,8 @@ import type {
 import { createRandom } from '@quorate/core'
 import type { Promises } from '../model/history.ts'
 import type { DiskFaults } from './disk.ts'
+import type { Distances, Line } from './distances.ts'
+import { drawLines } from './distances.ts'
 import type { Fault, FaultKind, PlanContext, Variation } from './faults.ts'
 import { drawPlan, faultKinds, varyPlan } from './faults.ts'
 import type { MachineFiles } from './machine-files.ts'
@@ -87,6 +89,16 @@ export interface SimulateOptions {
   readonly permanentFailure?: boolean | undefined
   /** Whether the network itself loses, doubles and delays frames. Default: drawn. */
   readonly network?: Partial<NetworkFaults> | undefined
+  /**
+   * Puts the hosts into regions, between which delay and bandwidth are drawn within these bounds and stay during the
+   * recovery. The round trip has to be one that the algorithm's timeouts allow. Default: all hosts are close.
+   */
+  readonly distances?: Distances | undefined
+  /**
+   * Whether each group has to recover while it gets up to 20 writes a second: 30 succeed in a row, and every running
+   * member catches up and answers a read. Default `false`: members catch up after the clients have stopped.
+   */
+  readonly steadyWrites?: boolean | undefined
   /** Which barriers reads use. Default `quorum`; a `lease` read must be within the drift allowed. */
   readonly reads?: readonly ReadMode[] | undefined
   /** By how much the rate of a clock may be off. Default 0.1. */
@@ -136,6 +148,8 @@ export interface RunSetup {
   readonly durationMs: number
   /** The faults of the network during this time. */
   readonly network: NetworkFaults
+  /** The lines between hosts of different regions, if there are `distances`. */
+  readonly lines?: readonly Line[]
   /** The faults of the disks during this time. */
   readonly disk: DiskFaults
   /** After how many entries replicas take snapshots. */
@@ -197,7 +211,7 @@ export function drawSetup(options: SimulateOptions): RunSetup {
   )
   const kinds = chooseKinds(options, source('kinds'))
   const snapshots = source('snapshots')
-  const { variations = [] } = options
+  const { variations = [], distances } = options
   const context: PlanContext = {
     hosts,
     groups,
@@ -226,10 +240,11 @@ export function drawSetup(options: SimulateOptions): RunSetup {
     thinkMs: 5 + source('think').below(150),
     durationMs,
     network: { ...drawNetwork(source('network'), everything), ...options.network },
+    ...(distances && { lines: drawLines(source('lines'), hosts, distances) }),
     disk: drawDisk(source('disk'), everything),
     snapshotEvery: everything || snapshots.fraction() < 0.5 ? 5 + snapshots.below(60) : 1_000_000,
     snapshotKeep: snapshots.below(20),
-    limits: options.limits ?? drawLimits(root.fork('setup/limits')),
+    limits: options.limits ?? drawLimits(root.fork('setup/limits'), distances !== undefined),
     plan: planned,
     ...(variations.length > 0 ? { variations } : {}),
     reads: options.reads ?? ['quorum'],
@@ -277,14 +292,15 @@ function drawNetwork(random: Random, everything: boolean): NetworkFaults {
 /**
  * Small limits reveal faults that large ones hide: each is drawn sometimes, alone or with others.
  */
-function drawLimits(random: Random): Partial<Limits> {
+function drawLimits(random: Random, isDistant: boolean): Partial<Limits> {
   if (random.fraction() < 0.5) return {}
   const small = (most: number): number => 1 + random.below(most)
   const choices: readonly (() => Partial<Limits>)[] = [
     () => ({ batchCommandsMax: small(4) }),
     () => ({ messageBytesMax: small(200) }),
-    () => ({ inflightMessagesMax: small(3) }),
-    () => ({ inflightBytesMax: small(200) }),
+    // Such windows carry less in a long round trip than clients write.
+    () => (isDistant ? {} : { inflightMessagesMax: small(3) }),
+    () => (isDistant ? {} : { inflightBytesMax: small(200) }),
     () => ({ uncommittedBytesMax: 200 + small(2_000) }),
     () => ({ applyBytesMax: small(200) }),
     () => ({ logWindowBytesMax: small(500) }),

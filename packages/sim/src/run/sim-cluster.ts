@@ -18,6 +18,8 @@ import { InvariantViolation } from '../model/violation.ts'
 import { ClientNetwork } from './client-network.ts'
 import type { DiskFaults, DiskWatcher } from './disk.ts'
 import { SimDisk } from './disk.ts'
+import type { Distances } from './distances.ts'
+import { drawLines } from './distances.ts'
 import type { Fault, FaultKind } from './faults.ts'
 import { GroupWatch } from './group-watch.ts'
 import type { HostScope } from './host-clock.ts'
@@ -74,6 +76,8 @@ export interface SimClusterOptions {
   readonly promises?: Promises | undefined
   /** How bad the network is. Default: calm. */
   readonly network?: Partial<NetworkFaults> | undefined
+  /** Puts the hosts into regions, as in `simulate`; clients are close to all of them. Default: all hosts are close. */
+  readonly distances?: Distances | undefined
   /** How bad the disks are. Default: calm. */
   readonly disk?: Partial<DiskFaults> | undefined
   /** Whether every clock shows the right date until a fault sets it. Default: none does. */
@@ -214,7 +218,10 @@ class Cluster implements SimCluster {
     const faults = { ...calmNetwork, ...options.network }
     const random = this.#root.fork('network')
     this.#network = new SimNetwork(timeline, random, options.hosts, faults)
-    const { onFrame } = options
+    const { onFrame, distances } = options
+    if (distances !== undefined) {
+      this.#network.setLines(drawLines(this.#root.fork('lines'), options.hosts, distances))
+    }
     if (onFrame !== undefined) {
       this.#network.watcher = {
         sent: (from, to, { length }, arrivedMs) =>

@@ -34,6 +34,7 @@ import { judgeGroup } from './oracle.ts'
 import type { Recording } from './recording.ts'
 import { Recorder } from './recording.ts'
 import { SimHost } from './sim-host.ts'
+import { SteadyLoad } from './steady-load.ts'
 import { Timeline } from './timeline.ts'
 import { createTurn } from './turn.ts'
 import { watchedConsensus } from './watched-core.ts'
@@ -131,6 +132,7 @@ class Simulation {
     const root = createRandom(options.seed)
     this.#recorder = options.record === true ? new Recorder(timeline) : undefined
     this.#network = new SimNetwork(timeline, root.fork('network'), setup.hosts, setup.network)
+    this.#network.setLines(setup.lines ?? [])
     this.#network.watcher = this.#recorder
     this.#makeHosts()
     this.#makeWatches()
@@ -359,14 +361,36 @@ class Simulation {
     for (const host of this.#hosts) if (this.#dead.has(host.id)) this.#crash(host, false)
     const served = await this.#probeAll(untilMs)
     this.#clients.stop()
-    const level = served && (await this.#level(untilMs))
-    if (this.#timeline.failure !== undefined || (served && level)) return
+    const missing = served ? await this.#catchUp(untilMs) : 'a group does not serve'
+    if (this.#timeline.failure !== undefined || missing === undefined) return
     this.#timeline.fail(
       new InvariantViolation(
         'recovery',
-        `${served ? 'replicas did not catch up' : 'a group does not serve'} ${recoveryMs} ms after every fault ended: ${this.#standing()}`,
+        `${missing} ${recoveryMs} ms after every fault ended: ${this.#standing()}`,
       ),
     )
+  }
+
+  /** Lets the members catch up; returns what has not happened in time, in words. */
+  async #catchUp(untilMs: number): Promise<string | undefined> {
+    const { steadyWrites = false, workload, seed } = this.#options
+    for (const [place, group] of steadyWrites ? this.#setup.groups.entries() : []) {
+      const missing = await new SteadyLoad({
+        timeline: this.#timeline,
+        setup: this.#setup,
+        clients: this.#clients,
+        workload,
+        random: createRandom(seed).fork(`steady/${group}`),
+        hosts: this.#hosts,
+        dead: this.#dead,
+        group,
+        place,
+        watch: this.#watch(group),
+        leader: () => this.#leaderOf(group),
+      }).run(untilMs)
+      if (missing !== undefined) return missing
+    }
+    return (await this.#level(untilMs)) ? undefined : 'replicas did not catch up'
   }
 
   /** Sometimes a minority stays down for good: as many as every membership in sight can spare. */
