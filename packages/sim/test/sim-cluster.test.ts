@@ -50,6 +50,22 @@ it('cuts a link in one direction until it is healed', async () => {
   cluster.close()
 })
 
+it('drops planned faults when it is mended, and carries out those that are planned later', async () => {
+  const { cluster, call } = await pair()
+  const order = ['a', 'b']
+  const fault = { kind: 'partition', mode: 'isolate', host: 'b', order, forMs: 1_000 } as const
+  cluster.plan([{ ...fault, atMs: 100 }])
+  cluster.mend()
+  cluster.plan([{ ...fault, atMs: 500 }])
+  await cluster.run(cluster.nowMs + 200)
+  expect(await call()).toBeLessThan(20)
+  await cluster.run(cluster.nowMs + 400)
+  expect(await call()).toBeUndefined()
+  await cluster.run(cluster.nowMs + 1_000)
+  expect(await call()).toBeLessThan(20)
+  cluster.close()
+})
+
 it('slows the network down, and calms it', async () => {
   const { cluster, call } = await pair()
   cluster.setNetwork({ delayMinMs: 50 })

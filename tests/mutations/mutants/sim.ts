@@ -234,6 +234,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: runs, name: 'makes a sweep red' }],
   },
   {
+    id: 'sim-no-faults-after-mending',
+    file: 'packages/sim/src/run/nemesis.ts',
+    find: 'const stops = this.#stops',
+    replace: 'const stops = 0',
+    breaks: 'Faults that are planned after a cluster was mended never happen.',
+    killedBy: ['packages/sim/test/sim-cluster.test.ts'],
+  },
+  {
     id: 'sim-links-stay-cut',
     file: 'packages/sim/src/run/sim-cluster.ts',
     find: 'this.#network.setCut(from, to, cut)',

@@ -39,7 +39,8 @@ export class Nemesis {
   /** How many faults of each kind took effect. */
   readonly counts: Partial<Record<FaultKind, number>> = {}
   readonly #context: NemesisContext
-  #over = false
+  /** How often all faults were ended. */
+  #stops = 0
 
   /** A nemesis that has not begun. */
   constructor(context: NemesisContext) {
@@ -49,8 +50,7 @@ export class Nemesis {
   /** Schedules every fault of a plan. */
   start(plan: readonly Fault[]): void {
     for (const fault of plan) {
-      this.#context.timeline.after(fault.atMs, () => {
-        if (this.#over) return
+      this.#unlessStopped(fault.atMs, () => {
         const done = this.#perform(fault)
         if (done === false) return
         this.counts[fault.kind] = (this.counts[fault.kind] ?? 0) + 1
@@ -61,7 +61,7 @@ export class Nemesis {
 
   /** Ends every fault, and starts every host that is down. */
   stop(): void {
-    this.#over = true
+    this.#stops++
     const { hosts, network, disk } = this.#context
     network.mend()
     for (const host of hosts) {
@@ -72,6 +72,14 @@ export class Nemesis {
       host.disk.failing = false
       host.start()
     }
+  }
+
+  /** Does something after a delay, unless all faults are ended before. */
+  #unlessStopped(delayMs: number, run: () => void): void {
+    const stops = this.#stops
+    this.#context.timeline.after(delayMs, () => {
+      if (stops === this.#stops) run()
+    })
   }
 
   /** Applies a fault; `false` if it had no effect. */
@@ -119,13 +127,8 @@ export class Nemesis {
       }
     >,
   ): boolean {
-    const { timeline } = this.#context
     const host = this.#target(fault.host)
     if (host === undefined) return false
-    const until = (forMs: number, undo: () => void): void =>
-      void timeline.after(forMs, () => {
-        if (!this.#over) undo()
-      })
     switch (fault.kind) {
       case 'pause':
         host.pause(fault.forMs)
@@ -141,11 +144,11 @@ export class Nemesis {
         return host.oscillator.jump(fault.byMs) && host.on
       case 'slow-disk':
         host.disk.slowness = fault.factor
-        until(fault.forMs, () => (host.disk.slowness = 1))
+        this.#unlessStopped(fault.forMs, () => (host.disk.slowness = 1))
         break
       case 'full-disk':
         host.disk.full = true
-        until(fault.forMs, () => (host.disk.full = false))
+        this.#unlessStopped(fault.forMs, () => (host.disk.full = false))
         break
       case 'failed-sync':
         host.disk.failing = true
@@ -217,7 +220,7 @@ export class Nemesis {
   }
 
   #partition(fault: Fault & { readonly kind: 'partition' }): boolean {
-    const { network, timeline } = this.#context
+    const { network } = this.#context
     const one = this.#target(fault.host)?.id
     if (one === undefined) return false
     const { order } = fault
@@ -226,9 +229,7 @@ export class Nemesis {
         if (a !== b && separates(fault, a, b, order.length, one)) network.setCut(from, to, true)
       }
     }
-    timeline.after(fault.forMs, () => {
-      if (!this.#over) network.mend()
-    })
+    this.#unlessStopped(fault.forMs, () => network.mend())
     return true
   }
 
