@@ -41,6 +41,14 @@ function local(id: string, key: string): Promise<string | undefined> {
 }
 
 describe('comparing replicas', () => {
+  it('finds all equal also in two comparisons of a shard at once', async () => {
+    await open({ shards: 1 })
+    const { admin } = cluster.kv('a')
+    const found = await Promise.all([admin.compareReplicas(), admin.compareReplicas()])
+    const results = found.flat().flatMap(({ replicas }) => replicas.map(({ result }) => result))
+    expect(results).toEqual(Array(6).fill('equal'))
+  })
+
   it('finds all equal while there are writes', async () => {
     await open()
     let isDone = false

@@ -78,4 +78,22 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that lags delays a comparison only briefly.',
     killedBy: [{ file: 'packages/kv/test/compare-rules.test.ts', name: 'waits briefly' }],
   },
+  {
+    id: 'kv-compare-drops-marks-of-others',
+    file: 'packages/kv/src/machine/marks.ts',
+    find: 'if (this.#timers.length === 0) this.drop()',
+    replace: 'this.drop()',
+    breaks: 'Two comparisons of a shard at once both find their states.',
+    killedBy: [
+      { file: 'packages/kv/test/compare.test.ts', name: 'two comparisons of a shard at once' },
+    ],
+  },
+  {
+    id: 'kv-compare-abandoned-marks-prolonged',
+    file: 'packages/kv/src/machine/marks.ts',
+    find: 'this.#end(this.#timers.pop())',
+    replace: 'this.#end(this.#timers.shift())',
+    breaks: 'States are released ten minutes after an abandoned comparison.',
+    killedBy: [{ file: 'packages/kv/test/machine/marks.test.ts', name: 'an abandoned comparison' }],
+  },
 ]

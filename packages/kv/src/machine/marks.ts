@@ -10,25 +10,24 @@ const KEEP_MS = 600_000
 /** The states at some positions of a log. */
 export class Marks {
   readonly #states = new Map<number, CapturedBlocks>()
-  #timer: Timer | undefined
+  /** One for each comparison that has not asked for its state yet, the oldest first. */
+  readonly #timers: Timer[] = []
 
   /** Keeps the states at the next `tick` commands. */
   keep(clock: Clock): void {
-    this.#timer?.cancel()
-    this.#timer = clock.setTimer(KEEP_MS, () => this.drop())
+    this.#timers.push(clock.setTimer(KEEP_MS, () => this.#end(this.#timers.shift())))
   }
 
   /** Keeps none any more. */
   drop(): void {
-    this.#timer?.cancel()
-    this.#timer = undefined
+    for (const timer of this.#timers.splice(0)) timer.cancel()
     for (const state of this.#states.values()) state.release()
     this.#states.clear()
   }
 
   /** A `tick` was applied at a revision; `snapshot` gives the state as it is now. */
   passed(revision: number, snapshot: () => CapturedBlocks): void {
-    if (this.#timer === undefined) return
+    if (this.#timers.length === 0) return
     this.#states.set(revision, snapshot())
     const [oldest] = this.#states.keys()
     if (this.#states.size <= MARKS_MAX || oldest === undefined) return
@@ -40,7 +39,14 @@ export class Marks {
   take(revision: number): Iterable<Uint8Array> | undefined {
     const state = this.#states.get(revision)
     this.#states.delete(revision)
-    this.drop()
+    // The newest, so that later comparisons do not prolong the time of an abandoned one.
+    this.#end(this.#timers.pop())
     return state
+  }
+
+  /** Ends one comparison; the others still need their states. */
+  #end(timer: Timer | undefined): void {
+    timer?.cancel()
+    if (this.#timers.length === 0) this.drop()
   }
 }

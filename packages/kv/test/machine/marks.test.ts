@@ -2,6 +2,7 @@
 import { expect, it } from 'vitest'
 import { systemClock } from '@quorate/core'
 import { Log, put } from '../support/machine.ts'
+import { ManualClock } from '../support/manual-clock.ts'
 
 function markedState(laterValue?: string): Uint8Array[] {
   const log = new Log()
@@ -17,4 +18,18 @@ function markedState(laterValue?: string): Uint8Array[] {
 it('keeps the state at a tick while writes go on', () => {
   expect(markedState()).not.toEqual([])
   expect(markedState('after')).toEqual(markedState())
+})
+
+it('keeps states for ten minutes after an abandoned comparison, whichever others follow', () => {
+  const [log, clock] = [new Log(), new ManualClock()]
+  const { marks } = log.machine
+  marks.keep(clock)
+  clock.advance(599_999)
+  marks.keep(clock)
+  log.tick(1)
+  expect(marks.take(1)).toBeDefined()
+  marks.keep(clock)
+  log.tick(2)
+  clock.advance(1)
+  expect([marks.take(2) !== undefined, clock.pending]).toEqual([true, 0])
 })
