@@ -440,4 +440,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'once in each poll' },
     ],
   },
+  {
+    id: 'kv-placement-drain-adds-host',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: "isThere ? command : { ...command, state: 'gone' }",
+    replace: 'command',
+    breaks: 'The drain of a host that has left does not add it again.',
+    killedBy: [{ file: 'packages/kv/test/placement/orders.test.ts', name: 'adds none' }],
+  },
 ]

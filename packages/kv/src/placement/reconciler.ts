@@ -495,8 +495,8 @@ export class Reconciler implements Administration {
         return machine.query(new Uint8Array(0))
       }
       case 'change':
-        return this.#users.admit(request.command, timeoutMs, (leftMs) => {
-          const change = encodeChange(request.command, request.operation)
+        return this.#users.admit(request.command, timeoutMs, (leftMs, command) => {
+          const change = encodeChange(command, request.operation)
           return this.#map().replica.propose(change, { timeoutMs: leftMs })
         })
       case 'outcome': {

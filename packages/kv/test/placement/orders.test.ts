@@ -125,6 +125,17 @@ describe('an order', () => {
     await expect(cutOff(() => kv.admin.leave('a'))).rejects.toMatchObject({ code: 'CONFLICT' })
   })
 
+  test('to drain a host that has left, or was never there, adds none', async () => {
+    const { admin } = await open()
+    await admin.leave('d')
+    await admin.drain('d', { operation: 'one' })
+    await admin.drain('misspelt')
+    expect(Object.keys((await admin.placement()).hosts)).toEqual(['a', 'b', 'c'])
+    await admin.join('d')
+    await admin.drain('d', { operation: 'one' })
+    expect((await admin.placement()).hosts['d']).toBe('active')
+  })
+
   test('that is given late under its name does not undo what came after it', async () => {
     const kv = await open()
     const named = (operation: string): OrderOptions => ({ operation })
