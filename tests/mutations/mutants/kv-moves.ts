@@ -83,4 +83,17 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A split that waits for a higher limit is reported.',
     killedBy: [{ file: 'packages/kv/test/placement/host-limits.test.ts', name: 'commandBytesMax' }],
   },
+  {
+    id: 'kv-moves-starved-by-range-transfer',
+    file: 'packages/kv/src/placement/rate-limiter.ts',
+    find: 'if (ahead > 0) return false',
+    replace: 'if (owed > 0) return false',
+    breaks: 'A repair begins although a range transfer uses all of moveBytesPerSecond.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/range-planner.test.ts',
+        name: 'between the pieces of a range transfer',
+      },
+    ],
+  },
 ]

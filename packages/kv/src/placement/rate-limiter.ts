@@ -6,7 +6,10 @@ import { pause } from '../pause.ts'
 
 /** A bound on bytes over time. */
 export interface RateLimiter {
-  /** Whether something may begin now; where it may, its bytes are owed. */
+  /**
+   * Whether something may begin now; where it may, its bytes are owed. Bytes of {@link RateLimiter.wait} do not delay
+   * it, since a caller that waits again and again leaves no moment without a debt.
+   */
   take(bytes: number): boolean
   /**
    * Waits until something may begin; its bytes are owed then.
@@ -25,21 +28,26 @@ export interface RateLimiter {
  */
 export function rateLimiter(clock: Clock, bytesPerSecond: number): RateLimiter {
   let owed = 0
+  /** The part of the debt that delays `take`. */
+  let ahead = 0
   let since = clock.now()
   const isBound = bytesPerSecond !== Number.POSITIVE_INFINITY
   const pay = (): void => {
     const now = clock.now()
-    owed = Math.max(0, owed - ((now - since) * bytesPerSecond) / 1_000)
+    const paid = ((now - since) * bytesPerSecond) / 1_000
+    owed = Math.max(0, owed - paid)
+    ahead = Math.max(0, ahead - paid)
     since = now
   }
   const owe = (bytes: number): void => {
     if (!isBound) return
     pay()
     owed += bytes
+    ahead = owed
   }
   const take = (bytes: number): boolean => {
     if (isBound) pay()
-    if (owed > 0) return false
+    if (ahead > 0) return false
     owe(bytes)
     return true
   }
@@ -47,11 +55,13 @@ export function rateLimiter(clock: Clock, bytesPerSecond: number): RateLimiter {
     take,
     owe,
     async wait(bytes, signal) {
-      while (!take(bytes)) {
+      if (!isBound) return
+      for (pay(); owed > 0; pay()) {
         if (signal.aborted) throw abortError(signal, 'copying')
         const delay = Math.max(1, Math.ceil((owed * 1_000) / bytesPerSecond))
         await pause(clock, delay, signal)
       }
+      owed = bytes
     },
   }
 }

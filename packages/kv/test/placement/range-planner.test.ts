@@ -15,6 +15,7 @@ import type { ShardMap } from '../../src/placement/shard-map.ts'
 import type { ShardMapChange } from '../../src/placement/shard-map-machine.ts'
 import type { Store } from '../../src/store/store.ts'
 import { ManualClock } from '../support/manual-clock.ts'
+import { turn } from '../support/turns.ts'
 
 const voters = ['a', 'b', 'c']
 const start: ShardMap = {
@@ -243,6 +244,26 @@ describe('a rate limiter', () => {
     const clock = new ManualClock()
     const limit = rateLimiter(clock, 10)
     expect([limit.take(20), limit.take(1)]).toEqual([true, false])
+  })
+
+  test('lets moves begin between the pieces of a range transfer, within the bound', async () => {
+    const clock = new ManualClock()
+    const limit = rateLimiter(clock, 1_000)
+    const stop = new AbortController()
+    const bytes = { pieces: 0, moves: 0 }
+    const copying = (async () => {
+      for (; ; bytes.pieces += 700) await limit.wait(700, stop.signal)
+    })()
+    for (let step = 1; step <= 600; step++) {
+      clock.advance(100)
+      await turn()
+      if (step % 10 === 0 && limit.take(5_000)) bytes.moves += 5_000
+      expect(bytes.pieces + bytes.moves).toBeLessThanOrEqual(step * 100 + 5_700)
+    }
+    expect(bytes.moves).toBeGreaterThan(30_000)
+    expect(bytes.pieces).toBeGreaterThan(5_000)
+    stop.abort()
+    await expect(copying).rejects.toMatchObject({ code: 'ABORTED' })
   })
 
   test('counts what could not wait, and ends waits that are no longer needed', async () => {
