@@ -62,7 +62,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-moves-lost-report-ends-failure',
     file: 'packages/kv/src/placement/failures.ts',
-    find: "isQuorateError(error, 'MALFORMED') ? NONE : undefined",
+    find: "code === 'MALFORMED' ? NONE : undefined",
     replace: 'NONE',
     breaks: 'A failed replica is replaced although some answers of its host are lost.',
     killedBy: ['packages/kv/test/placement/failures.test.ts'],

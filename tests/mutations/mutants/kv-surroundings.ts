@@ -29,7 +29,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-surroundings-closed-store-kept',
     file: 'packages/kv/src/placement/failures.ts',
-    find: "if (isQuorateError(error, 'UNAVAILABLE')) return 'closed'",
+    find: "if (code === 'UNAVAILABLE' && reply.mapVersion === 0) return 'closed'",
     replace: '',
     breaks: 'The replicas of a closed store are replaced although its host answers.',
     killedBy: ['packages/kv/test/placement/closed-stores.test.ts'],
@@ -49,5 +49,13 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (resting.size < 0) continue',
     breaks: 'Leadership that returns by its priority is not transferred at every check.',
     killedBy: ['packages/kv/test/placement/preferred-leaders.test.ts'],
+  },
+  {
+    id: 'kv-surroundings-refusal-is-closed-store',
+    file: 'packages/kv/src/placement/failures.ts',
+    find: ' && reply.mapVersion === 0',
+    replace: '',
+    breaks: 'A running store that refuses a request is not taken for a closed one.',
+    killedBy: [{ file: 'packages/kv/test/placement/failures.test.ts', name: 'a running store' }],
   },
 ]

@@ -1,10 +1,10 @@
 // Replicas that have stopped permanently on reachable hosts, such as one with a failed disk: they
 // are not noticed otherwise, and each reduces the failures that its shard can tolerate.
-import { decodeUtf8, isQuorateError } from '@quorate/core'
+import { decodeUtf8 } from '@quorate/core'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
-import { THE_MAP } from './admin.ts'
+import type { Store } from '../store/store.ts'
+import { THE_MAP, encodeAdmin } from './admin.ts'
 import type { FailedReplicas } from './admin.ts'
-import type { Reconciler } from './reconciler.ts'
 
 const ASK_MS = 1_000
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
@@ -12,7 +12,7 @@ const NONE: FailedReplicas = { shards: [], isUnsound: false }
 /** The known failed replicas. */
 export class Failures {
   readonly #clock: Pick<Clock, 'now'>
-  readonly #reconciler: Pick<Reconciler, 'ask'>
+  readonly #store: Pick<Store, 'ask'>
   /** The time since which each host's replicas are known to have failed, on the monotonic clock. */
   readonly #since = new Map<NodeId, ReadonlyMap<ShardId, number>>()
   readonly #unsound = new Set<NodeId>()
@@ -21,9 +21,9 @@ export class Failures {
   /** The number of requests to hosts. */
   #asked = 0
 
-  constructor(clock: Pick<Clock, 'now'>, reconciler: Pick<Reconciler, 'ask'>) {
+  constructor(clock: Pick<Clock, 'now'>, store: Pick<Store, 'ask'>) {
     this.#clock = clock
-    this.#reconciler = reconciler
+    this.#store = store
   }
 
   /** Hosts where a replica has failed since they started: a further one would likely fail too. */
@@ -66,14 +66,14 @@ export class Failures {
 
   /** The report of a host; `undefined` without an answer. */
   async #ask(host: NodeId): Promise<FailedReplicas | 'closed' | undefined> {
-    try {
-      const answer = await this.#reconciler.ask(host, { op: 'failed' }, ASK_MS)
-      return JSON.parse(decodeUtf8(answer)) as FailedReplicas
-    } catch (error) {
-      if (isQuorateError(error, 'UNAVAILABLE')) return 'closed'
-      // One of the first release refuses the request.
-      return isQuorateError(error, 'MALFORMED') ? NONE : undefined
-    }
+    const payload = encodeAdmin({ op: 'failed' })
+    const reply = await this.#store.ask(host, { kind: 'admin', timeoutMs: ASK_MS, payload })
+    if (reply.ok) return JSON.parse(decodeUtf8(reply.body)) as FailedReplicas
+    const { code } = reply.error
+    // A refusal with a version of the map is from a running store, such as one that has to confirm this host first.
+    if (code === 'UNAVAILABLE' && reply.mapVersion === 0) return 'closed'
+    // One of the first release refuses the request.
+    return code === 'MALFORMED' ? NONE : undefined
   }
 
   /** The hosts, by shard, whose replica has failed at least this many milliseconds ago. */

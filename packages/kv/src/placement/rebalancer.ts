@@ -121,7 +121,7 @@ export class Rebalancer {
     this.#limiter = rateLimiter(store.host.clock, moveBytesPerSecond)
     const change = (command: ShardMapChange): Promise<void> => this.#change(command)
     this.#ranges = new Ranges({ store, options: ranges ?? {}, change })
-    this.#failures = new Failures(store.host.clock, context.reconciler)
+    this.#failures = new Failures(store.host.clock, store)
     this.#stalled = new StalledSplits(store.host.clock, options.replaceAfterMs ?? REPLACE_AFTER_MS)
     this.#successors = new Successors(store.host.clock, (id) => this.#reachable(id))
     this.#schedule()

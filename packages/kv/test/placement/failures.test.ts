@@ -1,14 +1,17 @@
 // For how long a replica has failed: since its host first reported it, however often that is asked.
-import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { THE_MAP } from '../../src/placement/admin.ts'
+import { THE_MAP, encodeAnswerJson } from '../../src/placement/admin.ts'
 import { Failures } from '../../src/placement/failures.ts'
+import { errorReply, okReply } from '../../src/routing/wire.ts'
+import type { KvReply } from '../../src/routing/wire.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
 test('a failure lasts from its first report until one without it', async () => {
   const clock = new ManualClock()
   let shards = [3]
-  const ask = () => Promise.resolve(encodeUtf8(JSON.stringify({ shards, isUnsound: true })))
+  const ask = async (): Promise<KvReply> =>
+    okReply(1, encodeAnswerJson({ shards, isUnsound: true }))
   const failures = new Failures(clock, { ask })
   const lasting: number[][] = []
   for (shards of [[3], [3, 4], [3, 4], [4], [3, 4]]) {
@@ -27,9 +30,9 @@ test.each([
   'after a request that ends with %s, the failed shards are %j',
   async (code, lasting) => {
     const clock = new ManualClock()
-    const report = encodeUtf8(JSON.stringify({ shards: [3], isUnsound: true }))
-    const ask = async (): Promise<Uint8Array> => {
-      if (clock.now() === 1_000) throw new QuorateError(code, 'no report')
+    const report = okReply(1, encodeAnswerJson({ shards: [3], isUnsound: true }))
+    const ask = async (): Promise<KvReply> => {
+      if (clock.now() === 1_000) return errorReply(0, new QuorateError(code, 'no report'))
       return report
     }
     const failures = new Failures(clock, { ask })
@@ -43,10 +46,18 @@ test.each([
 
 test('the replicas of a closed store have failed only while its host can be reached', async () => {
   const clock = new ManualClock()
-  const ask = (): Promise<Uint8Array> => Promise.reject(new QuorateError('UNAVAILABLE', 'no store'))
+  const ask = async (): Promise<KvReply> =>
+    errorReply(0, new QuorateError('UNAVAILABLE', 'no store'))
   const failures = new Failures(clock, { ask })
   await failures.look(['a'], 2)
   expect([...failures.lasting(0).keys()]).toEqual([THE_MAP, 0, 1])
   await failures.look([], 2)
+  expect([failures.lasting(0).size, failures.unsound.size]).toEqual([0, 0])
+})
+
+test('a running store that has to confirm the asking host first has not failed', async () => {
+  const refusal = new QuorateError('UNAVAILABLE', 'host a has only now begun to check its clients')
+  const failures = new Failures(new ManualClock(), { ask: async () => errorReply(2, refusal) })
+  await failures.look(['b'], 2)
   expect([failures.lasting(0).size, failures.unsound.size]).toEqual([0, 0])
 })

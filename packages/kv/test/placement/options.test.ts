@@ -12,6 +12,8 @@ import { Ranges } from '../../src/placement/ranges.ts'
 import { rateLimiter } from '../../src/placement/rate-limiter.ts'
 import type { ShardMapChange } from '../../src/placement/shard-map-machine.ts'
 import type { ShardMap, ShardPlacement } from '../../src/placement/shard-map.ts'
+import { errorReply, okReply } from '../../src/routing/wire.ts'
+import type { KvReply } from '../../src/routing/wire.ts'
 import type { Store } from '../../src/store/store.ts'
 import { testCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
@@ -105,9 +107,9 @@ test('a rate limiter saves no time up for later', () => {
 
 test('hosts are asked for failed replicas in turn, and one that has restarted is sound again', async () => {
   const unsound = new Set(['a', 'b'])
-  const ask = async (host: string): Promise<Uint8Array> => {
-    if (host === 'old') throw new Error('it cannot be read')
-    return encodeUtf8(JSON.stringify({ shards: [0], isUnsound: unsound.has(host) }))
+  const ask = async (host: string): Promise<KvReply> => {
+    if (host === 'old') return errorReply(1, new Error('it cannot be read'))
+    return okReply(1, encodeUtf8(JSON.stringify({ shards: [0], isUnsound: unsound.has(host) })))
   }
   const failures = new Failures(new ManualClock(), { ask })
   const hosts = ['a', 'old', 'b']

@@ -9,6 +9,7 @@ import type { MoverOptions, RebalancerContext } from '../../src/placement/rebala
 import { encodeChange, hostTable, shardMapMachine } from '../../src/placement/shard-map-machine.ts'
 import type { ShardMapChange, ShardMapMachine } from '../../src/placement/shard-map-machine.ts'
 import type { ShardMap } from '../../src/placement/shard-map.ts'
+import { okReply } from '../../src/routing/wire.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { pass, turn } from '../support/turns.ts'
 
@@ -96,6 +97,7 @@ class World {
         },
         reachable: (id: string) => !this.away.has(id),
       },
+      ask: async (host: string) => okReply(1, this.#onHost(host, { op: 'failed' })),
       suspects: () => this.suspects,
       replica: () => undefined,
       status: async () => (this.statuses++, { shards: [] }),
