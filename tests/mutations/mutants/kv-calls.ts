@@ -140,4 +140,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Answers that together exceed a frame end the connection of a client.',
     killedBy: [{ file: 'packages/kv/test/small-frames.test.ts', name: 'by gets' }],
   },
+  {
+    id: 'kv-calls-null-deletes-all',
+    file: 'packages/kv/src/store/many-keys.ts',
+    find: '(prefix ?? start ?? undefined) !== undefined',
+    replace: 'prefix !== undefined || start !== undefined',
+    breaks: '`deleteRange` with a prefix or start of `null` removes all keys of the store.',
+    killedBy: [{ file: 'packages/kv/test/contract.test.ts', name: 'that is null' }],
+  },
 ]

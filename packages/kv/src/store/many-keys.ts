@@ -31,8 +31,9 @@ export async function deleteKeys(
   commandBytesMax: number,
 ): Promise<number> {
   const { prefix, start, end, timeoutMs, signal } = options
-  // An empty end is no bound.
-  const isUnbounded = prefix === undefined && start === undefined && (end?.length ?? 0) === 0
+  // An empty end is no bound, and for a scan neither is the `null` of a program without types.
+  const hasStart = (prefix ?? start ?? undefined) !== undefined
+  const isUnbounded = !hasStart && (end?.length ?? 0) === 0
   if (isUnbounded || prefix?.length === 0) {
     const message = "deleteRange needs a prefix, start or end; { start: '' } names all keys"
     throw new QuorateError('INVALID_ARGUMENT', message)

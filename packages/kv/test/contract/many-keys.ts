@@ -78,10 +78,17 @@ export function manyKeys({ store, other, prefix }: ContractContext): void {
       ['no bound', {}],
       ['an empty prefix', { prefix: '' }],
       ['an empty end', { end: '' }],
+      // As from `URLSearchParams.get`, in a program without types.
+      ['a prefix that is null', { prefix: null as never }],
+      ['a start that is null', { start: null as never }],
       ['a prefix and a start', { prefix: 'a', start: 'a' }],
     ])('are not removed by %s', async (_name, options) => {
-      const removed = store().deleteRange(options)
-      await expect(removed).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
+      const at = await fill(1)
+      const outcome = await store()
+        .deleteRange(options)
+        .catch((error: unknown) => error)
+      expect(await store().count({ prefix: at })).toBe(1)
+      expect(outcome).toMatchObject({ code: 'INVALID_ARGUMENT' })
     })
   })
 }
