@@ -94,8 +94,7 @@ describe('the router', () => {
       await Promise.resolve()
     }
     expect(await Promise.race([later, Promise.resolve('waits')])).toBe('done')
-    clock.advance(10_000)
-    expect(await lost).toBe('OUTCOME_UNKNOWN')
+    expect(await Promise.race([lost, Promise.resolve('waits')])).toBe('done')
   })
 
   test('follows the hint of who leads, at once, and remembers it', async () => {

@@ -315,4 +315,20 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/client/connect.test.ts', name: 'where each answer takes' },
     ],
   },
+  {
+    id: 'kv-client-oldest-stays-in-full-session',
+    file: 'packages/kv/src/routing/router.ts',
+    find: 'wasOldest = step.floor === seq',
+    replace: 'wasOldest = step.floor > seq',
+    breaks: 'A write that lost its first attempt is done, also if later answers fill its session.',
+    killedBy: [{ file: router, name: 'while one is full of answers' }],
+  },
+  {
+    id: 'kv-client-uncertain-write-leaves-full-session',
+    file: 'packages/kv/src/routing/router.ts',
+    find: 'wasOldest: () => wasOldest,',
+    replace: 'wasOldest: () => true,',
+    breaks: 'A write that may still be applied in a full session is not repeated in another.',
+    killedBy: [{ file: 'packages/kv/test/routing/session.test.ts', name: 'in a full session' }],
+  },
 ]

@@ -86,6 +86,8 @@ export interface CallSpec<T> {
   read(body: Uint8Array): { readonly value: T } | { readonly error: ReplyError }
   /** The shard has removed the session: opens a new one, then calls back. Absent: not possible. */
   readonly renew?: Prepare | undefined
+  /** Whether the last request was the oldest of its session without an answer. */
+  wasOldest?(): boolean
   /**
    * Whether the shard still has all keys that the call is about, as far as is known. Absent if keys
    * never move, as in a store of hash slots.
@@ -361,6 +363,8 @@ export class RoutedCall<T> implements Expiring {
    * its own: the shard keeps all later ones for as long.
    */
   #onFull(error: ReplyError): void {
+    // The shard has no answer to it, and makes room only when the floor passes it: no attempt ever runs in this session.
+    if (this.#spec.wasOldest?.() === true) this.#mayHaveRun = false
     const isStuck = ++this.#fullCount > FULL_MAX
     if (isStuck && !this.#mayHaveRun && this.#spec.renew !== undefined) this.#onExpired(error)
     else this.#later(error)

@@ -1,9 +1,10 @@
 // Writes that wait for a place in a session: more of them than its window has, or until it is opened.
 import { expect, test } from 'vitest'
+import { errorResult } from '../../src/machine/result.ts'
 import { KeysMovedError } from '../../src/routing/routed-call.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { routeTable } from '../../src/routing/routes.ts'
-import { AskedRouter, refusal, result } from '../support/asked-router.ts'
+import { AskedRouter, command, ok, refusal, result } from '../support/asked-router.ts'
 import { put } from '../support/machine.ts'
 import { outcomeOf, pass, settled } from '../support/outcome.ts'
 import type { Outcome } from '../support/outcome.ts'
@@ -57,4 +58,22 @@ test('a write with enough time gets a session from a shard that needs three seco
     await pass(clock, 100)
   }
   expect(write.state).toBe('done')
+})
+
+test('a write that may still be applied stays in a full session while an earlier one is open', async () => {
+  const asked = new AskedRouter()
+  asked.write()
+  asked.write().first.reply(refusal('OUTCOME_UNKNOWN'))
+  const types = new Set<string>()
+  for (let passedMs = 0; passedMs < 4_000; passedMs += 100) {
+    for (const one of asked.sent.splice(0)) {
+      const sent = command(one)
+      types.add(sent.type)
+      if (sent.type === 'transaction' && sent.seq === 2) {
+        one.reply(ok(errorResult('CONFLICT', 'full', 1)))
+      }
+    }
+    await pass(asked.clock, 100)
+  }
+  expect([...types]).toEqual(['transaction'])
 })
