@@ -73,8 +73,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'documented-store-kv-watch-skips-restored-changes',
     file: 'packages/kv/src/machine/history.ts',
-    find: 'kept.at(-1)?.last ?? at',
-    replace: 'kept.at(-1)?.last ?? compacted',
+    find: 'pages[0]?.after ?? at',
+    replace: 'pages[0]?.after ?? compacted',
     breaks: 'After a restore from a snapshot, a replica claims to hold changes from before it.',
     killedBy: [
       {

@@ -165,4 +165,12 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'kv-disk-short-history-discarded',
+    file: 'packages/kv/src/machine/shard-machine.ts',
+    find: 'this.history.reset(state.revision, state.history)',
+    replace: 'this.history.reset(state.revision, this.#historyBytesMax > 1e6 ? state.history : [])',
+    breaks: 'A watch resumes after a restart of a shard on disk with a short history.',
+    killedBy: [{ file: shard, name: 'a short one' }],
+  },
 ]

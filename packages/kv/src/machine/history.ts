@@ -1,7 +1,7 @@
 // The recent changes of a shard, for watches. Each replica has them in memory, within a limit; they
 // are not part of the replicated state. A request for older changes is refused.
 import type { Change } from './change.ts'
-import { PackedHistory, pageOf, withoutBefore } from './packed-history.ts'
+import { PackedHistory, groupsOf, pageOf, withoutBefore } from './packed-history.ts'
 import type { HistoryPage } from './packed-history.ts'
 import { valueLength } from './stored.ts'
 
@@ -126,16 +126,18 @@ export function changeHistory(limits: HistoryLimits, revision = 0): History {
       while (changes > limits.changesMax || bytes > limits.bytesMax) drop()
     },
     reset(at, pages = []) {
-      const kept = isLong ? pages : []
-      older.restore(kept)
+      older.restore(isLong ? pages : [])
       groups = []
       first = 0
-      compacted = kept.at(-1)?.last ?? at
+      bare = pages.at(-1)?.last ?? at
+      compacted = isLong ? bare : (pages[0]?.after ?? at)
       changes = 0
       bytes = 0
       oldBytes = 0
       whole = 0
-      bare = at
+      if (isLong) return
+      // A short history has no pages.
+      for (const page of pages) for (const group of groupsOf(page)) this.add(group)
     },
     capture(isKnown) {
       return captured(older.pages.slice(), compacted, groups.slice(first), isKnown)

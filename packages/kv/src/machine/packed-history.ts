@@ -50,7 +50,7 @@ export function withoutBefore(page: HistoryPage): HistoryPage {
 }
 
 /** The changes of a page, together where one command made them. */
-function* groupsOf({ bytes }: HistoryPage): Generator<readonly Change[]> {
+export function* groupsOf({ bytes }: HistoryPage): Generator<readonly Change[]> {
   const reader = new ByteReader(bytes)
   let group: Change[] = []
   while (reader.remaining > 0) {

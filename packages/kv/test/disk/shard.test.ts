@@ -99,6 +99,27 @@ describe('history', () => {
     // The empty page of changes since the restart.
     expect(twins.records().filter((key) => !before.has(key))).toHaveLength(1)
   })
+
+  test.each([{ changesMax: 5 }, { bytesMax: 400 }])(
+    'a short one of %j outlives restarts too',
+    async (history) => {
+      const twins = await Twins.open({ history })
+      const shown = (machine: ShardMachine): unknown => [
+        machine.history.compacted,
+        changesOf(machine, 0).map(({ revision, key, value }) => [revision, key, value]),
+      ]
+      for (let round = 0; round < 4; round++) {
+        await twins.run(each(2, (key) => put(key, `${round}`)))
+        const changed = twins.shard.revision
+        await twins.run([remove('absent')])
+        await twins.flush()
+        await twins.crash()
+        expect(shown(twins.shard)).toEqual(shown(twins.log.machine))
+        // Previous values are not saved.
+        expect(twins.shard.history.bare).toBe(changed)
+      }
+    },
+  )
 })
 
 describe('writes', () => {
