@@ -11,7 +11,7 @@ import { salvageStoreOn } from '../src/repair/salvage.ts'
 import type { SalvageReport } from '../src/repair/salvage.ts'
 import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from './fs/crash-run.ts'
 import { entry, segmentCount, settled, snapshotAt } from './fs/samples.ts'
-import { contentOf, flip, overwrite, positionOf, storeWith } from './fs/stores.ts'
+import { contentOf, flip, overwrite, positionOf, store, storeWith } from './fs/stores.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const random = createRandom(23)
@@ -257,6 +257,50 @@ describe('a store whose headers are damaged', () => {
     flip(fs, positionOf(fs, 'compact', index))
     expect(salvageStoreOn(fs, DIRECTORY, { dryRun: false }).namelessGroups).toBe(1)
     expect([...(await reopened(fs)).keys()]).toEqual(['other'])
+  })
+
+  it.each([
+    ['with later entries', 2],
+    ['without', 0],
+  ])('uses a received snapshot whose record is lost, %s', async (_, later) => {
+    const host = await storeWith(3)
+    await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
+    const snapshot = await snapshotAt(host.log, 50)
+    await host.write({ snapshot, compactTo: 50 })
+    const append = [51, 52].slice(0, later).map((index) => ({ ...entry(index), epoch: 2 }))
+    await host.write({ append })
+    const fs = await host.closed()
+    flip(fs, positionOf(fs, 'compact', 50))
+    salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+    const { state, entries } = (await reopened(fs)).get('g')!
+    expect(state).toMatchObject({ snapshot, firstIndex: 51, faulty: [] })
+    expect(state.epochs[0]).toEqual({ from: 50, epoch: 1 })
+    expect(entries).toEqual(append)
+  })
+
+  it('does not use such a snapshot with entries of another history', async () => {
+    const host = await storeWith(2)
+    const append = [3, 4, 5].map((index) => ({ ...entry(index), epoch: 2 }))
+    await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2, append })
+    await host.write({ truncateFrom: 3, snapshot: await snapshotAt(host.log, 4), compactTo: 4 })
+    const fs = await host.closed()
+    flip(fs, positionOf(fs, 'compact', 4))
+    salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+    await expect(reopened(fs)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+  })
+
+  it('keeps the sound entries of a segment whose start it must guess', async () => {
+    const host = await store()
+    // The first segment is left half empty, and the second is full.
+    for (const [at, bytes] of [6000, 7000, 2000, 2000, 9000, 9000].entries())
+      await host.write({ append: [entry(at + 1, bytes)] })
+    const fs = await host.closed()
+    const [first, second, third] = framesOf(fs)
+    zeroFrom(fs, first!.at(-1)!)
+    overwrite(fs, second![0]!.path, new Uint8Array(second![0]!.at + 512))
+    overwrite(fs, third![0]!.path, new Uint8Array(512))
+    const { groups } = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+    expect(groups).toMatchObject([{ lastIndex: 6, faulty: [{ first: 2, last: 2 }] }])
   })
 
   it('needs to be told whose data it is where no header says', async () => {

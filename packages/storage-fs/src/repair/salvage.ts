@@ -28,6 +28,7 @@ import { metaOf, replaceMeta } from '../format/meta-file.ts'
 import { markRepaired } from './repair-mark.ts'
 import type { FoundSegment, LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, hopeless } from './salvage-scan.ts'
+import { useUnrecordedSnapshot } from './unrecorded-snapshots.ts'
 import { interruptedSalvage, keptLogs, keptName } from '../recovery/kept-logs.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { offsetAt, positionAt, segmentReader } from '../format/segment.ts'
@@ -107,7 +108,9 @@ function findSnapshots(
     const older = (snapshots.get(number) ?? []).filter(
       ({ id, index }) => id !== snapshot.id && index + 1 >= table.first && index <= table.last,
     )
-    image.previous = older.toReversed().find(isSound) ?? image.previous
+    const fallback = older.toReversed().find(isSound)
+    if (fallback === undefined) useUnrecordedSnapshot(fs, directory, owner, image)
+    else image.previous = fallback
   }
 }
 
@@ -164,8 +167,7 @@ function tolerantly(
     }
     const segment = { header: guessed, path, file, end }
     const exact = header?.start ?? startOf(segment, before, after)
-    const start =
-      exact ?? (before === undefined ? 0 : positionAt(before.header, before.file.size()))
+    const start = exact ?? (before === undefined ? 0 : leastEndOf(before))
     segments.push({
       ...segment,
       header: header ?? { ...guessed, start },
@@ -190,12 +192,28 @@ function startOf(
   const first = frameAt(segmentReader()(segment), SEGMENT_HEADER_BYTES)
   if (first !== undefined) return first.durable
   if (before === undefined) return undefined
-  const content = segmentReader()(before)
+  for (const { frame } of framesOf(before))
+    if ((frame.flags & FLAG_SEAL) !== 0) return frame.durable
+  return undefined
+}
+
+/**
+ * The position after the last frame that is left of a segment. With a higher guess for the next one, the entries of
+ * that could get positions of the one after it, and would be read from there.
+ */
+function leastEndOf(segment: Segment): number {
+  let end = SEGMENT_HEADER_BYTES
+  for (const { frame, offset } of framesOf(segment)) end = offset + frame.bytes
+  return positionAt(segment.header, end)
+}
+
+/** Every valid header of a frame in a segment, also after damage. */
+function* framesOf(segment: Segment): Generator<{ frame: FrameHeader; offset: number }> {
+  const content = segmentReader()(segment)
   for (let offset = SEGMENT_HEADER_BYTES; offset < content.end; offset += ALIGNMENT) {
     const frame = frameAt(content, offset)
-    if (frame !== undefined && (frame.flags & FLAG_SEAL) !== 0) return frame.durable
+    if (frame !== undefined) yield { frame, offset }
   }
-  return undefined
 }
 
 /** The header of the frame at an offset, if there is a valid one. */
