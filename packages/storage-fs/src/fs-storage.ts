@@ -231,7 +231,7 @@ class DirectoryStorage implements FsStorage {
       lowWaterBytes: this.#options.lowWaterBytes,
       measured: (freeBytes) => {
         this.#ballast?.keep(freeBytes)
-        if (freeBytes < this.#options.lowWaterBytes) this.#journal?.reclaim()
+        if (freeBytes < this.#options.lowWaterBytes) this.#journal?.reclaim(freeBytes)
         this.#meters?.setFaulty(this.#faultyCount())
       },
     })
@@ -262,6 +262,11 @@ class DirectoryStorage implements FsStorage {
             context.logger.warn(
               { path, error },
               'an old part of the log cannot be removed, so that it and all later ones take space: let this user remove it',
+            ),
+          starved: (error) =>
+            context.logger.warn(
+              { error },
+              'writes wait for a free file descriptor: raise the limit of open files',
             ),
           failed: (error) =>
             context.logger.error({ error }, 'the storage has failed and writes no more'),
@@ -323,6 +328,8 @@ class DirectoryStorage implements FsStorage {
   }
 
   #onMended({ identity }: GroupImage): void {
+    // They have kept their segment, and all later ones.
+    this.#journal?.expectGarbage()
     this.#meters?.setFaulty(this.#faultyCount())
     this.#logger.warn({ group: identity?.id }, 'entries that were damaged have been replaced')
   }

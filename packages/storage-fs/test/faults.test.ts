@@ -6,7 +6,8 @@ import { describe, expect, it } from 'vitest'
 import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { HandClock, contextWith, storageOver } from './fs/crash-run.ts'
-import { opened } from './fs/samples.ts'
+import { opened, segmentCount, settled, snapshotAt } from './fs/samples.ts'
+import { failing, storeWith } from './fs/stores.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const ENTRIES = 24
@@ -251,4 +252,45 @@ it('leaves no file open where a segment cannot be sealed', async () => {
   await expect(write(2)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
   await storage.close()
   expect(fs.openFiles).toBe(0)
+})
+
+describe('a process without a free file descriptor', () => {
+  it.each(['open', 'syncDir'] as const)('changes the segment later: %s', async (call) => {
+    const host = await storeWith(1)
+    failing(host.fs, call, 'EMFILE')
+    const written = host.append(2, 40).catch((error: unknown) => error)
+    await settled()
+    await host.clock.pass(3000)
+    host.fs.hook = undefined
+    await host.clock.pass(1000)
+    expect(await written).toBe(host)
+    expect(host.logged('warn', /descriptor/)).not.toEqual([])
+    const storage = await opened(host.crashed())
+    expect(await storage.group('g', ALGORITHM).load()).toMatchObject({ lastIndex: 40 })
+    await Promise.all([storage.close(), host.storage.close()])
+  })
+
+  it('removes old segments later', async () => {
+    const host = await storeWith(40)
+    await host.write({ snapshot: await snapshotAt(host.log, 40), compactTo: 40 })
+    failing(host.fs, 'syncDir', 'ENFILE')
+    await host.clock.pass(3000)
+    host.fs.hook = undefined
+    await host.clock.pass(1000)
+    await host.append(41, 41)
+    expect(segmentCount(host.fs)).toBe(1)
+    await host.storage.close()
+  })
+
+  it.each(['open', 'syncDir'] as const)('can close its storage: %s', async (call) => {
+    const host = await storeWith(1)
+    failing(host.fs, call, 'EMFILE')
+    const written = host.append(2, 40).catch((error: unknown) => error)
+    await settled()
+    await host.storage.close()
+    expect(await written).toMatchObject({ code: 'STORAGE_FAILED' })
+    expect(host.fs.openFiles).toBe(0)
+    host.fs.hook = undefined
+    await (await opened(host.fs)).close()
+  })
 })

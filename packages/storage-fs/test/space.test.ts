@@ -9,7 +9,8 @@ import type { FsStorage } from '../src/fs-storage.ts'
 import type { FsStorageOptions } from '../src/options.ts'
 import { DIRECTORY, HandClock, contextWith, storageOver } from './fs/crash-run.ts'
 import { snapshotAt } from './fs/samples.ts'
-import { store } from './fs/stores.ts'
+import type { Store } from './fs/stores.ts'
+import { callsOf, damage, store } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -160,6 +161,76 @@ describe('a disk that is nearly full', () => {
     const { storage } = await store({}, host.crashed())
     expect((await storage.group('quiet', ALGORITHM).load()).tail).toEqual(append)
     await Promise.all([storage.close(), host.storage.close()])
+  })
+
+  /** A closed store whose oldest segments are needed by a quiet group, and whose others are dead. */
+  async function behindQuietGroup(append: readonly Entry[]): Promise<CrashFs> {
+    const host = await store()
+    const quiet = host.storage.group('quiet', ALGORITHM)
+    for (const one of append) await quiet.write({ seq: one.index, append: [one] })
+    await host.append(1, 120)
+    await host.write({ snapshot: await snapshotAt(host.log, 120), compactTo: 120 })
+    return host.closed()
+  }
+  const NEEDED = Array.from({ length: 12 }, (_, at) => entry(at + 1))
+  const nearlyFull = (fs: CrashFs, freeBytes: number): Promise<Store> => {
+    fs.freeBytes = freeBytes
+    return store({ lowWaterBytes: 6 * SEGMENT, onDamage: 'repair' }, fs)
+  }
+
+  it.each([
+    ['small entries', NEEDED, 0],
+    ['an entry larger than a segment', [entry(1, 36_000)], 1.5 * SEGMENT],
+  ])(
+    'continues once there is room to move %s, and does not try before',
+    async (_, append, free) => {
+      const { fs, storage, clock } = await nearlyFull(await behindQuietGroup(append), free)
+      await clock.pass(30_000)
+      const attempts = callsOf(fs, 'open')
+      await clock.pass(5000)
+      expect([storage.spaceLow, attempts]).toEqual([true, []])
+      expect(fs.freeBytes).toBeGreaterThanOrEqual(free - SEGMENT)
+      fs.freeBytes = 4 * SEGMENT
+      await clock.pass(30_000)
+      expect(storage.spaceLow).toBe(false)
+      await storage.close()
+    },
+  )
+
+  it('continues once a damaged entry in its way has been replaced', async () => {
+    const fs = await behindQuietGroup(NEEDED)
+    damage(fs, 'entry', 2)
+    const { storage, clock } = await nearlyFull(fs, 3 * SEGMENT)
+    await clock.pass(30_000)
+    expect(storage.spaceLow).toBe(true)
+    const batch = { seq: 1, truncateFrom: 2, append: [entry(2)] }
+    await storage.group('quiet', ALGORITHM).write(batch)
+    await clock.pass(30_000)
+    expect(storage.spaceLow).toBe(false)
+    await storage.close()
+  })
+
+  it('loses nothing where the power fails while it gives segments back', async () => {
+    const fs = await behindQuietGroup(NEEDED)
+    const random = createRandom(1)
+    const states: CrashFs[] = []
+    fs.hook = ({ name }) => {
+      if (name !== 'datasync' && name !== 'syncDir') return
+      const survived = fs.effects.filter(() => random.below(2) === 0)
+      states.push(fs.afterCrash(survived, random))
+    }
+    const host = await nearlyFull(fs, 3 * SEGMENT)
+    await host.clock.pass(30_000)
+    expect(host.storage.spaceLow).toBe(false)
+    await host.storage.close()
+    for (const state of states) {
+      state.freeBytes = 100 * SEGMENT
+      const { storage, log } = await store({}, state)
+      const { tail } = await storage.group('quiet', ALGORITHM).load()
+      expect(tail.map(({ payload }) => payload[0])).toEqual(NEEDED.map(({ index }) => index))
+      expect(await log.load()).toMatchObject({ firstIndex: 121, lastIndex: 120 })
+      await storage.close()
+    }
   })
 
   it('does not move the states of groups for ever', async () => {

@@ -15,8 +15,11 @@ const SEGMENTS_MAX = 8
 /** The most of a segment that is kept, on a full disk, for what gives space back. */
 const KEPT_BYTES_MAX = 65_536
 
-/** How a collection ended: `done` for now, with `more` to do, or `cramped`: its next part does not fit. */
-export type Collected = 'done' | 'more' | 'cramped'
+/**
+ * How a collection ended: `done` for now, or with `more` to do; `cramped` where its next part does not fit the segment,
+ * and `full` where it does not fit the disk.
+ */
+export type Collected = 'done' | 'more' | 'cramped' | 'full'
 
 /** How much of a segment of this size is kept, on a full disk, for what gives space back. */
 export function keptBytes(size: number): number {
@@ -60,25 +63,13 @@ export async function collect(log: QuietLog, waiting: number): Promise<Collected
     const plan = planCollection(groups, segments, end, segmentBytes)
     if (plan === undefined) return 'done'
     const drafted = draftMoves(plan.moves, locate, room, isFresh && round === 0)
-    if (!(await move(log, drafted, waiting)) || drafted.rest === 'unreadable') return 'done'
+    if (!(await move(log, drafted, waiting))) return 'full'
+    if (drafted.rest === 'unreadable') return 'done'
     if (drafted.rest === 'more') return round === 0 && drafted.bytes === 0 ? 'cramped' : 'more'
     room -= drafted.bytes
     if (!(await log.removeOldest())) return 'done'
   }
   return 'more'
-}
-
-/**
- * One step of collection for a log that gets no new segments from its writes: changes the segment itself where that
- * is necessary. Returns whether there is more to do.
- */
-export async function reclaim(log: QuietLog): Promise<boolean> {
-  const step = (): Promise<Collected> => collect(log, keptBytes(log.size()))
-  let collected = await step()
-  // At once, before any write: only an empty segment takes a part of any size.
-  if (collected === 'cramped' && (await log.makeRoom(log.size() - log.offset())))
-    collected = await step()
-  return collected === 'more'
 }
 
 /** Writes what is moved; returns whether there was room for it. */

@@ -3,6 +3,8 @@
 import { QuorateError } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
 import type { Ballast } from './ballast.ts'
+import type { DescriptorWait } from './descriptor-wait.ts'
+import type { JournalContext } from './journal-context.ts'
 import { isNoSpace } from '../files/fs.ts'
 import { LOG_DIRECTORY } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
@@ -22,17 +24,13 @@ export class SpareSegments {
   readonly #directory: string
   readonly #bytes: number
   readonly #ballast: Ballast
+  readonly #descriptors: DescriptorWait
   #count = 0
   #building: Promise<Spare | QuorateError> | undefined
   #isMissing = false
 
-  constructor(context: {
-    readonly fs: Fs
-    readonly pipe: LogPipe
-    readonly directory: string
-    readonly segmentBytes: number
-    readonly ballast: Ballast
-  }) {
+  constructor(context: JournalContext, descriptors: DescriptorWait) {
+    this.#descriptors = descriptors
     this.#fs = context.fs
     this.#pipe = context.pipe
     this.#directory = `${context.directory}/${LOG_DIRECTORY}`
@@ -62,7 +60,9 @@ export class SpareSegments {
   }
 
   async #reclaim(bytes: number): Promise<Spare | QuorateError> {
-    const spare = await this.#build(bytes)
+    let spare = await this.#build(bytes)
+    while (spare instanceof Error && (await this.#descriptors.waits(spare.cause)))
+      spare = await this.#build(bytes)
     if (!(spare instanceof QuorateError) || spare.code !== 'NO_SPACE') return spare
     return (await this.#ballast.release()) ? this.#build(bytes) : spare
   }

@@ -1,0 +1,38 @@
+// Waits for a file descriptor. A process can run out of them for a while, as with many connections, and that says
+// nothing about the disk. The log needs one for each new segment, and for each sync of its directory.
+import { systemCode } from '../files/fs.ts'
+import type { FsOp } from '../pipe/log-pipe.ts'
+import type { JournalContext } from './journal-context.ts'
+import type { RoomTimer } from './room-timer.ts'
+
+/** Delays the work that needs a descriptor. */
+export class DescriptorWait {
+  readonly #context: JournalContext
+  readonly #room: RoomTimer
+
+  constructor(context: JournalContext, room: RoomTimer) {
+    this.#context = context
+    this.#room = room
+  }
+
+  /** Waits if an error is a lack of descriptors; returns whether to try again, which a close rules out. */
+  async waits(error: unknown): Promise<boolean> {
+    if (!['EMFILE', 'ENFILE'].includes(systemCode(error))) return false
+    this.#context.events.starved(error)
+    return this.#room.wait().then(
+      () => true,
+      () => false,
+    )
+  }
+
+  /** Runs a job of the pipe that ends with the sync of a directory, the only step that opens something. */
+  async job(on: 'run' | 'background', ops: readonly FsOp[]): Promise<void> {
+    for (let rest = ops; ; rest = ops.slice(-1)) {
+      try {
+        return await this.#context.pipe[on](rest)
+      } catch (error) {
+        if (!(await this.waits(error))) throw error
+      }
+    }
+  }
+}
