@@ -15,7 +15,7 @@ import { describe, expect, test } from 'vitest'
 import { hardStateCodec, noHardState } from '../src/state/hard-state.ts'
 import type { RaftMessage } from '../src/index.ts'
 import { raft } from '../src/index.ts'
-import { heartbeat, vote } from './driven.ts'
+import { Driven, heartbeat, vote } from './driven.ts'
 import { append, entriesOf, snapshotAt } from './edge-bench.ts'
 import type { Group } from './scenarios.ts'
 import { elect, live, put } from './scenarios.ts'
@@ -444,6 +444,32 @@ describe('a replica that does not know the members of a hibernating group', () =
     for (const flight of group.matching()) group.drop(flight)
     live(group, 4_000)
     expect(group.replica('c').running.status().membership.voters).toEqual(['c', 'd', 'e'])
+  })
+
+  test.each(['damaged', 'empty'])('asks again after a late heartbeat, if it is %s', (kind) => {
+    const group = replaced()
+    group.read('d')
+    const [late] = group.matching({ to: 'c' })
+    live(group, 1_000)
+    if (kind === 'damaged') group.damage('c', 2)
+    else group.loseDisk('c')
+    group.restart('c')
+    for (const peer of ['d', 'e']) group.step('c', { type: 'peerReachable', peer })
+    group.step('c', { type: 'receive', from: 'd', message: late?.message as RaftMessage })
+    expect(group.replica('c').running.status().leader).toBe('d')
+    group.persist('c')
+    for (const flight of group.matching()) group.drop(flight)
+    live(group, 4_000)
+    expect(group.replica('c').running.status().membership.voters).toEqual(['c', 'd', 'e'])
+  })
+
+  test('stops asking once it has acknowledged entries', () => {
+    const a = new Driven({ joins: true })
+    a.step({ type: 'peerReachable', peer: 'b' })
+    a.from('b', append(1, [0, 0], entriesOf(1, 1)))
+    a.forget()
+    a.runTo(5_000)
+    expect(a.take('wake')).toEqual([])
   })
 
   test('does not wake a group of which it is no member', () => {

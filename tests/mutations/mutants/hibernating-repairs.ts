@@ -63,6 +63,22 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'asks again after a lost' }],
   },
   {
+    id: 'hibernating-repairs-raft-trusts-late-heartbeat',
+    file: 'packages/raft/src/follower/election-timer.ts',
+    find: 'if (r.contacts.length > 0) return true',
+    replace: 'if (r.contacts.length > 0) return r.leader === undefined',
+    breaks: 'An empty or damaged replica of Raft goes on asking after a late heartbeat.',
+    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'after a late heartbeat' }],
+  },
+  {
+    id: 'hibernating-repairs-raft-asks-for-ever',
+    file: 'packages/raft/src/follower/append.ts',
+    find: '  if (r.contacts.length > 0) r.contacts = []\n',
+    replace: '',
+    breaks: 'A replica of Raft that is sent entries asks no host for a leader.',
+    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'stops asking once' }],
+  },
+  {
     id: 'hibernating-repairs-raft-woken-by-any-host',
     file: 'packages/raft/src/receive.ts',
     find: '  if (!isMember(r.membership, from)) return\n',

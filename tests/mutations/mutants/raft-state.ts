@@ -394,8 +394,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-state-learner-never-looks',
     file: `${src}/follower/election-timer.ts`,
-    find: 'if (options.hibernateAfterMs === 0 || r.leader !== undefined) return false',
-    replace: 'if (options.hibernateAfterMs >= 0 || r.leader !== undefined) return false',
+    find: 'if (options.hibernateAfterMs === 0) return false',
+    replace: 'if (options.hibernateAfterMs >= 0) return false',
     breaks: 'A replica that cannot campaign finds its leader in a group that sleeps.',
     killedBy: [
       {

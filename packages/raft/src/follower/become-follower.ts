@@ -26,7 +26,6 @@ export function becomeFollower(r: RaftState, term: Epoch, leader: NodeId | undef
   if (wasLeader) stopLeading(r)
   if (leader !== undefined) {
     r.ledLast = false
-    r.contacts = []
     concede(r, leader)
     settleTransfer(r)
     leaderFound(r)

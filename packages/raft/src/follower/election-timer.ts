@@ -98,14 +98,15 @@ export function upToDate(
  */
 function seeks(r: RaftState): boolean {
   const { membership, options } = r
-  if (options.hibernateAfterMs === 0 || r.leader !== undefined) return false
+  if (options.hibernateAfterMs === 0) return false
   if (r.contacts.length > 0) return true
+  if (r.leader !== undefined) return false
   // One that is no member would get no answer. The entry that made it one may be among
   // those that a damaged log has lost.
   return isMember(membership, r.id) || (r.lostIndex > 0 && membership.voters.length > 0)
 }
 
-/** Asks a host that may be a member to wake its leader, and again after each election timeout without one. */
+/** Asks a host that may be a member to wake its leader, and again after each election timeout until it is sent entries. */
 export function seekAt(r: RaftState, peer: NodeId): void {
   r.out.send(peer, { type: 'wake', term: r.term })
   if (!r.contacts.includes(peer)) r.contacts = [...r.contacts, peer]
