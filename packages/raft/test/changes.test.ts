@@ -334,6 +334,24 @@ describe('a transfer of leadership', () => {
       expect(found).toEqual([[], ['c'], [], ['c']])
     })
 
+    test.each([
+      [false, [10, 20, 40, 80, 160, 160]],
+      [true, [10, 10, 10, 10, 10, 10]],
+    ])('pauses after each failure, where the leader avoids leading: %s', (avoids, pauses) => {
+      const options = { electionTimeoutMs: 300, heartbeatIntervalMs: 100, hibernateAfterMs: 0 }
+      const a = leader({ options })
+      a.reports = { b: { priority: 2 } }
+      a.core.avoidLeading?.(avoids)
+      a.runTo(800)
+      expect(asked(a)).toEqual(['b'])
+      for (const timeouts of pauses) {
+        a.runTo(a.now + timeouts * 300 - 1)
+        expect(asked(a)).toEqual([])
+        a.runTo(a.now + 1)
+        expect(asked(a)).toEqual(['b'])
+      }
+    })
+
     test.each<[string, (a: Driven) => unknown, string[]]>([
       ['is ready', () => {}, ['b']],
       ['has the same priority', (a) => (a.reports = { b: { priority: 3 } }), []],

@@ -20,6 +20,22 @@ function star(group: Group, hub: NodeId): void {
   }
 }
 
+/** A group that prefers its leader `a`, with an election timeout of 100 ms, and the times at which `a` is asked to lead. */
+function preferringA(
+  context: ScenarioContext,
+  members: MembershipTarget,
+): [Group, readonly number[]] {
+  const options = { electionTimeoutMs: 100, heartbeatIntervalMs: 20, hibernateAfterMs: 0 }
+  const group = groupOf(context, members, options, { own: { a: { priority: 2 } } })
+  elect(group, 'a')
+  const asked: number[] = []
+  group.watch = (event) => {
+    if (event.type !== 'send' || event.message.to !== 'a') return
+    if (event.message.message.type === 'timeoutNow') asked.push(group.now)
+  }
+  return [group, asked]
+}
+
 /** How many election timeouts pass before a command is committed. */
 function recovery(group: Group, timeoutsMax = 30): number {
   const calls: number[] = []
@@ -121,6 +137,41 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     live(group, 1_200)
     expect(group.leader()).toBe('c')
     expect(group.replica('a').running.status().role).toBe('follower')
+  },
+
+  'a preferred voter that reaches no quorum interrupts the leader less and less often'(context) {
+    const [group, asked] = preferringA(context, five)
+    star(group, 'c')
+    live(group, 4_000)
+    expect(asked.map((at) => at - (asked[0] as number))).toEqual([0, 1_000, 3_000])
+  },
+
+  'a preferred voter that does not reach a member gets leadership back more and more rarely'(
+    context,
+  ) {
+    const [group, asked] = preferringA(context, { voters: ['a', 'b', 'c'] })
+    group.cut('a', 'c')
+    group.cut('c', 'a')
+    live(group, 4_000)
+    expect(asked.map((at) => at - (asked[0] as number))).toEqual([0, 1_000, 3_000])
+  },
+
+  'a preferred voter gets leadership back without a pause after a requested transfer'(context) {
+    const [group] = preferringA(context, { voters: ['a', 'b', 'c'] })
+    for (let round = 0; round < 2; round++) {
+      group.transfer('a', 'b')
+      live(group, 300)
+      expect(group.leader()).toBe('a')
+    }
+  },
+
+  'a new leader that reaches too few zones transfers leadership to one that can commit'(context) {
+    const options = { zones: { a: 'x', b: 'x', c: 'y' }, commitZones: 2 }
+    const group = groupOf(context, { voters: ['a', 'b', 'c'] }, options)
+    group.cut('a', 'c')
+    group.cut('c', 'a')
+    elect(group, 'a')
+    expect(recovery(group, 5)).toBeLessThan(4)
   },
 
   'a vote that was passed on counts for the voter, once, and not for who passed it on'(context) {

@@ -15,6 +15,12 @@ const SLOW_TIMEOUTS = 150
 /** A leader's disk that completes no write for so many election timeouts is stalled. */
 const STALLED_TIMEOUTS = 5
 
+/** So many election timeouts pass between automatic transfers of one leader. */
+const PAUSE_TIMEOUTS = 10
+
+/** The longest pause between transfers by priority, in election timeouts. */
+const PAUSE_TIMEOUTS_MAX = 160
+
 /**
  * A current leadership transfer, at the leader and, until its end is known, at the former leader.
  */
@@ -76,6 +82,13 @@ export interface Transferring<P extends TransferPeer> extends Leasing {
   transfer: Transfer | undefined
   /** The earliest time of the next automatic transfer. */
   handOverAfter: number
+  /**
+   * The pause after the last transfer by priority: its length, its end, and whether the target took over. It outlasts a
+   * leadership.
+   */
+  priorityPause?:
+    | { readonly ms: number; readonly until: number; readonly tookOver?: true }
+    | undefined
   /** Reports an event of the protocol. */
   event(name: string, fields: LogFields): void
   /** Marks a subtle branch as run, in the name of the algorithm. */
@@ -181,7 +194,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     if (r.transfer !== undefined || r.change !== undefined || r.now < r.handOverAfter) return
     const target = this.#preferred(r) ?? this.#betterConnected(r)
     if (target === undefined) return
-    r.handOverAfter = r.now + 10 * r.options.electionTimeoutMs
+    r.handOverAfter = r.now + PAUSE_TIMEOUTS * r.options.electionTimeoutMs
     this.#start(r, undefined, target, false)
   }
 
@@ -214,12 +227,18 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
   }
 
   #preferred(r: R): P | undefined {
+    // Leadership has returned for another reason than a member without a leader.
+    if (r.priorityPause?.tookOver && (r.leaderlessAt?.size ?? 0) === 0) r.priorityPause = undefined
+    // A leader that should not lead does not wait.
+    if (r.now < (r.priorityPause?.until ?? 0) && this.#rules.ownPriority(r) > 0) return undefined
     let found: P | undefined
     for (const p of r.peers) {
       const least = found?.priority ?? this.#rules.ownPriority(r)
       if (p.priority > least && this.#isReady(r, p)) found = p
     }
-    if (found !== undefined) r.markShared('transfer/by-priority')
+    if (found === undefined) return undefined
+    r.markShared('transfer/by-priority')
+    beginPause(r)
     return found
   }
 
@@ -243,6 +262,20 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     // A voter of lower priority would return leadership, and each transfer interrupts the writes.
     return p.priority >= this.#rules.ownPriority(r) && keepsUp(r, p)
   }
+}
+
+/**
+ * Begins the pause after a transfer by priority, twice as long as one that has just ended. The preferred voter may reach
+ * no quorum, or return leadership for a member that it does not reach, and each attempt interrupts the service.
+ */
+function beginPause(r: Transferring<TransferPeer>): void {
+  const { electionTimeoutMs } = r.options
+  const { ms: last = 0, until = 0 } = r.priorityPause ?? {}
+  const ms =
+    r.now < until + last
+      ? Math.min(2 * last, PAUSE_TIMEOUTS_MAX * electionTimeoutMs)
+      : PAUSE_TIMEOUTS * electionTimeoutMs
+  r.priorityPause = { ms, until: r.now + ms }
 }
 
 /** Whether a peer lacks only recent entries: it has those soon after the transfer has stopped proposals. */
@@ -293,6 +326,10 @@ export function settleTransfer(r: Transferring<TransferPeer>): void {
   const { transfer } = r
   if (transfer === undefined) return
   r.transfer = undefined
+  // In the last stage it may have won a second campaign, by relayed votes.
+  if (r.priorityPause !== undefined && transfer.told && r.leader === transfer.to) {
+    r.priorityPause = { ...r.priorityPause, tookOver: true }
+  }
   if (transfer.id === undefined) return
   if (transfer.chosen || r.leader === transfer.to) r.out.complete(transfer.id)
   else r.out.reject(transfer.id, 'UNAVAILABLE', 'another replica became the leader', r.leader)

@@ -22,7 +22,8 @@ export function tickLeader(r: RaftState): void {
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   appendReadmissionEntry(r)
-  if (r.commitIndex >= r.termStart) transfer.improve(r)
+  // A new leader commits in its term first, unless it cannot: another voter may reach the zones that it lacks.
+  if (r.commitIndex >= r.termStart || !canCommit(r)) transfer.improve(r)
   transfer.chooseAgain(r)
   transfer.watchDisk(r, r.commitIndex > r.log.stableIndex)
   // A peer that has lost its state needs heartbeats until it is readmitted.

@@ -22,6 +22,7 @@ import type {
   PendingReads,
   ReplicaLog,
   Transfer,
+  Transferring,
 } from '@quorate/core/algorithm'
 import { inflight, outbox, pendingReads } from '@quorate/core/algorithm'
 import type { ResolvedOptions } from '../options.ts'
@@ -213,6 +214,8 @@ export class RaftState {
   catchUp: CatchingUp['catchUp']
   /** The earliest time of the next automatic leadership transfer. */
   handOverAfter = 0
+  /** The pause after the last transfer by priority. */
+  priorityPause: Transferring<Progress>['priorityPause']
   /** For how many heartbeat intervals committed entries have waited for a leader's disk without a completed write. */
   stalledBeats = 0
   /** When the last entries for a removed replica have arrived, even over a slow line. */
@@ -228,7 +231,7 @@ export class RaftState {
     times: 0,
   }
   refill: PendingRefill | undefined
-  /** The hosts that connected while it knew neither a leader nor, for certain, the members. */
+  /** The hosts that connected while it knew neither a leader nor, for certain, the members; until it acknowledges entries. */
   contacts: readonly NodeId[] = []
   /** When there was last anything to do. */
   busyAt: number
