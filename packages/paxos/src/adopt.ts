@@ -63,6 +63,8 @@ function isBetter(a: Standing, b: Standing): boolean {
 function pullNext(r: PaxosState): void {
   const adoption = r.adoption as NonNullable<PaxosState['adoption']>
   if (adoption.next > adoption.last) return complete(r)
+  // One repetition before the deadline: on a slow line, each copy of the answer delays the next part.
+  r.resendAt = r.now + r.options.electionTimeoutMs / 2
   sendForEntries(r, adoption.from, {
     type: 'pull',
     config: r.config,

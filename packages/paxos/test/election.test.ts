@@ -343,7 +343,7 @@ describe('a proposer', () => {
     const { epoch } = r.status
     r.from('c', promise(epoch, { accepted: b1, length: 3 }))
     r.until(900)
-    expect(r.times('pull', 'c').slice(0, 3)).toEqual([0, 100, 200])
+    expect(r.times('pull', 'c')).toEqual([0, 500])
     r.from('c', pulled(epoch, 0, 1, entriesOf(1, b1, b1)))
     expect(r.sent('pull').at(-1)).toMatchObject({ ballot: epoch, first: 3, last: 3 })
     r.until(1_899)

@@ -79,6 +79,19 @@ test('a voter that lacks an entry which takes longer than an election lets the o
   expect(group.replica('c').appliedIndex).toBe(ENTRIES + 1)
 })
 
+test.each([400, 700])(
+  'voters soon elect a leader where one has to fetch undecided entries of %i ms each',
+  (entryMs) => {
+    const group = filled()
+    for (let n = 0; n < 6; n++) group.propose('a', Uint8Array.of(n))
+    pass(group, ['a', 'b'], { held: ['accepted'] })
+    group.crash('a')
+    loseAll(group)
+    liveBehindLine(group, 'c', 6_000 + 12 * entryMs, entryMs)
+    expect(group.replica('c').appliedIndex).toBe(ENTRIES + 6)
+  },
+)
+
 /** One of five voters that prepares, and the promise of its former leader, which has one more entry. */
 function lacking(): [Recorded, PaxosMessage] {
   const r = follower({ members: five })
