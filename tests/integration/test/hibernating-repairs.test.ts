@@ -54,6 +54,16 @@ describe.each<[string, ConsensusFactory]>([
     expectRepair(group, empty)
   })
 
+  test('readmits an empty replica whose first messages are lost', () => {
+    const group = started()
+    const [leader, follower, empty] = hibernate(group)
+    group.loseDisk(empty)
+    group.restart(empty)
+    for (const peer of [follower, leader]) group.step(empty, { type: 'peerReachable', peer })
+    for (const flight of group.matching()) group.drop(flight)
+    expectRepair(group, empty)
+  })
+
   test('readmits an empty replica whose first fetches fail, as those of a checkpoint do', () => {
     const group = started()
     for (const id of three) group.snapshot(id)

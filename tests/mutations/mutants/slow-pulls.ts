@@ -96,8 +96,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-pulls-single-wake',
     file: 'packages/paxos/src/follower/pull.ts',
-    find: 'host !== undefined && r.relearn !== undefined',
-    replace: 'host !== undefined && r.now < 0',
+    find: '(r.relearn !== undefined || r.config === 0)',
+    replace: 'r.config === 0',
     breaks: 'A damaged replica repeats a wake that may have been lost.',
     killedBy: silent,
   },

@@ -48,7 +48,8 @@ export function actLater(r: PaxosState): void {
  * no other replica would notice that an answer was lost.
  */
 export function joining(r: PaxosState): boolean {
-  return r.config > 0 && r.pulling !== undefined && !isMember(r.membership, r.id)
+  if (r.config === 0) return r.hostsToWake.length > 0
+  return r.pulling !== undefined && !isMember(r.membership, r.id)
 }
 
 /** The leader is lost, or reports that it has no quorum: looks for another without the timeout. */

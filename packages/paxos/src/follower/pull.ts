@@ -211,7 +211,7 @@ export function askToRelearn(r: PaxosState): void {
   }
   // The members that it knows may all be gone, and a `wake` may be lost.
   const [host] = r.hostsToWake
-  if (host !== undefined && r.relearn !== undefined) wakeGroupAt(r, host)
+  if (host !== undefined && (r.relearn !== undefined || r.config === 0)) wakeGroupAt(r, host)
   actLater(r)
 }
 
@@ -231,11 +231,12 @@ export function forgetHost(r: PaxosState, host: NodeId): void {
 }
 
 /**
- * A replica without members contacts a host, since the leader of a hibernating group would not find it. It has no timer,
- * and its one donor may have no replica of the group, or no snapshot yet: the leader's heartbeats repeat the request, and
+ * A replica without members contacts a host, since the leader of a hibernating group would not find it. Its one
+ * donor may have no replica of the group, or no snapshot yet: the leader's heartbeats repeat the request, and
  * go on until this replica answers them.
  */
 export function seekGroup(r: PaxosState, peer: NodeId): void {
-  r.out.send(peer, { type: 'wake', config: r.config, ballot: r.promised })
+  wakeGroupAt(r, peer)
   startPull(r, peer)
+  actLater(r)
 }
