@@ -1,5 +1,5 @@
 // Voters between which a round trip takes longer than a heartbeat interval, and less than an election timeout.
-import type { NodeId } from '@quorate/core'
+import type { Limits, NodeId } from '@quorate/core'
 import { defined } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { describe, expect, test } from 'vitest'
@@ -10,10 +10,15 @@ import { statusOf } from './group.ts'
 import { answerOf, beat, follower } from './recorded.ts'
 
 /** A new group, and a function that lets time pass while each message takes half a round trip. */
-function distant(roundTripMs: number, options: PaxosOptions = {}): [Group, (ms: number) => void] {
+function distant(
+  roundTripMs: number,
+  options: PaxosOptions = {},
+  limits: Partial<Limits> = {},
+): [Group, (ms: number) => void] {
   const group: Group = new CoreCluster({
     consensus: paxos(options),
     members: { voters: ['a', 'b', 'c'] },
+    limits,
     persistAtOnce: true,
   })
   const arrivals = new Map<number, number>()
@@ -105,4 +110,24 @@ describe('with a round trip of 400 ms, during writes,', () => {
     write(5_000)
     expect(statusOf(group, leader).membership.version).toBe(2)
   })
+})
+
+test('a change is given up if its new voter fetches entries more slowly than they are written', () => {
+  // One entry for each donor and round trip, which is 15 in a second.
+  const options = { electionTimeoutMs: 400, promoteLagEntries: 0 }
+  const [group, live] = distant(200, options, { messageBytesMax: 1 })
+  live(2_000)
+  const leader = defined(group.leader(), 'a leader')
+  const write = (times: number): void => {
+    for (let n = 0; n < times; n++) {
+      group.propose(leader, Uint8Array.of(n))
+      live(50)
+    }
+  }
+  write(20)
+  group.join('d')
+  const call = group.changeMembership(leader, { voters: ['a', 'b', 'c', 'd'] })
+  write(170)
+  expect(statusOf(group, 'd').commitIndex).toBeGreaterThan(40)
+  expect(group.calls.get(call)).toMatchObject({ state: 'rejected', rejected: 'UNAVAILABLE' })
 })

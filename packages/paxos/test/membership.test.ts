@@ -278,6 +278,16 @@ test('the configuration is renewed for an empty voter once it is briefed and nea
   expect(r.status.membership).toEqual(membershipOf(withLearner, 2))
 })
 
+test('a renewal follows a transfer to a preferred voter that keeps failing', () => {
+  const r = leader()
+  r.answering.set('b', { priority: 2 })
+  r.until(500)
+  r.answering.set('c', { blank: true })
+  r.until(11_500)
+  expect(r.receivers('takeOver')).toContain('b')
+  expect(sealed(r)).toBe(true)
+})
+
 test('a renewal waits for a change that a caller has begun', () => {
   const r = leader()
   const call = r.change(abcd)

@@ -87,7 +87,8 @@ function changeOf(
   stage: PendingChange['stage'],
 ): PendingChange {
   const deadline = r.now + 10 * r.options.electionTimeoutMs
-  return { id, target, stage, round: r.round + 1, deadline, caughtUp: 0, joiners: new Map() }
+  const lag = r.log.lastIndex
+  return { id, target, stage, round: r.round + 1, deadline, lag, joiners: new Map() }
 }
 
 /** The decided index of a new voter, if it has answered. */
@@ -175,8 +176,10 @@ export function tickChange(r: PaxosState): void {
   if (change === undefined || change.stage !== 'learn' || sealWhenReady(r)) return
   if (r.now < change.deadline) return
   const least = Math.min(...newVoters(r, change).map((id) => comeTo(r, change, id) ?? 0))
-  if (least > change.caughtUp) {
-    change.caughtUp = least
+  // Progress alone is not enough: with faster writes the change would stay open, and block every other one.
+  const lag = r.log.lastIndex - least
+  if (lag < change.lag) {
+    change.lag = lag
     change.deadline = r.now + 10 * r.options.electionTimeoutMs
     return
   }
@@ -195,10 +198,10 @@ export function tickChange(r: PaxosState): void {
 export function noteAmnesiac(r: PaxosState, p: Progress, amnesiac: boolean): void {
   if (amnesiac) becomeAmnesiac(r, p)
   if (!p.amnesiac || !p.briefed || !r.membership.voters.includes(p.id)) return
-  if (r.change !== undefined || r.sealed || r.decided < r.syncIndex || r.now < r.handOverAfter)
+  if (r.change !== undefined || r.sealed || r.decided < r.syncIndex || r.now < r.readmitAfter)
     return
-  if (!isNear(r, p.decided)) return
+  if (r.transfer !== undefined || !isNear(r, p.decided)) return
   r.mark('paxos/reconfigure/for-an-amnesiac-voter')
-  r.handOverAfter = r.now + 10 * r.options.electionTimeoutMs
+  r.readmitAfter = r.handOverAfter = r.now + 10 * r.options.electionTimeoutMs
   begin(r, undefined, { ...r.membership, version: r.config + 1 })
 }

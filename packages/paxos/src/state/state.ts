@@ -12,6 +12,7 @@ import type {
   Tracer,
 } from '@quorate/core'
 import type {
+  CatchingUp,
   ConfigHistory,
   Inflight,
   Outbox,
@@ -211,12 +212,16 @@ export class PaxosState {
   /** Whether it is to lead only where no other can. */
   avoidsLeading = false
   transfer: Transfer | undefined
-  /** The earliest time of the next automatic leadership transfer or stop-sign. */
+  /** The current round of catching up, for automatic transfers. */
+  catchUp: CatchingUp['catchUp']
+  /** The earliest time of the next automatic leadership transfer. */
   handOverAfter = 0
+  /** The earliest time of the next stop-sign for a voter that has lost its state. */
+  readmitAfter = 0
   /** For how many heartbeat intervals committed entries have waited for a leader's disk without a completed write. */
   stalledBeats = 0
   change: PendingChange | undefined
-  /** Where the leader's log ended when the current round of catching up began. */
+  /** Where the leader's log ended when the current round of catching up for a stop-sign began. */
   catchUpTo: LogIndex = 0
   /** When that round ends. */
   catchUpUntil: number = Number.NEGATIVE_INFINITY
@@ -226,7 +231,7 @@ export class PaxosState {
   /** The last one that could not be fetched. */
   failedFetch: FailedFetch = { id: '', index: 0, times: 0 }
   pulling: Pulling | undefined
-  /** The connected hosts that a damaged replica asks to wake its group, the next one first. */
+  /** The connected hosts that a damaged or empty replica asks to wake its group, the next one first. */
   hostsToWake: readonly NodeId[] = []
   refill: PendingRefill | undefined
   /** Old entries being read for others, by the read. */

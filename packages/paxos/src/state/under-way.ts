@@ -58,10 +58,10 @@ export interface PendingChange {
   stage: 'confirm' | 'learn' | 'seal' | 'start'
   /** In `confirm`: the round of heartbeats that proves that this is still the latest leader. */
   readonly round: number
-  /** The deadline for catching up, extended while there is progress. */
+  /** The deadline for catching up, extended while the lag shrinks. */
   deadline: number
-  /** How far all new voters had come when the deadline was set. */
-  caughtUp: LogIndex
+  /** How many entries a new voter lacked at most when the deadline was set. */
+  lag: number
   /** The members that join, as far as they have answered. */
   readonly joiners: Map<NodeId, Joiner>
 }

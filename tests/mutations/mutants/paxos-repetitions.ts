@@ -1,0 +1,49 @@
+// Steps of Paxos that are repeated too often, too seldom or without end.
+import type { Mutant } from '../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'paxos-repetitions-adoption-pulled-each-beat',
+    file: 'packages/paxos/src/adopt.ts',
+    find: 'r.resendAt = r.now + r.options.electionTimeoutMs / 2',
+    replace: 'r.resendAt = r.now + r.options.heartbeatIntervalMs',
+    breaks: 'A proposer repeats a request for entries once before its deadline.',
+    killedBy: [
+      { file: 'packages/paxos/test/election.test.ts', name: 'fetches the adopted log in parts' },
+    ],
+  },
+  {
+    id: 'paxos-repetitions-empty-replica-wakes-once',
+    file: 'packages/paxos/src/follower/election-timer.ts',
+    find: 'return r.hostsToWake.length > 0',
+    replace: 'return false',
+    breaks: 'A replica without members repeats its wake.',
+    killedBy: [
+      {
+        file: 'tests/integration/test/hibernating-repairs.test.ts',
+        name: 'whose first messages are lost',
+      },
+    ],
+  },
+  {
+    id: 'paxos-repetitions-transfers-starve-readmission',
+    file: 'packages/paxos/src/leader/membership.ts',
+    find: 'r.now < r.readmitAfter',
+    replace: 'r.now < r.handOverAfter',
+    breaks: 'Failing transfers do not put off a readmission.',
+    killedBy: [{ file: 'packages/paxos/test/membership.test.ts', name: 'that keeps failing' }],
+  },
+  {
+    id: 'paxos-repetitions-change-open-for-ever',
+    file: 'packages/paxos/src/leader/membership.ts',
+    find: 'lag < change.lag',
+    replace: 'least > 0',
+    breaks: 'A change whose new voter falls behind is given up.',
+    killedBy: [
+      {
+        file: 'packages/paxos/test/distant-voters.test.ts',
+        name: 'more slowly than they are written',
+      },
+    ],
+  },
+]
