@@ -10,11 +10,9 @@ import type {
 import { encodeUtf8, isQuorateError, QuorateError } from '@quorate/core'
 import { CHECKPOINT_TEXT, isCheckpoint } from './checkpoint.ts'
 import type { SnapshotPolicy } from './host.ts'
+import type { ServedChunks } from './served-chunks.ts'
 import type { SnapshotTakerContext } from './snapshot-taker.ts'
 import { compactionIndex, isSnapshotDue } from './snapshot-taker.ts'
-
-/** The least time for which a full snapshot and the log after it are kept once its transfer makes no progress. */
-const HOLD_MS = 30_000
 
 /** What a checkpointer needs of its replica. */
 export interface CheckpointerContext extends SnapshotTakerContext {
@@ -24,10 +22,19 @@ export interface CheckpointerContext extends SnapshotTakerContext {
   onFailed(error: QuorateError): void
 }
 
-/** A full snapshot that other replicas are expected to fetch. */
+/** What checkpointers share with the others of their host. */
+export interface CheckpointerHost {
+  readonly clock: Clock
+  /** The requests for chunks of all groups. */
+  readonly served: ServedChunks
+}
+
+/** A full snapshot that other replicas are expected to fetch; it is kept with the log after it. */
 interface Hold {
   since: number
   until: number
+  /** {@link ServedChunks.count} at its latest progress. */
+  count: number
   /** The highest offset that each peer has requested. */
   readonly offsets: Map<NodeId, number>
 }
@@ -35,6 +42,7 @@ interface Hold {
 /** Writes the checkpoints of one replica. */
 export class Checkpointer {
   readonly #clock: Clock
+  readonly #served: ServedChunks
   readonly #context: CheckpointerContext
   readonly #machine: DurableStateMachine
   readonly #policy: SnapshotPolicy
@@ -51,13 +59,14 @@ export class Checkpointer {
 
   /** For a replica whose log names the snapshot `newest`. */
   constructor(
-    clock: Clock,
+    { clock, served }: CheckpointerHost,
     context: CheckpointerContext,
     machine: DurableStateMachine,
     policy: SnapshotPolicy,
     newest: SnapshotMeta | undefined,
   ) {
     this.#clock = clock
+    this.#served = served
     this.#context = context
     this.#machine = machine
     this.#policy = policy
@@ -101,8 +110,9 @@ export class Checkpointer {
     hold.offsets.set(from, offset)
     // The peer gets as long for the entries that were appended meanwhile as the transfer has taken.
     const now = this.#clock.now()
-    if (!this.#isHeld()) hold.since = now
-    hold.until = now + HOLD_MS + (now - hold.since)
+    if (now >= hold.until) hold.since = now
+    hold.until = now + this.#served.silenceMs + (now - hold.since)
+    hold.count = this.#served.count
   }
 
   /** Starts no more, and waits for the end of the current one. */
@@ -122,12 +132,15 @@ export class Checkpointer {
   }
 
   #isHeld(): boolean {
-    return this.#hold !== undefined && this.#clock.now() < this.#hold.until
+    const hold = this.#hold
+    if (hold === undefined) return false
+    return this.#clock.now() < hold.until || this.#served.mayAwaitTurn(hold.count)
   }
 
   #newHold(): Hold {
     const since = this.#clock.now()
-    return { since, until: since + HOLD_MS, offsets: new Map() }
+    const { silenceMs, count } = this.#served
+    return { since, until: since + silenceMs, count, offsets: new Map() }
   }
 
   async #write(): Promise<void> {

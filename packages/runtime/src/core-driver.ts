@@ -17,7 +17,7 @@ import type {
   SnapshotPosition,
   StateMachine,
 } from '@quorate/core'
-import { isDurableStateMachine, QuorateError as Failure } from '@quorate/core'
+import { isDurableStateMachine, isQuorateError, QuorateError as Failure } from '@quorate/core'
 import type { ApplyLaneHandlers } from './apply-lane.ts'
 import { ApplyLane } from './apply-lane.ts'
 import type { CheckpointerContext } from './checkpointer.ts'
@@ -36,6 +36,8 @@ import { StorageLane } from './storage-lane.ts'
 import type { Sleeper } from './ticker.ts'
 
 const DEFAULT_POLICY: SnapshotPolicy = {}
+/** The least pause after a snapshot for a peer that did not fit on the disk. */
+const FULL_PAUSE_MS = 5_000
 
 /** The replica around a core: it answers its callers with what the core and the lanes report. */
 export interface CoreDriverOwner extends HostedReplica {
@@ -83,6 +85,8 @@ export class CoreDriver
   #fetcher: SnapshotFetcher | undefined
   /** Counts towards the next snapshot, or the log of a host that restarts often would never be truncated. */
   #contained: ReplicaStart['contained']
+  /** Until then no snapshot is taken for a peer. */
+  #pausedUntil: number | undefined
   #inputs: Input[] = []
   #driving = false
   /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
@@ -113,7 +117,7 @@ export class CoreDriver
     this.#storage = new StorageLane(log, context.clock, this)
     let policy = options.snapshots ?? DEFAULT_POLICY
     if (isDurableStateMachine(this.stateMachine)) {
-      this.checkpointer = new Checkpointer(context.clock, this, this.stateMachine, policy, newest)
+      this.checkpointer = new Checkpointer(context, this, this.stateMachine, policy, newest)
       policy = { ...policy, everyBytes: Infinity, everyEntries: Infinity }
     }
     this.#taker = new SnapshotTaker(context, this, policy, newest?.index ?? 0)
@@ -203,9 +207,19 @@ export class CoreDriver
     return index
   }
 
-  /** Takes a snapshot that a peer needs, unless one is being taken. */
+  /** Takes a snapshot that a peer needs, unless one is being taken or has just failed: the peer asks again. */
   orderSnapshot(): void {
-    this.#taker.take().catch((error) => this.onSnapshotFailed(error))
+    const { clock } = this.#context
+    const orderedAt = clock.now()
+    if (orderedAt < (this.#pausedUntil ?? orderedAt)) return
+    this.#taker.take().catch((error: unknown) => {
+      // Each attempt fills the disk, on which the logs of all groups need room.
+      if (isQuorateError(error, 'NO_SPACE')) {
+        const until = clock.now() + FULL_PAUSE_MS + (clock.now() - orderedAt)
+        this.#pausedUntil = Math.max(this.#pausedUntil ?? until, until)
+      }
+      this.onSnapshotFailed(error)
+    })
   }
 
   /** No input reaches the core from now on, and nothing leaves it. */

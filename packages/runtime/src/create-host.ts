@@ -58,6 +58,7 @@ import { createMeters } from './metrics.ts'
 import { openReplica } from './open-replica.ts'
 import type { Outbox } from './outbox.ts'
 import { createOutbox } from './outbox.ts'
+import { ServedChunks } from './served-chunks.ts'
 import type { SnapshotServer } from './snapshot-exchange.ts'
 import { createSnapshotServer, SNAPSHOT_SERVICE } from './snapshot-exchange.ts'
 import type { Ticker } from './ticker.ts'
@@ -166,11 +167,13 @@ class RunningHost implements Host {
       start.fork('calls'),
     )
     this.#ticker = createTicker(clock, TICK_GRID_MS, this.#meters.stallSeconds)
+    const served = new ServedChunks(clock, limits)
     this.#snapshots = createSnapshotServer(
       clock,
       limits,
       (from, { group, id: snapshot, offset }) => {
         const replica = this.#replicas.get(group)
+        if (replica !== undefined) served.add(group)
         replica?.snapshotRequested(from, snapshot, offset)
         return replica?.log
       },
@@ -188,6 +191,7 @@ class RunningHost implements Host {
       ticker: this.#ticker,
       calls: this.#calls,
       inWindow: chunkWindows(clock),
+      served,
       storage: options.storage,
       drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', 1_000),
       closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', 5_000),
@@ -456,11 +460,10 @@ class RunningHost implements Host {
 
   #onPeer(peer: NodeId, state: 'reachable' | 'unreachable'): void {
     if (!this.#listening) return
-    // A new connection also ends the one that it replaces.
-    const lost = state === 'unreachable' || this.#reachable.has(peer)
     if (state === 'reachable') this.#reachable.add(peer)
     else this.#reachable.delete(peer)
-    if (lost) this.#calls.peerLost(peer)
+    // A new connection also ends the one that it replaces, and calls that were made without any.
+    this.#calls.peerLost(peer)
     for (const replica of this.#replicas.values()) replica.peer(peer, state)
     this.#events.emit('peer', { peer, state })
   }

@@ -22,6 +22,7 @@ import type { Calls } from './calls.ts'
 import type { InWindow } from './chunk-windows.ts'
 import type { Readiness } from './successor.ts'
 import type { Meters } from './metrics.ts'
+import type { ServedChunks } from './served-chunks.ts'
 import type { Suspensions } from './suspensions.ts'
 import type { Ticker } from './ticker.ts'
 
@@ -50,6 +51,8 @@ export interface ReplicaContext {
   readonly ticker: Ticker
   /** Limits the requests for chunks of all groups. */
   readonly inWindow: InWindow
+  /** The requests for chunks that other hosts make. */
+  readonly served: ServedChunks
   /** Calls to other hosts. */
   readonly calls: Pick<Calls, 'call'>
   /** The host's storage, for its free space. */

@@ -43,6 +43,11 @@ const READERS_MAX = 16
  */
 const SWEEP_MS = 15_000
 
+/** How long a chunk of this size may take. */
+export function chunkTimeoutMs(bytes: number): number {
+  return Math.max(CHUNK_TIMEOUT_MS, Math.ceil(bytes / SLOW_BYTES_PER_MS))
+}
+
 interface ChunkRequest {
   readonly group: GroupId
   readonly id: string
@@ -232,7 +237,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     return context
       .inWindow(donor, signal, () =>
         context.calls.call(donor, SNAPSHOT_SERVICE, request, {
-          timeoutMs: Math.max(CHUNK_TIMEOUT_MS, Math.ceil(bytes / SLOW_BYTES_PER_MS)),
+          timeoutMs: chunkTimeoutMs(bytes),
           signal,
         }),
       )

@@ -1,6 +1,12 @@
 // A host gets the snapshots that it needs over a slow line too, and once its full disk has room.
 import { createRandom, defaultLimits, encodeUtf8 } from '@quorate/core'
-import type { Clock, ConsensusFactory, Replica, StateMachine } from '@quorate/core'
+import type {
+  Clock,
+  ConsensusFactory,
+  DurableStateMachine,
+  Replica,
+  StateMachine,
+} from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
@@ -33,6 +39,60 @@ function narrow(wires: Wires, clock: Clock, bytesPerMs = CHUNK_BYTES / CHUNK_MS)
     return true
   }
 }
+
+/** A durable state machine whose snapshots have a fixed size. */
+function durableOf(bytes: number, onCopy: () => void): DurableStateMachine {
+  return {
+    ...listMachine(),
+    snapshots: 'on-demand',
+    appliedIndex: 0,
+    flush() {},
+    snapshot: () => (onCopy(), [new Uint8Array(bytes)]),
+    async restore(chunks) {
+      for await (const chunk of chunks) void chunk
+    },
+  }
+}
+
+test.each([
+  ['wait their turns', 12, CHUNK_BYTES, 4_000],
+  ['have large chunks', 1, 1_048_576, 60_000],
+])('busy groups that %s are copied once', async (_name, groups, chunkBytes, chunkMs) => {
+  const clock = manualClock()
+  const wires = createWires(clock)
+  narrow(wires, clock, chunkBytes / chunkMs)
+  let copies = 0
+  const start = async (id: string): Promise<Replica[]> => {
+    const host = await createHost({
+      id,
+      clock,
+      random: createRandom(1).fork(id),
+      limits: { snapshotChunkBytes: chunkBytes },
+      storage: memoryStorage(),
+      transport: wires.transport(id),
+    })
+    const open = (_: unknown, at: number): Promise<Replica> =>
+      host.createReplica({
+        group: `g${at}`,
+        consensus: raft({ electionTimeoutMs: 15_000, heartbeatIntervalMs: 5_000 }),
+        stateMachine: durableOf(2 * chunkBytes, () => copies++),
+        members: { voters: ['a'], learners: ['b'] },
+        snapshots: { keepEntries: 0, everyEntries: 10 },
+      })
+    return Promise.all(Array.from({ length: groups }, open))
+  }
+  const leaders = await start('a')
+  await clock.advance(30_000)
+  const write = (ms: number): Promise<unknown> =>
+    Promise.all([...leaders.map((leader) => leader.propose(encodeUtf8('y'))), clock.advance(ms)])
+  for (let count = 0; count < 12; count++) await write(100)
+  const late = await start('b')
+  const isBehind = (replica: Replica, at: number): boolean =>
+    replica.consensus().appliedIndex < leaders[at]!.consensus().appliedIndex - 1
+  const until = clock.now() + 10 * groups * chunkMs
+  while (late.some(isBehind) && clock.now() < until) await write(4_000)
+  expect([late.filter(isBehind).length, copies]).toEqual([0, groups])
+})
 
 test.each<[string, ConsensusFactory]>([
   ['raft', raft(timing)],

@@ -24,7 +24,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'checkpoints-during-transfer',
     file: checkpointer,
-    find: 'hold.until = now + HOLD_MS + (now - hold.since)',
+    find: 'hold.until = now + this.#served.silenceMs + (now - hold.since)',
     replace: '',
     breaks: 'A follower of a busy group catches up after one transfer.',
     killedBy: [{ file, name: 'completes a slow transfer' }],

@@ -24,8 +24,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-restarts-replaced-connection-kept',
     file: 'packages/runtime/src/create-host.ts',
-    find: "state === 'unreachable' || this.#reachable.has(peer)",
-    replace: "state === 'unreachable'",
+    find: 'this.#calls.peerLost(peer)',
+    replace: "if (state === 'unreachable') this.#calls.peerLost(peer)",
     breaks: 'A new connection ends the calls of the one that it replaces.',
     killedBy,
   },

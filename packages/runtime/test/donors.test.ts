@@ -1,0 +1,77 @@
+// Transfers of snapshots from a donor that is disconnected, has no room, or serves many groups.
+import type { DurableStateMachine } from '@quorate/core'
+import { ByteWriter, QuorateError } from '@quorate/core'
+import { expect, it } from 'vitest'
+import { SNAPSHOT_SERVICE } from '../src/snapshot-exchange.ts'
+import { listMachine } from './fixtures/list-machine.ts'
+import { watch, world } from './fixtures/world.ts'
+
+it('requests a chunk again as soon as its donor is connected again', async () => {
+  const { member, wires, clock } = world()
+  const [a, b] = [await member('a'), await member('b')]
+  b.commit('x')
+  await Promise.all([b.replica.takeSnapshot(), clock.settle()])
+  const { snapshot } = b.inputs('snapshotTaken')[0]!
+  wires.lose = () => true
+  wires.tell('a', 'b', 'unreachable')
+  await clock.settle()
+  a.emit({ fetchSnapshot: { snapshot, from: ['b'] } })
+  await clock.advance(1_000)
+  wires.lose = () => false
+  wires.tell('a', 'b', 'reachable')
+  await clock.advance(200)
+  expect(a.inputs('snapshotFetched')).toHaveLength(1)
+})
+
+it('takes no snapshot for a peer for a while after one that did not fit', async () => {
+  const a = await world().member('a')
+  let attempts = 0
+  a.replica.log.snapshotWriter = async () => {
+    attempts++
+    await new Promise<void>((resolve) => a.clock.setTimer(2_000, resolve))
+    throw new QuorateError('NO_SPACE', 'the disk is full')
+  }
+  a.commit('x')
+  const order = async (): Promise<void> => {
+    a.emit({ takeSnapshot: true })
+    await a.clock.advance(1_000)
+  }
+  for (let second = 0; second < 9; second++) await order()
+  expect(attempts).toBe(1)
+  await order()
+  expect(attempts).toBe(2)
+})
+
+it.each([
+  ['for a few rounds of other groups', ['h', 'i'], Infinity, 4],
+  ['until the requests of other groups end', ['h', 'i'], 1, 3],
+  ['no longer for a single other group', ['h'], Infinity, 2],
+])('keeps a copy that is not requested %s', async (_name, groups, busySteps, expected) => {
+  const stateMachine: DurableStateMachine = {
+    ...listMachine(),
+    snapshots: 'on-demand',
+    appliedIndex: 0,
+    flush() {},
+  }
+  const { start, clock } = world()
+  const { host, open } = await start('a')
+  const a = await open({ stateMachine })
+  for (const group of groups) await open({ group })
+  a.commit('x')
+  await Promise.all([a.replica.takeSnapshot(), clock.settle()])
+  let steps = 0
+  for (; steps < 10 && a.inputs('snapshotTaken').length === 1; steps++) {
+    await clock.advance(20_000)
+    for (const group of steps < busySteps ? groups : []) {
+      const request = new ByteWriter()
+      for (const text of [group, 'id']) request.text(text)
+      for (const number of [0, 1]) request.varint(number)
+      watch(host.call('a', SNAPSHOT_SERVICE, request.finish()))
+    }
+    for (const command of ['y', 'z']) {
+      a.commit(command)
+      await clock.settle()
+    }
+  }
+  expect(steps).toBe(expected)
+})
