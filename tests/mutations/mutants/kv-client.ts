@@ -331,4 +331,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A write that may still be applied in a full session is not repeated in another.',
     killedBy: [{ file: 'packages/kv/test/routing/session.test.ts', name: 'in a full session' }],
   },
+  {
+    id: 'kv-client-request-repeated-on-connection',
+    file: 'packages/kv/src/client/link.ts',
+    find: 'if (pending === sent && pending.target === target) return pending',
+    replace: 'void pending',
+    breaks: 'Repeated answers fill a slow line, so that later calls time out.',
+    killedBy: [
+      { file: 'packages/kv/test/client/connect.test.ts', name: 'still owes their answer' },
+    ],
+  },
 ]

@@ -4,6 +4,7 @@ import { CallTable, QuorateError, isQuorateError } from '@quorate/core'
 import type { ClientDialer, Clock, Connection, NodeId, Random, Timer } from '@quorate/core'
 import { deadlines } from '../routing/deadlines.ts'
 import type { Deadlines, Expiring } from '../routing/deadlines.ts'
+import type { Attempts } from '../routing/routed-call.ts'
 import { errorOf, errorReply } from '../routing/wire.ts'
 import type { KvReply, KvRequest } from '../routing/wire.ts'
 import { FrameWriter, eachRecord, readReplyRecord, readWelcome } from './frames.ts'
@@ -49,8 +50,9 @@ interface Pending extends Expiring {
   readonly id: number
   readonly request: KvRequest
   readonly target: string
+  readonly attempts: Attempts | undefined
   deadline: number
-  respond(reply: KvReply): void
+  respond: (reply: KvReply) => void
 }
 
 /** A connection to one host. */
@@ -111,20 +113,21 @@ export class Link {
   /**
    * Sends a request, `target` being another host to pass it on to, and calls `respond` once.
    *
-   * @param lateUntilMs - until then, a success that arrives after the request's timeout causes a second call
+   * @param attempts - until the deadline of their call, a success after the request's timeout causes a second call. If
+   * this connection still owes the answer to one of them, nothing is sent and `respond` gets that answer instead.
    */
   send(
     request: KvRequest,
     target: string,
     respond: (reply: KvReply) => void,
-    lateUntilMs = 0,
+    attempts?: Attempts,
   ): void {
-    if (this.#open) return this.#write(request, target, respond, lateUntilMs)
+    if (this.#open) return this.#write(request, target, respond, attempts)
     this.dial()
     if (this.#dialing === undefined) return respond(this.#silent())
     // What waits here ends with the dialling, which has a time of its own.
     this.#waiting.push(() => {
-      if (this.#open) this.#write(request, target, respond, lateUntilMs)
+      if (this.#open) this.#write(request, target, respond, attempts)
       else respond(this.#silent())
     })
   }
@@ -221,33 +224,55 @@ export class Link {
     request: KvRequest,
     target: string,
     respond: (reply: KvReply) => void,
-    lateUntilMs: number,
+    attempts: Attempts | undefined,
   ): void {
-    const id = ++this.#lastId
+    const deadline = this.#context.clock.now() + request.timeoutMs
+    const earlier = attempts && this.#owed(attempts, target)
+    // A connection loses nothing: a repetition and its answer would only delay later calls.
+    if (earlier !== undefined) {
+      earlier.deadline = deadline
+      earlier.respond = respond
+      return this.#deadlines.add(earlier)
+    }
     const pending: Pending = {
-      id,
+      id: ++this.#lastId,
       request,
       target,
+      attempts,
       place: undefined,
-      deadline: this.#context.clock.now() + request.timeoutMs,
+      deadline,
       respond,
-      expire: () => {
-        const late = `${this.address} gave no answer in time`
-        if (this.#backlog.has(pending)) return this.#settle(id, this.#full())
-        if (lateUntilMs <= pending.deadline) return this.#settle(id, unknown(late))
-        // On a slow line the answer to each repetition would be as late.
-        pending.deadline = lateUntilMs
-        pending.respond = (reply) => {
-          if (reply.ok) respond(reply)
-        }
-        this.#deadlines.add(pending)
-        respond(unknown(late))
-      },
+      expire: () => this.#expire(pending),
     }
+    attempts?.unanswered.push(pending)
     this.#pending.add(pending)
     this.#deadlines.add(pending)
     if (this.#backlog.size > 0 || !this.#makeRoom(pending)) this.#backlog.add(pending)
     else this.#append(pending, request)
+  }
+
+  /** The request of a call that is pending on this connection, for the same host. */
+  #owed({ unanswered }: Attempts, target: string): Pending | undefined {
+    for (const sent of unanswered) {
+      const pending = this.#pending.get(sent.id)
+      if (pending === sent && pending.target === target) return pending
+    }
+    return undefined
+  }
+
+  /** Ends the attempt that waits for a request, which stays pending until the deadline of its call. */
+  #expire(pending: Pending): void {
+    const { id, attempts, respond } = pending
+    if (this.#backlog.has(pending)) return this.#settle(id, this.#full())
+    const late = unknown(`${this.address} gave no answer in time`)
+    if (attempts === undefined || attempts.untilMs <= pending.deadline)
+      return this.#settle(id, late)
+    pending.deadline = attempts.untilMs
+    pending.respond = (reply) => {
+      if (reply.ok) respond(reply)
+    }
+    this.#deadlines.add(pending)
+    respond(late)
   }
 
   /** Whether a request can join the next frame; if not, the connection calls back. */
@@ -304,6 +329,8 @@ export class Link {
     this.#pending.remove(pending)
     this.#deadlines.remove(pending)
     this.#backlog.delete(pending)
+    const unanswered = pending.attempts?.unanswered
+    unanswered?.splice(unanswered.indexOf(pending), 1)
     pending.respond(reply)
   }
 

@@ -28,19 +28,23 @@ const FULL_MAX = 10
 const DELAY_MIN_MS = 4
 const DELAY_MAX_MS = 250
 
+/** What the attempts of one call share. */
+export interface Attempts {
+  /** The deadline of the call, on the monotonic clock. */
+  readonly untilMs: number
+  /** Its requests whose answers a connection still owes; the exchange keeps this list. */
+  readonly unanswered: { readonly id: number }[]
+}
+
 /** How requests leave. */
 export interface Exchange {
   /**
    * Sends a request and calls `respond` exactly once, within the request's timeout.
    *
-   * @param lateUntilMs - until this time on the monotonic clock, a success after that timeout may cause a second call
+   * @param attempts - with it, a success after that timeout may cause a second call, and a later attempt may get the
+   * answer instead of this one
    */
-  send(
-    to: NodeId,
-    request: KvRequest,
-    respond: (reply: KvReply) => void,
-    lateUntilMs?: number,
-  ): void
+  send(to: NodeId, request: KvRequest, respond: (reply: KvReply) => void, attempts?: Attempts): void
   /** The best of these hosts for what any of them can answer. */
   nearest(hosts: readonly NodeId[]): NodeId | undefined
 }
@@ -110,6 +114,7 @@ export class RoutedCall<T> implements Expiring {
   deadline: number
   place: Expiring['place'] = undefined
   readonly #until: number
+  readonly #attempts: Attempts
   readonly #context: CallContext
   readonly #spec: CallSpec<T>
   readonly #settle: (error: QuorateError | KeysMovedError | undefined, value: T | undefined) => void
@@ -143,6 +148,7 @@ export class RoutedCall<T> implements Expiring {
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
     this.#until = context.clock.now() + this.#timeoutMs
     this.deadline = this.#until
+    this.#attempts = { untilMs: this.#until, unanswered: [] }
     // Without a known leader calls begin at a random replica, so that not all use the same one.
     this.#cursor = spec.route.leader === undefined ? context.random.below(64) : 0
   }
@@ -260,7 +266,7 @@ export class RoutedCall<T> implements Expiring {
       this.#waiting = undefined
       this.#onReply(target, reply)
     }
-    exchange.send(target, this.#spec.request(timeoutMs), respond, this.#until)
+    exchange.send(target, this.#spec.request(timeoutMs), respond, this.#attempts)
   }
 
   /** Records whether the route is slow. A quick refusal, or a quick read at any replica, says nothing about the leader. */

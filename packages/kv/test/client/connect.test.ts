@@ -348,6 +348,52 @@ describe('requests', () => {
     },
   )
 
+  test('are not repeated on a connection that still owes their answer', async () => {
+    const client = await hosts.connect({ addresses: ['a', 'b'] })
+    // Answers of the leader take six seconds each, one after the other.
+    let freeAtMs = 0
+    for (const key of ['first', 'second']) {
+      const read = outcomeOf(client.get(key))
+      while (read.state === 'waits') {
+        for (const { at, request, reply } of hosts.requests.splice(0)) {
+          if (request.kind !== 'query') continue
+          if (at === 'b') reply(refusal('NOT_LEADER', { leader: 'a' }))
+          else {
+            freeAtMs = Math.max(freeAtMs, hosts.clock.time) + 6_000
+            hosts.clock.setTimer(freeAtMs - hosts.clock.time, () => reply(ABSENT))
+          }
+        }
+        await pass(hosts.clock, 250)
+      }
+      expect(read.state).toBe('done')
+    }
+  })
+
+  test('are repeated after a refusal that arrives during a later attempt', async () => {
+    hosts.map = { ...mapOf('a', ['a']), shards: [{ epoch: 1, leader: 'a', members: ['a'] }] }
+    const client = await hosts.connect()
+    const queries = async (afterMs: number): Promise<Request[]> => {
+      await pass(hosts.clock, afterMs)
+      return hosts.requests.splice(0).filter(({ request }) => request.kind === 'query')
+    }
+    const read = client.get('k')
+    const sent = await queries(3_000)
+    for (const { reply } of sent) reply(refusal('TIMEOUT'))
+    const again = await queries(50)
+    expect([sent.length, again.length]).toEqual([1, 1])
+    again[0]?.reply(ABSENT)
+    expect(await read).toBeUndefined()
+  })
+
+  test('that wait at a host in between are repeated once the leader is connected', async () => {
+    hosts.map = { ...mapOf('b'), shards: [{ epoch: 1, leader: 'b', members: ['b'] }] }
+    const client = await hosts.connect()
+    outcomeOf(client.get('k'))
+    await pass(hosts.clock, 3_000)
+    const queries = hosts.requests.filter(({ request }) => request.kind === 'query')
+    expect(queries.map(({ at }) => at)).toEqual(['a', 'b'])
+  })
+
   test('for any replica go to one that is connected', async () => {
     const client = await hosts.connect({ addresses: ['b'] })
     outcomeOf(client.get('k', { consistency: 'local' }))
