@@ -1,4 +1,5 @@
 // Hosts that are far apart: a request to a leader on another host takes two round trips, and more than a second.
+import { defaultLimits } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
@@ -6,6 +7,9 @@ import type { Kv, KvOptions } from '../src/index.ts'
 import { hasYielded } from '../src/placement/range-transfer.ts'
 import type { RangeTransferContext } from '../src/placement/range-transfer.ts'
 import { storeOf } from '../src/store/create-kv.ts'
+import { withLateReads } from '../src/store/late-reads.ts'
+import { refusal } from './support/asked-router.ts'
+import { ManualClock } from './support/manual-clock.ts'
 import { outcomeOf, pass } from './support/outcome.ts'
 import { StillHosts } from './support/still-hosts.ts'
 
@@ -37,6 +41,40 @@ test('a write is done that has time for its round trips', async () => {
   const write = outcomeOf(kv.put('k', 'v', { timeoutMs: 4_000 }))
   await pass(still.clock, 4_000, 50)
   expect(write.state).toBe('done')
+})
+
+test('a read is done whose answer takes longer than an attempt', async () => {
+  const still = new StillHosts('a', 'b')
+  still.roundTripMs = 2
+  const partitioner = hashRing({ members: ['a', 'b'], shards: 1, replicas: 1 })
+  const stores = [await still.store('a', { partitioner }), await still.store('b', { partitioner })]
+  const kv = stores.find((store) => store.replica(0) === undefined) as Kv
+  await still.run(kv.put('k', 'v'))
+  still.roundTripMs = 3_000
+  const read = outcomeOf(kv.get('k'))
+  await pass(still.clock, 3_500, 250)
+  expect(read.value?.text()).toBe('v')
+})
+
+test('only a few reads wait for late answers, and not for ever: other calls need room', () => {
+  const clock = new ManualClock()
+  const waits: (number | undefined)[] = []
+  const ends: (() => void)[] = []
+  const limits = { ...defaultLimits, pendingCallsMax: 32 }
+  const send = withLateReads({ id: 'a', clock, limits }, (_to, _request, respond, waitMs) => {
+    waits.push(waitMs)
+    ends.push(() => respond(refusal('TIMEOUT')))
+  })
+  const level = { mode: 'quorum', revisionMin: 0 } as const
+  const query = { kind: 'query', shard: 0, epoch: 1, level, payload: new Uint8Array(0) } as const
+  let responses = 0
+  const read = (untilMs: number): void =>
+    send('b', { ...query, timeoutMs: 2_500 }, () => responses++, { untilMs, unanswered: [] })
+  for (const untilMs of [10_000, Infinity, 10_000]) read(untilMs)
+  clock.advance(2_500)
+  ends[0]?.()
+  read(10_000)
+  expect([waits, responses]).toEqual([[10_000, 60_000, undefined, 7_500], 2])
 })
 
 test('a lock is kept', async () => {

@@ -341,4 +341,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/client/connect.test.ts', name: 'still owes their answer' },
     ],
   },
+  {
+    id: 'kv-late-read-between-hosts-discarded',
+    file: 'packages/kv/src/store/late-reads.ts',
+    find: 'forward(to, request, onReply, waitMs)',
+    replace: 'forward(to, request, onReply)',
+    breaks: 'A read at another host never succeeds if its answer takes longer than an attempt.',
+    killedBy: [
+      { file: 'packages/kv/test/distant-hosts.test.ts', name: 'takes longer than an attempt' },
+    ],
+  },
 ]

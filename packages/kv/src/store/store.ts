@@ -38,6 +38,7 @@ import { ClusterTime } from '../time/cluster-time.ts'
 import type { Administration } from './administration.ts'
 import { HostFeatures, notSupported } from './features.ts'
 import type { Feature } from './features.ts'
+import { withLateReads } from './late-reads.ts'
 import { neededFeature } from './needed-feature.ts'
 import { decodeReport, encodeJson, statusOf } from './report.ts'
 import type { HostReport, ReplicaReport } from './report.ts'
@@ -51,6 +52,8 @@ import { sendable } from './watch-page.ts'
 const COMMAND_OVERHEAD_BYTES = 1_024
 const REPORT_TIMEOUT_MS = 1_000
 const scratch = new ByteWriter(4_096)
+
+type Respond = (reply: KvReply) => void
 
 /** What a host's part of a store is made of. */
 export interface StoreContext {
@@ -293,10 +296,10 @@ export class Store {
     }
   }
 
-  /** Does a request on another host, or on this one. */
-  forward(to: NodeId, request: KvRequest, respond: (reply: KvReply) => void): void {
+  /** Does a request on this host, or on another one, which has `waitMs` or the request's timeout to answer. */
+  forward(to: NodeId, request: KvRequest, respond: Respond, waitMs?: number): void {
     if (to === this.host.id) this.handle(request, respond)
-    else this.#send(to, request, respond)
+    else this.#send(to, request, respond, waitMs)
   }
 
   /** The state of this host's replicas. */
@@ -444,7 +447,7 @@ export class Store {
 
   #exchange(): Exchange {
     return {
-      send: (to, request, respond) => this.forward(to, request, respond),
+      send: withLateReads(this.host, this.forward.bind(this)),
       nearest: (hosts) => {
         if (hosts.includes(this.host.id)) return this.host.id
         return hosts.find((host) => this.host.reachable(host))
@@ -452,11 +455,10 @@ export class Store {
     }
   }
 
-  #send(to: NodeId, request: KvRequest, respond: (reply: KvReply) => void): void {
+  #send(to: NodeId, request: KvRequest, respond: Respond, timeoutMs = request.timeoutMs): void {
     scratch.reset()
     scratch.uint32(this.fingerprint)
     writeRequest(scratch, request)
-    const { timeoutMs } = request
     this.host.call(to, this.service, scratch.finish(), { timeoutMs }).then(
       (bytes) => {
         let reply: KvReply
