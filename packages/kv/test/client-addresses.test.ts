@@ -63,3 +63,13 @@ test('a host tells clients the address that another one has since its last start
   await lead('c')
   expect(await told()).toBe('client:new')
 })
+
+test('a host names no address of a removed host to clients', async () => {
+  const store = storeOf(cluster.kv('a'))
+  await eventually(async () => {
+    await store.ask('a', { kind: 'map', timeoutMs: 5_000 })
+    return store.map().addresses.size === 3
+  })
+  store.install(store.map(), ['a', 'b'])
+  expect([...store.map().addresses.keys()].toSorted()).toEqual(['a', 'b'])
+})

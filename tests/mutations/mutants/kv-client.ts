@@ -351,4 +351,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/distant-hosts.test.ts', name: 'takes longer than an attempt' },
     ],
   },
+  {
+    id: 'kv-address-of-removed-host-kept',
+    file: 'packages/kv/src/store/store.ts',
+    find: 'if (id !== this.host.id && !hosts.includes(id)) this.#addresses.delete(id)',
+    replace: 'void id',
+    breaks: 'A host names the addresses of removed hosts to its clients.',
+    killedBy: [
+      { file: 'packages/kv/test/client-addresses.test.ts', name: 'no address of a removed host' },
+    ],
+  },
 ]

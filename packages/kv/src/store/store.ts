@@ -285,6 +285,10 @@ export class Store {
   install(map: ClusterMap, hosts: readonly NodeId[]): void {
     this.routes.install(map)
     this.#hosts = hosts
+    // Clients would dial a removed host, with their credentials.
+    for (const id of this.#addresses.keys()) {
+      if (id !== this.host.id && !hosts.includes(id)) this.#addresses.delete(id)
+    }
   }
 
   /** Handles a request from any source, and calls `respond` once. */
