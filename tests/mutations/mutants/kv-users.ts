@@ -139,4 +139,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A right that is taken away before EXEC counts.',
     killedBy: [{ file: redis, name: 'is refused in a transaction' }],
   },
+  {
+    id: 'kv-users-opening-waits-for-all',
+    file: 'packages/kv/src/access/session-owners.ts',
+    find: 'let missing = Math.ceil(hosts.length / 2)',
+    replace: 'let missing = hosts.length',
+    breaks: 'A frozen replica does not delay the opening of a session.',
+    killedBy: [
+      { file: 'packages/kv/test/access/session-owners.test.ts', name: 'announcing a session' },
+    ],
+  },
 ]

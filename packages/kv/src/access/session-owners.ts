@@ -88,11 +88,16 @@ export class SessionOwners {
     }
   }
 
-  /** Keeps the owner here and on the hosts where the client goes when this one fails. */
+  /**
+   * Keeps the owner here and on the hosts where the client goes when this one fails. It waits for half of them: with
+   * this one they are a majority, in which {@link find} reaches one.
+   */
   async announce(shard: ShardId, session: number, user: string): Promise<void> {
     this.add(shard, session, user)
     const payload = encodeAdmin({ op: 'session-opened', shard, session, user })
-    await this.#askAll(this.#context.others(shard), payload)
+    const hosts = this.#context.others(shard)
+    let missing = Math.ceil(hosts.length / 2)
+    await this.#askUntil(hosts, payload, () => --missing === 0)
   }
 
   /** The owner of a session that was opened through another host. */
@@ -102,18 +107,32 @@ export class SessionOwners {
     const near = others(shard)
     // The shard may have moved since: the hosts that had it still know.
     for (const hosts of [near, all().filter((host) => !near.includes(host))]) {
-      for (const reply of await this.#askAll(hosts, payload)) {
-        const owner = reply.ok ? (JSON.parse(decodeUtf8(reply.body)) as string | null) : null
-        if (owner === null) continue
-        this.add(shard, session, owner)
-        return owner
-      }
+      const answer = await this.#askUntil(hosts, payload, (body) => ownerOf(body) !== null)
+      if (answer === undefined) continue
+      const owner = ownerOf(answer) as string
+      this.add(shard, session, owner)
+      return owner
     }
     return undefined
   }
 
-  #askAll(hosts: readonly NodeId[], payload: Uint8Array): Promise<readonly KvReply[]> {
+  /** Asks all hosts at once, and resolves with the first answer that is enough, so that a frozen host delays nothing. */
+  #askUntil(
+    hosts: readonly NodeId[],
+    payload: Uint8Array,
+    isEnough: (body: Uint8Array) => boolean,
+  ): Promise<Uint8Array | undefined> {
     const request = { kind: 'admin', timeoutMs: TIMEOUT_MS, payload } as const
-    return Promise.all(hosts.map((host) => this.#context.ask(host, request)))
+    return new Promise((resolve, reject) => {
+      const asked = hosts.map(async (host) => {
+        const reply = await this.#context.ask(host, request)
+        if (reply.ok && isEnough(reply.body)) resolve(reply.body)
+      })
+      Promise.all(asked).then(() => resolve(undefined), reject)
+    })
   }
+}
+
+function ownerOf(answer: Uint8Array): string | null {
+  return JSON.parse(decodeUtf8(answer)) as string | null
 }

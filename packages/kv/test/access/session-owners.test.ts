@@ -5,6 +5,7 @@ import { SessionOwners } from '../../src/access/session-owners.ts'
 import { kvLimits } from '../../src/limits.ts'
 import { errorReply, okReply } from '../../src/routing/wire.ts'
 import { decodeAdmin } from '../../src/placement/admin.ts'
+import { outcomeOf, settled } from '../support/outcome.ts'
 
 test('a session that is in use keeps its owner, however many others are opened', () => {
   const ask = (): never => expect.fail('no other host is asked')
@@ -60,3 +61,31 @@ test('a host that has restarted learns of all sessions before the others restart
   expect(asked).toEqual(['b', 'b'])
   expect([after.of(0, 1), after.of(3, 9)]).toEqual(['ada', 'eve'])
 })
+
+test.each([
+  ['b', 'done'],
+  ['bc', 'done'],
+  ['bcd', 'waits'],
+])('with frozen replicas %s of five, announcing a session %s', async (frozen, state) => {
+  const owners = withFrozen(frozen)
+  const announced = outcomeOf(owners.announce(0, 7, 'ada'))
+  await settled()
+  expect(announced.state).toBe(state)
+})
+
+test('the search for an owner ends with the first host that knows it', async () => {
+  const found = outcomeOf(withFrozen('bcd').find(0, 7))
+  await settled()
+  expect(found.value).toBe('ada')
+})
+
+/** The owners at one of five replicas. The others know every session as Ada's, and those named never answer. */
+function withFrozen(frozen: string): SessionOwners {
+  const others = (): readonly string[] => ['b', 'c', 'd', 'e']
+  const reply = okReply(1, new TextEncoder().encode('"ada"'))
+  return new SessionOwners({
+    others,
+    all: others,
+    ask: (host) => (frozen.includes(host) ? new Promise(() => {}) : Promise.resolve(reply)),
+  })
+}
