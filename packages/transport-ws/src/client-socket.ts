@@ -53,10 +53,17 @@ export function nodeConnection(
     connection.ended(reason)
     ws.terminate()
   }
-  const holder = { abort }
+  let isEvicted = false
+  const holder = {
+    abort(reason: string): void {
+      // Its writes end before its socket reports the close: counted again, it would evict another client.
+      isEvicted = true
+      abort(reason)
+    },
+  }
   const partial = budget && new PartialMessage(ws, socket, () => count())
   const count = (): void => {
-    if (partial === undefined || ws.readyState === ws.CLOSED) return
+    if (partial === undefined || isEvicted || ws.readyState === ws.CLOSED) return
     budget?.set(holder, partial.heldBytes + connection.heldBytes)
   }
   ws.once('close', () => budget?.set(holder, 0))

@@ -239,6 +239,18 @@ describe('the budget of all clients', () => {
     expect(aborted).toEqual(['b'])
   })
 
+  test('does not count a disconnected client while its socket closes', async () => {
+    const budget = new WaitingBudget(4_000_000)
+    const sockets = [new SlowSocket(), new SlowSocket()]
+    const [first, second] = sockets.map((ws) => ofClient(ws, budget))
+    for (let frame = 0; frame < 5; frame++) first!.send(600_000)
+    for (let frame = 0; frame < 4; frame++) second!.send(600_000)
+    await turn()
+    // A destroyed socket ends its writes before it reports that it is closed.
+    sockets[0]!.drain()
+    expect([first!.caller.lines.length, second!.caller.lines]).toEqual([1, []])
+  })
+
   test.each(['has read them', 'has left'])('gets bytes back from a client that %s', async (how) => {
     const budget = new WaitingBudget(1_000)
     const sockets = [new SlowSocket(), new SlowSocket()]

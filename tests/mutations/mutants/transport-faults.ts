@@ -142,4 +142,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/options.test.ts', name: 'before a client comes' },
     ],
   },
+  {
+    id: 'transport-faults-evicted-counted-again',
+    file: 'packages/transport-ws/src/client-socket.ts',
+    find: 'isEvicted = true',
+    replace: 'isEvicted = false',
+    breaks: 'A client that is disconnected for its memory disconnects no other one.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/writing.test.ts', name: 'while its socket closes' },
+    ],
+  },
 ]
