@@ -342,7 +342,7 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'kv-late-read-between-hosts-discarded',
+    id: 'kv-client-late-read-between-hosts-discarded',
     file: 'packages/kv/src/store/late-reads.ts',
     find: 'forward(to, request, onReply, waitMs)',
     replace: 'forward(to, request, onReply)',
@@ -352,7 +352,7 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'kv-address-of-removed-host-kept',
+    id: 'kv-client-address-of-removed-host-kept',
     file: 'packages/kv/src/store/store.ts',
     find: 'if (id !== this.host.id && !hosts.includes(id)) this.#addresses.delete(id)',
     replace: 'void id',
