@@ -297,8 +297,8 @@ function drawLimits(random: Random, isDistant: boolean): Partial<Limits> {
   const small = (most: number): number => 1 + random.below(most)
   const choices: readonly (() => Partial<Limits>)[] = [
     () => ({ batchCommandsMax: small(4) }),
-    () => ({ messageBytesMax: small(200) }),
-    // Such windows carry less in a long round trip than clients write.
+    // Such messages and windows carry less in a long round trip than clients write.
+    () => ({ messageBytesMax: small(200) + (isDistant ? 200 : 0) }),
     () => (isDistant ? {} : { inflightMessagesMax: small(3) }),
     () => (isDistant ? {} : { inflightBytesMax: small(200) }),
     () => ({ uncommittedBytesMax: 200 + small(2_000) }),
