@@ -10,12 +10,10 @@ const managed = { intervalMs: 20, balanceLeaders: false, ranges: false } as cons
 
 /** A logger that adds the messages of its warnings to a list. */
 function warningsTo(messages: string[]): Logger {
-  const logger: Logger = {
+  return {
     ...silentLogger,
-    child: () => logger,
     warn: (_: object, message: string) => void messages.push(message),
   }
-  return logger
 }
 
 test.each([

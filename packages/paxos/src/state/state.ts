@@ -19,6 +19,7 @@ import type {
   PendingReads,
   ReplicaLog,
   Transfer,
+  Transferring,
 } from '@quorate/core/algorithm'
 import { inflight, outbox, pendingReads } from '@quorate/core/algorithm'
 import type { ResolvedOptions } from '../options.ts'
@@ -214,6 +215,8 @@ export class PaxosState {
   transfer: Transfer | undefined
   /** The current round of catching up, for automatic transfers. */
   catchUp: CatchingUp['catchUp']
+  /** The pause after a transfer by priority. */
+  priorityPause: Transferring<Progress>['priorityPause']
   /** The earliest time of the next automatic leadership transfer. */
   handOverAfter = 0
   /** The earliest time of the next stop-sign for a voter that has lost its state. */
