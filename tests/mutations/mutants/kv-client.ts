@@ -342,6 +342,14 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'kv-client-refusal-of-older-command-shared',
+    file: 'packages/kv/src/client/link.ts',
+    find: '&& !equalBytes(a.payload, b.payload)',
+    replace: '&& !equalBytes(a.payload, a.payload)',
+    breaks: 'A write is applied once, also if a full session refuses an older attempt late.',
+    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'is refused late' }],
+  },
+  {
     id: 'kv-client-late-read-between-hosts-discarded',
     file: 'packages/kv/src/store/late-reads.ts',
     find: 'forward(to, request, onReply, waitMs)',

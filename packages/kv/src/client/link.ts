@@ -1,6 +1,6 @@
 // A permanent connection to one host: it dials, runs the handshake, matches answers with requests,
 // and dials again after a loss. Requests that were pending then may have been applied.
-import { CallTable, QuorateError, isQuorateError } from '@quorate/core'
+import { CallTable, QuorateError, equalBytes, isQuorateError } from '@quorate/core'
 import type { ClientDialer, Clock, Connection, NodeId, Random, Timer } from '@quorate/core'
 import { deadlines } from '../routing/deadlines.ts'
 import type { Deadlines, Expiring } from '../routing/deadlines.ts'
@@ -114,7 +114,7 @@ export class Link {
    * Sends a request, `target` being another host to pass it on to, and calls `respond` once.
    *
    * @param attempts - until the deadline of their call, a success after the request's timeout causes a second call. If
-   * this connection still owes the answer to one of them, nothing is sent and `respond` gets that answer instead.
+   * this connection still owes the answer to the same request, nothing is sent and `respond` gets that answer instead.
    */
   send(
     request: KvRequest,
@@ -227,7 +227,7 @@ export class Link {
     attempts: Attempts | undefined,
   ): void {
     const deadline = this.#context.clock.now() + request.timeoutMs
-    const earlier = attempts && this.#owed(attempts, target)
+    const earlier = attempts && this.#owed(attempts, request, target)
     // A connection loses nothing: a repetition and its answer would only delay later calls.
     if (earlier !== undefined) {
       earlier.deadline = deadline
@@ -252,9 +252,10 @@ export class Link {
   }
 
   /** The request of a call that is pending on this connection, for the same host. */
-  #owed({ unanswered }: Attempts, target: string): Pending | undefined {
+  #owed({ unanswered }: Attempts, request: KvRequest, target: string): Pending | undefined {
     for (const sent of unanswered) {
       const pending = this.#pending.get(sent.id)
+      if (pending === undefined || isOtherCommand(pending.request, request)) continue
       if (pending === sent && pending.target === target) return pending
     }
     return undefined
@@ -368,6 +369,11 @@ export class Link {
       this.#settle(id, unsent.has(id) ? unavailable(why) : unknown(why))
     }
   }
+}
+
+/** The attempts of a command can differ in session, floor and epoch. A refusal of one says nothing about another. */
+function isOtherCommand(a: KvRequest, b: KvRequest): boolean {
+  return a.kind === 'command' && b.kind === 'command' && !equalBytes(a.payload, b.payload)
 }
 
 function unavailable(message: string): KvReply {

@@ -8,11 +8,13 @@ import { FrameWriter, eachRecord, readRequestRecord } from '../../src/client/fra
 import type { RequestRecord, Welcome } from '../../src/client/frames.ts'
 import { connect } from '../../src/index.ts'
 import type { ConnectOptions, KvClient } from '../../src/index.ts'
+import { decodeCommand } from '../../src/machine/command.ts'
 import { fingerprint } from '../../src/routing/fingerprint.ts'
 import { encodeMap } from '../../src/routing/routes.ts'
 import type { ClusterMap } from '../../src/routing/routes.ts'
 import type { KvReply } from '../../src/routing/wire.ts'
 import { ok, refusal, result } from '../support/asked-router.ts'
+import { Log, put } from '../support/machine.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { outcomeOf, pass, settled } from '../support/outcome.ts'
 
@@ -383,6 +385,42 @@ describe('requests', () => {
     expect([sent.length, again.length]).toEqual([1, 1])
     again[0]?.reply(ABSENT)
     expect(await read).toBeUndefined()
+  })
+
+  test('are applied once if an older attempt is refused late by a full session', async () => {
+    const log = new Log()
+    log.run(log.open(), 1, [put('long', 'x'.repeat(900_000))])
+    const client = await hosts.connect({ addresses: ['a', 'b'] })
+    // Their answers fill the session until they arrive.
+    for (let count = 0; count < 5; count++) {
+      outcomeOf(client.transact({ do: [{ type: 'get', key: 'long' }] }))
+    }
+    const write = outcomeOf(client.increment('n'))
+    const held: (() => void)[] = []
+    let leader = 'a'
+    let attempts = 0
+    const handle = ({ at, request, reply }: Request): void => {
+      if (request.kind !== 'command') return
+      if (at !== leader) return reply(refusal('NOT_LEADER', { leader }))
+      const command = decodeCommand(request.payload)
+      const answer = ok(log.raw(request.payload))
+      if (command.type !== 'transaction' || attempts > 12) return reply(answer)
+      if (command.seq < 6) return void held.push(() => reply(answer))
+      if (++attempts === 12) {
+        // This refusal is late. Meanwhile the session gets room, and b applies the next attempt.
+        hosts.clock.setTimer(6_000, () => reply(answer))
+        for (const send of held) send()
+        leader = 'b'
+      } else if (attempts === 1 || attempts === 13) {
+        leader = 'a'
+        reply(refusal('OUTCOME_UNKNOWN'))
+      } else reply(answer)
+    }
+    while (write.state === 'waits') {
+      for (const request of hosts.requests.splice(0)) handle(request)
+      await pass(hosts.clock, 20)
+    }
+    expect([attempts, write]).toEqual([13, { state: 'done', value: 1 }])
   })
 
   test('that wait at a host in between are repeated once the leader is connected', async () => {
