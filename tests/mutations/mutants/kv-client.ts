@@ -311,9 +311,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (reply.ok) respond(reply)',
     replace: 'void reply',
     breaks: 'A read whose answer takes longer than an attempt never succeeds.',
-    killedBy: [
-      { file: 'packages/kv/test/client/connect.test.ts', name: 'where each answer takes' },
-    ],
+    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'end with a late answer' }],
   },
   {
     id: 'kv-client-oldest-stays-in-full-session',

@@ -350,6 +350,17 @@ describe('requests', () => {
     },
   )
 
+  test('end with a late answer while the next attempt waits at another host', async () => {
+    const client = await hosts.connect({ addresses: ['a', 'b'] })
+    const read = outcomeOf(client.get('k'))
+    await pass(hosts.clock, 3_000)
+    const queries = hosts.requests.splice(0).filter(({ request }) => request.kind === 'query')
+    expect(new Set(queries.map(({ at }) => at)).size).toBe(2)
+    queries[0]?.reply(ABSENT)
+    await pass(hosts.clock, 10)
+    expect(read.state).toBe('done')
+  })
+
   test('are not repeated on a connection that still owes their answer', async () => {
     const client = await hosts.connect({ addresses: ['a', 'b'] })
     // Answers of the leader take six seconds each, one after the other.
