@@ -31,8 +31,8 @@ export function receive(r: PaxosState, from: NodeId, m: PaxosMessage): void {
   if (m.type === 'pulled') return handlePulled(r, from, m)
   if (m.type === 'offer') return handleOffer(r, from, m)
   if (m.type === 'refill') return handleRefill(r, from, m)
-  // This replica does not know its configuration; but it can send requests to the sender.
-  if (r.relearn !== undefined) return startPull(r, from)
+  // This replica does not know its configuration; but it can send requests to the sender, unless that knows none either.
+  if (r.relearn !== undefined) return m.config === 0 ? undefined : startPull(r, from)
   if (m.config === r.config && r.config > 0) return handle(r, from, m)
   if (m.config > r.config) {
     r.mark('paxos/receive/later-membership')

@@ -122,3 +122,25 @@ test('the wait is short again after a quick answer for a part that has waited lo
   for (r.clear(); r.now < 2_800; r.now += 100) r.from('c', answerOf(0, { decided: 4 }))
   expect(r.times('pull', 'c')).toEqual([300])
 })
+
+test('the wake of a damaged replica does not make it the donor of another', () => {
+  const voters = ['a', 'b', 'c', 'd', 'e']
+  const group = new CoreCluster({ consensus: paxos(), members: { voters } })
+  group.campaign('a')
+  live(group, 200)
+  for (let n = 1; n <= 3; n++) {
+    live(group, 1_000)
+    group.propose('a', Uint8Array.of(n))
+    group.stabilize()
+  }
+  group.damage('c', 1)
+  group.restart('c')
+  const pullsAfterWake = (config: number): number => {
+    group.step('c', { type: 'receive', from: 'd', message: { type: 'wake', config, ballot: 0 } })
+    group.persist('c')
+    return group.matching({ from: 'c', to: 'd' }).filter(({ message }) => message.type === 'pull')
+      .length
+  }
+  expect(pullsAfterWake(0)).toBe(0)
+  expect(pullsAfterWake(1)).toBe(1)
+})

@@ -314,7 +314,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-relearns-aloud',
     file: `${src}/receive.ts`,
-    find: '  if (r.relearn !== undefined) return startPull(r, from)\n',
+    find: '  if (r.relearn !== undefined) return m.config === 0 ? undefined : startPull(r, from)\n',
     replace: '',
     breaks: 'A replica that does not know in which configuration it had voted says nothing in any.',
     killedBy: [edges],

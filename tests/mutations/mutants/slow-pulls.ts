@@ -101,4 +101,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A damaged replica repeats a wake that may have been lost.',
     killedBy: silent,
   },
+  {
+    id: 'slow-pulls-damaged-donor',
+    file: 'packages/paxos/src/receive.ts',
+    find: 'm.config === 0 ? undefined : startPull(r, from)',
+    replace: 'startPull(r, from)',
+    breaks: 'A damaged replica does not fetch from another one that only asks for a leader.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'the donor of another' }],
+  },
 ]
