@@ -9,7 +9,7 @@ export interface CatchingUp {
   readonly now: number
   /** The options of the algorithm. */
   readonly options: { readonly electionTimeoutMs: number }
-  /** The log. */
+  /** Only its end is read. */
   readonly log: Pick<ReplicaLog, 'lastIndex'>
   /** The current round of catching up: where the log ended when it began, and until when it lasts. */
   catchUp?: { readonly index: LogIndex; readonly until: number } | undefined
