@@ -1,5 +1,5 @@
-// A transfer of leadership is given up, and its target is elected all the same: the leader from before
-// must not answer reads by its lease.
+// The target of a transfer of leadership is elected, and the leader from before does not learn it: that
+// must not answer reads by its lease, also after it has given the transfer up.
 import { encodeUtf8 } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
@@ -63,7 +63,8 @@ test.each(algorithms)(
     live(100)
     expect(group.calls.get(second).state).toBe('done')
     while (group.now - begun < 1_150) live(10)
-    expect(group.calls.get(transfer).state).toBe('rejected')
+    // The request to campaign has begun another stage of the transfer.
+    expect(group.calls.get(transfer).state).toBe('open')
     expect(group.replica('a').running.status().role).toBe('leader')
     // Throws where it is answered and does not see y.
     const read = group.read('a', 'lease')

@@ -183,7 +183,7 @@ export const mutants: readonly Mutant[] = [
   r.leaseAfterRound = Number.POSITIVE_INFINITY`,
     replace: '  r.leaseAfterRound = Number.POSITIVE_INFINITY',
     breaks: 'There is no lease once the target of a transfer may campaign.',
-    killedBy: ['tests/integration/test/lease-after-transfer.test.ts'],
+    killedBy: ['packages/core/test/lease.test.ts'],
   },
   {
     id: 'raft-faults-preferred-though-unable',

@@ -240,8 +240,9 @@ describe('a call', () => {
     expect(command(asked.next())).toEqual(command(first))
   })
 
-  test('that may have run stays in its session, however long that is full', async () => {
+  test('that may have run stays in a full session while an older one is open', async () => {
     const asked = new AskedRouter()
+    asked.write(60_000)
     const { outcome, first } = asked.write(5_000)
     first.reply(refusal('OUTCOME_UNKNOWN'))
     for (let round = 0; round < 20; round++) {
