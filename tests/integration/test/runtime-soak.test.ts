@@ -174,7 +174,8 @@ describe('hosts that stay', () => {
       await leaderOf(members.map(({ replica }) => replica))
       const heap: number[] = []
       const timers: number[] = []
-      for (let count = 0; count < WARM_UP + ROUNDS; count++) {
+      // Enough operations that the few hundred kilobytes by which a heap settles do not count.
+      for (let count = 0; count < WARM_UP + 3 * ROUNDS; count++) {
         await stretch(hosts, members)
         // The log is as short as it gets, so that its length makes no difference.
         for (const { replica } of members) await replica.takeSnapshot()
