@@ -1,6 +1,7 @@
 // One vitest run over every package; workspace imports resolve to `src`, so tests need no build.
 import { fileURLToPath } from 'node:url'
 import { configDefaults, defineConfig } from 'vitest/config'
+import { fastExports } from './scripts/fast-exports.mjs'
 import { longTests } from './scripts/long-tests.mjs'
 
 const mutant = process.env.QUORATE_MUTANT
@@ -12,15 +13,12 @@ const redisForSuite = fileURLToPath(
 )
 
 export default defineConfig({
-  // With QUORATE_MUTANT a bug is in the sources that the tests have to find.
-  plugins:
-    mutant === undefined
-      ? []
-      : [
-          import('./tests/mutations/src/plugin.mjs').then(({ mutantPlugin }) =>
-            mutantPlugin(mutant),
-          ),
-        ],
+  plugins: [
+    fastExports(),
+    // With QUORATE_MUTANT a bug is in the sources that the tests have to find.
+    mutant !== undefined &&
+      import('./tests/mutations/src/plugin.mjs').then(({ mutantPlugin }) => mutantPlugin(mutant)),
+  ],
   resolve: {
     conditions: ['@quorate/source'],
     // The suite of connect-redis starts its server by this name; see packages/resp/test/connect-redis.test.ts.
