@@ -99,7 +99,7 @@ describe('while a host is down', () => {
   const partitioner = hashRing({ members: ['a', 'b', 'c'], shards: 2, replicas: 3 })
   const later = { ttlMs: HOUR }
 
-  test('new commands are refused at once where it has never said that it knows them, until it has', async () => {
+  test('new commands are refused for good where it has never said that it knows them, until it has', async () => {
     const cluster = await testCluster({ hosts: ['a', 'b'], spare: ['c'], kv: { partitioner } })
     try {
       const touched = cluster.kv('a').touch('k', { ...later, timeoutMs: 10_000 })

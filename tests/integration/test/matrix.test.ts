@@ -6,9 +6,10 @@ import { join } from 'node:path'
 import type { Kv } from '@quorate/kv'
 import { connect, createKv, serveKv } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
+import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
 import { kvContract } from '../../../packages/kv/test/contract/contract.ts'
-import { eachComposition } from './store-parts.ts'
+import { connected, eachComposition } from './store-parts.ts'
 
 const IDS = ['a', 'b', 'c']
 
@@ -19,12 +20,14 @@ eachComposition((name, parts) => {
     const storage = parts.storages()
     const partitioner = hashRing({ members: IDS, shards: 4, replicas: 3 })
     const open: { close(): Promise<void> }[] = []
+    const hosts: Host[] = []
     const start = async (id: string): Promise<Kv> => {
       const host = await createHost({
         id,
         transport: network.transport(id),
         storage: storage(join(directory, id)),
       })
+      hosts.push(host)
       open.push(host)
       const kv = await createKv({ host, consensus: parts.consensus(), partitioner })
       open.push(kv)
@@ -32,6 +35,7 @@ eachComposition((name, parts) => {
       return kv
     }
     const [store] = await Promise.all(IDS.map(start))
+    await connected(hosts)
     const other = await connect({
       addresses: IDS.map((id) => network.address(id)),
       dialer: network.dialer(),

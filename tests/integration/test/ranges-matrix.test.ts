@@ -10,7 +10,7 @@ import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
 import type { RangeCluster } from '../../../packages/kv/test/contract/ranges.ts'
 import { rangeSuite } from '../../../packages/kv/test/contract/ranges.ts'
-import { eachComposition } from './store-parts.ts'
+import { connected, eachComposition } from './store-parts.ts'
 
 const FIRST = ['a', 'b', 'c']
 const ROUNDS = Number(process.env.KV_RANGE_ROUNDS ?? 5)
@@ -68,6 +68,7 @@ eachComposition((name, parts) => {
         },
       }
       await Promise.all(FIRST.map(start))
+      await connected([...running.values()].map(({ host }) => host))
       return cluster
     },
     ROUNDS,

@@ -9,11 +9,13 @@ import type {
 } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import type { Host } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
 import type { MemoryDisk } from '@quorate/storage-memory'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { webSocketDialer, webSocketListener, webSockets } from '@quorate/transport-ws'
+import { eventually } from '../../../packages/kv/test/support/eventually.ts'
 import { freePorts } from './processes.ts'
 
 /** How soon a leader is missed. */
@@ -84,6 +86,11 @@ const networks: Readonly<Record<string, (ids: readonly string[]) => Promise<Netw
       dialer: () => webSocketDialer(),
     }
   },
+}
+
+/** Waits until hosts reach each other: the first use of a newer command needs an answer of each. */
+export async function connected(hosts: readonly Host[]): Promise<void> {
+  await eventually(() => hosts.every((host) => hosts.every(({ id }) => host.reachable(id))))
 }
 
 /** Calls what is given for every combination of parts, with its name. */

@@ -52,8 +52,16 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/kv/src/store/features.ts',
     find: 'retryable: isSilent && !isAway',
     replace: 'retryable: isSilent',
-    breaks: 'A command that waits in vain for a host that is down is refused at once.',
-    killedBy: [{ file: features, name: 'refused at once' }],
+    breaks: 'A command that waits in vain for a host that is down is refused within a second.',
+    killedBy: [{ file: features, name: 'refused for good' }],
+  },
+  {
+    id: 'kv-lifetimes-no-time-to-connect',
+    file: 'packages/kv/src/store/features.ts',
+    find: 'until - clock.now()',
+    replace: '0',
+    breaks: 'A host that has just started gets time to connect before a new command is refused.',
+    killedBy: [{ file: 'packages/kv/test/store/status.test.ts', name: 'connects in time' }],
   },
   {
     id: 'kv-lifetimes-known-to-one-host',

@@ -1,11 +1,12 @@
 // What the hosts of a store know beyond the first release. Replicas apply the same commands alike, so a
 // new command is proposed only once every host has confirmed that it knows it.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
-import type { NodeId, Timer, Unsubscribe } from '@quorate/core'
+import type { Clock, NodeId, Timer, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { encodeAdmin } from '../placement/admin.ts'
 import { errorOf } from '../routing/wire.ts'
 import type { KvReply, KvRequest } from '../routing/wire.ts'
+import type { Suspicion } from './suspicion.ts'
 
 /**
  * What hosts of the first release do otherwise, where all replicas have to do the same:
@@ -129,6 +130,27 @@ export class HostFeatures {
       .filter((host) => !this.allHave(feature, [host]))
       .map((host) => ({ host, isSilent: !answered.has(host) }))
     return without.find(({ isSilent }) => !isSilent) ?? without[0]
+  }
+
+  /**
+   * The error for a command that needs a feature; `undefined`: all hosts have it. A host that cannot be reached has
+   * most of the caller's time to connect, up to a second, before the refusal is final.
+   */
+  async refusal(
+    feature: Feature,
+    hosts: readonly NodeId[],
+    timeoutMs: number,
+    clock: Pick<Clock, 'now'>,
+    suspicion: Pick<Suspicion, 'staysSuspect'>,
+  ): Promise<QuorateError | undefined> {
+    const until = clock.now() + Math.min(TIMEOUT_MAX_MS, 0.75 * timeoutMs)
+    const without = await this.without(feature, hosts, timeoutMs)
+    if (without === undefined) return undefined
+    const { host, isSilent } = without
+    return notSupported(
+      without,
+      isSilent && (await suspicion.staysSuspect(host, until - clock.now())),
+    )
   }
 
   /** Resolves with whether the host has answered. */

@@ -36,7 +36,7 @@ import {
 import type { KvReply, KvRequest } from '../routing/wire.ts'
 import { ClusterTime } from '../time/cluster-time.ts'
 import type { Administration } from './administration.ts'
-import { HostFeatures, notSupported } from './features.ts'
+import { HostFeatures } from './features.ts'
 import type { Feature } from './features.ts'
 import { withLateReads } from './late-reads.ts'
 import { neededFeature } from './needed-feature.ts'
@@ -215,8 +215,7 @@ export class Store {
         // All hosts knew such commands when a shard has applied the first one.
         const isKnown = this.served().some((other) => other.machine.hasNewerCommands)
         if (isKnown && feature === 'lifetimes') return undefined
-        const without = await this.features.without(feature, this.#hosts, timeoutMs)
-        return without && notSupported(without, this.suspects().has(without.host))
+        return this.features.refusal(feature, this.#hosts, timeoutMs, clock, this.#suspicion)
       },
     })
     this.#shards.set(shard, served)

@@ -234,6 +234,27 @@ describe('the features of hosts', () => {
   })
 
   test.each([
+    ['connects in time', 700, 'reachable', true],
+    ['stays away', 750, 'unreachable', false],
+    ['is away when the store is closed', 700, 'closed', true],
+  ] as const)('of a suspect host that %s', async (_, afterMs, state, retryable) => {
+    const peers = new Peers()
+    const { clock, host } = peers
+    const suspicion = new Suspicion({ host, store: 's', hosts: () => ['b'] })
+    peers.set('b', 'unreachable')
+    clock.advance(500)
+    const features = new HostFeatures(async () => silent)
+    const refused = features.refusal('lifetimes', ['b'], 1_000, clock, suspicion)
+    await settled()
+    await pass(clock, afterMs, 50)
+    if (state === 'closed') suspicion.close()
+    else peers.set('b', state)
+    expect(await refused).toMatchObject({ code: 'NOT_SUPPORTED', retryable })
+    suspicion.close()
+    expect(clock.pending).toBe(0)
+  })
+
+  test.each([
     [true, false, true],
     [true, true, false],
     [false, false, false],
