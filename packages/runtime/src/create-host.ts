@@ -445,7 +445,7 @@ class RunningHost implements Host {
       this.#checkOpen()
     }
     this.#replicas.set(group, replica)
-    if (this.#draining !== undefined) replica.drain().catch(() => {})
+    if (this.#draining !== undefined) replica.drain().catch(ignore)
     return replica
   }
 

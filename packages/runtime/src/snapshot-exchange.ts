@@ -20,7 +20,7 @@ import type { Calls } from './calls.ts'
 import type { InWindow } from './chunk-windows.ts'
 import { isCheckpoint } from './checkpoint.ts'
 import type { Meters } from './metrics.ts'
-import { pause } from './waiting.ts'
+import { ignore, pause } from './waiting.ts'
 
 /** The service with which hosts fetch chunks. */
 export const SNAPSHOT_SERVICE = 'quorate-snapshots'
@@ -31,7 +31,7 @@ const CHUNK_TIMEOUT_MS = 5_000
 const SLOW_BYTES_PER_MS = 16
 /** The pause before a transfer that a full disk has ended is tried again. */
 const FULL_RETRY_MS = 5_000
-/** After this long it counts as failed: a newer snapshot may be small enough. */
+/** This long after the disk first refused it, it counts as failed: a newer snapshot may be small enough. */
 const FULL_WAIT_MS = 300_000
 /** More than a frame adds to the result of a call. */
 const RESULT_OVERHEAD_BYTES = 64
@@ -315,7 +315,11 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     const started = clock.now()
     let fetched = false
     let isFull = false
-    const onError = (error: unknown): void => void (isFull ||= isQuorateError(error, 'NO_SPACE'))
+    let until = 0
+    const onError = (error: unknown): void => {
+      isFull ||= isQuorateError(error, 'NO_SPACE')
+      if (isFull) until ||= clock.now() + FULL_WAIT_MS
+    }
     // After a few failures the core suspects the snapshot, and has its leader take another.
     do {
       if (isFull) await pause(clock, FULL_RETRY_MS, signal)
@@ -330,7 +334,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
         if (!signal.aborted)
           logger.warn({ group: context.group, error }, 'a snapshot could not be fetched')
       }
-    } while (isFull && !fetched && clock.now() - started < FULL_WAIT_MS)
+    } while (isFull && !fetched && clock.now() < until)
     if (running?.abort.signal === signal) running = undefined
     if (signal.aborted) return
     if (fetched) {
@@ -353,5 +357,3 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     },
   }
 }
-
-function ignore(): void {}

@@ -14,6 +14,7 @@ import { abortError, QuorateError } from '@quorate/core'
 import type { SnapshotPolicy } from './host.ts'
 import { inTurns } from './in-turns.ts'
 import type { Meters } from './metrics.ts'
+import { ignore } from './waiting.ts'
 
 /** The pause after a first snapshot that failed. */
 const RETRY_MS = 5_000
@@ -242,5 +243,3 @@ export class SnapshotTaker {
     if (signal.aborted) throw abortError(signal, 'the snapshot')
   }
 }
-
-function ignore(): void {}

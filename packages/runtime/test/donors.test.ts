@@ -23,6 +23,25 @@ it('requests a chunk again as soon as its donor is connected again', async () =>
   expect(a.inputs('snapshotFetched')).toHaveLength(1)
 })
 
+it('waits five minutes for a disk that becomes full late in a transfer', async () => {
+  const { member, clock } = world()
+  const [a, b] = [await member('a'), await member('b')]
+  b.commit('x')
+  await Promise.all([b.replica.takeSnapshot(), clock.settle()])
+  const { snapshot } = b.inputs('snapshotTaken')[0]!
+  const { log } = a.replica
+  const snapshotWriter = log.snapshotWriter.bind(log)
+  const full = new Promise<void>((resolve) => clock.setTimer(400_000, resolve))
+  const write = (): Promise<never> =>
+    full.then(() => Promise.reject(new QuorateError('NO_SPACE', 'the disk is full')))
+  log.snapshotWriter = async (target) => ({ ...(await snapshotWriter(target)), write })
+  a.emit({ fetchSnapshot: { snapshot, from: ['b'] } })
+  await clock.advance(699_000)
+  expect(a.inputs('snapshotFetchFailed')).toHaveLength(0)
+  await clock.advance(40_000)
+  expect(a.inputs('snapshotFetchFailed')).toHaveLength(1)
+})
+
 it('takes no snapshot for a peer for a while after one that did not fit', async () => {
   const a = await world().member('a')
   let attempts = 0

@@ -37,6 +37,14 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'slow-snapshots-full-disk-wait-from-the-start',
+    file: 'packages/runtime/src/snapshot-exchange.ts',
+    find: 'until ||= clock.now() + FULL_WAIT_MS',
+    replace: 'until ||= started + FULL_WAIT_MS',
+    breaks: 'A transfer that has taken five minutes does not wait for a disk that becomes full.',
+    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'becomes full late' }],
+  },
+  {
     id: 'slow-snapshots-dropped-before-its-turn',
     file: 'packages/runtime/src/checkpointer.ts',
     find: ' || this.#served.mayAwaitTurn(hold.count)',
