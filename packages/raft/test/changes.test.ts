@@ -163,6 +163,27 @@ describe('a change of members', () => {
   })
 
   test.each([
+    [1, undefined],
+    [3, 'OUTCOME_UNKNOWN'],
+  ])(
+    'whose new voter gets 2 entries while the log grows by %d has outcome %s',
+    (growth, outcome) => {
+      const a = leader({ options: { promoteLagEntries: 0 }, members: withLearner })
+      a.answering = ['b', 'c']
+      for (let count = 0; count < 10; count++) a.propose(0)
+      const change = a.change({ voters: ['a', 'b', 'c', 'l'] })
+      const [probe] = a.take('append', 'l')
+      const reply = { term: 1, id: probe?.id ?? 0, ok: true, hint: 0, hintTerm: 0, blank: 0 }
+      for (let period = 1; period <= 3; period++) {
+        for (let count = 0; count < growth; count++) a.propose(0)
+        a.from('l', { type: 'appendReply', index: 2 * period, ...reply })
+        a.runTo(500 + period * 10_000)
+      }
+      expect(change.outcome).toBe(outcome)
+    },
+  )
+
+  test.each([
     [undefined, 1_024],
     [3, 3],
     [0, 0],

@@ -130,8 +130,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'documented-consensus-raft-stuck-change-never-abandoned',
     file: 'packages/raft/src/leader/membership.ts',
-    find: 'least > change.caughtUp',
-    replace: 'least >= change.caughtUp',
+    find: 'lag < change.lag',
+    replace: 'lag <= change.lag',
     breaks: 'A change whose new voter makes no progress is never abandoned.',
     killedBy: [
       {

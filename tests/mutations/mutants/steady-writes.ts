@@ -54,6 +54,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: killer('promotes a distant learner'),
   },
   {
+    id: 'steady-writes-change-open-for-ever',
+    file: 'packages/raft/src/leader/membership.ts',
+    find: 'r.log.lastIndex - Math.min(...matched)',
+    replace: 'change.lag - Math.min(...matched)',
+    breaks: 'A change whose new voter falls behind is given up.',
+    killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'while the log grows' }],
+  },
+  {
     id: 'steady-writes-voter-never-readmitted',
     file: 'packages/raft/src/leader/tick.ts',
     find: '>= catchUpIndex(r)',

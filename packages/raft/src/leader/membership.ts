@@ -33,7 +33,7 @@ export function changeMembership(
     return
   }
   wakeLeader(r)
-  r.change = { id, target: wished, stage: 'change', deadline: 0, caughtUp: 0, round: 0 }
+  r.change = { id, target: wished, stage: 'change', deadline: 0, lag: 0, round: 0 }
   if (sameMembers(wished, r.membership)) {
     r.change.stage = 'confirm'
     r.change.round = r.round + 1
@@ -129,16 +129,15 @@ function awaited(r: RaftState): readonly NodeId[] {
 /** New voters catch up as learners first: an empty log must not be needed for a quorum. */
 function learnFirst(r: RaftState, behind: readonly NodeId[]): void {
   const { voters, learners, witnesses } = r.membership
-  beginLearning(r)
   const added = behind.filter((id) => !learners.includes(id) && !voters.includes(id))
-  if (added.length === 0) return
-  const all = [...learners, ...added].sort()
-  appendChange(r, voters, all, witnesses)
+  if (added.length > 0) appendChange(r, voters, [...learners, ...added].sort(), witnesses)
+  beginLearning(r)
 }
 
 function beginLearning(r: RaftState): void {
   const change = r.change as NonNullable<RaftState['change']>
   change.stage = 'learn'
+  change.lag = r.log.lastIndex
   change.deadline = r.now + 10 * r.options.electionTimeoutMs
 }
 
@@ -168,9 +167,10 @@ export function expireChange(r: RaftState): void {
     return
   }
   const matched = [...newVoters(r), ...awaited(r)].map((id) => r.progress.get(id)?.match ?? 0)
-  const least = Math.min(...matched)
-  if (least > change.caughtUp) {
-    change.caughtUp = least
+  // Progress alone is not enough: with faster writes the change would stay open, and block every other one.
+  const lag = r.log.lastIndex - Math.min(...matched)
+  if (lag < change.lag) {
+    change.lag = lag
     change.deadline = r.now + 10 * r.options.electionTimeoutMs
     return
   }

@@ -42,10 +42,10 @@ export interface PendingChange {
    * the members already match the target, as far as this leader knows.
    */
   stage: 'learn' | 'change' | 'confirm'
-  /** The deadline for catching up, extended while there is progress. */
+  /** The deadline for catching up, extended while the lag shrinks. */
   deadline: number
-  /** How far all new voters had come when the deadline was set. */
-  caughtUp: LogIndex
+  /** How many entries a new voter lacked at most when the deadline was set. */
+  lag: number
   /** In `confirm`: the round of heartbeats that proves that no other leader has changed them since. */
   round: number
 }
