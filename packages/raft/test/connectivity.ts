@@ -8,6 +8,7 @@ import type { Group, Scenario, ScenarioContext } from './scenarios.ts'
 import { elect, groupOf, live, put } from './scenarios.ts'
 
 const ELECTION_TIMEOUT_MS = 1_000
+const four: MembershipTarget = { voters: ['a', 'b', 'c', 'd'] }
 const five: MembershipTarget = { voters: ['a', 'b', 'c', 'd', 'e'] }
 
 /** Leaves only the links of one member. */
@@ -34,6 +35,14 @@ function preferringA(
     if (event.message.message.type === 'timeoutNow') asked.push(group.now)
   }
   return [group, asked]
+}
+
+/** Leaves a ring of `a`, `b`, `c` and `d`: each misses one other. */
+function ring(group: Group): void {
+  group.cut('a', 'c')
+  group.cut('c', 'a')
+  group.cut('b', 'd')
+  group.cut('d', 'b')
 }
 
 /** How many election timeouts pass before a command is committed. */
@@ -172,6 +181,33 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     group.cut('c', 'a')
     elect(group, 'a')
     expect(recovery(group, 5)).toBeLessThan(4)
+  },
+
+  'a leader that took over for a member transfers for another after 160 election timeouts'(
+    context,
+  ) {
+    const group = groupOf(context, four, { electionTimeoutMs: 60, heartbeatIntervalMs: 20 })
+    elect(group, 'a')
+    ring(group)
+    live(group, 600)
+    const { epoch } = group.replica('b').running.status()
+    group.heal()
+    group.cut('b', 'd')
+    group.cut('d', 'b')
+    live(group, 9_000)
+    expect(group.replica('b').running.status()).toMatchObject({ role: 'leader', epoch })
+    live(group, 600)
+    expect(group.leader()).toBe('a')
+  },
+
+  'a leader that took over for a member does not stay where it reaches too few zones'(context) {
+    const options = { zones: { a: 'x', b: 'x', c: 'x', d: 'y' }, commitZones: 2 }
+    const group = groupOf(context, four, options)
+    elect(group, 'a')
+    ring(group)
+    for (let ms = 0; ms < 5_000 && group.leader() !== 'b'; ms += 100) live(group, 100)
+    expect(group.leader()).toBe('b')
+    expect(recovery(group, 6)).toBeLessThan(5)
   },
 
   'a vote that was passed on counts for the voter, once, and not for who passed it on'(context) {

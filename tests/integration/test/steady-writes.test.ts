@@ -16,7 +16,15 @@ type Delay = (from: NodeId, to: NodeId) => number
 const STEP_MS = 50
 const abc = ['a', 'b', 'c']
 
-/** A group that `a` leads, and a function that lets time pass in it while `a` gets commands. */
+/** The failed links that leave a ring of four. */
+const ring: readonly (readonly [NodeId, NodeId])[] = [
+  ['a', 'c'],
+  ['c', 'a'],
+  ['b', 'd'],
+  ['d', 'b'],
+]
+
+/** A group that `a` leads, and a function that lets time pass in it while its leader gets commands. */
 function busyGroup(
   algorithm: Algorithm,
   members: MembershipTarget,
@@ -40,7 +48,7 @@ function busyGroup(
   const write = (ms: number): void => {
     for (let passed = 0; passed < ms; passed += STEP_MS) {
       group.advance(STEP_MS)
-      group.propose('a', encodeUtf8('x'))
+      group.propose(group.leader() ?? 'a', encodeUtf8('x'))
       for (;;) {
         for (const id of group.ids) group.persist(id)
         const flight = group.messages.find(({ id }) => (arrivals.get(id) ?? 0) <= group.now)
@@ -99,6 +107,15 @@ describe.each<[string, Algorithm]>([
     group.cut('c', 'a')
     write(8_000)
     expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
+  })
+
+  test('transfers leadership once where each voter misses another', () => {
+    const [group, write] = busyGroup(algorithm, { voters: [...abc, 'd'] }, () => 50)
+    for (const [from, to] of ring) group.cut(from, to)
+    write(5_000)
+    const { epoch } = group.replica('b').running.status()
+    write(5_000)
+    expect(group.replica('b').running.status()).toMatchObject({ role: 'leader', epoch })
   })
 
   test.each([400, 800])('completes a transfer with a round trip of %i ms', (roundTripMs) => {

@@ -551,7 +551,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-better-connected-ignored',
     file: 'packages/core/src/algorithm/transfer.ts',
-    find: 'const target = this.#preferred(r) ?? this.#betterConnected(r)',
+    find: 'const target = this.#preferred(r) ?? this.#betterConnected(r, tookOverAt)',
     replace: 'const target = this.#preferred(r)',
     breaks: 'Leadership goes to who reaches more.',
     killedBy: [
@@ -564,8 +564,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-priority-ignored',
     file: 'packages/core/src/algorithm/transfer.ts',
-    find: 'const target = this.#preferred(r) ?? this.#betterConnected(r)',
-    replace: 'const target = this.#betterConnected(r)',
+    find: 'const target = this.#preferred(r) ?? this.#betterConnected(r, tookOverAt)',
+    replace: 'const target = this.#betterConnected(r, tookOverAt)',
     breaks: 'Leadership goes to the highest priority.',
     killedBy: [
       {

@@ -18,7 +18,7 @@ const STALLED_TIMEOUTS = 5
 /** So many election timeouts pass between automatic transfers of one leader. */
 const PAUSE_TIMEOUTS = 10
 
-/** The longest pause between transfers by priority, in election timeouts. */
+/** The longest pause between automatic transfers, in election timeouts. */
 const PAUSE_TIMEOUTS_MAX = 160
 
 /**
@@ -189,10 +189,14 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     this.proceed(r, next)
   }
 
-  /** Transfers leadership without a call to a voter with a higher priority or better connectivity. */
-  improve(r: R): void {
+  /**
+   * Transfers leadership without a call to a voter with a higher priority or better connectivity.
+   *
+   * @param tookOverAt - when this leadership began, if the previous leader asked for it
+   */
+  improve(r: R, tookOverAt: number = Number.NEGATIVE_INFINITY): void {
     if (r.transfer !== undefined || r.change !== undefined || r.now < r.handOverAfter) return
-    const target = this.#preferred(r) ?? this.#betterConnected(r)
+    const target = this.#preferred(r) ?? this.#betterConnected(r, tookOverAt)
     if (target === undefined) return
     r.handOverAfter = r.now + PAUSE_TIMEOUTS * r.options.electionTimeoutMs
     this.#start(r, undefined, target, false)
@@ -244,9 +248,12 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
 
   /**
    * A voter that reaches this leader, and also a member without a leader that this leader does not
-   * reach.
+   * reach. A leader that itself took over for such a member pauses first: the next one may miss that member again, and
+   * return leadership. The pause ends, since no leader can see whether the links of others have recovered.
    */
-  #betterConnected(r: R): P | undefined {
+  #betterConnected(r: R, tookOverAt: number): P | undefined {
+    const pauseEnd = tookOverAt + PAUSE_TIMEOUTS_MAX * r.options.electionTimeoutMs
+    if (r.now < pauseEnd && (r.leaderlessAt?.size ?? 0) > 0) return undefined
     for (const p of r.peers) {
       if (!p.starved.some((id) => isLost(r, id)) || !this.#isReady(r, p)) continue
       r.markShared('transfer/better-connected')

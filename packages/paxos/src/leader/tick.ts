@@ -21,7 +21,8 @@ export function tickLeader(r: PaxosState): void {
     return
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
-  if (r.decided >= r.syncIndex && !r.sealed) transfer.improve(r)
+  const tookOverAt = r.transferring ? r.leaderSince : undefined
+  if (r.decided >= r.syncIndex && !r.sealed) transfer.improve(r, tookOverAt)
   transfer.chooseAgain(r)
   transfer.watchDisk(r, r.decided > r.log.stableIndex)
   const idle = isIdle(r, r.decided) && r.peers.every((p) => mayHibernate(r, p))

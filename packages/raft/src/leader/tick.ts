@@ -22,8 +22,11 @@ export function tickLeader(r: RaftState): void {
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   appendReadmissionEntry(r)
-  // A new leader commits in its term first, unless it cannot: another voter may reach the zones that it lacks.
-  if (r.commitIndex >= r.termStart || !canCommit(r)) transfer.improve(r)
+  // A leader that cannot commit waits for nothing: another voter may reach the zones that it lacks.
+  if (!canCommit(r)) transfer.improve(r)
+  else if (r.commitIndex >= r.termStart) {
+    transfer.improve(r, r.transferring ? r.leaderSince : undefined)
+  }
   transfer.chooseAgain(r)
   transfer.watchDisk(r, r.commitIndex > r.log.stableIndex)
   // A peer that has lost its state needs heartbeats until it is readmitted.
