@@ -259,36 +259,6 @@ describe('a store whose headers are damaged', () => {
     expect([...(await reopened(fs)).keys()]).toEqual(['other'])
   })
 
-  it.each([
-    ['with later entries', 2],
-    ['without', 0],
-  ])('uses a received snapshot whose record is lost, %s', async (_, later) => {
-    const host = await storeWith(3)
-    await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
-    const snapshot = await snapshotAt(host.log, 50)
-    await host.write({ snapshot, compactTo: 50 })
-    const append = [51, 52].slice(0, later).map((index) => ({ ...entry(index), epoch: 2 }))
-    await host.write({ append })
-    const fs = await host.closed()
-    flip(fs, positionOf(fs, 'compact', 50))
-    salvageStoreOn(fs, DIRECTORY, { dryRun: false })
-    const { state, entries } = (await reopened(fs)).get('g')!
-    expect(state).toMatchObject({ snapshot, firstIndex: 51, faulty: [] })
-    expect(state.epochs[0]).toEqual({ from: 50, epoch: 1 })
-    expect(entries).toEqual(append)
-  })
-
-  it('does not use such a snapshot with entries of another history', async () => {
-    const host = await storeWith(2)
-    const append = [3, 4, 5].map((index) => ({ ...entry(index), epoch: 2 }))
-    await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2, append })
-    await host.write({ truncateFrom: 3, snapshot: await snapshotAt(host.log, 4), compactTo: 4 })
-    const fs = await host.closed()
-    flip(fs, positionOf(fs, 'compact', 4))
-    salvageStoreOn(fs, DIRECTORY, { dryRun: false })
-    await expect(reopened(fs)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
-  })
-
   it('keeps the sound entries of a segment whose start it must guess', async () => {
     const host = await store()
     // The first segment is left half empty, and the second is full.

@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-salvage-forgets-snapshot',
     file: `${src}/repair/salvage.ts`,
-    find: '    if (!options.dryRun) findSnapshots(fs, directory, segments, scan)\n',
+    find: '    findSnapshots(fs, directory, segments, scan)\n',
     replace: '',
     breaks: 'What is salvaged opens where any sound snapshot is left that the log reaches back to.',
     killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'lets a salvage find' }],

@@ -118,7 +118,9 @@ function describeSalvage({ lost, groups, namelessGroups, kept }: SalvageReport):
         (faulty.length === 0 ? '' : `, lost: ${ranges(faulty)}`) +
         (uncertain ? ', uncertain: more may be lost' : ''),
     ),
-    ...(namelessGroups === 0 ? [] : [`${namelessGroups} groups cannot be identified`]),
+    ...(namelessGroups === 0
+      ? []
+      : [`${namelessGroups} groups cannot be identified or have no snapshot`]),
     ...(isWhole ? ['nothing is lost'] : []),
     ...(kept === undefined ? [] : [`the old log is kept in ${kept}`]),
   ].join('\n')

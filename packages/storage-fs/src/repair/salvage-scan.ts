@@ -78,7 +78,7 @@ export class SalvageScan {
   readonly lost: LostStretch[] = []
   /** Every snapshot that the log names, by the number of its group, the latest record last. */
   readonly snapshots: Map<number, SnapshotMeta[]> = new Map()
-  /** Numbers of groups that cannot be identified. */
+  /** Numbers of groups that cannot be identified, or cannot start. */
   readonly nameless: number[] = []
   /** The number of the frame after the last one. */
   lsn = 1

@@ -46,7 +46,7 @@ export interface SalvageReport {
   readonly lost: readonly LostStretch[]
   /** What can be kept. */
   readonly groups: readonly SalvagedGroup[]
-  /** Groups with remaining records or votes that cannot be identified; they are dropped, with their votes. */
+  /** Groups that cannot be identified, or have no snapshot to start from; they are dropped, with their votes. */
   readonly namelessGroups: number
   /** Where the log as it was is kept; `undefined` where nothing was changed. */
   readonly kept: string | undefined
@@ -77,7 +77,7 @@ export function salvageStoreOn(
       if (found === undefined) throw new Error(`no segment holds ${position}`)
       return { segment: found, offset: offsetAt(found.header, position) }
     }
-    if (!options.dryRun) findSnapshots(fs, directory, segments, scan)
+    findSnapshots(fs, directory, segments, scan)
     const kept = options.dryRun
       ? undefined
       : rewrite(fs, directory, folder, segments, scan, locate, meta, options.segmentBytes)
@@ -88,30 +88,50 @@ export function salvageStoreOn(
   }
 }
 
-/**
- * Gives each group whose snapshot is damaged the newest sound one that its log reaches back to: the records that
- * say which were given up may be lost.
- */
+/** Gives each group a snapshot that its log continues, and drops those that have none: they could not start. */
 function findSnapshots(
   fs: Fs,
   directory: string,
   segments: readonly Segment[],
-  { groups, snapshots }: SalvageScan,
+  { groups, snapshots, nameless }: SalvageScan,
 ): void {
   const { store } = (segments[0] as Segment).header
   for (const image of groups.byNumber.values()) {
-    const { number, snapshot, table } = image
+    if (image.identity === undefined) continue
+    const { number } = image
     const owner = { store, group: number }
     const isSound = (meta: SnapshotMeta): boolean =>
       checkSnapshot(fs, snapshotPath(directory, number, meta.id), owner, meta) === undefined
-    if (snapshot === undefined || isSound(snapshot)) continue
-    const older = (snapshots.get(number) ?? []).filter(
-      ({ id, index }) => id !== snapshot.id && index + 1 >= table.first && index <= table.last,
-    )
-    const fallback = older.toReversed().find(isSound)
-    if (fallback === undefined) useUnrecordedSnapshot(fs, directory, owner, image)
-    else image.previous = fallback
+    if (useRecordedSnapshot(image, snapshots.get(number) ?? [], isSound)) continue
+    if (useUnrecordedSnapshot(fs, directory, owner, image)) continue
+    groups.byNumber.delete(number)
+    nameless.push(number)
   }
+}
+
+/**
+ * Keeps the snapshot of a group, or gives a damaged one the newest sound predecessor that the log reaches back to:
+ * the records that say which were given up may be lost. Returns whether the group can start.
+ */
+function useRecordedSnapshot(
+  image: GroupImage,
+  recorded: readonly SnapshotMeta[],
+  isSound: (meta: SnapshotMeta) => boolean,
+): boolean {
+  const { snapshot, table } = image
+  const covered = snapshot?.index ?? 0
+  // The record of a compaction is left, and that of its snapshot is not.
+  if (covered + 1 < image.first) return false
+  if (snapshot === undefined || isSound(snapshot)) {
+    // The snapshot holds entries that the log has lost at its end.
+    if (covered > image.last) image.compact(covered, covered + 1)
+    return true
+  }
+  const older = recorded.filter(
+    ({ id, index }) => id !== snapshot.id && index + 1 >= table.first && index <= table.last,
+  )
+  image.previous = older.toReversed().find(isSound)
+  return image.previous !== undefined
 }
 
 /**

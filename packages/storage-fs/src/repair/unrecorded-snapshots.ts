@@ -8,34 +8,57 @@ import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { SnapshotFileOwner } from '../format/snapshot-file.ts'
 import { checkSnapshot, openSnapshot, parseSnapshotName } from '../format/snapshot-file.ts'
 import type { GroupImage } from '../groups/group-image.ts'
+import { hopeless } from './salvage-scan.ts'
 
-/** Gives a group the newest sound snapshot among its files that its log can continue, if there is one. */
+/**
+ * Gives a group the newest sound snapshot among its files that its log can continue; returns whether there is one.
+ *
+ * @throws QuorateError `STORAGE_CORRUPT` where there is none and a file is damaged: it may be the only copy of the
+ * group's data, and a start removes the files of a dropped group
+ */
 export function useUnrecordedSnapshot(
   fs: Fs,
   directory: string,
   owner: SnapshotFileOwner,
   image: GroupImage,
-): void {
+): boolean {
   const folder = `${directory}/${SNAPSHOT_DIRECTORY}`
-  const [newest] = (namesIn(fs, folder) ?? [])
-    .flatMap((name) => {
-      const { group, kind } = parseSnapshotName(name) ?? {}
-      return group === owner.group && kind === 'snap' ? soundAt(fs, `${folder}/${name}`, owner) : []
-    })
+  const files = (namesIn(fs, folder) ?? []).flatMap((name) => {
+    const { group, kind } = parseSnapshotName(name) ?? {}
+    const path = `${folder}/${name}`
+    return group === owner.group && kind === 'snap' ? { path, sound: soundAt(fs, path, owner) } : []
+  })
+  const [newest] = files
+    .flatMap(({ sound }) => sound)
     .filter((meta) => continues(image, meta))
     .sort((a, b) => b.index - a.index)
-  if (newest === undefined) return
-  image.setSnapshot(newest)
+  if (newest !== undefined) {
+    startFrom(image, newest)
+    return true
+  }
+  const damaged = files.find(({ sound }) => sound.length === 0)
+  if (damaged === undefined) return false
+  throw hopeless(
+    directory,
+    `group "${image.identity?.id}" has no snapshot to start from, and is dropped only if the damaged ${damaged.path} is moved away`,
+  )
+}
+
+/** Makes a snapshot the only one of a group, and lets its log begin after it. */
+function startFrom(image: GroupImage, meta: SnapshotMeta): void {
+  image.setSnapshot(meta)
   image.previous = undefined
-  image.compact(newest.index, newest.index + 1)
+  image.compact(meta.index, meta.index + 1)
+  // The log may have been compacted further, with the entries kept for a fallback.
+  image.first = meta.index + 1
   // A lost entry has the epoch of a neighbour.
-  image.epochs.put(newest.index, newest.epoch)
+  image.epochs.put(meta.index, meta.epoch)
 }
 
 /** Whether the log has no gap after a snapshot, and no entry in its place that belongs to another history. */
-function continues({ first, last, table, epochs }: GroupImage, meta: SnapshotMeta): boolean {
+function continues({ last, table, epochs }: GroupImage, meta: SnapshotMeta): boolean {
   const { index, epoch } = meta
-  if (index + 1 < first) return false
+  if (index + 1 < table.first) return false
   return index < table.first || index > last || table.isMissing(index) || epochs.at(index) === epoch
 }
 

@@ -1,0 +1,116 @@
+// After a salvage every group starts: its log continues a sound snapshot. A group without one is dropped, or
+// the salvage changes nothing.
+import type { DurableState } from '@quorate/core'
+import type { CrashFs } from '@quorate/sim'
+import { expect, it } from 'vitest'
+import { snapshotPath } from '../src/format/snapshot-file.ts'
+import { salvageStoreOn } from '../src/repair/salvage.ts'
+import { DIRECTORY } from './fs/crash-run.ts'
+import { ALGORITHM, entry, snapshotAt } from './fs/samples.ts'
+import type { Store } from './fs/stores.ts'
+import { damage, flip, flipIn, positionOf, store, storeWith } from './fs/stores.ts'
+
+/** Closes a store, with a second group in it. */
+async function closed(host: Store): Promise<CrashFs> {
+  await host.storage.group('other', ALGORITHM).write({ seq: 1, append: [entry(1)] })
+  return host.closed()
+}
+
+/** What `g` starts from after a salvage, which does what its dry run says; `undefined` where it is dropped. */
+async function salvaged(fs: CrashFs): Promise<DurableState | undefined> {
+  const planned = salvageStoreOn(fs, DIRECTORY, { dryRun: true })
+  const report = salvageStoreOn(fs, DIRECTORY, { dryRun: false, segmentBytes: 65_536 })
+  expect({ ...planned, kept: report.kept }).toEqual(report)
+  const host = await store({ onDamage: 'repair' }, fs)
+  const isDropped = report.namelessGroups > 0
+  expect(host.storage.groups().map(({ id }) => id)).toEqual(isDropped ? ['other'] : ['g', 'other'])
+  const state = isDropped ? undefined : await host.log.load()
+  await host.storage.close()
+  return state
+}
+
+it.each([0, 2])(
+  'uses a received snapshot whose record is lost, before %s entries',
+  async (later) => {
+    const host = await storeWith(3)
+    await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
+    const snapshot = await snapshotAt(host.log, 50)
+    await host.write({ snapshot, compactTo: 50 })
+    const tail = [51, 52].slice(0, later).map((index) => ({ ...entry(index), epoch: 2 }))
+    await host.write({ append: tail })
+    const fs = await closed(host)
+    flip(fs, positionOf(fs, 'compact', 50))
+    const state = await salvaged(fs)
+    expect(state).toMatchObject({ snapshot, firstIndex: 51, faulty: [], tail })
+    expect(state?.epochs[0]).toEqual({ from: 50, epoch: 1 })
+  },
+)
+
+it.each([0, 2])(
+  'drops a group with another history at that snapshot, before %s entries',
+  async (later) => {
+    const host = await storeWith(2)
+    const append = [3, 4, 5].map((index) => ({ ...entry(index), epoch: 2 }))
+    await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2, append })
+    await host.write({ truncateFrom: 3, snapshot: await snapshotAt(host.log, 4), compactTo: 4 })
+    await host.append(5, 4 + later)
+    const fs = await closed(host)
+    flip(fs, positionOf(fs, 'compact', 4))
+    expect(await salvaged(fs)).toBeUndefined()
+  },
+)
+
+it('drops a group again whose drop is lost, and whose snapshot is gone', async () => {
+  const host = await storeWith(2)
+  await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
+  await host.log.close()
+  await host.storage.drop('g')
+  const fs = await closed(host)
+  flip(fs, positionOf(fs, 'drop'))
+  expect(await salvaged(fs)).toBeUndefined()
+})
+
+it.each([
+  ['the first one', false, false],
+  ['a later one', true, false],
+  ['a later one, whose file is damaged too', true, true],
+])(
+  'leaves no gap where a compaction outlives the record of its snapshot: %s',
+  async (_, isLater, isBad) => {
+    const host = await storeWith(5)
+    const older = await snapshotAt(host.log, 2)
+    if (isLater) await host.write({ snapshot: older, compactTo: 2 })
+    const newer = await snapshotAt(host.log, 4)
+    await host.write({ snapshot: newer, compactTo: 4 })
+    const fs = await closed(host)
+    damage(fs, 'snapshot', 4)
+    if (isBad) flipIn(fs, snapshotPath(DIRECTORY, 1, newer.id), 0)
+    const snapshot = isBad ? older : newer
+    const firstIndex = snapshot.index + 1
+    expect(await salvaged(fs)).toMatchObject({ snapshot, firstIndex, lastIndex: 5, faulty: [] })
+  },
+)
+
+it('continues after a snapshot that holds the lost end of the log', async () => {
+  const host = await storeWith(4)
+  const snapshot = await snapshotAt(host.log, 4)
+  await host.write({ snapshot, compactTo: 2 })
+  const fs = await closed(host)
+  flip(fs, positionOf(fs, 'entry', 4))
+  const epochs = [{ from: 4, epoch: 1 }]
+  expect(await salvaged(fs)).toMatchObject({ snapshot, firstIndex: 5, lastIndex: 4, epochs })
+})
+
+it('changes nothing while the only snapshot of a group is there and damaged', async () => {
+  const host = await storeWith(2)
+  const snapshot = await snapshotAt(host.log, 2)
+  await host.write({ snapshot, compactTo: 2 })
+  const fs = await closed(host)
+  const path = snapshotPath(DIRECTORY, 1, snapshot.id)
+  flipIn(fs, path, 0)
+  const names = fs.readdir(DIRECTORY)
+  expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: false })).toThrow(path)
+  expect([fs.readdir(DIRECTORY), fs.openFiles]).toEqual([names, 0])
+  fs.unlink(path)
+  expect(await salvaged(fs)).toBeUndefined()
+})
