@@ -4,6 +4,22 @@ const liveness = 'packages/transport-ws/test/liveness.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'slow-lines-users-in-short-attempts',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: "this.#isReadLong ||= isQuorateError(error, 'TIMEOUT')",
+    replace: '',
+    breaks: 'A host learns megabytes of users over a slow line.',
+    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'MB of users' }],
+  },
+  {
+    id: 'slow-lines-size-of-users-forgotten',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'bytes.length > LONG_READ_BYTES',
+    replace: 'false',
+    breaks: 'Megabytes of users cross a slow line once for each change.',
+    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'MB of users' }],
+  },
+  {
     id: 'slow-lines-pings-twice-as-far-apart',
     file: 'packages/transport-ws/src/paced-sender.ts',
     find: 'this.#sincePing + message.length > PIECE_BYTES',

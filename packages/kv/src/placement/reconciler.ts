@@ -116,7 +116,7 @@ export class Reconciler implements Administration {
       mark: context.usersMark,
       placement: () => this.#placement,
       fetch: (timeoutMs) => this.fetch({ timeoutMs }),
-      askLeader: (request, timeoutMs) => this.#askLeader(request, { timeoutMs }),
+      askLeader: (request, options) => this.#askLeader(request, options),
       ask: (host, request, timeoutMs) => this.ask(host, request, timeoutMs),
       held: () => context.map(),
       map: () => this.#map(),

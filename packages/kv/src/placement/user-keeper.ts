@@ -7,6 +7,7 @@ import { RIGHTS_VALID_MS } from '../access/access.ts'
 import { changeUsers } from '../access/users.ts'
 import type { UserRecords } from '../access/users.ts'
 import { notSupported } from '../store/features.ts'
+import type { AdminCallOptions } from '../routing/router.ts'
 import type { Store } from '../store/store.ts'
 import { encodeAnswerJson } from './admin.ts'
 import type { AdminRequest } from './admin.ts'
@@ -15,7 +16,12 @@ import type { ShardMap } from './shard-map.ts'
 import { decodeChangeResult, encodeChange } from './shard-map-machine.ts'
 import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
 
-const READ_TIMEOUT_MS = 3_000
+/** Short attempts, which soon leave a frozen leader. */
+const READ: AdminCallOptions = { timeoutMs: 3_000 }
+/** One attempt: the most users, 4 MiB, take over 8 seconds on a line of 4 Mbit/s. */
+const LONG_READ: AdminCallOptions = { timeoutMs: 12_000, isLong: true }
+/** So many bytes of users take half a second on that line. */
+const LONG_READ_BYTES = 250_000
 const PROMISE_TIMEOUT_MS = 5_000
 const SEEN_TIMEOUT_MS = 2_000
 /** A host asks a majority at least so often while there are users. */
@@ -35,7 +41,7 @@ export interface UserKeeperContext {
   /** Reads the map from a majority, and then calls {@link UserKeeper.confirmed}. */
   fetch(timeoutMs: number): Promise<unknown>
   /** Sends a request to the leader of the map. */
-  askLeader(request: AdminRequest, timeoutMs: number): Promise<Uint8Array>
+  askLeader(request: AdminRequest, options: AdminCallOptions): Promise<Uint8Array>
   /** Asks a host. */
   ask(host: NodeId, request: AdminRequest, timeoutMs: number): Promise<Uint8Array>
   /** This host's replica of the map, where it has one. */
@@ -48,6 +54,8 @@ export interface UserKeeperContext {
 export class UserKeeper {
   readonly #context: UserKeeperContext
   #reading: Promise<void> | undefined
+  /** Whether the last read of the users was large, or did not end in time. */
+  #isReadLong = false
   #confirmedMs = Number.NEGATIVE_INFINITY
   /** When this host has last promised to check its clients, until that has an end. */
   #promisedMs: number | undefined
@@ -164,7 +172,8 @@ export class UserKeeper {
     const { store, askLeader } = this.#context
     this.#reading ??= (async () => {
       const atMs = store.host.clock.now()
-      const bytes = await askLeader({ op: 'user-records' }, READ_TIMEOUT_MS)
+      const bytes = await askLeader({ op: 'user-records' }, this.#isReadLong ? LONG_READ : READ)
+      this.#isReadLong = bytes.length > LONG_READ_BYTES
       const stored = JSON.parse(decodeUtf8(bytes)) as StoredUsers
       if (stored.users.length === 0) return
       store.access.install(stored)
@@ -172,6 +181,7 @@ export class UserKeeper {
     })()
       .catch((error: unknown) => {
         // The next look at the map asks again.
+        this.#isReadLong ||= isQuorateError(error, 'TIMEOUT')
         store.host.logger.debug({ error }, 'the users cannot be read yet')
       })
       .finally(() => {

@@ -1,12 +1,15 @@
-// A range transfer over a line of 2 Mbit/s, on which the longest value takes four seconds.
-import { rangeTable } from '@quorate/ring'
+// Range transfers and users over a line of 2 Mbit/s, on which the longest value takes four seconds.
+import type { Replica } from '@quorate/core'
+import { hashRing, rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import { kvLimits } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
+import { encodeChange } from '../../src/placement/shard-map-machine.ts'
 import { readRequest } from '../../src/routing/wire.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 import { pass, tracked } from '../support/turns.ts'
+import { ROOT } from '../support/users.ts'
 
 const BYTES_PER_MS = 250
 
@@ -52,4 +55,30 @@ test('a split ends although the longest value is written just before its source 
   await pass(still.clock, 1_000, 10)
   expect(read.value?.text()).toBe('v')
   expect((await still.run(far.admin.placement())).shards[1]?.range).toBeDefined()
+})
+
+test('a host learns 2 MB of users, and their next change with one read', async () => {
+  const still = new StillHosts('a', 'b')
+  const partitioner = hashRing({ members: ['a', 'b'], shards: 1, replicas: 1 })
+  const options = { partitioner, managed: { mapHosts: ['a'] } }
+  let reads = 0
+  const host = behindLine(await still.host('a'), async (request) => {
+    if (Buffer.from(request).includes('user-records')) reads++
+  })
+  const [a, b] = [await still.store('a', { ...options, host }), await still.store('b', options)]
+  await still.run(a.admin.changeUsers(ROOT))
+  const record = { grants: [], tokens: [], password: { id: 'p', hash: 'x'.repeat(940) } }
+  /** Adds users by one command. */
+  const add = async (base: number, count: number): Promise<void> => {
+    const records = Array.from({ length: count }, (_, at) => [`u${base}-${at}`, record] as const)
+    const change = encodeChange({ type: 'users', base, records, order: `o${base}` })
+    await still.run((host.replica('kv-map') as Replica).propose(change))
+  }
+  for (const base of [1, 2, 3, 4]) await add(base, 500)
+  await pass(still.clock, 120_000, 100)
+  expect(b.access.has('u4-0')).toBe(true)
+  reads = 0
+  await add(5, 1)
+  await pass(still.clock, 20_000, 100)
+  expect([b.access.has('u5-0'), reads]).toEqual([true, 1])
 })
