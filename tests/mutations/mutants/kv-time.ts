@@ -172,4 +172,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Writes go on at once where a host of the first release connects again.',
     killedBy: [{ file: unit, name: 'as long as its refusal takes' }],
   },
+  {
+    id: 'kv-time-waiting-command-starves',
+    file: replica,
+    find: 'if (this.#isCrowded(timeMs)) return false',
+    replace: 'if (this.#isCrowded(this.#now() ?? timeMs)) return false',
+    breaks: 'A shard takes writes while keys expire all the time.',
+    killedBy: [{ file: expiry, name: 'commands go on while more keys expire' }],
+  },
 ]

@@ -217,6 +217,21 @@ test('no command finds one of many keys that are due at one moment, whenever it 
   }
 })
 
+test('commands go on while more keys expire during each commit than a command removes', async () => {
+  // 3,000 keys a second, and 100 ms for a commit.
+  const moments = Array.from({ length: 8 }, (_, at) => 100 * (at + 1))
+  const leader = new Leader(Object.fromEntries(moments.map((atMs) => [atMs, 300])))
+  leader.clock.advance(100)
+  const results: unknown[] = []
+  void leader.command(read('100/299')).then((result) => results.push(incremented(result)))
+  for (let commit = 0; commit < 3; commit++) {
+    leader.clock.advance(100)
+    leader.apply()
+    await settled()
+  }
+  expect(results).toEqual([{ type: 'get', found: undefined }])
+})
+
 test('nothing is stamped before the time is known', async () => {
   const leader = new Leader({}, { isKnown: false })
   const answer = leader.command(put('k', 'v', 50))
