@@ -96,4 +96,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'States are released ten minutes after an abandoned comparison.',
     killedBy: [{ file: 'packages/kv/test/machine/marks.test.ts', name: 'an abandoned comparison' }],
   },
+  {
+    id: 'kv-compare-expiry-displaces-marks',
+    file: 'packages/kv/src/machine/shard-machine.ts',
+    find: 'if (command.epoch !== UNMARKED_EPOCH) this.marks.passed(',
+    replace: 'if (command.epoch >= UNMARKED_EPOCH) this.marks.passed(',
+    breaks: 'Replicas are compared while many keys expire.',
+    killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'however many ticks' }],
+  },
 ]

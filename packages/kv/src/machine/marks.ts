@@ -3,6 +3,12 @@
 import type { Clock, Timer } from '@quorate/core'
 import type { CapturedBlocks } from './snapshot.ts'
 
+/**
+ * The epoch of a `tick` that is for expiry: any number of them can follow that of a comparison, so no state is kept for
+ * them. No release checks the epoch of a `tick`.
+ */
+export const UNMARKED_EPOCH = 0
+
 const MARKS_MAX = 8
 /** A comparison that has not asked for a state by then has ended. */
 const KEEP_MS = 600_000

@@ -3,7 +3,7 @@ import { createRandom, decodeUtf8, randomSeed } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import { expect, test } from 'vitest'
 import type { ShardMachine } from '../../src/machine/shard-machine.ts'
-import { decodeCommand } from '../../src/machine/command.ts'
+import { decodeCommand, encodeCommand } from '../../src/machine/command.ts'
 import { answerForGroup } from '../../src/placement/reconciler.ts'
 import { decodeAnswer, encodeQuery } from '../../src/machine/query.ts'
 import type { KvAnswer, KvQuery } from '../../src/machine/query.ts'
@@ -230,6 +230,19 @@ test('commands go on while more keys expire during each commit than a command re
     await settled()
   }
   expect(results).toEqual([{ type: 'get', found: undefined }])
+})
+
+test('the state for a comparison is kept, however many ticks remove keys after it', async () => {
+  const leader = new Leader({ 100: 9 * 256 })
+  const { machine, clock, served } = leader
+  machine.marks.keep(clock)
+  const tick = encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs: START })
+  await leader.done(served.replica.propose(tick))
+  const { revision } = machine
+  clock.advance(100)
+  await leader.done(leader.command(read('100/0')))
+  expect(machine.info().keys).toBe(0)
+  expect(machine.marks.take(revision)).toBeDefined()
 })
 
 test('nothing is stamped before the time is known', async () => {
