@@ -148,4 +148,14 @@ export const mutants: readonly Mutant[] = [
     breaks: '`deleteRange` with a prefix or start of `null` removes all keys of the store.',
     killedBy: [{ file: 'packages/kv/test/contract.test.ts', name: 'that is null' }],
   },
+  {
+    id: 'kv-calls-undefined-value-compared',
+    file: 'packages/kv/src/store/steps.ts',
+    find: '(value !== undefined || version === undefined)',
+    replace: '(value !== undefined || version !== null)',
+    breaks: 'A condition with a version and `value: undefined` compares the version.',
+    killedBy: [
+      { file: 'packages/kv/test/store/operations.test.ts', name: 'version of a condition' },
+    ],
+  },
 ]

@@ -61,7 +61,7 @@ export function comparisonOf<In>(
   const relation = condition.relation ?? '='
   if (!['=', '!=', '<', '>'].includes(relation))
     throw new TypeError(`unknown relation: ${relation}`)
-  if ('value' in condition) {
+  if (isOnValue(condition)) {
     return { on: 'value', key, relation, value: format.toBytes(condition.value) }
   }
   const { version } = condition
@@ -79,8 +79,14 @@ export function conditionOf<In>(
 ): { readonly version: number } | { readonly value: In } {
   // Programs without types can pass `absent: false`, or `undefined` beside a version.
   if ('absent' in expected && expected.absent) return { version: 0 }
-  if ('value' in expected) return { value: expected.value }
+  if (isOnValue(expected)) return { value: expected.value }
   return { version: (expected as { readonly version: number }).version }
+}
+
+/** Whether a condition compares values. A codec may write `undefined`, but beside a version it means no value. */
+function isOnValue(condition: object): condition is { readonly value: unknown } {
+  const { version, value } = condition as { readonly version?: unknown; readonly value?: unknown }
+  return 'value' in condition && (value !== undefined || version === undefined)
 }
 
 function checkedBy(by: number): number {

@@ -450,6 +450,15 @@ describe('arguments', () => {
     expect(await kv.compareAndSet('a', expected, 'v')).toEqual({ swapped: false })
   })
 
+  test('an undefined `value` does not replace the version of a condition', async () => {
+    const { kv } = new TwoShards()
+    const expected = { version: 0, value: undefined }
+    expect(await kv.transact({ if: [{ key: 'a', ...expected }] })).toMatchObject({
+      succeeded: true,
+    })
+    expect(await kv.compareAndSet('a', expected, 'v')).toMatchObject({ swapped: true })
+  })
+
   test('a step adds 1 by default, 0 if it says so, and a lifetime may be 1 ms', async () => {
     const { kv } = new TwoShards()
     const step = { type: 'increment', key: 'a' } as const
