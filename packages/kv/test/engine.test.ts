@@ -263,6 +263,15 @@ describe('a stream between two polls', () => {
     expect([hasEnded(idle), hasEnded(closed), closed.engine.clock.pending]).toEqual([true, true, 0])
   })
 
+  test('is not kept where the store is closed while a change is on its way to the poll', async () => {
+    const { engine, feeds } = await parked()
+    await engine.store().put('k', 'v')
+    const page = feeds.poll(poll, 100)
+    feeds.close()
+    await page
+    expect([engine.watches[0]?.signal.aborted, engine.clock.pending]).toEqual([true, 0])
+  })
+
   test.each([
     { after: 0 },
     { prefix: bytes('k') },

@@ -38,4 +38,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A restore closes the files that its source has opened.',
     killedBy: [{ file: streams, name: 'ends each stream of its source' }],
   },
+  {
+    id: 'kv-streams-kept-after-close',
+    file: feeds,
+    find: '    if (this.#closed) feed.end()\n',
+    replace: '',
+    breaks: 'A closed store on an engine leaves no stream and no timer.',
+    killedBy: [{ file: engine, name: 'on its way to the poll' }],
+  },
 ]

@@ -15,6 +15,7 @@ export class Feeds {
   readonly #clock: Clock
   /** Streams between two polls, and what the next poll has to ask for. */
   readonly #parked = new Map<Feed, string>()
+  #closed = false
 
   constructor(engine: Pick<KvEngine, 'watch'>, clock: Clock) {
     this.#engine = engine
@@ -48,8 +49,9 @@ export class Feeds {
     return encodeWatchPage(revision, shown, poll.before)
   }
 
-  /** Ends all streams between two polls. */
+  /** Ends all streams between two polls, and the others after their poll. */
   close(): void {
+    this.#closed = true
     for (const feed of this.#parked.keys()) feed.end()
   }
 
@@ -65,6 +67,7 @@ export class Feeds {
   }
 
   #park(feed: Feed, next: EngineWatch): void {
+    if (this.#closed) feed.end()
     if (feed.hasEnded) return
     this.#parked.set(feed, nameOf(next))
     const timer = this.#clock.setTimer(PARKED_MS, () => feed.end())
