@@ -90,6 +90,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: hosts, name: 'is asked before it joins' }],
   },
   {
+    id: 'kv-users-cordon-adds-unchecked',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: "command.state === 'active' || !isThere",
+    replace: "command.state === 'active'",
+    breaks: 'A host that a cordon adds has to check its clients.',
+    killedBy: [{ file: hosts, name: 'is not added by a cordon' }],
+  },
+  {
     id: 'kv-users-conflict-as-allowed',
     file: `${access}/access.ts`,
     find: 'if (isChange === true && answer !== undefined && !decodeChangeResult(answer).ok) return',

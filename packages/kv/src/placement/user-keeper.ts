@@ -221,8 +221,8 @@ export class UserKeeper {
   }
 
   /**
-   * Proposes a change of the placement: where there are users, a host that is to get replicas has to check its
-   * clients. The drain of a host that is not in the map adds none.
+   * Proposes a change of the placement: where there are users, a host that is added or is to get replicas has to check
+   * its clients. The drain of a host that is not in the map adds none.
    *
    * @throws QuorateError `NOT_SUPPORTED`
    */
@@ -233,18 +233,18 @@ export class UserKeeper {
   ): Promise<Uint8Array> {
     // These are worked out here, from what an admin asks for.
     if (command.type === 'users') throw new QuorateError('MALFORMED', 'users change in another way')
-    if (command.type !== 'host' || (command.state !== 'active' && command.state !== 'draining')) {
-      return propose(timeoutMs, command)
-    }
+    if (command.type !== 'host' || command.state === 'gone') return propose(timeoutMs, command)
     return this.#inTurn(timeoutMs, async (leftMs) => {
       // A new leader may not have applied the first user yet.
       const { machine } = await this.#current(leftMs)
+      const isThere = machine.placement.hosts[command.id] !== undefined
       if (command.state === 'draining') {
         // Decided here, since replicas of all releases must apply a command alike. Its idempotency key is recorded.
-        const isThere = machine.placement.hosts[command.id] !== undefined
         return propose(leftMs, isThere ? command : { ...command, state: 'gone' })
       }
-      if (machine.users.users.length > 0) await this.#askPromise(command.id)
+      // A cordon adds a host too, and replicas can be moved to it. One of the map may be down.
+      const joins = command.state === 'active' || !isThere
+      if (joins && machine.users.users.length > 0) await this.#askPromise(command.id)
       return propose(leftMs, command)
     })
   }

@@ -70,6 +70,23 @@ describe('a host of an earlier release', () => {
     expect(late.kv.access.isOn).toBe(true)
   })
 
+  test('is not added by a cordon, which needs no answer from a host of the map', async () => {
+    older.clear()
+    older.add('d')
+    await open({ isFirstRelease, spare: ['d'] })
+    const { admin } = cluster.kv('a')
+    await admin.changeUsers(ROOT)
+    await cluster.start('d')
+    await expect(admin.cordon('d')).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
+    await cluster.kill('c')
+    await admin.cordon('c')
+    expect({ ...(await admin.placement()).hosts }).toEqual({
+      a: 'active',
+      b: 'active',
+      c: 'cordoned',
+    })
+  })
+
   test('refuses the map with its users, which it would not respect', async () => {
     await open({ hosts: ['a'] })
     const initial = await cluster.kv('a').admin.placement()
