@@ -448,4 +448,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The drain of a host that has left does not add it again.',
     killedBy: [{ file: 'packages/kv/test/placement/orders.test.ts', name: 'adds none' }],
   },
+  {
+    id: 'kv-placement-move-to-full-disk-stays',
+    file: 'packages/kv/src/placement/failures.ts',
+    find: '[...report.shards, ...coming]',
+    replace: 'report.shards',
+    breaks: 'A move to a full disk is abandoned, so that its shard can be repaired.',
+    killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'count as failed' }],
+  },
+  {
+    id: 'kv-placement-balances-onto-full-disk',
+    file: 'packages/kv/src/placement/planner.ts',
+    find: '      if (this.#options.full?.has(target)) continue\n',
+    replace: '',
+    breaks: 'A host whose disk is full gets no new replicas.',
+    killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'brings none' }],
+  },
 ]

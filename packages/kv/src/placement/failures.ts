@@ -5,6 +5,7 @@ import type { Clock, NodeId, ShardId } from '@quorate/core'
 import type { Store } from '../store/store.ts'
 import { THE_MAP, encodeAdmin } from './admin.ts'
 import type { FailedReplicas } from './admin.ts'
+import type { ShardMap } from './shard-map.ts'
 
 const ASK_MS = 1_000
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
@@ -16,6 +17,7 @@ export class Failures {
   /** The time since which each host's replicas are known to have failed, on the monotonic clock. */
   readonly #since = new Map<NodeId, ReadonlyMap<ShardId, number>>()
   readonly #unsound = new Set<NodeId>()
+  readonly #full = new Set<NodeId>()
   /** The hosts that can be reached, but do not run the store. */
   readonly #closed = new Set<NodeId>()
   /** The number of requests to hosts. */
@@ -31,10 +33,16 @@ export class Failures {
     return this.#unsound
   }
 
+  /** Hosts whose disk is full or nearly full. */
+  get full(): ReadonlySet<NodeId> {
+    return this.#full
+  }
+
   /** Removes everything. */
   reset(): void {
     this.#since.clear()
     this.#unsound.clear()
+    this.#full.clear()
     this.#closed.clear()
   }
 
@@ -58,9 +66,11 @@ export class Failures {
     if (report === undefined) return
     if (report === 'closed') this.#closed.add(host)
     else this.#closed.delete(host)
-    const { shards, isUnsound } = report === 'closed' ? allFailed(shardCount) : report
+    const { shards, isUnsound, isFull } = report === 'closed' ? allFailed(shardCount) : report
     if (isUnsound) this.#unsound.add(host)
     else this.#unsound.delete(host)
+    if (isFull === true) this.#full.add(host)
+    else this.#full.delete(host)
     this.#since.set(host, new Map(shards.map((shard) => [shard, before?.get(shard) ?? now])))
   }
 
@@ -88,6 +98,22 @@ export class Failures {
     }
     return found
   }
+}
+
+/** Adds to the report of a host whether its disk is full. Its new replicas then count as failed: they may never catch up. */
+export function withFullDisk(
+  report: FailedReplicas,
+  { host }: Pick<Store, 'host'>,
+  { shards, map }: ShardMap,
+): FailedReplicas {
+  if (!host.health().reasons.some(({ code }) => code === 'SPACE_LOW')) return report
+  const isNew = (voters: readonly NodeId[], to: readonly NodeId[] = []): boolean =>
+    to.includes(host.id) && !voters.includes(host.id)
+  const coming = shards.flatMap(({ voters, move }, shard) =>
+    isNew(voters, move?.to) ? [shard] : [],
+  )
+  if (map !== undefined && isNew(map.hosts, map.move?.to)) coming.push(THE_MAP)
+  return { ...report, shards: [...report.shards, ...coming], isFull: true }
 }
 
 /** The report for a host without any running replica. */

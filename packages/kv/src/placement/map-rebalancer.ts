@@ -22,7 +22,7 @@ export interface MapRebalancerContext {
   readonly asked: number
   /** Reachable hosts whose replica of the map has stopped permanently. */
   readonly stopped: ReadonlySet<NodeId> | undefined
-  /** Hosts where a replica has failed since they started. */
+  /** Hosts where a replica has failed since they started, or whose disk is full. */
   readonly unsound: ReadonlySet<NodeId>
   /** Ends current work. */
   readonly signal: AbortSignal

@@ -29,6 +29,8 @@ export interface PlanOptions {
   readonly failed?: ReadonlyMap<ShardId, ReadonlySet<NodeId>> | undefined
   /** Hosts where a replica has failed since they started: nothing is moved to them. Default none. */
   readonly unsound?: ReadonlySet<NodeId> | undefined
+  /** Hosts whose disk is full or nearly full: nothing is moved to them, but balancing takes from them. Default none. */
+  readonly full?: ReadonlySet<NodeId> | undefined
   /** Hosts that cannot be reached at the moment: nothing is moved to them. Default none. */
   readonly suspects?: ReadonlySet<NodeId> | undefined
   /** How many replicas each shard should have. */
@@ -186,6 +188,7 @@ class Plan {
   ): { shard: ShardId; held: ShardPlacement; from: NodeId; target: NodeId } | undefined {
     for (const target of active) {
       if (!this.#isFree(target)) continue
+      if (this.#options.full?.has(target)) continue
       for (const from of active.toReversed()) {
         if (this.#loadOf(from) - this.#loadOf(target) < 2) break
         if (!this.#isFree(from)) continue
@@ -234,7 +237,7 @@ class Plan {
   /** The hosts that could get a replica, the least loaded first. */
   #candidates(besides: readonly NodeId[]): readonly NodeId[] {
     return this.#active()
-      .filter((id) => !besides.includes(id))
+      .filter((id) => !besides.includes(id) && !this.#options.full?.has(id))
       .toSorted((a, b) => this.#loadOf(a) - this.#loadOf(b) || compareIds(a, b))
   }
 

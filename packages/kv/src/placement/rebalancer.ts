@@ -230,7 +230,7 @@ export class Rebalancer {
           lagEntriesMax: options.lagEntriesMax ?? 64,
           asked: this.#context.mapHostsAsked,
           stopped: this.#failed().get(THE_MAP),
-          unsound: this.#failures.unsound,
+          unsound: new Set([...this.#failures.unsound, ...this.#failures.full]),
           signal: this.#stop.signal,
           reachable: (id) => this.#reachable(id),
           successors: this.#successors,
@@ -401,8 +401,8 @@ export class Rebalancer {
     if (placement.paused) return
     const { movesMax = 4, movesPerHostMax = 2 } = options
     const suspects = store.suspects()
-    const { unsound } = this.#failures
-    const away = { dead, failed: this.#failed(), unsound, suspects }
+    const { unsound, full } = this.#failures
+    const away = { dead, failed: this.#failed(), unsound, full, suspects }
     const planned = nextMoves(placement, { ...away, replicas, movesMax, movesPerHostMax })
     for (const { shard, epoch, to, reason, dead: failed } of planned) {
       await this.#change({ type: 'plan', shard, epoch, to, reason, dead: failed })

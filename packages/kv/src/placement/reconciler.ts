@@ -16,6 +16,7 @@ import type { Feature } from '../store/features.ts'
 import type { Store } from '../store/store.ts'
 import { THE_MAP, decodeAdmin, encodeAdmin, encodeAnswerJson } from './admin.ts'
 import type { AdminRequest, FailedReplicas, GroupView } from './admin.ts'
+import { withFullDisk } from './failures.ts'
 import type { Loss } from './loss.ts'
 import { decodeShardMap, encodeChange, hostTable } from './shard-map-machine.ts'
 import { UserKeeper } from './user-keeper.ts'
@@ -163,9 +164,7 @@ export class Reconciler implements Administration {
       })
   }
 
-  /**
-   * None of the known hosts of the map answers for it: asks all other hosts for the current ones.
-   */
+  /** None of the known hosts of the map answers for it: asks all other hosts for the current ones. */
   async #findMap(): Promise<void> {
     const { store, initial, known } = this.#context
     const placed = [...Object.keys(initial.hosts), ...Object.keys(this.#placement.hosts)]
@@ -356,7 +355,7 @@ export class Reconciler implements Administration {
     const isStopped = map ? map.replica.status !== 'open' : this.#unopened.has(THE_MAP)
     if (isStopped && this.#isMapHost(this.#placement)) shards.push(THE_MAP)
     this.#isUnsound ||= shards.length > 0
-    return { shards, isUnsound: this.#isUnsound }
+    return withFullDisk({ shards, isUnsound: this.#isUnsound }, store, this.#placement)
   }
 
   #reconcileSoon(): void {

@@ -58,6 +58,7 @@ class Follower {
         logger: silentLogger,
         reachable: (other: string) => other !== 'a',
         stores: () => this.isStored,
+        health: () => ({ reasons: [] }),
       },
       access: new Access({ clock, logger: silentLogger, timeMs: () => 0 }),
       routes: { version: 1 },

@@ -26,6 +26,8 @@ import { errorReply, readRequest, writeReply, writeRequest } from '../../src/rou
 import type { KvRequest } from '../../src/routing/wire.ts'
 import { eventually } from './eventually.ts'
 
+type Fault = NonNullable<MemoryStorageOptions['fault']>
+
 /** What a test may choose. */
 export interface ClusterOptions {
   readonly hosts?: readonly string[]
@@ -56,7 +58,7 @@ export interface ClusterOptions {
   /** Whether a host's disk is nearly full; asked each time that it matters. */
   readonly spaceLow?: (host: string) => boolean
   /** Asked before each operation of a host's storage whether it fails. */
-  readonly fault?: (host: string) => ReturnType<NonNullable<MemoryStorageOptions['fault']>>
+  readonly fault?: (host: string, operation: Parameters<Fault>[0]) => ReturnType<Fault>
 }
 
 /** One host with everything on it. */
@@ -163,7 +165,7 @@ class Cluster implements TestCluster {
       },
       transport: this.network.transport() as Transport,
       storage: Object.defineProperties(
-        memoryStorage({ disk, fault: () => this.#options.fault?.(id) }),
+        memoryStorage({ disk, fault: (operation) => this.#options.fault?.(id, operation) }),
         {
           spaceLow: { get: () => this.#options.spaceLow?.(id) === true },
           mayLackGroups: { value: this.#repaired.has(disk) },
