@@ -36,6 +36,21 @@ function distant(
   return [group, live]
 }
 
+/** A function that lets time pass, while a leader is given `count` commands of one byte every 50 ms. */
+function writer(
+  group: Group,
+  leader: NodeId,
+  live: (ms: number) => void,
+  count: number = 1,
+): (ms: number) => void {
+  return (ms) => {
+    for (let passed = 0; passed < ms; passed += 50) {
+      group.propose(leader, ...Array.from({ length: count }, () => Uint8Array.of(1)))
+      live(50)
+    }
+  }
+}
+
 test.each([120, 400, 800])('with a round trip of %i ms they elect a leader, and the next', (ms) => {
   const [group, live] = distant(ms)
   for (const n of [1, 2]) {
@@ -62,15 +77,10 @@ test.each([360, 800])('with a round trip of %i ms a quorum read passes during wr
   const [group, live] = distant(ms, { quorumReads: true })
   live(5_000)
   const leader = defined(group.leader(), 'a leader')
-  const write = (times: number): void => {
-    for (let n = 0; n < times; n++) {
-      group.propose(leader, Uint8Array.of(n))
-      live(50)
-    }
-  }
-  write(20)
+  const write = writer(group, leader, live)
+  write(1_000)
   const read = group.read(leader === 'a' ? 'b' : 'a')
-  write(25)
+  write(1_250)
   expect(group.calls.get(read).state).toBe('done')
 })
 
@@ -80,13 +90,7 @@ function busy(): [Group, NodeId, NodeId, (ms: number) => void] {
   const [group, live] = distant(400, { promoteLagEntries: 4 })
   live(3_000)
   const leader = defined(group.leader(), 'a leader')
-  const write = (ms: number): void => {
-    for (let passed = 0; passed < ms; passed += 50) {
-      group.propose(leader, ...Array.from({ length: 5 }, () => Uint8Array.of(1)))
-      live(50)
-    }
-  }
-  return [group, leader, leader === 'a' ? 'b' : 'a', write]
+  return [group, leader, leader === 'a' ? 'b' : 'a', writer(group, leader, live, 5)]
 }
 
 describe('with a round trip of 400 ms, during writes,', () => {
@@ -118,16 +122,11 @@ test('a change is given up if its new voter fetches entries more slowly than the
   const [group, live] = distant(200, options, { messageBytesMax: 1 })
   live(2_000)
   const leader = defined(group.leader(), 'a leader')
-  const write = (times: number): void => {
-    for (let n = 0; n < times; n++) {
-      group.propose(leader, Uint8Array.of(n))
-      live(50)
-    }
-  }
-  write(20)
+  const write = writer(group, leader, live)
+  write(1_000)
   group.join('d')
   const call = group.changeMembership(leader, { voters: ['a', 'b', 'c', 'd'] })
-  write(170)
+  write(8_500)
   expect(statusOf(group, 'd').commitIndex).toBeGreaterThan(40)
   expect(group.calls.get(call)).toMatchObject({ state: 'rejected', rejected: 'UNAVAILABLE' })
 })
