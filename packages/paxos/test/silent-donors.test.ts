@@ -144,3 +144,39 @@ test('the wake of a damaged replica does not make it the donor of another', () =
   expect(pullsAfterWake(0)).toBe(0)
   expect(pullsAfterWake(1)).toBe(1)
 })
+
+/** A group with one entry in each message, whose first members are gone unless they are among `voters`. */
+function moved(voters: readonly NodeId[]): Group {
+  const group: Group = new CoreCluster({
+    consensus: paxos({ hibernateAfterMs: 2_000 }),
+    members: { voters: ['a', 'b', 'c'] },
+    limits: { messageBytesMax: 1 },
+  })
+  group.campaign('a')
+  live(group, 200)
+  for (let n = 1; n <= 5; n++) group.propose('a', Uint8Array.of(n))
+  for (const id of voters) if (!group.ids.includes(id)) group.join(id)
+  group.changeMembership('a', { voters })
+  live(group, 1_000)
+  for (const id of ['a', 'b', 'c']) if (!voters.includes(id)) group.crash(id)
+  return group
+}
+
+test('a damaged voter takes the snapshot of the only other one, while it asks members that are gone', () => {
+  const group = moved(['d', 'e', 'f'])
+  group.crash('e')
+  group.damage('f', 1)
+  group.restart('f')
+  while (statusOf(group, 'f').commitIndex === 0) {
+    group.advance(10)
+    pass(group, group.ids, { held: ['pulled'] })
+    for (const flight of group.matching({ from: 'd', to: 'f' })) group.deliver(flight)
+  }
+  loseAll(group)
+  group.cut('f', 'd')
+  live(group, 1_200)
+  group.heal()
+  group.snapshot('d')
+  live(group, 5_000)
+  expect(group.leader()).toBeDefined()
+})

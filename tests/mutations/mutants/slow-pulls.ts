@@ -109,4 +109,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A damaged replica does not fetch from another one that only asks for a leader.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'the donor of another' }],
   },
+  {
+    id: 'slow-pulls-snapshot-refused-for-ever',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: ' || r.now >= stretch.since + r.options.electionTimeoutMs',
+    replace: '',
+    breaks: 'Requests to members that are gone do not keep a replica from a snapshot.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'takes the snapshot' }],
+  },
 ]

@@ -179,14 +179,15 @@ function isComplete({ next, last }: Stretch): boolean {
 
 /**
  * A donor has the requested entries only in a snapshot. `true` if there are requests to others:
- * they may still have them as entries.
+ * they may still have them as entries. They get an election timeout: members that are gone are asked in turn
+ * without end.
  */
 export function pullGoesOn(r: PaxosState, donor: NodeId): boolean {
   const { pulling } = r
   const stretch = pulling?.stretches.find((each) => each.from === donor)
   if (pulling === undefined || stretch === undefined) return false
   const other = pulling.stretches.find(({ from }) => from !== undefined && from !== donor)?.from
-  if (other === undefined) {
+  if (other === undefined || r.now >= stretch.since + r.options.electionTimeoutMs) {
     stopPull(r)
     return false
   }
