@@ -4,7 +4,7 @@ import type { NodeId, SnapshotMeta } from '@quorate/core'
 import { adoptionArrived, adoptionSkips } from './adopt.ts'
 import { report } from './follower/accept.ts'
 import { raisePromise, sealedWithout } from './follower/become-follower.ts'
-import { goOn, hold, learnFrom, settle, stopPull, takeBase } from './follower/pull.ts'
+import { goOn, hold, learnFrom, partLength, settle, stopPull, takeBase } from './follower/pull.ts'
 import { refillsFrom } from './follower/refill.ts'
 import { install } from './follower/snapshot.ts'
 import { wellFormed } from './state/log.ts'
@@ -30,7 +30,7 @@ export function handlePulled(r: PaxosState, from: NodeId, m: Pulled): void {
   settle(r, pulling)
   // A second answer to a request that was repeated too soon: the one to the present request is still to come.
   if (!helped && m.entries.length > 0 && m.prev + 1 < stretch.next) pulling.backoffMs *= 2
-  else goOn(r, pulling, stretch, from, helped ? m.entries.length : 0)
+  else goOn(r, pulling, stretch, from, helped ? partLength(r, stretch, m) : 0)
 }
 
 /**

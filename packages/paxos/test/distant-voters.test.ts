@@ -130,3 +130,17 @@ test('a change is given up if its new voter fetches entries more slowly than the
   expect(statusOf(group, 'd').commitIndex).toBeGreaterThan(40)
   expect(group.calls.get(call)).toMatchObject({ state: 'rejected', rejected: 'UNAVAILABLE' })
 })
+
+test('after one long entry a new voter fetches short ones faster than they are written', () => {
+  const options = { electionTimeoutMs: 400, promoteLagEntries: 0 }
+  const [group, live] = distant(200, options, { messageBytesMax: 100 })
+  live(2_000)
+  const leader = defined(group.leader(), 'a leader')
+  const write = writer(group, leader, live, 2)
+  group.propose(leader, new Uint8Array(100))
+  write(1_000)
+  group.join('d')
+  const call = group.changeMembership(leader, { voters: ['a', 'b', 'c', 'd'] })
+  write(4_000)
+  expect(group.calls.get(call).state).toBe('done')
+})

@@ -117,4 +117,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Requests to members that are gone do not keep a replica from a snapshot.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'takes the snapshot' }],
   },
+  {
+    id: 'slow-pulls-parts-only-shrink',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: 'hadRoom ? 2 * entries.length',
+    replace: 'hadRoom ? entries.length',
+    breaks: 'A replica fetches full messages again after a long entry.',
+    killedBy: [{ file: 'packages/paxos/test/distant-voters.test.ts', name: 'one long entry' }],
+  },
 ]

@@ -150,6 +150,16 @@ export function goOn(
   for (const each of stretches) if (each.from === from) each.since = r.now
 }
 
+/**
+ * The number of entries for the parts after an answer. A message that was at most half full, because its part ended,
+ * doubles it: otherwise one long entry, or the short rest of a part, would limit all later ones.
+ */
+export function partLength(r: PaxosState, { last }: Stretch, { prev, entries }: Pulled): number {
+  const bytes = entries.reduce((sum, { payload }) => sum + payload.length, 0)
+  const hadRoom = prev + entries.length === last && 2 * bytes <= r.limits.messageBytesMax
+  return hadRoom ? 2 * entries.length : entries.length
+}
+
 /** Adds parts of this many entries, about as many as fit into one message. */
 function extend(r: PaxosState, { stretches, target }: Pulling, count: number): void {
   let end = stretches[stretches.length - 1]?.last ?? r.decided
