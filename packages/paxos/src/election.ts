@@ -4,7 +4,7 @@
 import type { NodeId } from '@quorate/core'
 import { seekLeader, sendAnswer, sendAsk } from './follower/asking.ts'
 import { actLater, isContent, joining, wakeFollower } from './follower/election-timer.ts'
-import { askToRelearn, startPull } from './follower/pull.ts'
+import { askToRelearn, startPull, wakeAgain } from './follower/pull.ts'
 import { askSuccessors, successorAnswered } from './follower/next-configuration.ts'
 import { wakeLeader } from './leader/rounds.ts'
 import { takeOver } from './prepare.ts'
@@ -20,6 +20,7 @@ export function act(r: PaxosState): void {
   else if (joining(r)) askToRelearn(r)
   else if (!mayPrepare(r)) {
     if (seeks(r)) seekLeader(r)
+    wakeAgain(r)
     if (mayLead(r)) r.timeouts += 1
     actLater(r)
   } else if (leadsAlone(r) || !r.options.asks) {

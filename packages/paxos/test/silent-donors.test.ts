@@ -180,3 +180,20 @@ test('a damaged voter takes the snapshot of the only other one, while it asks me
   live(group, 5_000)
   expect(group.leader()).toBeDefined()
 })
+
+test.each([
+  ['one of them', 'c'],
+  ['none of them', 'f'],
+])('an empty voter that knows only the first members, and is %s, wakes its group', (_, id) => {
+  const group = moved(['d', 'e', id])
+  live(group, 3_000)
+  group.loseDisk(id)
+  group.restart(id)
+  group.step(id, { type: 'peerReachable', peer: 'd' })
+  pass(group, group.ids, { held: ['wake', 'pulled'] })
+  for (const flight of group.matching({ to: id })) group.deliver(flight)
+  loseAll(group)
+  expect(statusOf(group, id).membership.version).toBe(1)
+  live(group, 5_000)
+  expect(statusOf(group, id).membership.version).toBe(3)
+})

@@ -96,8 +96,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-pulls-single-wake',
     file: 'packages/paxos/src/follower/pull.ts',
-    find: '(r.relearn !== undefined || r.config === 0)',
-    replace: 'r.config === 0',
+    find: 'r.relearn !== undefined || r.amnesiacUpTo',
+    replace: 'r.amnesiacUpTo',
     breaks: 'A damaged replica repeats a wake that may have been lost.',
     killedBy: silent,
   },
@@ -124,5 +124,21 @@ export const mutants: readonly Mutant[] = [
     replace: 'hadRoom ? entries.length',
     breaks: 'A replica fetches full messages again after a long entry.',
     killedBy: [{ file: 'packages/paxos/test/distant-voters.test.ts', name: 'one long entry' }],
+  },
+  {
+    id: 'slow-pulls-first-members-end-wakes',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: 'r.amnesiacUpTo === NO_CONFIGURATION',
+    replace: 'r.config === 0',
+    breaks: 'An empty voter that knows only former members wakes its group.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'is none of them' }],
+  },
+  {
+    id: 'slow-pulls-first-member-wakes-no-host',
+    file: 'packages/paxos/src/election.ts',
+    find: '    wakeAgain(r)\n',
+    replace: '',
+    breaks: 'An empty voter wakes its group if the others of its first members are gone.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'is one of them' }],
   },
 ]

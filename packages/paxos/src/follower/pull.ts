@@ -2,6 +2,7 @@
 // at once, each for a stretch as long as one message holds. What comes early waits for what is before.
 import type { Entry, LogIndex, NodeId } from '@quorate/core'
 import { membersOf } from '@quorate/core'
+import { NO_CONFIGURATION } from '../state/hard-state.ts'
 import { isDiskBehind, sendForEntries } from '../state/log.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Pulling, Stretch } from '../state/under-way.ts'
@@ -220,10 +221,18 @@ export function askToRelearn(r: PaxosState): void {
     // Its turn ends only with a request: a wait of a whole number of rounds would always end at the same member.
     if (isAsked(r, donor)) r.askRound += 1
   }
-  // The members that it knows may all be gone, and a `wake` may be lost.
-  const [host] = r.hostsToWake
-  if (host !== undefined && (r.relearn !== undefined || r.config === 0)) wakeGroupAt(r, host)
+  wakeAgain(r)
   actLater(r)
+}
+
+/**
+ * A damaged replica, or an empty one that no leader has answered yet, asks the next host: the members that it knows may
+ * all be gone, and a `wake` may be lost.
+ */
+export function wakeAgain(r: PaxosState): void {
+  const [host] = r.hostsToWake
+  const isLost = r.relearn !== undefined || r.amnesiacUpTo === NO_CONFIGURATION
+  if (host !== undefined && isLost) wakeGroupAt(r, host)
 }
 
 /**
