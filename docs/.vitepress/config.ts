@@ -3,9 +3,18 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { defineConfig, type DefaultTheme } from 'vitepress'
 
-function apiSidebar(): DefaultTheme.SidebarItem[] {
+/** The pages of a package list its own exports, and the other packages by name: each page contains its whole sidebar. */
+function apiSidebars(): Record<string, DefaultTheme.SidebarItem[]> {
   const file = new URL('../api/typedoc-sidebar.json', import.meta.url)
-  return JSON.parse(readFileSync(file, 'utf8')) as DefaultTheme.SidebarItem[]
+  const all = JSON.parse(readFileSync(file, 'utf8')) as DefaultTheme.SidebarItem[]
+  const sidebarAt = (path: string): DefaultTheme.SidebarItem[] => {
+    const items = all.map(({ text = '', link = '', items: own = [] }) =>
+      link === path ? { text, link, items: own } : { text, link },
+    )
+    return [{ text: 'API', items }]
+  }
+  const paths = ['/api/', ...all.flatMap(({ link }) => link ?? [])]
+  return Object.fromEntries(paths.map((path) => [path, sidebarAt(path)]))
 }
 
 /** The pages of a folder by their first heading, in the order of that or of what `by` gives. */
@@ -75,6 +84,8 @@ export default defineConfig({
   description: 'Consensus and partitioning for TypeScript, in parts that can be swapped',
   cleanUrls: true,
   lastUpdated: false,
+  // The sidebars and the list of pages are one shared file, and not a part of each page.
+  metaChunk: true,
   srcExclude: ['adr/template.md'],
   themeConfig: {
     search: {
@@ -99,7 +110,7 @@ export default defineConfig({
       { text: 'Decisions', link: '/adr/' },
     ],
     sidebar: {
-      '/api/': [{ text: 'API', items: apiSidebar() }],
+      ...apiSidebars(),
       '/guides/': reading,
       '/concepts/': reading,
       '/reference/': reading,
