@@ -91,12 +91,18 @@ export class Leaving {
     const { clock, calls, reachable, logger } = this.#context
     const owner = this.#owner
     const { group } = owner
-    const options = (): CallOptions => ({ signal, timeoutMs: Math.max(1, until - clock.now()) })
+    const options = (): CallOptions & { readonly timeoutMs: number } => ({
+      signal,
+      timeoutMs: Math.max(1, until - clock.now()),
+    })
     if (signal.aborted || !owner.leads) return
     try {
       const ask = calls.call.bind(calls)
       const status = owner.consensus()
-      const successor = await findSuccessor({ status, group, reachable, ask, needsRoom }, options())
+      const successor = await findSuccessor(
+        { clock, status, group, reachable, ask, needsRoom },
+        options(),
+      )
       if (successor === undefined || signal.aborted || !owner.leads) return
       await owner.transfer(successor, options())
     } catch (error) {

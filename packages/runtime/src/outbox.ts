@@ -14,8 +14,6 @@ export interface Outbox {
    * @returns `dropped` where the records alone would exceed a frame
    */
   append(to: NodeId, lane: Lane, write: (writer: ByteWriter) => void): SendOutcome
-  /** Sends all frames now. */
-  flush(): void
 }
 
 interface Pending {
@@ -93,6 +91,5 @@ export function createOutbox(
       }
       return 'queued'
     },
-    flush,
   }
 }

@@ -1,7 +1,8 @@
 // How a replica that should not lead any longer finds a successor: it asks all reachable members,
 // and considers only those that answer, since others may be closing too.
-import type { CallOptions, ConsensusStatus, GroupId, NodeId } from '@quorate/core'
+import type { CallOptions, Clock, ConsensusStatus, GroupId, NodeId } from '@quorate/core'
 import { ByteReader, ByteWriter } from '@quorate/core'
+import { within } from './waiting.ts'
 
 /** The service with which hosts ask each other whether they can lead a group. */
 export const SUCCESSOR_SERVICE = 'quorate-handover'
@@ -37,6 +38,7 @@ export function answerReadiness(
 
 /** The state of a replica that looks for a successor. */
 export interface Succession {
+  readonly clock: Clock
   readonly status: ConsensusStatus
   readonly group: GroupId
   /** Whether there is a connection to a host. */
@@ -47,26 +49,28 @@ export interface Succession {
   readonly needsRoom: boolean
 }
 
-/** The voter that is furthest of those that can be reached and would lead, one with room before others. */
+/**
+ * The voter that is furthest of those that can be reached and would lead, one with room before others. Once half of the time
+ * has passed, a willing voter is preferred to waiting for a silent one: the transfer needs the rest.
+ */
 export async function findSuccessor(
-  { status, group, reachable, ask, needsRoom }: Succession,
-  options: CallOptions,
+  { clock, status, group, reachable, ask, needsRoom }: Succession,
+  options: CallOptions & { readonly timeoutMs: number },
 ): Promise<NodeId | undefined> {
   const { id, membership, peers } = status
-  const candidates = membership.voters.filter((voter) => voter !== id && reachable(voter))
-  if (candidates.length === 0) return undefined
-  const answers = await Promise.all(
-    candidates.map(async (voter) => ({
-      voter,
-      readiness: await readinessOf(voter, group, ask, options),
-    })),
-  )
   const match = (voter: NodeId): number => peers.find((peer) => peer.id === voter)?.matchIndex ?? -1
-  const best = (readiness: Readiness): NodeId | undefined =>
-    answers
-      .filter((answer) => answer.readiness === readiness)
-      .map(({ voter }) => voter)
-      .sort((a, b) => match(b) - match(a))[0]
+  const candidates = membership.voters
+    .filter((voter) => voter !== id && reachable(voter))
+    .sort((a, b) => match(b) - match(a))
+  const answers: Readiness[] = []
+  const all = Promise.all(
+    candidates.map(async (voter, at) => {
+      answers[at] = await readinessOf(voter, group, ask, options)
+    }),
+  )
+  const best = (readiness: Readiness): NodeId | undefined => candidates[answers.indexOf(readiness)]
+  await within(clock, all, options.timeoutMs / 2)
+  if (best('yes') === undefined) await all
   return best('yes') ?? (needsRoom ? undefined : best('cramped'))
 }
 

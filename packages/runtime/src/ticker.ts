@@ -112,14 +112,13 @@ export function createTicker(clock: Clock, gridMs: number, stalls?: Histogram): 
       timer?.cancel()
       slots.clear()
       slotOf.clear()
-      order.clear()
     },
   }
 }
 
 /** A binary heap of numbers, the least on top. */
 class SlotHeap {
-  #items: number[] = []
+  readonly #items: number[] = []
 
   get least(): number | undefined {
     return this.#items[0]
@@ -153,9 +152,5 @@ class SlotHeap {
       at = child
     }
     items[at] = value
-  }
-
-  clear(): void {
-    this.#items = []
   }
 }

@@ -257,6 +257,22 @@ describe('a host that leaves', () => {
     expect([transfersOf(a), a.host.status]).toEqual([['b'], 'closed'])
   })
 
+  it.each([
+    ['in time although another voter is silent', { b: Infinity, c: 0 }, 500],
+    ['also where all answers take most of the time', { b: 800, c: 700 }, 800],
+  ])('transfers leadership %s', async (_name, delays: Record<string, number>, ms) => {
+    const { clock, wires, get } = await scriptedGroup('a', 'b', 'c')
+    get('b').storage.spaceLow = true
+    wires.lose = ({ from, to, frame }) => {
+      const delayMs = delays[from] ?? 0
+      if (delayMs < Infinity) clock.setTimer(delayMs, () => wires.inject(from, to, frame))
+      return true
+    }
+    void get('a').host.drain()
+    await clock.advance(ms)
+    expect(transfersOf(get('a'))).toEqual(['c'])
+  })
+
   it('transfers leadership to a member with room before one without, and to one without before none', async () => {
     for (const [cramped, expected] of [
       [['b'], 'c'],

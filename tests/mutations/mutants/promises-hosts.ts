@@ -257,4 +257,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/strangers.test.ts', name: 'pages: it, on a port' },
     ],
   },
+  {
+    id: 'promises-hosts-drain-waits-for-silent-voter',
+    file: 'packages/runtime/src/successor.ts',
+    find: "if (best('yes') === undefined) await all",
+    replace: 'await all',
+    breaks: 'One silent voter keeps a closing leader from transferring leadership.',
+    killedBy: [{ file: 'packages/runtime/test/room.test.ts', name: 'another voter is silent' }],
+  },
 ]
