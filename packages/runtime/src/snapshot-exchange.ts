@@ -116,26 +116,18 @@ export function createSnapshotServer(
     if (readers.size > 0) sweeper = clock.setTimer(SWEEP_MS, sweep)
   }
   const fill = async (reader: OpenReader, bytes: number): Promise<Uint8Array> => {
-    const parts: Uint8Array[] = []
-    let missing = bytes
-    while (missing > 0) {
+    const writer = new ByteWriter(bytes)
+    while (writer.length < bytes) {
       if (reader.rest.length === 0) {
         const next = await reader.iterator.next()
         if (next.done === true) break
         reader.rest = next.value
       }
-      const part = reader.rest.subarray(0, missing)
+      const part = reader.rest.subarray(0, bytes - writer.length)
       reader.rest = reader.rest.subarray(part.length)
-      missing -= part.length
-      parts.push(part)
+      writer.raw(part)
     }
-    const chunk = new Uint8Array(bytes - missing)
-    let at = 0
-    for (const part of parts) {
-      chunk.set(part, at)
-      at += part.length
-    }
-    return chunk
+    return writer.view()
   }
 
   return {
@@ -326,8 +318,8 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
       // The disk is still full if the donor has dropped this snapshot: it would write the next one in vain.
       isFull &&= !signal.aborted && context.storage.spaceLow
       try {
-        fetched = await context.exclusive(() =>
-          signal.aborted ? Promise.resolve(false) : fetch(meta, signal, onError),
+        fetched = await context.exclusive(
+          async () => !signal.aborted && fetch(meta, signal, onError),
         )
       } catch (error) {
         onError(error)
@@ -335,6 +327,12 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
           logger.warn({ group: context.group, error }, 'a snapshot could not be fetched')
       }
     } while (isFull && !fetched && clock.now() < until)
+    // No further offer may come, and the logs of all groups need the room that its part takes.
+    if (isFull && !fetched && !signal.aborted) {
+      await context
+        .exclusive(async () => (await context.log.snapshotWriter(meta)).close())
+        .catch(ignore)
+    }
     if (running?.abort.signal === signal) running = undefined
     if (signal.aborted) return
     if (fetched) {

@@ -15,6 +15,7 @@ import { describe, expect, test } from 'vitest'
 import { listMachine } from '../../../packages/runtime/test/fixtures/list-machine.ts'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
 import { createWires, type Wires } from '../../../packages/runtime/test/fixtures/wires.ts'
+import { watch } from '../../../packages/runtime/test/fixtures/world.ts'
 
 const GROUPS = 16
 const CHUNKS = 4
@@ -222,5 +223,42 @@ describe.each<[string, ConsensusFactory]>([
     capacityBytes *= 100
     await clock.advance(30_000)
     expect(late.consensus().appliedIndex).toBe(leader.consensus().appliedIndex)
+  })
+
+  test('frees the part of a snapshot that fills its disk, and catches up from a log', async () => {
+    const clock = manualClock()
+    const wires = createWires(clock)
+    const start = async (id: string, disk: MemoryStorageOptions = {}) => {
+      const host = await createHost({
+        id,
+        clock,
+        random: createRandom(1).fork(id),
+        limits: { snapshotChunkBytes: 16 },
+        storage: memoryStorage(disk),
+        transport: wires.transport(id),
+      })
+      const replica = await host.createReplica({
+        group: 'g',
+        consensus,
+        stateMachine: { ...listMachine(), snapshot: () => [new Uint8Array(2 * CHUNK_BYTES)] },
+        members: { voters: ['a', 'b', 'c'] },
+        snapshots: { keepEntries: 0 },
+      })
+      return { host, replica }
+    }
+    const members = [await start('a'), await start('b')]
+    await clock.advance(20_000)
+    const leader = members.find(({ replica }) => replica.consensus().role === 'leader')!
+    const other = members.find((member) => member !== leader)!
+    await Promise.all([leader.replica.propose(encodeUtf8('x'.repeat(100))), clock.advance(1_000)])
+    await Promise.all([leader.replica.takeSnapshot(), clock.advance(1_000)])
+    const late = await start('c', { capacityBytes: CHUNK_BYTES })
+    await clock.advance(10_000)
+    expect(late.host.health().reasons).toMatchObject([{ code: 'SPACE_LOW' }])
+    await Promise.all([leader.host.close({ signal: AbortSignal.abort() }), clock.settle()])
+    await clock.advance(400_000)
+    const written = watch(other.replica.propose(encodeUtf8('y'), { forward: true }))
+    await clock.advance(1_000)
+    expect([late.host.health().reasons, written.state]).toEqual([[], 'done'])
   })
 })

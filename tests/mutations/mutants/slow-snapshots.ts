@@ -86,4 +86,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A donor without room fills its disk again at each request.',
     killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'did not fit' }],
   },
+  {
+    id: 'slow-snapshots-part-fills-the-disk',
+    file: 'packages/runtime/src/snapshot-exchange.ts',
+    find: '(await context.log.snapshotWriter(meta)).close()',
+    replace: '(await context.log.snapshotWriter(meta)).close({ keep: true })',
+    breaks: 'The part of a snapshot that is no longer offered keeps a disk full.',
+    killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'frees the part' }],
+  },
 ]
