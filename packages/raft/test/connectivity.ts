@@ -210,6 +210,18 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(recovery(group, 6)).toBeLessThan(5)
   },
 
+  'a leader that reaches too few zones transfers leadership during a change of members'(context) {
+    const options = { zones: { a: 'x', b: 'x', c: 'y' }, commitZones: 2 }
+    const voters = ['a', 'b', 'c']
+    const group = groupOf(context, { voters, learners: ['l'] }, options)
+    elect(group, 'a')
+    group.cut('a', 'c')
+    group.cut('c', 'a')
+    group.changeMembership('a', { voters })
+    expect(recovery(group, 6)).toBeLessThan(5)
+    expect(group.replica('c').running.status().membership.learners).toEqual([])
+  },
+
   'a vote that was passed on counts for the voter, once, and not for who passed it on'(context) {
     const group = groupOf(context, five, { preVote: false })
     elect(group, 'a')

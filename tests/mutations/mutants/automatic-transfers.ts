@@ -65,9 +65,17 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'automatic-transfers-pause-without-commits',
     file: 'packages/raft/src/leader/tick.ts',
-    find: '(!canCommit(r)) transfer.improve(r)',
-    replace: '(!canCommit(r)) transfer.improve(r, r.transferring ? r.leaderSince : undefined)',
+    find: 'transfer.improve(r, undefined,',
+    replace: 'transfer.improve(r, r.transferring ? r.leaderSince : undefined,',
     breaks: 'A leader that took over and reaches too few zones does not pause.',
     killedBy: killer('does not stay'),
+  },
+  {
+    id: 'automatic-transfers-await-stuck-change',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: "r.change?.stage === 'learn'",
+    replace: 'r.change !== undefined',
+    breaks: 'A change of members that cannot be committed does not keep its leader in office.',
+    killedBy: killer('during a change of members'),
   },
 ]

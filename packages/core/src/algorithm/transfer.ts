@@ -193,9 +193,14 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
    * Transfers leadership without a call to a voter with a higher priority or better connectivity.
    *
    * @param tookOverAt - when this leadership began, if the previous leader asked for it
+   * @param awaitsChange - whether a change of members has to end first
    */
-  improve(r: R, tookOverAt: number = Number.NEGATIVE_INFINITY): void {
-    if (r.transfer !== undefined || r.change !== undefined || r.now < r.handOverAfter) return
+  improve(
+    r: R,
+    tookOverAt: number = Number.NEGATIVE_INFINITY,
+    awaitsChange: boolean = r.change !== undefined,
+  ): void {
+    if (r.transfer !== undefined || awaitsChange || r.now < r.handOverAfter) return
     const target = this.#preferred(r) ?? this.#betterConnected(r, tookOverAt)
     if (target === undefined) return
     r.handOverAfter = r.now + PAUSE_TIMEOUTS * r.options.electionTimeoutMs

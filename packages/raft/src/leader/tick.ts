@@ -22,8 +22,9 @@ export function tickLeader(r: RaftState): void {
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   appendReadmissionEntry(r)
-  // A leader that cannot commit waits for nothing: another voter may reach the zones that it lacks.
-  if (!canCommit(r)) transfer.improve(r)
+  // A leader that cannot commit waits for nothing that needs a commit: another voter may reach the zones that it lacks.
+  // A voter that catches up may bring such a zone, and that stage has a deadline.
+  if (!canCommit(r)) transfer.improve(r, undefined, r.change?.stage === 'learn')
   else if (r.commitIndex >= r.termStart) {
     transfer.improve(r, r.transferring ? r.leaderSince : undefined)
   }
