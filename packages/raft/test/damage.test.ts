@@ -463,9 +463,32 @@ describe('a replica that does not know the members of a hibernating group', () =
     expect(group.replica('c').running.status().membership.voters).toEqual(['c', 'd', 'e'])
   })
 
-  test('stops asking once it has acknowledged entries', () => {
+  test.each(['damaged', 'empty'])('asks again after late entries, if it is %s', (kind) => {
+    const group: Group = new CoreCluster({ consensus: raft({ hibernateAfterMs: 500 }), members })
+    const sent: RaftMessage[] = []
+    group.watch = (event) => {
+      if (event.type === 'send' && event.message.to === 'c') sent.push(event.message.message)
+    }
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    live(group, 1_000)
+    if (kind === 'damaged') group.damage('c', 2)
+    else group.loseDisk('c')
+    group.restart('c')
+    group.step('c', { type: 'peerReachable', peer: 'a' })
+    const late = sent.find(({ type }) => type === 'append') as RaftMessage
+    group.step('c', { type: 'receive', from: 'a', message: late })
+    group.persist('c')
+    for (const flight of group.matching()) group.drop(flight)
+    live(group, 2_500)
+    expect(group.replica('c').running.status().commitIndex).toBeGreaterThanOrEqual(2)
+  })
+
+  test('stops asking once it is readmitted and has acknowledged entries', () => {
     const a = new Driven({ joins: true })
     a.step({ type: 'peerReachable', peer: 'b' })
+    a.from('b', heartbeat())
+    a.from('b', heartbeat({ vouch: a.take('heartbeatReply')[0]?.blank ?? 0 }))
     a.from('b', append(1, [0, 0], entriesOf(1, 1)))
     a.forget()
     a.runTo(5_000)

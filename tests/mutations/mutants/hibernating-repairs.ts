@@ -73,10 +73,18 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'hibernating-repairs-raft-asks-for-ever',
     file: 'packages/raft/src/follower/append.ts',
-    find: '  if (r.contacts.length > 0) r.contacts = []\n',
-    replace: '',
-    breaks: 'A replica of Raft that is sent entries asks no host for a leader.',
+    find: 'r.lostIndex === 0) r.contacts = []',
+    replace: 'r.lostIndex < 0) r.contacts = []',
+    breaks: 'A replica of Raft that is repaired asks no host for a leader.',
     killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'stops asking once' }],
+  },
+  {
+    id: 'hibernating-repairs-raft-trusts-late-entries',
+    file: 'packages/raft/src/follower/append.ts',
+    find: ' && !r.amnesiac && r.lostIndex === 0',
+    replace: '',
+    breaks: 'An empty or damaged replica of Raft goes on asking after late entries.',
+    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'after late entries' }],
   },
   {
     id: 'hibernating-repairs-raft-woken-by-any-host',

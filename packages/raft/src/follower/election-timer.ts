@@ -106,7 +106,7 @@ function seeks(r: RaftState): boolean {
   return isMember(membership, r.id) || (r.lostIndex > 0 && membership.voters.length > 0)
 }
 
-/** Asks a host that may be a member to wake its leader, and again after each election timeout until it is sent entries. */
+/** Asks a host that may be a member to wake its leader, and again after each election timeout until it is repaired. */
 export function seekAt(r: RaftState, peer: NodeId): void {
   r.out.send(peer, { type: 'wake', term: r.term })
   if (!r.contacts.includes(peer)) r.contacts = [...r.contacts, peer]

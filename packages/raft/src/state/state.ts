@@ -231,7 +231,7 @@ export class RaftState {
     times: 0,
   }
   refill: PendingRefill | undefined
-  /** The hosts that connected while it knew neither a leader nor, for certain, the members; until it acknowledges entries. */
+  /** The hosts that connected while it knew neither a leader nor, for certain, the members; until it acknowledges entries after its repair. */
   contacts: readonly NodeId[] = []
   /** When there was last anything to do. */
   busyAt: number
