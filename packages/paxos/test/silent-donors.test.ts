@@ -123,6 +123,23 @@ test('the wait is short again after a quick answer for a part that has waited lo
   expect(r.times('pull', 'c')).toEqual([300])
 })
 
+test('long entries that wait for the part of a silent donor are limited in bytes', () => {
+  const r = new Recorded({ limits: { messageBytesMax: 100, inflightBytesMax: 1_200 } })
+  r.from('c', answerOf(0, { decided: 100 }))
+  r.from('c', pulled(b1, 0, 100, entriesOf(1, ...Array.from({ length: 10 }, () => b1))))
+  // The parts have ten entries, and a message holds only one of the further ones.
+  const payload = new Uint8Array(100)
+  for (let n = 0; n < r.sent('pull', 'b').length; n++) {
+    const index = r.sent('pull', 'b')[n]!.first
+    r.from('b', pulled(b1, index - 1, 100, [{ index, epoch: b1, kind: 'command', payload }]))
+  }
+  const requested = r.sent('pull', 'b').map(({ first }) => first)
+  expect(requested).toEqual([21, 22, 23, 31, 32, 33, 41, 42, 43])
+  const rest = entriesOf(11, ...Array.from({ length: 10 }, () => b1))
+  r.clear().from('c', pulled(b1, 10, 100, rest))
+  expect(r.sent('pull', 'c')).toMatchObject([{ first: 24, last: 30 }])
+})
+
 test('the wake of a damaged replica does not make it the donor of another', () => {
   const voters = ['a', 'b', 'c', 'd', 'e']
   const group = new CoreCluster({ consensus: paxos(), members: { voters } })

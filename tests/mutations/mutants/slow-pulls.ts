@@ -141,4 +141,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An empty voter wakes its group if the others of its first members are gone.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'is one of them' }],
   },
+  {
+    id: 'slow-pulls-early-parts-without-limit',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: 'DONORS_MAX * bytesOf(stretch.entries) >=',
+    replace: '0 >=',
+    breaks: 'Entries that arrive early are limited in bytes.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'limited in bytes' }],
+  },
 ]

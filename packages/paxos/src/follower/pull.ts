@@ -11,7 +11,7 @@ import { raisePromise, sealedWithout } from './become-follower.ts'
 import { actLater } from './election-timer.ts'
 import { learn } from './learn.ts'
 
-// Each may have one message on its way or waiting, which bounds what is held in memory.
+// Each may have one message on its way, and its share of `inflightBytesMax` waiting, which bounds what is held in memory.
 const DONORS_MAX = 4
 
 // The longest wait for an answer: by default the time of four commands of 1 MiB at 0.5 Mbit/s.
@@ -156,9 +156,12 @@ export function goOn(
  * doubles it: otherwise one long entry, or the short rest of a part, would limit all later ones.
  */
 export function partLength(r: PaxosState, { last }: Stretch, { prev, entries }: Pulled): number {
-  const bytes = entries.reduce((sum, { payload }) => sum + payload.length, 0)
-  const hadRoom = prev + entries.length === last && 2 * bytes <= r.limits.messageBytesMax
+  const hadRoom = prev + entries.length === last && 2 * bytesOf(entries) <= r.limits.messageBytesMax
   return hadRoom ? 2 * entries.length : entries.length
+}
+
+function bytesOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { payload }) => sum + payload.length, 0)
 }
 
 /** Adds parts of this many entries, about as many as fit into one message. */
@@ -175,6 +178,8 @@ function extend(r: PaxosState, { stretches, target }: Pulling, count: number): v
 function assign(r: PaxosState, { stretches, failed }: Pulling, alive: NodeId): void {
   for (const stretch of stretches) {
     if (stretch.from !== undefined || isComplete(stretch)) continue
+    // Its entries are much longer than those that set its length: the rest waits until it is the first part.
+    if (DONORS_MAX * bytesOf(stretch.entries) >= r.limits.inflightBytesMax) continue
     const free = [alive, ...membersOf(r.membership)].find(
       (id) => id !== r.id && !failed.has(id) && !stretches.some((each) => each.from === id),
     )
