@@ -50,7 +50,8 @@ function refusal(
   if (r.transfer !== undefined) {
     return { code: 'PROPOSAL_DROPPED', reason: 'leadership is being transferred' }
   }
-  if (r.change !== undefined || r.sealed) {
+  // A call replaces a readmission that still waits: any stop-sign readmits, and this one may replace voters that are down.
+  if (r.change?.id !== undefined || r.sealed) {
     return { code: 'CONFLICT', reason: 'another change of membership is under way' }
   }
   if (expectedVersion !== undefined && expectedVersion !== r.config) {

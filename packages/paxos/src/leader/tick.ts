@@ -4,7 +4,7 @@ import type { NodeId } from '@quorate/core'
 import { hibernate, isIdle } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import { becomeDiscontent } from '../follower/election-timer.ts'
-import { contentQuorum } from '../state/quorums.ts'
+import { contentQuorum, prepareQuorum } from '../state/quorums.ts'
 import type { Progress } from '../state/progress.ts'
 import type { PaxosState } from '../state/state.ts'
 import { isIgnored } from '../state/state.ts'
@@ -22,7 +22,7 @@ export function tickLeader(r: PaxosState): void {
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   const tookOverAt = r.transferring ? r.leaderSince : undefined
-  if (r.decided >= r.syncIndex && !r.sealed) transfer.improve(r, tookOverAt)
+  if (r.decided >= r.syncIndex && !r.sealed && canElect(r)) transfer.improve(r, tookOverAt)
   transfer.chooseAgain(r)
   transfer.watchDisk(r, r.decided > r.log.stableIndex)
   const idle = isIdle(r, r.decided) && r.peers.every((p) => mayHibernate(r, p))
@@ -49,6 +49,19 @@ function hearsQuorum(r: PaxosState): boolean {
   }
   const heard = voters.filter((id) => heardAt(id) > since).length
   return heard >= Math.min(contentQuorum(voters.length, r.options), voters.length)
+}
+
+/**
+ * Whether another voter could be elected. A leader may decide with fewer voters than must promise: a transfer would then
+ * leave the group without a leader. Voters that reach only other members count too.
+ */
+function canElect(r: PaxosState): boolean {
+  const { voters } = r.membership
+  const up = r.peers.filter((p) => p.answeredAt > r.now - r.options.electionTimeoutMs)
+  const canPromise = (id: NodeId): boolean =>
+    id === r.id ||
+    (!r.progress.get(id)?.amnesiac && up.some((p) => p.id === id || p.starved.includes(id)))
+  return voters.filter(canPromise).length >= prepareQuorum(voters.length, r.options)
 }
 
 /**

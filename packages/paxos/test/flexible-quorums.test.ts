@@ -1,0 +1,65 @@
+// A leader that decides with fewer voters than an election needs: it must stay, and be able to replace those that are down.
+import { CoreCluster } from '@quorate/sim'
+import { expect, test } from 'vitest'
+import { paxos } from '../src/index.ts'
+import type { Group } from './group.ts'
+import { live, pass, statusOf } from './group.ts'
+
+/** A group that `a` leads, in which four of five voters must promise. Voter `e` is down. */
+function started(): Group {
+  const group: Group = new CoreCluster({
+    consensus: paxos({ quorums: { prepare: 4, accept: 2 } }),
+    members: { voters: ['a', 'b', 'c', 'd', 'e'] },
+  })
+  group.campaign('a')
+  live(group, 200)
+  group.crash('e')
+  return group
+}
+
+test('voters that are down are replaced while a readmission waits for them', () => {
+  const group = started()
+  group.crash('d')
+  live(group, 1_000)
+  group.loseDisk('c')
+  group.restart('c')
+  live(group, 1_500)
+  group.join('f')
+  const call = group.changeMembership('a', { voters: ['a', 'b', 'c', 'e', 'f'] })
+  live(group, 2_000)
+  expect(group.calls.get(call)).toMatchObject({ state: 'done' })
+  expect(group.leader()).toBeDefined()
+})
+
+test('a leader makes no automatic transfer until enough voters can promise', () => {
+  const group = started()
+  group.crash('d')
+  live(group, 1_000)
+  group.replica('a').running.avoidLeading?.(true)
+  live(group, 3_000)
+  expect(group.leader()).toBe('a')
+  group.restart('d')
+  live(group, 3_000)
+  expect(statusOf(group, 'a').leader).toBe('b')
+})
+
+test('a leader does not count on the promise of a voter that has lost its disk', () => {
+  const group = started()
+  group.loseDisk('c')
+  group.restart('c')
+  // Without the answer to its read, it is not readmitted.
+  for (let passed = 0; passed < 3_000; passed += 50) {
+    if (passed === 1_500) group.replica('a').running.avoidLeading?.(true)
+    group.advance(50)
+    pass(group, ['a', 'b', 'c', 'd'], { held: ['readReply'] })
+  }
+  expect(group.leader()).toBe('a')
+})
+
+test('a leader counts on the promise of a voter that only others reach', () => {
+  const group = started()
+  group.cut('a', 'd')
+  group.cut('d', 'a')
+  live(group, 4_000)
+  expect(statusOf(group, 'd').leader).toBe('b')
+})

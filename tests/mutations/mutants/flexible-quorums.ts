@@ -1,0 +1,42 @@
+// A leader of Paxos that decides with fewer voters than an election needs.
+import type { Mutant } from '../src/mutant.ts'
+
+const file = 'packages/paxos/src/leader/tick.ts'
+const killer = (name: string): Mutant['killedBy'] => [
+  { file: 'packages/paxos/test/flexible-quorums.test.ts', name },
+]
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'flexible-quorums-readmission-blocks-changes',
+    file: 'packages/paxos/src/leader/membership.ts',
+    find: 'r.change?.id !== undefined',
+    replace: 'r.change !== undefined',
+    breaks: 'Voters that are down can be replaced while a readmission waits for them.',
+    killedBy: killer('are replaced'),
+  },
+  {
+    id: 'flexible-quorums-transfer-without-quorum',
+    file,
+    find: ' && canElect(r)',
+    replace: '',
+    breaks: 'A leader stays while no other voter can be elected.',
+    killedBy: killer('no automatic transfer'),
+  },
+  {
+    id: 'flexible-quorums-transfer-counts-empty-voter',
+    file,
+    find: '!r.progress.get(id)?.amnesiac && ',
+    replace: '',
+    breaks: 'A leader stays if an election would need a voter that has lost its disk.',
+    killedBy: killer('has lost its disk'),
+  },
+  {
+    id: 'flexible-quorums-transfer-needs-own-links',
+    file,
+    find: ' || p.starved.includes(id)',
+    replace: '',
+    breaks: 'Leadership moves to a voter that reaches a quorum which the leader does not.',
+    killedBy: killer('only others reach'),
+  },
+]
