@@ -44,4 +44,20 @@ export const mutants: readonly Mutant[] = [
       'Hosts that send each other frames above 18 MiB over a slow line close their connection.',
     killedBy: [{ file: liveness, name: 'answers wait behind' }],
   },
+  {
+    id: 'slow-lines-late-map-is-discarded',
+    file: 'packages/kv/src/client/connect.ts',
+    find: "'', onReply, this.#refreshes)",
+    replace: "'', onReply)",
+    breaks: 'A client whose map takes over two seconds never finds a shard that has moved.',
+    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'a shard that has moved' }],
+  },
+  {
+    id: 'slow-lines-late-ranges-are-discarded',
+    file: 'packages/kv/src/routing/router.ts',
+    find: 'onReply, this.#mapAttempts)',
+    replace: 'onReply)',
+    breaks: 'A client whose map takes over two seconds never finds keys that were in transit.',
+    killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'that were in transit' }],
+  },
 ]

@@ -1,96 +1,21 @@
 // A client against hosts that the test plays, on a clock that it moves: whom it dials and when, and what it reports.
 import { getEventListeners } from 'node:events'
-import { QuorateError, createRandom, encodeUtf8, silentLogger } from '@quorate/core'
+import { QuorateError, encodeUtf8, silentLogger } from '@quorate/core'
 import type { ClientDialer, ErrorCode, SendOutcome } from '@quorate/core'
 import { hashRing, redisSlotHash } from '@quorate/ring'
 import { beforeEach, describe, expect, test } from 'vitest'
-import { FrameWriter, eachRecord, readRequestRecord } from '../../src/client/frames.ts'
-import type { RequestRecord, Welcome } from '../../src/client/frames.ts'
-import { connect } from '../../src/index.ts'
-import type { ConnectOptions, KvClient } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { fingerprint } from '../../src/routing/fingerprint.ts'
 import { encodeMap } from '../../src/routing/routes.ts'
-import type { ClusterMap } from '../../src/routing/routes.ts'
-import type { KvReply } from '../../src/routing/wire.ts'
+import type { ClusterMap, MappedShard } from '../../src/routing/routes.ts'
 import { ok, refusal, result } from '../support/asked-router.ts'
 import { Log, put } from '../support/machine.ts'
-import { ManualClock } from '../support/manual-clock.ts'
 import { outcomeOf, pass, settled } from '../support/outcome.ts'
+import { Hosts, mapOf } from '../support/played-hosts.ts'
+import type { Request } from '../support/played-hosts.ts'
 
-/** One shard on a and b; the address of a host is its name. */
-const mapOf = (leader: string, known = ['a', 'b'], version = 1): ClusterMap => ({
-  version,
-  shards: [{ epoch: 1, leader, members: ['a', 'b'] }],
-  addresses: new Map(known.map((host) => [host, host])),
-})
 const ABSENT = ok(Uint8Array.of(1, 0, 1, 1, 0))
 const STATUS = ok(encodeUtf8('{"name":"kv","shards":[]}'))
-
-type Request = RequestRecord & { readonly at: string; reply(reply: KvReply): void }
-
-/** The network of one client, and the hosts on it. */
-class Hosts implements ClientDialer {
-  readonly clock = new ManualClock()
-  readonly dials: { readonly address: string; readonly atMs: number }[] = []
-  readonly requests: Request[] = []
-  /** Ends the open connection to an address. */
-  readonly open = new Map<string, () => void>()
-  /** What an address does with a client; by default it welcomes it. */
-  readonly does: Record<string, Partial<Welcome> | Error | 'nothing' | undefined> = {}
-  map = mapOf('a')
-  outcome: SendOutcome = 'queued'
-  frames = 0
-
-  readonly dial: ClientDialer['dial'] = async (address, handlers) => {
-    this.dials.push({ address, atMs: this.clock.time })
-    const does = this.does[address]
-    if (does instanceof Error) throw does
-    const send = (write: (writer: FrameWriter) => void): void => {
-      const writer = new FrameWriter()
-      write(writer)
-      handlers.onFrame(writer.take())
-    }
-    const close = (): void => {
-      if (this.open.delete(address)) handlers.onClose('gone')
-    }
-    this.open.set(address, close)
-    let isGreeted = false
-    const take = (record: Uint8Array): void => {
-      if (isGreeted) {
-        const read = readRequestRecord(record)
-        const reply = (answer: KvReply): void => send((writer) => writer.reply(read.id, answer))
-        this.requests.push({ ...read, at: address, reply })
-      } else if (does !== 'nothing') send((writer) => writer.welcome(this.#welcome(address, does)))
-      isGreeted = true
-    }
-    return {
-      close,
-      send: (frame) => {
-        this.frames++
-        if (this.outcome === 'queued') eachRecord(frame, take)
-        return this.outcome
-      },
-    }
-  }
-
-  #welcome(host: string, own: Partial<Welcome> | undefined): Welcome {
-    const usual = { cluster: 'c', commandBytesMax: 1_047_552, inFlightMax: 9, map: this.map }
-    return { host, fingerprint: fingerprint({ shards: 1, shardOf: () => 0 }), ...usual, ...own }
-  }
-
-  connect(options: Partial<ConnectOptions> = {}): Promise<KvClient> {
-    const { clock } = this
-    return connect({ addresses: ['a'], dialer: this, clock, random: createRandom(1), ...options })
-  }
-
-  /** Takes the one request that has been sent after some time. */
-  async next(afterMs = 0): Promise<Request> {
-    await pass(this.clock, afterMs)
-    if (this.requests.length !== 1) throw new Error(`${this.requests.length} requests were sent`)
-    return this.requests.pop() as Request
-  }
-}
 
 let hosts: Hosts
 beforeEach(() => {
@@ -499,6 +424,32 @@ describe('requests', () => {
     const again = await first(1)
     again.reply(refusal('UNAVAILABLE', { retryable: true }))
     expect([remembered.target, again.target, (await hosts.next()).target]).toEqual(['b', '', 'b'])
+  })
+})
+
+describe('a map that takes three seconds on the line', () => {
+  const on = (host: string, range?: MappedShard['range']): MappedShard => {
+    return { epoch: host === 'a' ? 1 : 2, leader: host, members: [host], range }
+  }
+  const low = on('a', { start: '', end: 'c' })
+
+  test.each<[string, boolean, MappedShard[], MappedShard[]]>([
+    ['a shard that has moved', false, [on('a')], [on('b')]],
+    ['keys that were in transit', true, [low], [low, on('b', { start: 'c', end: undefined })]],
+  ])('leads to %s, and is sent once', async (_, ranged, before, after) => {
+    hosts.map = { ...hosts.map, ranged, shards: before }
+    const client = await hosts.connect()
+    const map = ok(encodeMap({ ...hosts.map, version: 2, shards: after }))
+    const read = outcomeOf(client.get('k'))
+    let maps = 0
+    while (read.state === 'waits') {
+      for (const { at, target, request, reply } of hosts.requests.splice(0)) {
+        if (request.kind === 'map') hosts.clock.setTimer(3_000 * ++maps, () => reply(map))
+        else reply({ ...((target || at) === 'b' ? ABSENT : refusal('NOT_LEADER')), mapVersion: 2 })
+      }
+      await pass(hosts.clock, 50)
+    }
+    expect([read.state, maps]).toEqual(['done', 1])
   })
 })
 
