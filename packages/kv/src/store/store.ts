@@ -418,7 +418,9 @@ export class Store {
   #served(shard: ShardId): ShardReplica {
     const served = this.#shards.get(shard)
     if (served !== undefined) return served
-    const leader = this.routes.all[shard]?.leader
+    const route = this.routes.all[shard]
+    // Not a former member: two of them could name each other for ever.
+    const leader = route?.members.find((id) => id === route.leader)
     throw new QuorateError('NOT_LEADER', `host ${this.host.id} has no replica of shard ${shard}`, {
       details: leader === undefined || leader === this.host.id ? {} : { leader },
     })
