@@ -1,14 +1,23 @@
 // After a salvage every group starts: its log continues a sound snapshot. A group without one is dropped, or
 // the salvage changes nothing.
-import type { DurableState } from '@quorate/core'
+import type { DurableState, Entry } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
 import { snapshotPath } from '../src/format/snapshot-file.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import { DIRECTORY } from './fs/crash-run.ts'
-import { ALGORITHM, entry, snapshotAt } from './fs/samples.ts'
+import { ALGORITHM, MEMBERSHIP, entry, snapshotAt } from './fs/samples.ts'
 import type { Store } from './fs/stores.ts'
-import { damage, flip, flipIn, positionOf, store, storeWith } from './fs/stores.ts'
+import {
+  damage,
+  failing,
+  flip,
+  flipIn,
+  positionOf,
+  recordsIn,
+  store,
+  storeWith,
+} from './fs/stores.ts'
 
 /** Closes a store, with a second group in it. */
 async function closed(host: Store): Promise<CrashFs> {
@@ -47,7 +56,7 @@ it.each([0, 2])(
 )
 
 it.each([0, 2])(
-  'drops a group with another history at that snapshot, before %s entries',
+  'drops a group with another history at that snapshot, unless %s later entries replace it',
   async (later) => {
     const host = await storeWith(2)
     const append = [3, 4, 5].map((index) => ({ ...entry(index), epoch: 2 }))
@@ -56,7 +65,7 @@ it.each([0, 2])(
     await host.append(5, 4 + later)
     const fs = await closed(host)
     flip(fs, positionOf(fs, 'compact', 4))
-    expect(await salvaged(fs)).toBeUndefined()
+    expect((await salvaged(fs))?.tail).toEqual(later === 0 ? undefined : [entry(5), entry(6)])
   },
 )
 
@@ -113,4 +122,45 @@ it('changes nothing while the only snapshot of a group is there and damaged', as
   expect([fs.readdir(DIRECTORY), fs.openFiles]).toEqual([names, 0])
   fs.unlink(path)
   expect(await salvaged(fs)).toBeUndefined()
+})
+
+/** Entries of one epoch. */
+function entriesOf(epoch: number, ...indexes: readonly number[]): Entry[] {
+  return indexes.map((index) => ({ ...entry(index), epoch }))
+}
+
+it.each([
+  [2, 2],
+  [4, 2],
+  [4, 3],
+])(
+  'keeps no replaced entry under a later snapshot, compacted to %s, before epoch %s',
+  async (compactTo, epoch) => {
+    const host = await storeWith(4)
+    await host.write({ truncateFrom: 3, append: entriesOf(2, 3, 4) })
+    const writer = await host.log.snapshotWriter({ index: 4, epoch: 2, membership: MEMBERSHIP })
+    await host.write({ snapshot: await writer.finish(), compactTo })
+    const tail = entriesOf(epoch, 5)
+    await host.write({ append: tail })
+    const fs = await closed(host)
+    flip(fs, positionOf(fs, 'truncate', 3))
+    const state = await salvaged(fs)
+    expect(state?.tail).toEqual(tail)
+    expect(state?.epochs.findLast(({ from }) => from <= 4)?.epoch).toBe(2)
+  },
+)
+
+it('keeps no replaced entry whose replacement was moved since', async () => {
+  const host = await storeWith(3)
+  await host.write({ truncateFrom: 3, append: entriesOf(2, 3, 4) })
+  failing(host.fs, 'unlink', 'EACCES', /\.seg$/)
+  const busy = host.storage.group('busy', ALGORITHM)
+  for (let seq = 1; seq <= 60; seq++) await busy.write({ seq, truncateFrom: 1, append: [entry(1)] })
+  await busy.close()
+  await host.storage.drop('busy')
+  await host.write({ append: entriesOf(2, 5) })
+  const fs = await closed(host)
+  expect(recordsIn(fs)).toContainEqual(expect.objectContaining({ type: 'copy', index: 4 }))
+  flip(fs, positionOf(fs, 'truncate', 3))
+  expect((await salvaged(fs))?.tail).not.toContainEqual(entry(3))
 })

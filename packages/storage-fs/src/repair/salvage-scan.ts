@@ -214,7 +214,9 @@ export class SalvageScan {
       if (!image.append(index, epoch, kind, payloadBytes, position)) return
       if (!sound) image.table.markFaulty(index)
     } else if (type === TYPE_COPY) {
-      if (image.place(index, epoch, kind, payloadBytes, position) && !sound)
+      // A copy of another epoch shows that the entry was replaced in what is lost.
+      const isKept = image.place(index, epoch, kind, payloadBytes, position) && sound
+      if (!isKept && index >= image.table.first && index <= image.last)
         image.table.markFaulty(index)
     } else if (!sound) this.#loseRecord(record, position)
     else this.#applySmall(image, doubt, bytes, record, position)
@@ -277,8 +279,9 @@ export class SalvageScan {
 
   /**
    * Handles the first entry after a loss. If it has the same epoch as the entry before it, no entry
-   * was replaced meanwhile, since a replacement begins a later epoch. Otherwise entries after the
-   * snapshot are not reliable. Entries between the last one and this one are lost.
+   * was replaced meanwhile, since a replacement begins a later epoch. Otherwise only the entries up
+   * to a snapshot that agrees with the log are reliable: it may have been taken after the loss.
+   * Entries between the last reliable one and this one are lost.
    */
   #reconcile(image: GroupImage, index: LogIndex, epoch: number): void {
     const { table, epochs } = image
@@ -286,9 +289,12 @@ export class SalvageScan {
     image.truncate(index)
     const known = table.last
     const isSame = known < table.first || epochs.at(known) === epoch
-    if (known + 1 < index) image.lose(known + 1, index - 1, epoch, -1)
-    const from = Math.max(table.first, (image.snapshot?.index ?? 0) + 1)
-    if (!isSame) for (let at = from; at <= known; at++) table.markFaulty(at)
+    const { index: covered, epoch: coveredEpoch } = image.snapshot ?? { index: 0, epoch: 0 }
+    const agrees = covered <= known && epochs.at(covered) === coveredEpoch
+    // With their epochs, which another replica may still have at those indexes.
+    if (!isSame) image.truncate(Math.max(table.first, agrees ? covered + 1 : 0))
+    if (table.last + 1 < index) image.lose(table.last + 1, index - 1, epoch, -1)
+    if (covered + 1 >= table.first && covered < index) epochs.put(covered, coveredEpoch)
   }
 
   /** Uses the second copy of a hard state, and settles what is missing. */
