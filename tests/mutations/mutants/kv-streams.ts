@@ -46,4 +46,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A closed store on an engine leaves no stream and no timer.',
     killedBy: [{ file: engine, name: 'on its way to the poll' }],
   },
+  {
+    id: 'kv-streams-restore-ends-with-session',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: 'error.retryable || isUncertain(error)',
+    replace: "error.retryable || error.code === 'OUTCOME_UNKNOWN'",
+    breaks: 'A restore repeats a batch whose session has expired.',
+    killedBy: [{ file: streams, name: 'after SESSION_EXPIRED' }],
+  },
 ]

@@ -3,6 +3,7 @@
 import { QuorateError, abortError, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import type { KvOperations } from '../kv.ts'
+import { isUncertain } from '../locks/failures.ts'
 import type { Router } from '../routing/router.ts'
 import { BackupWriter, readBlocks, unpacked } from './format.ts'
 import type { BackupBlock } from './format.ts'
@@ -237,7 +238,7 @@ class Writes {
         await this.#store.batch(ops, this.#options)
         return this.#onWritten(entries)
       } catch (error) {
-        const again = isQuorateError(error) && (error.retryable || error.code === 'OUTCOME_UNKNOWN')
+        const again = isQuorateError(error) && (error.retryable || isUncertain(error))
         if (!again || attempt === 3) throw error
       }
     }

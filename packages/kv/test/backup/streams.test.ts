@@ -168,6 +168,7 @@ describe('a restore', () => {
 
   test.each([
     ['OUTCOME_UNKNOWN', 2, 3, undefined],
+    ['SESSION_EXPIRED', 2, 3, undefined],
     ['UNAVAILABLE', 2, 3, undefined],
     ['UNAVAILABLE', 3, 3, 'UNAVAILABLE'],
     ['UNAUTHORIZED', 1, 1, 'UNAUTHORIZED'],
