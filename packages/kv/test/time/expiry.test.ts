@@ -1,7 +1,7 @@
 // What a leader does about keys that are due, over a log that is applied when the test says so.
-import { createRandom, decodeUtf8, randomSeed } from '@quorate/core'
+import { QuorateError, createRandom, decodeUtf8, encodeUtf8, randomSeed } from '@quorate/core'
 import type { Replica } from '@quorate/core'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { ShardMachine } from '../../src/machine/shard-machine.ts'
 import { decodeCommand, encodeCommand } from '../../src/machine/command.ts'
 import { answerForGroup } from '../../src/placement/reconciler.ts'
@@ -15,7 +15,7 @@ import type { KvResult } from '../../src/machine/result.ts'
 import type { KvReply } from '../../src/routing/wire.ts'
 import { ShardReplica } from '../../src/store/shard-replica.ts'
 import type { ClusterTime } from '../../src/time/cluster-time.ts'
-import { EVERYTHING, Log, add, put, read } from '../support/machine.ts'
+import { EVERYTHING, Log, add, put, read, touch } from '../support/machine.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
 const START = 1_000_000
@@ -63,6 +63,10 @@ class Leader {
   #applied = 0
   #seq = 1
   readonly served: ShardReplica
+  role = 'leader'
+  /** Whether proposals end at once without an outcome; they stay in the log. */
+  isInDoubt = false
+  onLeadership = (): void => {}
 
   /** @param due - for each moment, how many keys are due then, in milliseconds after the start */
   constructor(due: Readonly<Record<number, number>>, { isApplied = true, isKnown = true } = {}) {
@@ -96,7 +100,7 @@ class Leader {
   #replica(): Partial<Replica> {
     const status = (): object => ({
       id: 'a',
-      role: 'leader',
+      role: this.role,
       leader: 'a',
       epoch: 1,
       appliedIndex: this.#applied,
@@ -104,9 +108,13 @@ class Leader {
     })
     return {
       consensus: status as Replica['consensus'],
-      on: () => () => {},
+      on: (_, listener) => {
+        this.onLeadership = listener as () => void
+        return () => {}
+      },
       propose: (payload) => {
         const index = this.#payloads.push(payload)
+        if (this.isInDoubt) return Promise.reject(new QuorateError('OUTCOME_UNKNOWN', 'no commit'))
         return new Promise((resolve) => this.#waiting.set(index, resolve))
       },
       query: (query) => Promise.resolve(this.machine.query(query)),
@@ -224,12 +232,86 @@ test('commands go on while more keys expire during each commit than a command re
   leader.clock.advance(100)
   const results: unknown[] = []
   void leader.command(read('100/299')).then((result) => results.push(incremented(result)))
-  for (let commit = 0; commit < 3; commit++) {
+  for (let commit = 0; commit < 4; commit++) {
     leader.clock.advance(100)
     leader.apply()
     await settled()
   }
   expect(results).toEqual([{ type: 'get', found: undefined }])
+})
+
+test('a command that waits briefly finds all or none of the keys of one moment', async () => {
+  const leader = new Leader({ 100: 300, 101: 300 })
+  leader.clock.time = 100
+  const result = await leader.done(leader.command(read('101/0'), read('101/99')))
+  const absent = { type: 'get', found: undefined }
+  expect(result).toMatchObject({ results: [absent, absent] })
+})
+
+describe('a fresh read of a key that is due, while nothing is committed,', () => {
+  const get = (key: string): KvQuery => ({ type: 'get', keys: [encodeUtf8(key)] })
+  const scan = (start: string, end: string): KvQuery => ({
+    type: 'range',
+    ...EVERYTHING,
+    start: encodeUtf8(start),
+    end: encodeUtf8(end),
+  })
+  const renew = (leader: Leader): Promise<unknown> =>
+    leader.command(touch('200/0', 60_000)).catch(() => undefined)
+  /** Reads once the key is due, and waits for as long as a read does. */
+  const outcome = async (leader: Leader, query = get('200/0')): Promise<string> => {
+    await settled()
+    leader.clock.time = Math.max(200, leader.clock.time)
+    const answer = leader.query(query, 'quorum').then(() => 'answered', String)
+    await settled()
+    leader.clock.advance(1_100)
+    return answer
+  }
+  const refused = expect.stringContaining('may renew it') as string
+
+  test.each([
+    ['is proposed', {}, false],
+    ['has ended without an outcome', {}, true],
+    ['waits for other keys to go', { 99: 300 }, false],
+  ])('is refused if an earlier renewal %s', async (_, others, isInDoubt) => {
+    const leader = new Leader({ ...others, 200: 1 })
+    leader.clock.time = 100
+    leader.isInDoubt = isInDoubt
+    void renew(leader)
+    expect(await outcome(leader)).toEqual(refused)
+    expect(await outcome(leader, scan('200/', ''))).toEqual(refused)
+  })
+
+  test('is answered if no earlier command reads the key', async () => {
+    const leader = new Leader({ 200: 2 })
+    void leader.command(put('200/0', 'v'), touch('200/1', 60_000))
+    void leader.command(read('k'.repeat(500_000)))
+    leader.clock.time = 200
+    void renew(leader)
+    for (const query of [get('200/0'), scan('', '200/1'), scan('200/2'.padEnd(500_000), '')]) {
+      expect(await outcome(leader, query)).toBe('answered')
+    }
+  })
+
+  test.each([false, true])('is answered once it is applied (in doubt: %s)', async (isInDoubt) => {
+    const leader = new Leader({ 200: 1 })
+    leader.isInDoubt = isInDoubt
+    void leader.command(read('200/0')).catch(() => undefined)
+    await settled()
+    leader.apply()
+    expect(await outcome(leader)).toBe('answered')
+  })
+
+  test('is refused by a follower, and by a leader with commands of an earlier one', async () => {
+    const leader = new Leader({ 200: 1 })
+    leader.role = 'follower'
+    expect(await outcome(leader)).toEqual(refused)
+    const tick = encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs: START })
+    void leader.served.replica.propose(tick)
+    leader.role = 'leader'
+    leader.onLeadership()
+    expect(await outcome(leader)).toEqual(refused)
+  })
 })
 
 test('the state for a comparison is kept, however many ticks remove keys after it', async () => {

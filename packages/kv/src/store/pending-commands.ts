@@ -1,0 +1,110 @@
+// The commands of a leader that have their time and are not applied yet. One that is older than the end of a lifetime
+// still finds the key, and may renew it: until then no fresh read may report the key as absent.
+import { isQuorateError } from '@quorate/core'
+import type { LogIndex, Replica } from '@quorate/core'
+import { rawKey } from '../key.ts'
+import type { RawKey } from '../key.ts'
+import { kvLimits } from '../limits.ts'
+import { decodeCommand } from '../machine/command.ts'
+import { decodeQuery, encodeQuery } from '../machine/query.ts'
+import type { ShardMachine } from '../machine/shard-machine.ts'
+
+/** A command with its time. */
+export interface PendingCommand {
+  readonly payload: Uint8Array
+  readonly timeMs: number
+}
+
+/** The pending commands of one replica. */
+export class PendingCommands {
+  readonly #replica: Pick<Replica, 'consensus'>
+  readonly #machine: Pick<ShardMachine, 'showsDue'>
+  readonly #open = new Set<PendingCommand>()
+  /** Commands whose proposal has ended without an outcome, and the last index at which each can be; oldest first. */
+  readonly #unknown = new Map<PendingCommand, LogIndex>()
+  /** Up to here the log may have commands of earlier leaders. */
+  #inheritedIndex: LogIndex = 0
+
+  constructor(replica: Pick<Replica, 'consensus'>, machine: Pick<ShardMachine, 'showsDue'>) {
+    this.#replica = replica
+    this.#machine = machine
+  }
+
+  /** Notes a command that waits, or is proposed. */
+  add(payload: Uint8Array, timeMs: number): PendingCommand {
+    const command = { payload, timeMs }
+    this.#open.add(command)
+    return command
+  }
+
+  /** A command waits no longer, or its proposal has ended: with `error`, if it has failed. */
+  end(command: PendingCommand, error?: unknown): void {
+    this.#open.delete(command)
+    if (error === undefined || !isQuorateError(error, 'OUTCOME_UNKNOWN')) return
+    this.#unknown.set(command, this.#replica.consensus().lastIndex)
+  }
+
+  /** Called after commands were applied. */
+  applied(): void {
+    if (this.#unknown.size === 0) return
+    const { appliedIndex } = this.#replica.consensus()
+    for (const [command, index] of this.#unknown) {
+      if (index > appliedIndex) return
+      this.#unknown.delete(command)
+    }
+  }
+
+  /** Called when the group has another leader, or none. */
+  leadershipChanged(): void {
+    this.#unknown.clear()
+    this.#inheritedIndex = this.#replica.consensus().lastIndex
+  }
+
+  /** Whether a command may still find a key of a query that is due by a time. Only a leader can rule that out. */
+  mayFindDue(query: Uint8Array, timeMs: number): boolean {
+    const { role, appliedIndex } = this.#replica.consensus()
+    if (role !== 'leader' || appliedIndex < this.#inheritedIndex) return true
+    this.applied()
+    const isAsked = askedBy(query)
+    return [...this.#open, ...this.#unknown.keys()].some((command) =>
+      keysReadBy(command.payload).some(
+        (key) => isAsked(key) && this.#isDue(key, timeMs) && !this.#isDue(key, command.timeMs),
+      ),
+    )
+  }
+
+  #isDue(key: Uint8Array, timeMs: number): boolean {
+    return this.#machine.showsDue(encodeQuery({ type: 'get', keys: [key] }), timeMs)
+  }
+}
+
+/** A test for the keys that the answer to a query may show. */
+function askedBy(payload: Uint8Array): (key: Uint8Array) => boolean {
+  const query = decodeQuery(payload)
+  if ('keys' in query) {
+    const keys = new Set(query.keys.map(rawBound))
+    return (key) => keys.has(rawKey(key))
+  }
+  if (!('start' in query)) return () => false
+  const [start, end] = [rawBound(query.start), rawBound(query.end)]
+  return (key) => rawKey(key) >= start && (end === '' || rawKey(key) < end)
+}
+
+/** Bytes that are longer than any key order like their beginning. */
+function rawBound(bytes: Uint8Array): RawKey {
+  return rawKey(bytes.subarray(0, kvLimits.keyBytesMax + 1))
+}
+
+/** The keys on which the effect or the result of a command depends. */
+function keysReadBy(payload: Uint8Array): readonly Uint8Array[] {
+  try {
+    const command = decodeCommand(payload)
+    if (command.type !== 'transaction') return []
+    const ops = [...command.success, ...command.failure].filter(({ type }) => type !== 'put')
+    const keys = [...command.comparisons, ...ops].map(({ key }) => key)
+    return keys.filter(({ length }) => length <= kvLimits.keyBytesMax)
+  } catch {
+    // It is refused when it is applied.
+    return []
+  }
+}
