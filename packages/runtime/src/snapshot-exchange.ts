@@ -31,7 +31,7 @@ const CHUNK_TIMEOUT_MS = 5_000
 const SLOW_BYTES_PER_MS = 16
 /** The pause before a transfer that a full disk has ended is tried again. */
 const FULL_RETRY_MS = 5_000
-/** This long after the disk first refused it, it counts as failed: a newer snapshot may be small enough. */
+/** After this long without room for a further chunk, it counts as failed: a newer snapshot may be small enough. */
 const FULL_WAIT_MS = 300_000
 /** More than a frame adds to the result of a call. */
 const RESULT_OVERHEAD_BYTES = 64
@@ -211,7 +211,7 @@ export interface SnapshotFetcher {
 
 /** Makes the fetcher of one replica. */
 export function createSnapshotFetcher(context: SnapshotFetcherContext): SnapshotFetcher {
-  const { clock, limits, logger, random } = context
+  const { clock, group, limits, logger, random } = context
   let wish: SnapshotFetch | undefined
   let running:
     | { readonly abort: AbortController; readonly id: string; done: Promise<void> }
@@ -225,7 +225,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
   ): Promise<Uint8Array> => {
     const fitting = limits.frameBytesMax - RESULT_OVERHEAD_BYTES
     const bytes = Math.min(limits.snapshotChunkBytes, fitting, meta.sizeBytes - offset)
-    const request = encodeRequest({ group: context.group, id: meta.id, offset, bytes })
+    const request = encodeRequest({ group, id: meta.id, offset, bytes })
     return context
       .inWindow(donor, signal, () =>
         context.calls.call(donor, SNAPSHOT_SERVICE, request, {
@@ -265,7 +265,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
   const fetch = async (
     meta: SnapshotMeta,
     signal: AbortSignal,
-    onError: (error: unknown) => void,
+    onError: (error: unknown, offset: number) => void,
   ): Promise<boolean> => {
     const writer = await context.log.snapshotWriter(meta)
     let keep = true
@@ -283,12 +283,9 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
             return true
           } catch (error) {
             if (signal.aborted || !keep) throw error
-            onError(error)
+            onError(error, writer.offset)
             if (donor === from[0]) gone = isQuorateError(error, 'SNAPSHOT_UNAVAILABLE')
-            logger.info(
-              { group: context.group, donor, error },
-              'a snapshot transfer was interrupted',
-            )
+            logger.info({ group, donor, error }, 'a snapshot transfer was interrupted')
           }
         }
         if (writer.offset > before) round = 0
@@ -308,9 +305,14 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     let fetched = false
     let isFull = false
     let until = 0
-    const onError = (error: unknown): void => {
+    let fullAt = -1
+    const onError = (error: unknown, offset: number): void => {
       isFull ||= isQuorateError(error, 'NO_SPACE')
-      if (isFull) until ||= clock.now() + FULL_WAIT_MS
+      // Only a longer part proves that there was room: a disk may refuse writes without `spaceLow`.
+      if (isFull && offset > fullAt) {
+        fullAt = offset
+        until = clock.now() + FULL_WAIT_MS
+      }
     }
     // After a few failures the core suspects the snapshot, and has its leader take another.
     do {
@@ -322,9 +324,8 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
           async () => !signal.aborted && fetch(meta, signal, onError),
         )
       } catch (error) {
-        onError(error)
-        if (!signal.aborted)
-          logger.warn({ group: context.group, error }, 'a snapshot could not be fetched')
+        onError(error, 0)
+        if (!signal.aborted) logger.warn({ group, error }, 'a snapshot could not be fetched')
       }
     } while (isFull && !fetched && clock.now() < until)
     // No further offer may come, and the logs of all groups need the room that its part takes.

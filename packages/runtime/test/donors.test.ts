@@ -42,6 +42,34 @@ it('waits five minutes for a disk that becomes full late in a transfer', async (
   expect(a.inputs('snapshotFetchFailed')).toHaveLength(1)
 })
 
+it('waits five minutes again for a full disk that had room in between', async () => {
+  const { member, clock } = world()
+  const [a, b] = [await member('a', { limits: { snapshotChunkBytes: 2 } }), await member('b')]
+  b.commit('xyz')
+  await Promise.all([b.replica.takeSnapshot(), clock.settle()])
+  const { snapshot } = b.inputs('snapshotTaken')[0]!
+  const { log } = a.replica
+  const snapshotWriter = log.snapshotWriter.bind(log)
+  let roomInChunks = 0
+  log.snapshotWriter = async (target) => {
+    const writer = await snapshotWriter(target)
+    const write = writer.write.bind(writer)
+    writer.write = async (chunk) => {
+      if (roomInChunks === 0) throw new QuorateError('NO_SPACE', 'the disk is full')
+      roomInChunks--
+      await write(chunk)
+    }
+    return writer
+  }
+  a.emit({ fetchSnapshot: { snapshot, from: ['b'] } })
+  await clock.advance(200_000)
+  roomInChunks = 1
+  await clock.advance(299_000)
+  expect(a.inputs('snapshotFetchFailed')).toHaveLength(0)
+  await clock.advance(50_000)
+  expect(a.inputs('snapshotFetchFailed')).toHaveLength(1)
+})
+
 it('takes no snapshot for a peer for a while after one that did not fit', async () => {
   const a = await world().member('a')
   let attempts = 0

@@ -39,8 +39,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-snapshots-full-disk-wait-from-the-start',
     file: 'packages/runtime/src/snapshot-exchange.ts',
-    find: 'until ||= clock.now() + FULL_WAIT_MS',
-    replace: 'until ||= started + FULL_WAIT_MS',
+    find: 'until = clock.now() + FULL_WAIT_MS',
+    replace: 'until = started + FULL_WAIT_MS',
     breaks: 'A transfer that has taken five minutes does not wait for a disk that becomes full.',
     killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'becomes full late' }],
   },
@@ -93,5 +93,13 @@ export const mutants: readonly Mutant[] = [
     replace: '(await context.log.snapshotWriter(meta)).close({ keep: true })',
     breaks: 'The part of a snapshot that is no longer offered keeps a disk full.',
     killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'frees the part' }],
+  },
+  {
+    id: 'slow-snapshots-full-disk-wait-only-once',
+    file: 'packages/runtime/src/snapshot-exchange.ts',
+    find: 'offset > fullAt',
+    replace: 'fullAt < 0',
+    breaks: 'A disk that is full for the second time in a transfer gets five minutes again.',
+    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'had room in between' }],
   },
 ]
