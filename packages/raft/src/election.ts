@@ -132,6 +132,7 @@ function becomeLeader(r: RaftState): void {
   r.votes.clear()
   r.fetch = undefined
   r.leaderSince = r.now
+  r.tookOverAt = r.transferring && r.leaderlessAt.size > 0 ? r.now : undefined
   r.busyAt = r.now
   r.handOverAfter = r.now + 2 * r.options.electionTimeoutMs
   r.leaseUntil = Number.NEGATIVE_INFINITY

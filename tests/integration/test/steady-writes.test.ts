@@ -118,6 +118,19 @@ describe.each<[string, Algorithm]>([
     expect(group.replica('b').running.status()).toMatchObject({ role: 'leader', epoch })
   })
 
+  test('transfers leadership for a member after it took over on request', () => {
+    const [group, write] = busyGroup(algorithm, { voters: abc }, () => 0)
+    group.transfer('a', 'b')
+    write(500)
+    // The leader learns that `c` misses it.
+    group.cut('b', 'c')
+    write(2_500)
+    expect(group.leader()).toBe('b')
+    group.cut('c', 'b')
+    write(7_000)
+    expect(group.leader()).toBe('a')
+  })
+
   test.each([400, 800])('completes a transfer with a round trip of %i ms', (roundTripMs) => {
     const [group, write] = busyGroup(algorithm, { voters: abc }, () => roundTripMs / 2)
     const call = group.transfer('a', 'b')

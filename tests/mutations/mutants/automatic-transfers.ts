@@ -49,8 +49,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'automatic-transfers-ring-never-settles',
     file,
-    find: 'r.now < pauseEnd && ',
-    replace: 'r.now < 0 && ',
+    find: 'r.now < pauseEnd',
+    replace: 'r.now < 0',
     breaks: 'Leadership settles where each voter misses another.',
     killedBy: [{ file: 'tests/integration/test/steady-writes.test.ts', name: 'misses another' }],
   },
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
     id: 'automatic-transfers-pause-without-commits',
     file: 'packages/raft/src/leader/tick.ts',
     find: 'transfer.improve(r, undefined,',
-    replace: 'transfer.improve(r, r.transferring ? r.leaderSince : undefined,',
+    replace: 'transfer.improve(r, r.tookOverAt,',
     breaks: 'A leader that took over and reaches too few zones does not pause.',
     killedBy: killer('does not stay'),
   },
@@ -77,5 +77,25 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.change !== undefined',
     breaks: 'A change of members that cannot be committed does not keep its leader in office.',
     killedBy: killer('during a change of members'),
+  },
+  {
+    id: 'automatic-transfers-raft-pause-after-request',
+    file: 'packages/raft/src/election.ts',
+    find: 'r.transferring && r.leaderlessAt.size > 0',
+    replace: 'r.transferring',
+    breaks: 'A leader that took over on request transfers leadership for a member without a pause.',
+    killedBy: [
+      { file: 'tests/integration/test/steady-writes.test.ts', name: 'took over on request' },
+    ],
+  },
+  {
+    id: 'automatic-transfers-paxos-pause-after-request',
+    file: 'packages/paxos/src/leader/lead.ts',
+    find: 'r.transferring && r.leaderlessAt.size > 0',
+    replace: 'r.transferring',
+    breaks: 'A leader that took over on request transfers leadership for a member without a pause.',
+    killedBy: [
+      { file: 'tests/integration/test/steady-writes.test.ts', name: 'took over on request' },
+    ],
   },
 ]

@@ -192,7 +192,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
   /**
    * Transfers leadership without a call to a voter with a higher priority or better connectivity.
    *
-   * @param tookOverAt - when this leadership began, if the previous leader asked for it
+   * @param tookOverAt - when this leadership began, if the previous leader asked for it while a member had no leader
    * @param awaitsChange - whether a change of members has to end first
    */
   improve(
@@ -258,7 +258,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
    */
   #betterConnected(r: R, tookOverAt: number): P | undefined {
     const pauseEnd = tookOverAt + PAUSE_TIMEOUTS_MAX * r.options.electionTimeoutMs
-    if (r.now < pauseEnd && (r.leaderlessAt?.size ?? 0) > 0) return undefined
+    if (r.now < pauseEnd) return undefined
     for (const p of r.peers) {
       if (!p.starved.some((id) => isLost(r, id)) || !this.#isReady(r, p)) continue
       r.markShared('transfer/better-connected')

@@ -21,6 +21,7 @@ export function lead(r: PaxosState, adopted: Ballot, decided: LogIndex): void {
   r.adopted = adopted
   r.syncIndex = r.log.lastIndex
   r.leaderSince = r.now
+  r.tookOverAt = r.transferring && r.leaderlessAt.size > 0 ? r.now : undefined
   r.busyAt = r.now
   r.undecided.reset()
   abandonTransfer(r)

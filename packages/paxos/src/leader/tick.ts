@@ -21,8 +21,7 @@ export function tickLeader(r: PaxosState): void {
     return
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
-  const tookOverAt = r.transferring ? r.leaderSince : undefined
-  if (r.decided >= r.syncIndex && !r.sealed && canElect(r)) transfer.improve(r, tookOverAt)
+  if (r.decided >= r.syncIndex && !r.sealed && canElect(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
   transfer.watchDisk(r, r.decided > r.log.stableIndex)
   const idle = isIdle(r, r.decided) && r.peers.every((p) => mayHibernate(r, p))

@@ -189,6 +189,8 @@ export class PaxosState {
   heartbeatAt: number = Number.POSITIVE_INFINITY
   /** When it became the leader. */
   leaderSince = 0
+  /** The same, if the previous leader asked it to lead while it reached a member without a leader. */
+  tookOverAt: number | undefined = undefined
   /** Undecided entries that it proposed, by batch. */
   readonly undecided: Inflight = inflight()
   /** The last round of heartbeats. */

@@ -25,9 +25,7 @@ export function tickLeader(r: RaftState): void {
   // A leader that cannot commit waits for nothing that needs a commit: another voter may reach the zones that it lacks.
   // A voter that catches up may bring such a zone, and that stage has a deadline.
   if (!canCommit(r)) transfer.improve(r, undefined, r.change?.stage === 'learn')
-  else if (r.commitIndex >= r.termStart) {
-    transfer.improve(r, r.transferring ? r.leaderSince : undefined)
-  }
+  else if (r.commitIndex >= r.termStart) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
   transfer.watchDisk(r, r.commitIndex > r.log.stableIndex)
   // A peer that has lost its state needs heartbeats until it is readmitted.

@@ -186,6 +186,8 @@ export class RaftState {
   heartbeatAt: number = Number.POSITIVE_INFINITY
   /** When it became the leader. */
   leaderSince = 0
+  /** The same, if the previous leader asked it to lead while it reached a member without a leader. */
+  tookOverAt: number | undefined = undefined
   /** Uncommitted entries that it proposed, by batch. */
   readonly uncommitted: Inflight = inflight()
   /** The last round of heartbeats, and the last that a quorum confirmed. */
