@@ -76,7 +76,7 @@ export async function managedPlacement(
   },
   options: ManagedOptions,
   administration: StartingAdministration,
-  { startReplica, dropReplica }: Pick<ReconcilerContext, 'startReplica' | 'dropReplica'>,
+  shards: Pick<ReconcilerContext, 'startReplica' | 'reopenReplica' | 'dropReplica'>,
 ): Promise<ManagedPlacement> {
   const { host, partitioner } = store
   const mapHostsAsked = options.mapHosts?.length ?? MAP_HOSTS
@@ -127,8 +127,9 @@ export async function managedPlacement(
     isMapDropped: isRepaired && state?.lastIndex === 0,
     loss: new Loss({ store, consensus, lost, whole }),
     intervalMs,
-    startReplica,
-    dropReplica,
+    startReplica: shards.startReplica,
+    reopenReplica: shards.reopenReplica,
+    dropReplica: shards.dropReplica,
     map: () => held,
     holdMap,
     dropMap,

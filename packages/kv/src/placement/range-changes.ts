@@ -6,7 +6,7 @@ import type { KeyRange, RangeJson } from '../machine/key-range.ts'
 import type { ShardMap, ShardPlacement } from './shard-map.ts'
 
 /** Most shard numbers that a store of ranges can ever use. */
-const SHARD_NUMBERS_MAX = 65_536
+export const SHARD_NUMBERS_MAX = 65_536
 
 /** A change of which keys are in which shard. */
 export type RangeChange =

@@ -1,12 +1,7 @@
 // The part of a host in a managed placement: it follows the map, and creates and removes replicas
 // to match it. No replica is removed before a quorum has confirmed the map.
-import { ByteWriter, QuorateError, compareIds, decodeUtf8, isId } from '@quorate/core'
+import { QuorateError, compareIds, decodeUtf8, isId } from '@quorate/core'
 import type { CallOptions, NodeId, Partitioner, Replica, ShardId, Timer } from '@quorate/core'
-import { heldPage, holdState } from '../backup/captures.ts'
-import { compareReplicas } from '../compare/comparison.ts'
-import { answerDigest } from '../compare/digest.ts'
-import { encodeCommand } from '../machine/command.ts'
-import { decodeResult } from '../machine/result.ts'
 import type { Route } from '../routing/routes.ts'
 import { errorOf } from '../routing/wire.ts'
 import { rangeFromJson, rangeJson } from '../machine/key-range.ts'
@@ -15,8 +10,9 @@ import { hostsOf, shardsOf } from '../store/store.ts'
 import type { Feature } from '../store/features.ts'
 import type { Store } from '../store/store.ts'
 import { THE_MAP, decodeAdmin, encodeAdmin, encodeAnswerJson } from './admin.ts'
-import type { AdminRequest, FailedReplicas, GroupView } from './admin.ts'
+import type { AdminRequest, FailedReplicas } from './admin.ts'
 import { withFullDisk } from './failures.ts'
+import { answerForGroup } from './group-requests.ts'
 import type { Loss } from './loss.ts'
 import { decodeShardMap, encodeChange, hostTable } from './shard-map-machine.ts'
 import { UserKeeper } from './user-keeper.ts'
@@ -24,6 +20,7 @@ import type { HostMark } from './host-mark.ts'
 import { isUserRequest } from '../access/requests.ts'
 import type { ShardMap } from './shard-map.ts'
 import type { ShardMapMachine } from './shard-map-machine.ts'
+import { WithoutMap } from './without-map.ts'
 
 const FETCH_TIMEOUT_MS = 3_000
 const MAP_TIMEOUT_MS = 1_000
@@ -60,6 +57,8 @@ export interface ReconcilerContext {
   readonly intervalMs: number
   /** Starts a replica: with its first members, or to join a group that exists. `isSplitOff`: a split made the shard. */
   startReplica(shard: ShardId, members?: readonly NodeId[], isSplitOff?: boolean): Promise<void>
+  /** Starts a stored replica of which no map is known. */
+  reopenReplica(shard: ShardId): Promise<void>
   /** Deletes the log and the state of a replica. */
   dropReplica(shard: ShardId): Promise<void>
 }
@@ -85,6 +84,7 @@ export class Reconciler implements Administration {
   readonly mapRoute: Route
   readonly #context: ReconcilerContext
   readonly #users: UserKeeper
+  readonly #withoutMap: WithoutMap
   #placement: ShardMap
   /** One change of this host's replicas at a time. */
   #lane: Promise<void> = Promise.resolve()
@@ -122,6 +122,17 @@ export class Reconciler implements Administration {
       held: () => context.map(),
       map: () => this.#map(),
     })
+    this.#withoutMap = new WithoutMap({
+      store: context.store,
+      isOver: () => this.#isConfirmed || this.#closed,
+      placement: () => this.#placement,
+      inTurn: (change) => {
+        const done = this.#lane.then(change)
+        this.#lane = done.catch(() => {})
+        return done
+      },
+      reopenReplica: (shard) => context.reopenReplica(shard),
+    })
   }
 
   /** This host's version of the map. */
@@ -132,7 +143,7 @@ export class Reconciler implements Administration {
   /** Starts the replicas that the known map has here, and follows it from now on. */
   async start(): Promise<void> {
     if (this.#context.map() === undefined) {
-      // Without the map's own log, only a quorum knows which replicas this host may start.
+      // Without the map's own log, only a quorum knows which replicas this host may create.
       this.refresh()
       if (this.#context.known.length > 0) this.#lane = this.#lane.then(() => this.#findMap())
     } else {
@@ -157,23 +168,38 @@ export class Reconciler implements Administration {
     this.fetch({ timeoutMs: FETCH_TIMEOUT_MS })
       .then(
         () => {},
-        () => this.#findMap(),
+        () => {
+          this.#serveWithoutMap()
+          return this.#findMap()
+        },
       )
       .finally(() => {
         this.#fetching = false
       })
   }
 
-  /** None of the known hosts of the map answers for it: asks all other hosts for the current ones. */
-  async #findMap(): Promise<void> {
+  /** The next read of the map does not wait for this. */
+  #serveWithoutMap(): void {
+    this.#withoutMap.look(this.#others()).catch((error: unknown) => {
+      this.#context.store.host.logger.debug({ error }, 'the routes are not known without the map')
+    })
+  }
+
+  /** The hosts that may know more of the store than this one. */
+  #others(): readonly NodeId[] {
     const { store, initial, known } = this.#context
     const placed = [...Object.keys(initial.hosts), ...Object.keys(this.#placement.hosts)]
     // A host without data knows only the founding hosts, and all of them may have left.
     const peers = store.host.reachablePeers?.() ?? store.callers
     const hosts = new Set([...this.mapRoute.members, ...known, ...placed, ...peers])
+    return [...hosts].filter((host) => host !== store.host.id)
+  }
+
+  /** None of the known hosts of the map answers for it: asks all other hosts for the current ones. */
+  async #findMap(): Promise<void> {
+    const { store } = this.#context
     await Promise.all(
-      [...hosts].map(async (host) => {
-        if (host === store.host.id) return
+      this.#others().map(async (host) => {
         try {
           const answer = await this.ask(host, { op: 'where' }, FETCH_TIMEOUT_MS)
           const found = JSON.parse(decodeUtf8(answer)) as readonly NodeId[]
@@ -382,7 +408,8 @@ export class Reconciler implements Administration {
         const has = this.#has(shard)
         if (this.#wants(shard) && !has) await this.#begin(shard)
         const isLeft = has || this.#unopened.has(shard) || this.#undropped.has(shard)
-        if (!this.#wants(shard) && isLeft) await this.#end(shard)
+        // A map that no quorum has confirmed may be older than the replica.
+        if (!this.#wants(shard) && isLeft && this.#isConfirmed) await this.#end(shard)
         this.#unopened.delete(shard)
         this.#undropped.delete(shard)
       } catch (error) {
@@ -394,9 +421,11 @@ export class Reconciler implements Administration {
   }
 
   async #begin(shard: ShardId): Promise<void> {
-    const founders = this.#founders(shard)
     const { store } = this.#context
     const isStored = store.host.stores(store.group(shard))
+    // The next start may open the replica without a map, and has to know then whether clients are checked.
+    if (!isStored) await this.#users.record()
+    const founders = this.#founders(shard)
     // It may have been here, moved away and been dropped: with nothing of it, this host waits.
     const isUnknown = founders !== undefined && !this.#isConfirmed && !isStored
     if (isUnknown || (this.#context.isMapDropped && !this.#isConfirmed)) {
@@ -526,73 +555,5 @@ export class Reconciler implements Administration {
     throw new QuorateError('NOT_LEADER', `host ${store.host.id} does not hold the map`, {
       details: leader === undefined || leader === store.host.id ? {} : { leader },
     })
-  }
-}
-
-/** Answers what concerns one shard's group; its leader must be here. */
-export async function answerForGroup(
-  store: Store,
-  request: AdminRequest,
-  timeoutMs: number,
-): Promise<Uint8Array> {
-  if (request.op === 'features') return encodeAnswerJson(store.features.report())
-  if (!('shard' in request)) {
-    throw new QuorateError('NOT_SUPPORTED', 'the placement of this store is not managed')
-  }
-  const { shard } = request
-  const served = store.replica(shard)
-  // A state is read where it is held, also once another host leads.
-  if (request.op === 'captured') return heldPage(served?.machine, request, store.pageBytesMax)
-  if (request.op === 'mark' || request.op === 'digest' || request.op === 'refill') {
-    return encodeAnswerJson(await answerDigest(served, request, store.host.clock, timeoutMs))
-  }
-  const status = served?.replica.consensus()
-  if (served === undefined || status?.role !== 'leader') {
-    throw new QuorateError('NOT_LEADER', `host ${store.host.id} does not lead shard ${shard}`, {
-      details: status?.leader === undefined ? {} : { leader: status.leader },
-    })
-  }
-  const { replica, machine } = served
-  switch (request.op) {
-    case 'group': {
-      const behind = hostTable([]) as unknown as Record<NodeId, number>
-      for (const { id, matchIndex } of status.peers) {
-        if (matchIndex > 0) behind[id] = status.commitIndex - matchIndex
-      }
-      const { membership, leader } = status
-      const settled = membership.outgoing.length === 0
-      const { epoch, bytes } = machine.info()
-      const led = { leader: leader ?? replica.id, membership, settled, behind }
-      const view: GroupView = { ...led, epoch, bytes }
-      return encodeAnswerJson(view)
-    }
-    case 'asked':
-      return encodeAnswerJson(served.asked())
-    case 'compare':
-      return encodeAnswerJson(await compareReplicas(store, served, request.restore, timeoutMs))
-    case 'capture': {
-      await replica.readBarrier('quorum', { timeoutMs })
-      const timeMs = await served.timeMs()
-      return encodeAnswerJson(holdState(machine, store.host, timeMs, request.start))
-    }
-    case 'membership': {
-      const { voters, learners, version } = request
-      const options = { timeoutMs, expectedVersion: version }
-      return encodeAnswerJson(await replica.changeMembership({ voters, learners }, options))
-    }
-    case 'transfer':
-      await replica.transferLeadership(request.to, { timeoutMs })
-      return encodeAnswerJson(true)
-    case 'fence': {
-      const command = { type: 'fence', shard, epoch: 0, next: request.epoch } as const
-      const payload = encodeCommand({ ...command, timeMs: store.timeMs() })
-      const result = decodeResult(await replica.propose(payload, { timeoutMs }))
-      if (!result.ok) throw new QuorateError(result.code, result.message)
-      const writer = new ByteWriter(8)
-      writer.varint(result.revision)
-      return writer.finish()
-    }
-    default:
-      throw new QuorateError('NOT_SUPPORTED', `a shard's leader does not know "${request.op}"`)
   }
 }

@@ -122,6 +122,11 @@ export class UserKeeper {
     }
   }
 
+  /** Resolves once it is durable that clients have to be checked, if this host's map has users. */
+  async record(): Promise<void> {
+    if (this.#context.placement().users !== undefined) await this.#promise()
+  }
+
   /**
    * Takes a snapshot of the map once it has users. Earlier releases refuse to open it: from the log they would leave
    * the users out, and have another map than the others from then on.

@@ -1,4 +1,5 @@
 // Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
+import { QuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import { openDiskShards } from '../disk/disk-shards.ts'
@@ -55,13 +56,31 @@ export class ShardReplicas {
   }
 
   /** Starts a replica: with its first members, or to join a group that exists. `isSplitOff`: a split made the shard. */
-  readonly startReplica = async (
+  readonly startReplica = (
     shard: ShardId,
     members?: readonly NodeId[],
     isSplitOff = false,
-  ): Promise<void> => {
+  ): Promise<void> => this.#start(this.#options.consensus, shard, members, isSplitOff)
+
+  /**
+   * Starts a stored replica of which no map is known.
+   *
+   * @throws QuorateError `UNAVAILABLE` for a range without a stored state: only the map says with which keys it begins
+   */
+  readonly reopenReplica = (shard: ShardId): Promise<void> => {
+    const { consensus } = this.#options
+    const checked = this.#store.routes.ranged ? onlyWithState(consensus) : consensus
+    return this.#start(checked, shard, undefined, false)
+  }
+
+  async #start(
+    consensus: ConsensusFactory,
+    shard: ShardId,
+    members: readonly NodeId[] | undefined,
+    isSplitOff: boolean,
+  ): Promise<void> {
     const store = this.#store
-    const { consensus, snapshots, rejoin } = this.#options
+    const { snapshots, rejoin } = this.#options
     const options = this.#machineOptions(shard, isSplitOff)
     const onDisk = this.#disk && (await this.#disk.open(options))
     const machine = onDisk ?? shardMachine(options)
@@ -101,6 +120,16 @@ export class ShardReplicas {
     const savesHistory = (): boolean => isLong && store.allHave('histories')
     return { shard, range, history, savesHistory, now }
   }
+}
+
+/** An algorithm that starts no replica whose state machine is still as it was made. */
+function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
+  const { name, wireVersion, format, codec } = consensus
+  const create: ConsensusFactory['create'] = (init) => {
+    if (init.appliedIndex !== 0) return consensus.create(init)
+    throw new QuorateError('UNAVAILABLE', `group "${init.group}" has no snapshot yet`)
+  }
+  return { name, wireVersion, format, codec, create }
 }
 
 /** Only a command stops a replica whose database has failed, and its shard may get none for a long time. */

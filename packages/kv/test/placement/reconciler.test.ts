@@ -6,7 +6,9 @@ import { Access } from '../../src/access/access.ts'
 import type { UserRequest } from '../../src/access/requests.ts'
 import { decodeAdmin, encodeAdmin, encodeAnswerJson } from '../../src/placement/admin.ts'
 import type { AdminRequest } from '../../src/placement/admin.ts'
-import { Reconciler, answerForGroup } from '../../src/placement/reconciler.ts'
+import { answerForGroup } from '../../src/placement/group-requests.ts'
+import type { HostMark } from '../../src/placement/host-mark.ts'
+import { Reconciler } from '../../src/placement/reconciler.ts'
 import type { ReconcilerContext } from '../../src/placement/reconciler.ts'
 import { encodeChange, hostTable, shardMapMachine } from '../../src/placement/shard-map-machine.ts'
 import type { ShardMapChange } from '../../src/placement/shard-map-machine.ts'
@@ -61,8 +63,9 @@ class Follower {
         health: () => ({ reasons: [] }),
       },
       access: new Access({ clock, logger: silentLogger, timeMs: () => 0 }),
-      routes: { version: 1 },
+      routes: { version: 1, all: [] },
       callers: [],
+      owners: { learn() {} },
       router: {
         admin: async () => {
           // The limit ends a loop without a pause.
@@ -203,6 +206,28 @@ describe('a host that follows the map', () => {
     expect(await (await other.start()).poll(2)).toEqual([])
     other.confirmed = mapOf(1)
     expect(await other.poll(2)).toEqual(['drop'])
+  })
+
+  test('creates a replica only once it has recorded that the store has users', async () => {
+    let finish = (): void => {}
+    const made = new Promise<void>((resolve) => (finish = resolve))
+    const usersMark = { isThere: false, make: () => made } as unknown as HostMark
+    const host = new Follower('d', { usersMark })
+    host.confirmed = { ...mapOf(3, MOVED), users: 1 }
+    await host.start()
+    const before = await host.poll()
+    finish()
+    expect([before, await host.poll()]).toEqual([[], ['join']])
+  })
+
+  test('asks for no removal while only its own map has a replica elsewhere', async () => {
+    const host = new Follower('a', { isFresh: false, isStored: true })
+    host.confirmed = undefined
+    await (await host.start()).poll()
+    host.fetches = 0
+    host.applyMove()
+    await turn()
+    expect(host.fetches).toBe(0)
   })
 
   test('routes to both sides of a move, and takes no older map', async () => {

@@ -1,0 +1,80 @@
+// The answers of a host to requests about one shard's group, in a managed placement and without one.
+import { ByteWriter, QuorateError } from '@quorate/core'
+import type { NodeId } from '@quorate/core'
+import { heldPage, holdState } from '../backup/captures.ts'
+import { compareReplicas } from '../compare/comparison.ts'
+import { answerDigest } from '../compare/digest.ts'
+import { encodeCommand } from '../machine/command.ts'
+import { decodeResult } from '../machine/result.ts'
+import type { Store } from '../store/store.ts'
+import { encodeAnswerJson } from './admin.ts'
+import type { AdminRequest, GroupView } from './admin.ts'
+import { hostTable } from './shard-map-machine.ts'
+
+/** Answers what concerns one shard's group; its leader must be here. */
+export async function answerForGroup(
+  store: Store,
+  request: AdminRequest,
+  timeoutMs: number,
+): Promise<Uint8Array> {
+  if (request.op === 'features') return encodeAnswerJson(store.features.report())
+  if (!('shard' in request)) {
+    throw new QuorateError('NOT_SUPPORTED', 'the placement of this store is not managed')
+  }
+  const { shard } = request
+  const served = store.replica(shard)
+  // A state is read where it is held, also once another host leads.
+  if (request.op === 'captured') return heldPage(served?.machine, request, store.pageBytesMax)
+  if (request.op === 'mark' || request.op === 'digest' || request.op === 'refill') {
+    return encodeAnswerJson(await answerDigest(served, request, store.host.clock, timeoutMs))
+  }
+  const status = served?.replica.consensus()
+  if (served === undefined || status?.role !== 'leader') {
+    throw new QuorateError('NOT_LEADER', `host ${store.host.id} does not lead shard ${shard}`, {
+      details: status?.leader === undefined ? {} : { leader: status.leader },
+    })
+  }
+  const { replica, machine } = served
+  switch (request.op) {
+    case 'group': {
+      const behind = hostTable([]) as unknown as Record<NodeId, number>
+      for (const { id, matchIndex } of status.peers) {
+        if (matchIndex > 0) behind[id] = status.commitIndex - matchIndex
+      }
+      const { membership, leader } = status
+      const settled = membership.outgoing.length === 0
+      const { epoch, bytes } = machine.info()
+      const led = { leader: leader ?? replica.id, membership, settled, behind }
+      const view: GroupView = { ...led, epoch, bytes }
+      return encodeAnswerJson(view)
+    }
+    case 'asked':
+      return encodeAnswerJson(served.asked())
+    case 'compare':
+      return encodeAnswerJson(await compareReplicas(store, served, request.restore, timeoutMs))
+    case 'capture': {
+      await replica.readBarrier('quorum', { timeoutMs })
+      const timeMs = await served.timeMs()
+      return encodeAnswerJson(holdState(machine, store.host, timeMs, request.start))
+    }
+    case 'membership': {
+      const { voters, learners, version } = request
+      const options = { timeoutMs, expectedVersion: version }
+      return encodeAnswerJson(await replica.changeMembership({ voters, learners }, options))
+    }
+    case 'transfer':
+      await replica.transferLeadership(request.to, { timeoutMs })
+      return encodeAnswerJson(true)
+    case 'fence': {
+      const command = { type: 'fence', shard, epoch: 0, next: request.epoch } as const
+      const payload = encodeCommand({ ...command, timeMs: store.timeMs() })
+      const result = decodeResult(await replica.propose(payload, { timeoutMs }))
+      if (!result.ok) throw new QuorateError(result.code, result.message)
+      const writer = new ByteWriter(8)
+      writer.varint(result.revision)
+      return writer.finish()
+    }
+    default:
+      throw new QuorateError('NOT_SUPPORTED', `a shard's leader does not know "${request.op}"`)
+  }
+}

@@ -1,0 +1,123 @@
+// What a host does while no quorum has confirmed the map since its start: it opens the replicas that it has stored, and
+// takes its routes from them and from other hosts. It creates and removes none (ADR 46).
+import { membersOf } from '@quorate/core'
+import type { NodeId, ShardId } from '@quorate/core'
+import { decodeMap } from '../routing/routes.ts'
+import type { MappedShard } from '../routing/routes.ts'
+import type { Store } from '../store/store.ts'
+import { SHARD_NUMBERS_MAX } from './range-changes.ts'
+import type { ShardMap } from './shard-map.ts'
+
+const ASK_TIMEOUT_MS = 3_000
+
+/** What a host works with while it has no confirmed map. */
+export interface WithoutMapContext {
+  readonly store: Store
+  /** Whether a quorum has confirmed the map by now, or the store is closing. */
+  isOver(): boolean
+  /** This host's version of the map, which may be outdated or come from the options. */
+  placement(): ShardMap
+  /** Runs a change of this host's replicas after those before it. */
+  inTurn(change: () => Promise<void>): Promise<void>
+  /** Starts a stored replica. */
+  reopenReplica(shard: ShardId): Promise<void>
+}
+
+/** Serves the shards of a host whose reads of the map have all failed. */
+export class WithoutMap {
+  readonly #context: WithoutMapContext
+  /** The hosts that routes have named. */
+  readonly #hosts = new Set<NodeId>()
+  #isLooking = false
+
+  constructor(context: WithoutMapContext) {
+    this.#context = context
+  }
+
+  /** Opens the stored replicas, and merges the routes of these hosts; called after each failed read of the map. */
+  async look(hosts: readonly NodeId[]): Promise<void> {
+    if (this.#isLooking || this.#context.isOver()) return
+    this.#isLooking = true
+    try {
+      await this.#context.inTurn(() => this.#openStored())
+      await Promise.all(hosts.map((host) => this.#askRoutes(host)))
+    } finally {
+      this.#isLooking = false
+    }
+  }
+
+  async #openStored(): Promise<void> {
+    const { store, isOver, reopenReplica } = this.#context
+    if (isOver()) return
+    // A repair may have dropped the record that clients have to be checked.
+    const stored = store.host.mayLackGroups === true ? [] : storedShards(store)
+    // A replica needs a route. One without members would mean that its shard is no more.
+    const unknown = { epoch: 0, leader: undefined, members: [store.host.id] }
+    const count = stored.reduce((most, shard) => Math.max(most, shard + 1), 0)
+    this.#merge(Array.from({ length: count }, (_, shard) => store.routes.all[shard] ?? unknown))
+    for (const shard of stored) {
+      if (isOver()) return
+      if (store.replica(shard) !== undefined || store.hasFailed(shard)) continue
+      try {
+        await reopenReplica(shard)
+      } catch (error) {
+        store.host.logger.warn(
+          { shard, error },
+          'a stored replica does not open without the shard map',
+        )
+      }
+      // It may lead soon, and must propose nothing that one of its members does not know.
+      if (ownRoute(store, shard)?.members.some((id) => !this.#hosts.has(id))) this.#mergeOwn()
+    }
+    this.#mergeOwn()
+  }
+
+  async #askRoutes(host: NodeId): Promise<void> {
+    const { store, isOver } = this.#context
+    if (isOver()) return
+    const reply = await store.ask(host, { kind: 'map', timeoutMs: ASK_TIMEOUT_MS })
+    if (reply.ok) this.#merge(decodeMap(reply.body).shards)
+  }
+
+  #mergeOwn(): void {
+    const { store } = this.#context
+    this.#merge(store.routes.all.map((route) => ownRoute(store, route.shard) ?? route))
+  }
+
+  /** Merges routes, by shard. The version of the routes stays, so that any confirmed map replaces them. */
+  #merge(found: readonly MappedShard[]): void {
+    const { store, isOver, placement } = this.#context
+    if (isOver()) return
+    const { version, all } = store.routes
+    const shards: MappedShard[] = [...all]
+    for (const [shard, route] of found.entries()) shards[shard] = merged(all[shard] ?? route, route)
+    for (const { members } of shards) for (const id of members) this.#hosts.add(id)
+    const hosts = new Set([...Object.keys(placement().hosts), ...this.#hosts])
+    store.install({ version, shards, addresses: new Map() }, [...hosts])
+  }
+}
+
+/** The shards of which this host has stored a replica. */
+function storedShards({ name, host, routes }: Store): readonly ShardId[] {
+  const ofShard = new RegExp(`^${name}-(0|[1-9]\\d*)$`)
+  const count = routes.ranged ? SHARD_NUMBERS_MAX : routes.all.length
+  return (host.stored?.() ?? [])
+    .map((group) => Number(ofShard.exec(group)?.[1]))
+    .filter((shard) => shard < count)
+}
+
+/** The route to a shard as this host's replica has it, where there is one. */
+function ownRoute(store: Store, shard: ShardId): MappedShard | undefined {
+  const served = store.replica(shard)
+  if (served === undefined) return undefined
+  const { leader, membership } = served.replica.consensus()
+  const { epoch, range } = served.machine
+  return { epoch, leader, members: membersOf(membership), range }
+}
+
+/** The keys of the later epoch, and the members of both: a route may have got its epoch without them. */
+function merged(known: MappedShard, found: MappedShard): MappedShard {
+  const members = [...new Set([...known.members, ...found.members])]
+  if (found.epoch === known.epoch) return { ...known, members, range: known.range ?? found.range }
+  return { ...(found.epoch > known.epoch ? found : known), members }
+}

@@ -1,0 +1,65 @@
+// What a host does that starts while the shard map has no majority.
+import type { Mutant } from '../src/mutant.ts'
+
+const served = 'packages/kv/test/placement/without-map.test.ts'
+const follower = 'packages/kv/test/placement/reconciler.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'kv-without-map-stored-replicas-wait',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: '          this.#serveWithoutMap()\n',
+    replace: '',
+    breaks: 'A host opens its stored replicas while the map has no majority.',
+    killedBy: [{ file: served, name: 'does not hold the map' }],
+  },
+  {
+    id: 'kv-without-map-routes-not-asked',
+    file: 'packages/kv/src/placement/without-map.ts',
+    find: 'if (reply.ok) this.#merge(',
+    replace: "if (reply.ok && host === '') this.#merge(",
+    breaks: 'A host without a map finds the shards of other hosts.',
+    killedBy: [{ file: served, name: 'through every host' }],
+  },
+  {
+    id: 'kv-without-map-hosts-of-options',
+    file: 'packages/kv/src/placement/without-map.ts',
+    find: ', ...this.#hosts])',
+    replace: '])',
+    breaks: 'A host without a map counts the hosts that have joined.',
+    killedBy: [{ file: served, name: 'through every host' }],
+  },
+  {
+    id: 'kv-without-map-repaired-disk-opened',
+    file: 'packages/kv/src/placement/without-map.ts',
+    find: 'store.host.mayLackGroups === true ? [] : ',
+    replace: '',
+    breaks: 'A host that may have lost the record of users opens no replica without the map.',
+    killedBy: [{ file: served, name: 'opens nothing' }],
+  },
+  {
+    id: 'kv-without-map-range-of-options',
+    file: 'packages/kv/src/store/shard-replicas.ts',
+    find: 'init.appliedIndex !== 0',
+    replace: 'init.appliedIndex >= 0',
+    breaks: 'A range that was split off never begins with keys that the options name.',
+    killedBy: [{ file: served, name: 'without a snapshot' }],
+  },
+  {
+    id: 'kv-without-map-users-recorded-late',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: '    if (!isStored) await this.#users.record()\n',
+    replace: '',
+    breaks: 'A host that has a replica has recorded that the store has users.',
+    killedBy: [{ file: follower, name: 'has recorded' }],
+  },
+  {
+    id: 'kv-without-map-unconfirmed-removal',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'isLeft && this.#isConfirmed',
+    replace: 'isLeft',
+    breaks:
+      'Replicas that are newer than the map of a host do not each wait for a quorum in every poll.',
+    killedBy: [{ file: follower, name: 'asks for no removal' }],
+  },
+]
