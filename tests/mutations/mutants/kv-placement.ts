@@ -464,4 +464,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host whose disk is full gets no new replicas.',
     killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'brings none' }],
   },
+  {
+    id: 'kv-placement-map-waits-for-space',
+    file: 'packages/kv/src/placement/map-group.ts',
+    find: 'lost === undefined ? undefined : others[0]',
+    replace: 'undefined',
+    breaks: 'A lost host of the map is replaced although all other disks are nearly full.',
+    killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'gets the map' }],
+  },
 ]

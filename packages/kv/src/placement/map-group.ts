@@ -57,6 +57,8 @@ export interface MapPlanOptions {
   readonly stopped?: ReadonlySet<NodeId> | undefined
   /** Hosts where a replica has failed since they started: none gets the map. Default none. */
   readonly unsound?: ReadonlySet<NodeId> | undefined
+  /** Hosts whose disk is full or nearly full: one gets the map, which is small, only in place of a lost replica. Default none. */
+  readonly full?: ReadonlySet<NodeId> | undefined
   /** How many hosts should hold the map, an odd number. Default: as many as do. */
   readonly asked?: number | undefined
 }
@@ -69,21 +71,20 @@ type Planned = Omit<MapChange & { readonly type: 'map-plan' }, 'type'>
  */
 export function planMap(placement: ShardMap, options: MapPlanOptions): Planned | undefined {
   const { map, hosts } = placement
-  const { dead, suspects, stopped, unsound, asked } = options
+  const { dead, suspects, stopped, unsound, full, asked } = options
   if (map === undefined || map.move !== undefined || !isTrusted(placement, options))
     return undefined
   const failed = map.hosts.find((id) => dead.has(id))
-  const leaving =
-    failed ??
-    map.hosts.find((id) => stopped?.has(id) === true) ??
-    map.hosts.find((id) => hosts[id] !== 'active' && hosts[id] !== 'cordoned')
+  const lost = failed ?? map.hosts.find((id) => stopped?.has(id) === true)
+  const leaving = lost ?? map.hosts.find((id) => hosts[id] !== 'active' && hosts[id] !== 'cordoned')
   const held = (id: NodeId): number =>
     placement.shards.filter(({ voters }) => voters.includes(id)).length
-  const able = Object.keys(hosts)
+  const others = Object.keys(hosts)
     .filter((id) => hosts[id] === 'active' && !dead.has(id) && suspects?.has(id) !== true)
     .filter((id) => !map.hosts.includes(id) && unsound?.has(id) !== true)
     .toSorted((a, b) => held(a) - held(b) || compareIds(a, b))
-  const [target] = able
+  const able = others.filter((id) => full?.has(id) !== true)
+  const target = able[0] ?? (lost === undefined ? undefined : others[0])
   if (leaving !== undefined && target !== undefined) {
     const to = [...map.hosts.filter((id) => id !== leaving), target]
     const reason = stopped?.has(leaving)

@@ -22,8 +22,10 @@ export interface MapRebalancerContext {
   readonly asked: number
   /** Reachable hosts whose replica of the map has stopped permanently. */
   readonly stopped: ReadonlySet<NodeId> | undefined
-  /** Hosts where a replica has failed since they started, or whose disk is full. */
+  /** Hosts where a replica has failed since they started. */
   readonly unsound: ReadonlySet<NodeId>
+  /** Hosts whose disk is full or nearly full. */
+  readonly full: ReadonlySet<NodeId>
   /** Ends current work. */
   readonly signal: AbortSignal
   /** Whether a host can be reached. */
@@ -42,8 +44,8 @@ export async function rebalanceMap(
 ): Promise<void> {
   const { map, paused } = placement
   if (map?.move !== undefined) return step(context, map.move, dead)
-  const { asked, stopped, unsound } = context
-  const away = { dead, suspects, stopped, unsound }
+  const { asked, stopped, unsound, full } = context
+  const away = { dead, suspects, stopped, unsound, full }
   const planned = paused ? undefined : planMap(placement, { ...away, asked })
   if (planned !== undefined) await context.change({ type: 'map-plan', ...planned })
 }

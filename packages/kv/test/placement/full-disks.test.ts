@@ -2,6 +2,7 @@
 import { expect, test } from 'vitest'
 import { THE_MAP } from '../../src/placement/admin.ts'
 import { withFullDisk } from '../../src/placement/failures.ts'
+import { planMap } from '../../src/placement/map-group.ts'
 import { planMoves } from '../../src/placement/planner.ts'
 import { hostTable } from '../../src/placement/shard-map-machine.ts'
 import type { ShardMap } from '../../src/placement/shard-map.ts'
@@ -50,6 +51,16 @@ test('balancing takes replicas from full disks, and brings none to them', () => 
   const options = { dead: new Set<string>(), replicas: 3, movesPerHostMax: 2 }
   expect(planMoves(placement, { ...options, full: new Set(held.voters) })).toHaveLength(1)
   expect(planMoves(placement, { ...options, full: new Set(['d']) })).toEqual([])
+})
+
+test('a nearly full disk gets the map only in place of a lost host, and only if no other can', () => {
+  const five = hostTable(['a', 'b', 'c', 'd', 'e'].map((id) => [id, 'active'] as const))
+  const mapped = { ...placement, hosts: five, map: { hosts: held.voters } }
+  const planned = (dead: readonly string[], full: readonly string[]): unknown =>
+    planMap(mapped, { dead: new Set(dead), full: new Set(full), asked: 5 })?.to
+  expect(planned(['c'], ['d', 'e'])).toEqual(['a', 'b', 'd'])
+  expect(planned(['c'], ['d'])).toEqual(['a', 'b', 'e'])
+  expect(planned([], ['d'])).toBeUndefined()
 })
 
 test.each([
