@@ -164,3 +164,19 @@ it('keeps no replaced entry whose replacement was moved since', async () => {
   flip(fs, positionOf(fs, 'truncate', 3))
   expect((await salvaged(fs))?.tail).not.toContainEqual(entry(3))
 })
+
+it.each([
+  ['the newest', false],
+  ['the one before a damaged one', true],
+])('keeps the epoch of a snapshot of entries that it gives up: %s', async (_, fallsBack) => {
+  const host = await storeWith(4)
+  await host.write({ hardState: Uint8Array.of(1) })
+  await host.write({ append: entriesOf(2, 5) })
+  await host.write({ snapshot: await snapshotAt(host.log, 3), compactTo: 1 })
+  const newest = await snapshotAt(host.log, 4)
+  await host.write({ snapshot: newest, compactTo: fallsBack ? 2 : 4 })
+  const fs = await closed(host)
+  flip(fs, positionOf(fs, 'hard-state'))
+  if (fallsBack) flipIn(fs, snapshotPath(DIRECTORY, 1, newest.id), 0)
+  expect((await salvaged(fs))?.epochs[0]).toEqual({ from: fallsBack ? 3 : 4, epoch: 1 })
+})

@@ -186,4 +186,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvage keeps the sound entries of a segment whose start is a guess.',
     killedBy: test('salvage', 'must guess'),
   },
+  {
+    id: 'storage-upkeep-raised-snapshot-epoch',
+    file: `${src}/repair/salvage.ts`,
+    find: '      restoreEpochs(image)\n',
+    replace: '',
+    breaks:
+      'A salvaged log has the epoch of a snapshot that was taken of entries which it gives up.',
+    killedBy: test('salvage-snapshots', 'keeps the epoch of a snapshot'),
+  },
 ]

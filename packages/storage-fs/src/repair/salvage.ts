@@ -102,10 +102,21 @@ function findSnapshots(
     const owner = { store, group: number }
     const isSound = (meta: SnapshotMeta): boolean =>
       checkSnapshot(fs, snapshotPath(directory, number, meta.id), owner, meta) === undefined
-    if (useRecordedSnapshot(image, snapshots.get(number) ?? [], isSound)) continue
+    if (useRecordedSnapshot(image, snapshots.get(number) ?? [], isSound)) {
+      restoreEpochs(image)
+      continue
+    }
     if (useUnrecordedSnapshot(fs, directory, owner, image)) continue
     groups.byNumber.delete(number)
     nameless.push(number)
+  }
+}
+
+/** A lost entry has the epoch of a later one. A snapshot at its index has the true one, and the log may begin there. */
+function restoreEpochs({ snapshot, previous, table, epochs }: GroupImage): void {
+  for (const { index, epoch } of [previous, snapshot].filter((meta) => meta !== undefined)) {
+    const isUnread = index + 1 === table.first || table.isFaulty(index)
+    if (isUnread && epochs.at(index) > epoch) epochs.put(index, epoch)
   }
 }
 
