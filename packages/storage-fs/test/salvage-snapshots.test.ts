@@ -180,3 +180,16 @@ it.each([
   if (fallsBack) flipIn(fs, snapshotPath(DIRECTORY, 1, newest.id), 0)
   expect((await salvaged(fs))?.epochs[0]).toEqual({ from: fallsBack ? 3 : 4, epoch: 1 })
 })
+
+it.each(['EMFILE', 'EACCES'])('gives up no snapshot for %s, nor does a start', async (code) => {
+  const host = await storeWith(4)
+  await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
+  const snapshot = await snapshotAt(host.log, 4)
+  await host.write({ snapshot, compactTo: 4 })
+  const fs = await closed(host)
+  failing(fs, 'open', code, new RegExp(snapshot.id))
+  await expect(store({}, fs)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+  expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: false })).toThrow(code)
+  fs.hook = undefined
+  expect(await salvaged(fs)).toMatchObject({ snapshot })
+})

@@ -195,4 +195,12 @@ export const mutants: readonly Mutant[] = [
       'A salvaged log has the epoch of a snapshot that was taken of entries which it gives up.',
     killedBy: test('salvage-snapshots', 'keeps the epoch of a snapshot'),
   },
+  {
+    id: 'storage-upkeep-unopened-snapshot-damaged',
+    file: `${src}/format/snapshot-file.ts`,
+    find: 'includes(systemCode(error))) throw error',
+    replace: "includes(systemCode(error))) return 'refused'",
+    breaks: 'A sound snapshot that cannot be opened for now is not set aside.',
+    killedBy: test('salvage-snapshots', 'gives up no snapshot'),
+  },
 ]
