@@ -47,6 +47,7 @@ import type { DamagedSnapshot, SnapshotFallback } from './snapshots/snapshot-swe
 import {
   checkSnapshots,
   pruneSnapshots,
+  removeParts,
   removeSnapshots,
   setAside,
   sweepSnapshots,
@@ -190,9 +191,11 @@ class DirectoryStorage implements FsStorage {
 
   #recover({ cluster, host, logger }: StorageContext): RecoveredLog {
     const { fs, newStore } = this.#platform
-    const { segmentBytes, onDamage, strictTail } = this.#options
+    const { segmentBytes, lowWaterBytes, onDamage, strictTail } = this.#options
     const { directory } = this
     const recovery = { fs, directory, cluster, host, segmentBytes, onDamage, strictTail, newStore }
+    // First, since the recovery may need a segment.
+    this.#tidy(() => removeParts(fs, directory, lowWaterBytes + segmentBytes))
     const log = sparingly(fs, directory, () => recoverLog(recovery))
     try {
       this.#store = log.store

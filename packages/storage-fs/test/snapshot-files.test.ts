@@ -15,6 +15,7 @@ import {
   snapshotAt,
   workOn,
 } from './fs/samples.ts'
+import { store, storeWith } from './fs/stores.ts'
 
 describe('on a disk without a byte left', () => {
   async function onFullDisk(ballastBytes: number) {
@@ -124,6 +125,21 @@ describe('a transfer that is interrupted', () => {
     await (await opened(fs)).close()
     expect(partial(fs)).toEqual([])
   })
+
+  it.each(['close', 'kill'])(
+    'gives a full disk its room back at the start after a %s',
+    async (end) => {
+      const { fs, storage, log } = await storeWith(1, { ballastBytes: 0 })
+      await interrupted(log, 10)
+      if (end === 'close') await storage.close()
+      else fs.endProcess()
+      for (const name of fs.readdir('/data/log'))
+        if (name.endsWith('.tmp')) fs.unlink(`/data/log/${name}`)
+      fs.freeBytes = 0
+      const again = await store({ ballastBytes: 0, lowWaterBytes: 65_536 }, fs)
+      expect([again.storage.spaceLow, partial(fs)]).toEqual([false, []])
+    },
+  )
 })
 
 it('keeps the file of a snapshot whose batch follows that of another one at the same index', async () => {

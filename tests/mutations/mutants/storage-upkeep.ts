@@ -203,4 +203,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A sound snapshot that cannot be opened for now is not set aside.',
     killedBy: test('salvage-snapshots', 'gives up no snapshot'),
   },
+  {
+    id: 'storage-upkeep-part-fills-the-disk',
+    file: `${src}/fs-storage.ts`,
+    find: 'removeParts(fs, directory, lowWaterBytes + segmentBytes)',
+    replace: 'removeParts(fs, directory, 0)',
+    breaks: 'The part of a snapshot does not keep a disk full after a restart.',
+    killedBy: test('snapshot-files', 'its room back'),
+  },
 ]

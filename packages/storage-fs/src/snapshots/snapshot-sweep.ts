@@ -114,6 +114,21 @@ export function sweepSnapshots(
   if (removed > 0) fs.syncDir(folder)
 }
 
+/**
+ * Removes the parts of transfers where fewer bytes than these are free. No transfer may follow that would finish or
+ * discard them, and the log needs their room.
+ */
+export function removeParts(fs: Fs, directory: string, freeBytesMin: number): void {
+  let isShort: boolean | undefined
+  const removed = remove(
+    fs,
+    directory,
+    ({ kind }) => kind === 'part' && (isShort ??= fs.statfs(directory).freeBytes < freeBytesMin),
+  )
+  // The system gives blocks away again only once their release is durable.
+  if (removed > 0) fs.syncDir(`${directory}/${SNAPSHOT_DIRECTORY}`)
+}
+
 /** Removes a group's files of snapshots that are neither in force nor kept, and of other transfers than one. */
 export function pruneSnapshots(
   fs: Fs,
