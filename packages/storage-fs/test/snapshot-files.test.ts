@@ -15,7 +15,7 @@ import {
   snapshotAt,
   workOn,
 } from './fs/samples.ts'
-import { store, storeWith } from './fs/stores.ts'
+import { Store, store, storeWith } from './fs/stores.ts'
 
 describe('on a disk without a byte left', () => {
   async function onFullDisk(ballastBytes: number) {
@@ -140,6 +140,28 @@ describe('a transfer that is interrupted', () => {
       expect([again.storage.spaceLow, partial(fs)]).toEqual([false, []])
     },
   )
+
+  it('lets other work run while a large part is checked, and keeps it at a close then', async () => {
+    const host = new Store()
+    let between = (): unknown => undefined
+    host.adapt = (pipe) => {
+      const background = pipe.background.bind(pipe)
+      pipe.background = async (ops) => {
+        if (ops.length === 0) await between()
+        return background(ops)
+      }
+      return pipe
+    }
+    const { fs, storage, log } = await (await host.open()).append(1, 1)
+    const target = { index: 9, epoch: 1, membership: MEMBERSHIP, id: 'theirs' }
+    const writer = await log.snapshotWriter(target)
+    await writer.write(new Uint8Array(1_100_000))
+    await writer.close({ keep: true })
+    between = () => storage.close()
+    await expect(log.snapshotWriter(target)).rejects.toMatchObject({ code: 'CLOSED' })
+    expect(fs.openFiles).toBe(0)
+    expect((await (await store({}, fs)).log.snapshotWriter(target)).offset).toBe(1_100_000)
+  })
 })
 
 it('keeps the file of a snapshot whose batch follows that of another one at the same index', async () => {

@@ -234,7 +234,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-snapshot-file-left-open',
     file: `${src}/snapshots/snapshot-writer.ts`,
-    find: '      discard(fs, path, file)\n      throw error\n',
+    find: '      else discard(fs, path, file)\n      throw error\n',
     replace: '      throw error\n',
     breaks: 'An attempt to take a snapshot on a full disk leaves no file behind.',
     killedBy: [snapshots],

@@ -211,4 +211,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The part of a snapshot does not keep a disk full after a restart.',
     killedBy: test('snapshot-files', 'its room back'),
   },
+  {
+    id: 'storage-upkeep-part-checked-at-once',
+    file: `${src}/format/snapshot-file.ts`,
+    find: 'chunks % CHUNKS_PER_TURN === 0',
+    replace: 'chunks < CHUNKS_PER_TURN - 4',
+    breaks: 'The check of a large part of a snapshot does not stop the other groups.',
+    killedBy: test('snapshot-files', 'lets other work run'),
+  },
 ]

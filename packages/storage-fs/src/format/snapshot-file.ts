@@ -17,6 +17,8 @@ import { SNAPSHOT_DIRECTORY } from './layout.ts'
 
 /** Bytes of the snapshot in each chunk but the last. */
 export const CHUNK_BYTES = 262_144
+/** Chunks of an unfinished snapshot that are checked without a pause. */
+const CHUNKS_PER_TURN = 4
 const CHUNK_HEADER_BYTES = 8
 const HEADER_BYTES = 64
 const TRAILER_BYTES = 12
@@ -267,8 +269,16 @@ export interface PartialContent {
   readonly crc: number
 }
 
-/** Reads as much of an unfinished snapshot as is sound. */
-export function readPartial(file: FsFile, owner: SnapshotFileOwner): PartialContent {
+/**
+ * Reads as much of an unfinished snapshot as is sound.
+ *
+ * @param pause - lets other work run: a gigabyte takes seconds
+ */
+export async function readPartial(
+  file: FsFile,
+  owner: SnapshotFileOwner,
+  pause: () => Promise<void>,
+): Promise<PartialContent> {
   let chunks = 0
   let crc = 0
   if (!hasHeader(file, owner)) return { chunks, rest: new Uint8Array(0), crc }
@@ -278,6 +288,7 @@ export function readPartial(file: FsFile, owner: SnapshotFileOwner): PartialCont
     crc = crc32c(chunk, crc)
     if (chunk.length < CHUNK_BYTES) return { chunks, rest: chunk, crc }
     chunks++
+    if (chunks % CHUNKS_PER_TURN === 0) await pause()
   }
 }
 

@@ -67,17 +67,22 @@ export class FsSnapshotWriter implements SnapshotWriter {
     const file = await place(home, () => fs.open(path, resumes ? 'r+' : 'wx+'))
     const writer = new FsSnapshotWriter(home, target, path, file)
     try {
-      if (resumes) writer.#resume()
+      if (resumes) await writer.#resume()
       if (writer.offset === 0) await writer.#writeHeader()
     } catch (error) {
-      discard(fs, path, file)
+      // The directory may be another process's by now.
+      if (isQuorateError(error, 'CLOSED')) file.close()
+      else discard(fs, path, file)
       throw error
     }
     return writer
   }
 
-  #resume(): void {
-    const { chunks, rest, crc } = readPartial(this.#file, this.#home.owner)
+  async #resume(): Promise<void> {
+    const { owner, pipe, assertOpen } = this.#home
+    // An empty job takes a turn of the event loop, and fails only if the storage is closed or has failed.
+    const pause = (): Promise<void> => pipe.background([]).then(assertOpen, assertOpen)
+    const { chunks, rest, crc } = await readPartial(this.#file, owner, pause)
     this.#chunks = chunks
     this.#crc = crc
     this.#buffer.set(rest)
