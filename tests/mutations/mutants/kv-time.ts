@@ -174,11 +174,19 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-absent-before-renewal',
-    file: 'packages/kv/src/store/shard-replica.ts',
-    find: 'if (!this.#pending.mayFindDue(payload, timeMs)) return answer()',
-    replace: 'if (timeMs > 0) return answer()',
+    file: 'packages/kv/src/store/pending-commands.ts',
+    find: 'if (!this.#mayFindDue(query, timeMs)) return',
+    replace: 'if (timeMs > 0) return',
     breaks: 'A key that a fresh read has found absent does not come back by a slow renewal.',
     killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'earlier renewal' }],
+  },
+  {
+    id: 'kv-time-replaced-leader-reports-absent',
+    file: 'packages/kv/src/store/pending-commands.ts',
+    find: "await this.#replica.readBarrier('quorum', { timeoutMs })",
+    replace: '',
+    breaks: 'A fresh read does not miss a key that a newer leader has renewed.',
+    killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'may have been replaced' }],
   },
   {
     id: 'kv-time-renewal-in-doubt-forgotten',

@@ -1,6 +1,6 @@
 // The commands of a leader that have their time and are not applied yet. One that is older than the end of a lifetime
 // still finds the key, and may renew it: until then no fresh read may report the key as absent.
-import { isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError } from '@quorate/core'
 import type { LogIndex, Replica } from '@quorate/core'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
@@ -17,7 +17,7 @@ export interface PendingCommand {
 
 /** The pending commands of one replica. */
 export class PendingCommands {
-  readonly #replica: Pick<Replica, 'consensus'>
+  readonly #replica: Pick<Replica, 'consensus' | 'readBarrier'>
   readonly #machine: Pick<ShardMachine, 'showsDue'>
   readonly #open = new Set<PendingCommand>()
   /** Commands whose proposal has ended without an outcome, and the last index at which each can be; oldest first. */
@@ -25,7 +25,10 @@ export class PendingCommands {
   /** Up to here the log may have commands of earlier leaders. */
   #inheritedIndex: LogIndex = 0
 
-  constructor(replica: Pick<Replica, 'consensus'>, machine: Pick<ShardMachine, 'showsDue'>) {
+  constructor(
+    replica: Pick<Replica, 'consensus' | 'readBarrier'>,
+    machine: Pick<ShardMachine, 'showsDue'>,
+  ) {
     this.#replica = replica
     this.#machine = machine
   }
@@ -60,8 +63,21 @@ export class PendingCommands {
     this.#inheritedIndex = this.#replica.consensus().lastIndex
   }
 
+  /**
+   * Resolves if no command can still find a key of a query that is due by a time, which has passed.
+   *
+   * @throws QuorateError `UNAVAILABLE` if one may; the errors of a read barrier
+   */
+  async confirmGone(query: Uint8Array, timeMs: number, timeoutMs: number): Promise<void> {
+    // The barrier of the read may be older than the key's end: another leader may have renewed the key since.
+    await this.#replica.readBarrier('quorum', { timeoutMs })
+    if (!this.#mayFindDue(query, timeMs)) return
+    const message = 'a key has expired, but an earlier write that may renew it is not applied yet'
+    throw new QuorateError('UNAVAILABLE', message, { retryable: true })
+  }
+
   /** Whether a command may still find a key of a query that is due by a time. Only a leader can rule that out. */
-  mayFindDue(query: Uint8Array, timeMs: number): boolean {
+  #mayFindDue(query: Uint8Array, timeMs: number): boolean {
     const { role, appliedIndex } = this.#replica.consensus()
     if (role !== 'leader' || appliedIndex < this.#inheritedIndex) return true
     this.applied()

@@ -67,6 +67,8 @@ class Leader {
   /** Whether proposals end at once without an outcome; they stay in the log. */
   isInDoubt = false
   onLeadership = (): void => {}
+  /** Replaces the wait of a read barrier for the whole log. */
+  barrier: (() => Promise<number>) | undefined
 
   /** @param due - for each moment, how many keys are due then, in milliseconds after the start */
   constructor(due: Readonly<Record<number, number>>, { isApplied = true, isKnown = true } = {}) {
@@ -119,6 +121,7 @@ class Leader {
       },
       query: (query) => Promise.resolve(this.machine.query(query)),
       readBarrier: () =>
+        this.barrier?.() ??
         new Promise((resolve) => {
           const index = this.#payloads.length
           this.#barriers.push(() => resolve(index))
@@ -261,6 +264,7 @@ describe('a fresh read of a key that is due, while nothing is committed,', () =>
   /** Reads once the key is due, and waits for as long as a read does. */
   const outcome = async (leader: Leader, query = get('200/0')): Promise<string> => {
     await settled()
+    leader.barrier ??= () => Promise.resolve(0)
     leader.clock.time = Math.max(200, leader.clock.time)
     const answer = leader.query(query, 'quorum').then(() => 'answered', String)
     await settled()
@@ -300,6 +304,21 @@ describe('a fresh read of a key that is due, while nothing is committed,', () =>
     await settled()
     leader.apply()
     expect(await outcome(leader)).toBe('answered')
+  })
+
+  test('is not answered by a leader that may have been replaced before the key was due', async () => {
+    const leader = new Leader({ 200: 1 })
+    leader.barrier = () => Promise.reject(new QuorateError('TIMEOUT', 'not confirmed'))
+    expect(await outcome(leader)).toContain('not confirmed')
+  })
+
+  test('is refused by a leader that steps down during the confirmation', async () => {
+    const leader = new Leader({ 200: 1 })
+    leader.barrier = async () => {
+      leader.role = 'follower'
+      return 0
+    }
+    expect(await outcome(leader)).toEqual(refused)
   })
 
   test('is refused by a follower, and by a leader with commands of an earlier one', async () => {
