@@ -290,6 +290,7 @@ describe('a fresh read of a key that is due, while nothing is committed,', () =>
     const leader = new Leader({ 200: 2 })
     void leader.command(put('200/0', 'v'), touch('200/1', 60_000))
     void leader.command(read('k'.repeat(500_000)))
+    await settled()
     leader.clock.time = 200
     void renew(leader)
     for (const query of [get('200/0'), scan('', '200/1'), scan('200/2'.padEnd(500_000), '')]) {
