@@ -99,6 +99,20 @@ it('starts again at the beginning of an empty ring, and writes nothing after a f
   expect([[...readFileSync(path)], offsets, pipe.durableCount]).toEqual([expected, [0, 32], 80])
 })
 
+it('ends an empty job in the next turn of the event loop', async () => {
+  const pipe = workerPipe(4096)
+  onTestFinished(() => pipe.close())
+  const order: string[] = []
+  const turn = (name: string): Promise<unknown> =>
+    new Promise((resolve) => setImmediate(() => resolve(order.push(name))))
+  await Promise.all([
+    turn('before'),
+    pipe.background([]).then(() => order.push('job')),
+    turn('after'),
+  ])
+  expect(order).toEqual(['before', 'job', 'after'])
+})
+
 it('runs the steps of a job in another thread, up to the first that fails', async () => {
   const pipe = workerPipe(4096)
   const [path, moved] = [join(root, 'file'), join(root, 'moved')]

@@ -219,4 +219,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The check of a large part of a snapshot does not stop the other groups.',
     killedBy: test('snapshot-files', 'lets other work run'),
   },
+  {
+    id: 'storage-upkeep-pause-without-turn',
+    file: `${src}/pipe/worker-pipe.ts`,
+    find: 'ops.length === 0 ? setImmediate() : ',
+    replace: '',
+    breaks: 'Timers run while a large part of a snapshot is checked.',
+    killedBy: test('system', 'ends an empty job'),
+  },
 ]

@@ -1,5 +1,6 @@
 // The pipe of production: a thread that writes and syncs the log with synchronous calls, fed
 // through shared memory, and a second one for slow work that must delay no write.
+import { setImmediate } from 'node:timers/promises'
 import { Worker } from 'node:worker_threads'
 import type { FsOp, LogPipe, PipeEvents } from './log-pipe.ts'
 import { RingSpace } from './ring.ts'
@@ -194,7 +195,8 @@ class WorkerPipe implements LogPipe {
   }
 
   background(ops: readonly FsOp[]): Promise<void> {
-    return this.#helper.run(ops)
+    // Node delivers up to a thousand prompt replies of a thread in one turn of the event loop.
+    return ops.length === 0 ? setImmediate() : this.#helper.run(ops)
   }
 
   async close(): Promise<void> {
