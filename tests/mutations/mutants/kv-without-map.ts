@@ -54,6 +54,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: follower, name: 'has recorded' }],
   },
   {
+    id: 'kv-without-map-checks-put-off',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'this.#firstPromisedMs ??= ',
+    replace: 'this.#firstPromisedMs = ',
+    breaks: 'A host without the map checks its clients 30 seconds after its first promise.',
+    killedBy: [{ file: 'packages/kv/test/access/hosts.test.ts', name: 'asked again' }],
+  },
+  {
     id: 'kv-without-map-unconfirmed-removal',
     file: 'packages/kv/src/placement/reconciler.ts',
     find: 'isLeft && this.#isConfirmed',

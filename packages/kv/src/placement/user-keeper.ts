@@ -59,6 +59,8 @@ export class UserKeeper {
   #confirmedMs = Number.NEGATIVE_INFINITY
   /** When this host has last promised to check its clients, until that has an end. */
   #promisedMs: number | undefined
+  /** When it has first done so. Hosts with users ask again at each of its requests, which must not put off the checks. */
+  #firstPromisedMs: number | undefined
   /** A first user and hosts that join come one after the other: each host is asked to check its clients. */
   #arrivals: Promise<unknown> = Promise.resolve()
   /** The replica of the map that no earlier release opens any more. */
@@ -71,6 +73,7 @@ export class UserKeeper {
     // Until a majority says otherwise, it is as when this host was stopped.
     if (!context.mark.isThere) return
     this.#promisedMs = context.store.host.clock.now()
+    this.#firstPromisedMs = this.#promisedMs
     context.store.access.turnOn()
   }
 
@@ -88,8 +91,8 @@ export class UserKeeper {
   look(): void {
     const { access, host, owners } = this.#context.store
     if (access.isOn) return owners.learn()
-    if (this.#promisedMs === undefined) return
-    const sinceMs = Math.max(this.#promisedMs, this.#confirmedMs)
+    if (this.#firstPromisedMs === undefined) return
+    const sinceMs = Math.max(this.#firstPromisedMs, this.#confirmedMs)
     if (host.clock.now() - sinceMs > RIGHTS_VALID_MS) access.turnOn()
   }
 
@@ -154,6 +157,7 @@ export class UserKeeper {
   /** Removes the record that there are users. */
   #forget(): void {
     this.#promisedMs = undefined
+    this.#firstPromisedMs = undefined
     const { mark, store } = this.#context
     const { access } = store
     this.#lane = this.#lane
@@ -167,6 +171,7 @@ export class UserKeeper {
   #promise(): Promise<void> {
     const { mark, placement, store } = this.#context
     this.#promisedMs = store.host.clock.now()
+    this.#firstPromisedMs ??= this.#promisedMs
     const made = this.#lane.then(() => (mark.isThere ? undefined : mark.make(placement())))
     this.#lane = made.catch(() => {})
     return made

@@ -27,7 +27,8 @@ let cluster: TestCluster
 async function open(options: ClusterOptions = {}): Promise<void> {
   cluster = await clusterForUsers({ shards: 1, ...options })
 }
-afterEach(() => cluster.close())
+// A test without a cluster may run alone.
+afterEach(() => cluster?.close())
 
 describe('a host of an earlier release', () => {
   const older = new Set<string>()
@@ -191,7 +192,7 @@ describe('a host that has promised to check its clients', () => {
     await eventually(() => events.some((event) => event.startsWith('c: drop kv-users-')))
   })
 
-  test('waits for as long as rights are valid', async () => {
+  test('waits for as long as rights are valid, however often it is asked again', async () => {
     let now = 0
     const clock = { ...systemClock(), now: () => now }
     const access = new Access({ clock, logger: silentLogger, timeMs: () => 0 })
@@ -212,8 +213,10 @@ describe('a host that has promised to check its clients', () => {
       keeper.look()
       return access.isOn
     }
+    now = 1_000
+    await keeper.answer({ op: 'users-seen', version: 0 }, 1_000)
     expect([isOnAt(RIGHTS_VALID_MS), isOnAt(RIGHTS_VALID_MS + 1)]).toEqual([false, true])
-    keeper.confirmed({} as ShardMap, now)
+    keeper.confirmed({} as ShardMap, now + 1_000)
     expect(access.isOn).toBe(false)
     await Promise.resolve()
     expect([mark.isThere, keeper.isDue]).toEqual([false, false])
