@@ -15,7 +15,6 @@ import { describe, expect, test } from 'vitest'
 import { listMachine } from '../../../packages/runtime/test/fixtures/list-machine.ts'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
 import { createWires, type Wires } from '../../../packages/runtime/test/fixtures/wires.ts'
-import { watch } from '../../../packages/runtime/test/fixtures/world.ts'
 
 const GROUPS = 16
 const CHUNKS = 4
@@ -257,8 +256,8 @@ describe.each<[string, ConsensusFactory]>([
     expect(late.host.health().reasons).toMatchObject([{ code: 'SPACE_LOW' }])
     await Promise.all([leader.host.close({ signal: AbortSignal.abort() }), clock.settle()])
     await clock.advance(400_000)
-    const written = watch(other.replica.propose(encodeUtf8('y'), { forward: true }))
-    await clock.advance(1_000)
-    expect([late.host.health().reasons, written.state]).toEqual([[], 'done'])
+    const written = other.replica.propose(encodeUtf8('y'), { forward: true, timeoutMs: 900 })
+    const [{ status }] = await Promise.allSettled([written, clock.advance(1_000)])
+    expect([late.host.health().reasons, status]).toEqual([[], 'fulfilled'])
   })
 })
