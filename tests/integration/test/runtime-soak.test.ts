@@ -186,12 +186,17 @@ describe('hosts that stay', () => {
       }
       const third = Math.ceil(heap.length / 3)
       const least = (of: readonly number[]): number => Math.min(...of)
+      const most = (of: readonly number[]): number => Math.max(...of)
       const growth = least(heap.slice(-third)) - least(heap.slice(0, third))
       const perOperation = growth / ((heap.length - third) * STRETCH)
       console.log(`${perOperation.toFixed(1)} bytes kept of an operation, timers ${timers.join()}`)
       // Each makes a dozen objects at three hosts; one of them that stayed would be more than this.
       expect(perOperation).toBeLessThan(60)
-      expect(least(timers.slice(-third))).toBeLessThanOrEqual(least(timers.slice(0, third)) + 2)
+      // Each host has a timer for its proposals only part of the time, so single counts differ by chance.
+      // One timer left behind by each stretch would put every late count above every early one.
+      expect(least(timers.slice(-third))).toBeLessThanOrEqual(
+        most(timers.slice(0, third)) + IDS.length,
+      )
     } finally {
       await Promise.all(hosts.map((host) => host.close()))
     }
