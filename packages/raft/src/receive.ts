@@ -13,6 +13,7 @@ import { becomeFollower } from './follower/become-follower.ts'
 import { hearLeader, wake, wakeFollower } from './follower/election-timer.ts'
 import { handleHeartbeat, heartbeatReply } from './follower/heartbeats.ts'
 import { handleOffer } from './follower/snapshot.ts'
+import { noteProbeAnswer } from './follower/zone-probe.ts'
 import { handleAppendReply, handleHeartbeatReply } from './leader/acknowledgements.ts'
 import { handleRead, handleReadReply } from './leader/reads.ts'
 import { handleRefill } from './leader/refill.ts'
@@ -49,6 +50,7 @@ export function receive(r: RaftState, from: NodeId, m: RaftMessage): void {
     if (isMember(r.membership, m.candidate)) r.out.send(m.candidate, m)
     return
   }
+  if (m.type === 'voteReply') noteProbeAnswer(r, from)
   if (m.term > r.term) {
     // A granted pre-vote has the requested term, which no replica has entered yet.
     if (m.type === 'voteReply' && m.pre && m.granted) return handleVoteReply(r, from, m)

@@ -8,6 +8,8 @@ import type { Group, Scenario, ScenarioContext } from './scenarios.ts'
 import { elect, groupOf, live, put } from './scenarios.ts'
 
 const ELECTION_TIMEOUT_MS = 1_000
+const twoZones: RaftOptions = { zones: { a: 'x', b: 'x', c: 'y' }, commitZones: 2 }
+const three: MembershipTarget = { voters: ['a', 'b', 'c'] }
 const four: MembershipTarget = { voters: ['a', 'b', 'c', 'd'] }
 const five: MembershipTarget = { voters: ['a', 'b', 'c', 'd', 'e'] }
 
@@ -175,12 +177,53 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
   },
 
   'a new leader that reaches too few zones transfers leadership to one that can commit'(context) {
-    const options = { zones: { a: 'x', b: 'x', c: 'y' }, commitZones: 2 }
-    const group = groupOf(context, { voters: ['a', 'b', 'c'] }, options)
+    const group = groupOf(context, three, twoZones)
     group.cut('a', 'c')
     group.cut('c', 'a')
     elect(group, 'a')
     expect(recovery(group, 5)).toBeLessThan(4)
+  },
+
+  'a leader that loses the witness of another zone transfers leadership'(context) {
+    const group = groupOf(context, { ...three, witnesses: ['c'] }, twoZones)
+    // The witness stays in a term before that of the leader.
+    elect(group, 'b')
+    group.cut('a', 'c')
+    group.cut('c', 'a')
+    group.transfer('b', 'a')
+    group.stabilize(['a', 'b'])
+    expect(group.leader()).toBe('a')
+    expect(recovery(group, 6)).toBeLessThan(5)
+  },
+
+  'a leader that gets no answers from another zone transfers leadership'(context) {
+    const group = groupOf(context, three, twoZones)
+    elect(group, 'a')
+    group.cut('c', 'a')
+    expect(recovery(group, 6)).toBeLessThan(5)
+  },
+
+  'a leader stays while a zone is down, and its followers stop probing once it is back'(context) {
+    const group = groupOf(context, three, { ...twoZones, hibernateAfterMs: 0 })
+    elect(group, 'a')
+    const { epoch } = group.replica('a').running.status()
+    let probes = 0
+    group.watch = (event) => {
+      if (event.type === 'send' && event.message.message.type === 'vote') probes += 1
+    }
+    group.crash('c')
+    const call = group.propose('a', encodeUtf8('x'))
+    live(group, 900)
+    expect(probes).toBe(0)
+    live(group, 5_000)
+    expect(probes).toBeGreaterThan(0)
+    group.restart('c')
+    live(group, 1_000)
+    expect(group.calls.get(call).state).toBe('done')
+    probes = 0
+    live(group, 3_000)
+    expect(probes).toBe(0)
+    expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
   },
 
   'a leader that took over for a member transfers for another after 160 election timeouts'(
@@ -211,9 +254,8 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
   },
 
   'a leader that reaches too few zones transfers leadership during a change of members'(context) {
-    const options = { zones: { a: 'x', b: 'x', c: 'y' }, commitZones: 2 }
-    const voters = ['a', 'b', 'c']
-    const group = groupOf(context, { voters, learners: ['l'] }, options)
+    const { voters } = three
+    const group = groupOf(context, { voters, learners: ['l'] }, twoZones)
     elect(group, 'a')
     group.cut('a', 'c')
     group.cut('c', 'a')

@@ -509,6 +509,32 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'raft-state-zones-not-probed',
+    file: `${src}/follower/heartbeats.ts`,
+    find: 'probeZones(r, from, m.leaderCommit)',
+    replace: '',
+    breaks: 'A leader that gets no answers from another zone stays, and commits nothing.',
+    killedBy: [
+      {
+        file: `${tests}/connectivity.test.ts`,
+        name: 'a leader that gets no answers from another zone transfers leadership',
+      },
+    ],
+  },
+  {
+    id: 'raft-state-zones-probed-at-once',
+    file: `${src}/follower/zone-probe.ts`,
+    find: 'commitStall.at + options.electionTimeoutMs',
+    replace: 'commitStall.at',
+    breaks: 'Followers probe other zones whenever an entry waits for its commit.',
+    killedBy: [
+      {
+        file: `${tests}/connectivity.test.ts`,
+        name: 'a leader stays while a zone is down, and its followers stop probing once it is back',
+      },
+    ],
+  },
 ]
 
 /** Well-known bugs that have no place in these sources. */

@@ -7,6 +7,7 @@ import { advanceCommit } from './append.ts'
 import { leaderPriority } from './election-timer.ts'
 import { lostIncarnation, committableHere, becomeReadmitted } from './readmission.ts'
 import { beginRefill } from './refill.ts'
+import { probeZones } from './zone-probe.ts'
 
 // Sending times are kept to match the answers; older ones are too old to prove freshness.
 const STAMPS_MAX = 64
@@ -17,6 +18,7 @@ export function handleHeartbeat(r: RaftState, from: NodeId, m: Heartbeat): void 
   if (r.amnesiac && m.vouch === r.incarnation) becomeReadmitted(r, from)
   advanceCommit(r, Math.min(m.commit, committableHere(r)))
   noteFreshness(r, m)
+  probeZones(r, from, m.leaderCommit)
   if (r.refill === undefined && needsSnapshot(r)) beginRefill(r, undefined)
   // The leader counts entries as stored here that a damaged disk has lost, and would not send them again.
   if (m.commit > r.log.lastIndex) r.out.send(from, { type: 'wake', term: r.term })

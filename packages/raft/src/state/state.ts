@@ -248,8 +248,10 @@ export class RaftState {
     index: 0,
     at: Number.NEGATIVE_INFINITY,
   }
-  /** The time of each member's last vote request, if it is recent. */
+  /** The time of each member's last vote request, or of its answer to a probe of zones, if it is recent. */
   readonly leaderlessAt: Map<NodeId, number> = new Map()
+  /** With `commitZones`: the leader's commit index, and since when entries have waited after it. */
+  commitStall: { readonly index: LogIndex; readonly at: number } | undefined = undefined
 
   /** The state that a replica starts with. */
   constructor(
