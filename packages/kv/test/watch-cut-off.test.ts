@@ -4,8 +4,10 @@ import { raft } from '@quorate/raft'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../src/index.ts'
 import type { Kv } from '../src/index.ts'
-import { AskedRouter, refusal } from './support/asked-router.ts'
+import { encodeWatchPage } from '../src/store/watch-page.ts'
+import { AskedRouter, ok, refusal } from './support/asked-router.ts'
 import { outcomeOf, pass } from './support/outcome.ts'
+import { Hosts } from './support/played-hosts.ts'
 import { StillHosts } from './support/still-hosts.ts'
 
 const IDS = ['a', 'b', 'c'] as const
@@ -93,3 +95,46 @@ test.each(['COMPACTED', 'CLOSED'])(
     expect(poll.state).toBe(code)
   },
 )
+
+test.each([
+  ['after 2.1 s', 2_100, 'done'],
+  ['after 3 s', 3_000, 'done'],
+  ['after 15 s', 15_000, 'done'],
+  ['never', 30_000, 'COMPACTED'],
+])('the only replica with the changes sends its page %s', async (_, afterMs, state) => {
+  const hosts = new Hosts()
+  const client = await hosts.connect({ addresses: ['a', 'b'] })
+  const next = outcomeOf(client.watch()[Symbol.asyncIterator]().next())
+  ;(await hosts.next(1)).reply(ok(encodeWatchPage(3, [])))
+  ;(await hosts.next(1)).reply(refusal('COMPACTED'))
+  ;(await hosts.next(1)).reply(refusal('COMPACTED'))
+  const slow = await hosts.next(1)
+  const refuseFor = async (ms: number): Promise<void> => {
+    for (let left = ms; left > 0; left -= 100) {
+      await pass(hosts.clock, 100)
+      for (const { at, reply } of hosts.requests.splice(0)) {
+        if (at !== slow.at) reply(refusal('COMPACTED'))
+      }
+    }
+  }
+  await refuseFor(afterMs)
+  slow.reply(ok(encodeWatchPage(4, [{ revision: 4, key: 'k', value: undefined }])))
+  await refuseFor(500)
+  expect(next.state).toBe(state)
+})
+
+test('a replica whose page is late has more time when it is asked again', async () => {
+  const { router, clock, sent } = new AskedRouter()
+  const poll = outcomeOf(router.watch(0, 3, new Uint8Array(0), {}))
+  for (let turn = 0; turn < 40 && poll.state === 'waits'; turn++) {
+    for (const one of sent.splice(0)) {
+      if (one.to !== 'a') one.reply(refusal('COMPACTED'))
+      else
+        one.reply(
+          one.request.timeoutMs > 3_000 ? ok(Uint8Array.of(7, 0)) : refusal('OUTCOME_UNKNOWN'),
+        )
+    }
+    await pass(clock, 50)
+  }
+  expect(poll.state).toBe('done')
+})

@@ -119,10 +119,18 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-calls-watch-compacted-cut-off',
     file: 'packages/kv/src/routing/router.ts',
-    find: 'if (!isCutOff) break',
+    find: 'if (!mayHavePage) break',
     replace: 'break',
     breaks: 'A watch at a replica that was cut off ends if it reaches a restarted one first.',
     killedBy: [{ file: 'packages/kv/test/watch-cut-off.test.ts', name: 'restarted replica' }],
+  },
+  {
+    id: 'kv-calls-watch-compacted-late-page',
+    file: 'packages/kv/src/routing/router.ts',
+    find: "code === 'OUTCOME_UNKNOWN' || (code",
+    replace: '(code',
+    breaks: 'A watch ends with `COMPACTED` although a page is on its way.',
+    killedBy: [{ file: 'packages/kv/test/watch-cut-off.test.ts', name: 'sends its page' }],
   },
   {
     id: 'kv-calls-watch-page-exceeds-frame',
