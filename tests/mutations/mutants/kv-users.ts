@@ -157,4 +157,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/access/session-owners.test.ts', name: 'announcing a session' },
     ],
   },
+  {
+    id: 'kv-users-session-of-new-range',
+    file: 'packages/kv/src/store/store.ts',
+    find: 'this.routes.all[shard]?.members ?? this.#hosts',
+    replace: 'this.routes.route(shard).members',
+    breaks: 'A user can write to a new range through a host whose map does not have it yet.',
+    killedBy: [{ file: 'packages/kv/test/access/session-owners.test.ts', name: 'new range' }],
+  },
 ]

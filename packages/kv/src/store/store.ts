@@ -122,7 +122,8 @@ export class Store {
       ids.filter((id) => id !== host.id && host.reachable(id))
     this.owners = new SessionOwners({
       ask,
-      others: (shard) => reached(this.routes.route(shard).members),
+      // A client can know of a new range before this host does.
+      others: (shard) => reached(this.routes.all[shard]?.members ?? this.#hosts),
       all: () => reached(this.#hosts),
     })
     this.#administration = administration(this)

@@ -1,11 +1,15 @@
 // Whose sessions are: an owner is known as long as a shard keeps the session.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, createRandom } from '@quorate/core'
+import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { SessionOwners } from '../../src/access/session-owners.ts'
+import { connect, serveKv } from '../../src/index.ts'
 import { kvLimits } from '../../src/limits.ts'
 import { errorReply, okReply } from '../../src/routing/wire.ts'
 import { decodeAdmin } from '../../src/placement/admin.ts'
-import { outcomeOf, settled } from '../support/outcome.ts'
+import { outcomeOf, pass, settled } from '../support/outcome.ts'
+import { StillHosts } from '../support/still-hosts.ts'
+import { ROOT, root } from '../support/users.ts'
 
 test('a session that is in use keeps its owner, however many others are opened', () => {
   const ask = (): never => expect.fail('no other host is asked')
@@ -77,6 +81,24 @@ test('the search for an owner ends with the first host that knows it', async () 
   const found = outcomeOf(withFrozen('bcd').find(0, 7))
   await settled()
   expect(found.value).toBe('ada')
+})
+
+test('a user writes to a new range through a host whose map does not have it yet', async () => {
+  const hosts = new StillHosts('a', 'b')
+  const { clock, network } = hosts
+  const partitioner = rangeTable({ members: ['a', 'b'], splits: [], replicas: 1 })
+  const managed = { mapHosts: ['a'], ranges: false } as const
+  const a = await hosts.store('a', { partitioner, managed: { ...managed, intervalMs: 20 } })
+  const b = await hosts.store('b', { partitioner, managed: { ...managed, intervalMs: 20_000 } })
+  await hosts.run(a.admin.cordon('b'))
+  await hosts.run(a.admin.changeUsers(ROOT))
+  await hosts.run(serveKv({ kv: b, listener: network.listener('b'), callerOf: () => root }))
+  const options = { addresses: ['b'], dialer: network.dialer(), clock, random: createRandom(1) }
+  const client = await hosts.run(connect(options))
+  await hosts.run(a.admin.split('m'))
+  await pass(clock, 1_000, 20)
+  await hosts.run(client.put('z', 'v'))
+  expect([client.shardOf('z'), b.shardOf('z')]).toEqual([1, 0])
 })
 
 /** The owners at one of five replicas. The others know every session as Ada's, and those named never answer. */
