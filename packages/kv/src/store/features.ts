@@ -52,15 +52,23 @@ export interface FeatureLook {
   hosts(): readonly NodeId[]
 }
 
+/** What the features of hosts are learnt with. */
+export interface HostFeaturesContext {
+  readonly clock: Pick<Clock, 'now'>
+  readonly suspicion: Pick<Suspicion, 'staysSuspect'>
+  /** Sends a request to a host. */
+  ask(host: NodeId, request: KvRequest): Promise<KvReply>
+}
+
 /** The features of hosts, as they have reported them, or others that have asked them. */
 export class HostFeatures {
-  readonly #ask: (host: NodeId, request: KvRequest) => Promise<KvReply>
+  readonly #context: HostFeaturesContext
   /** Only the answers: none returns to an older release while the store runs. */
   readonly #known = new Map<NodeId, readonly string[]>()
   readonly #asking = new Map<NodeId, Promise<boolean>>()
 
-  constructor(ask: (host: NodeId, request: KvRequest) => Promise<KvReply>) {
-    this.#ask = ask
+  constructor(context: HostFeaturesContext) {
+    this.#context = context
   }
 
   /** What this host reports: its own features, and those that it knows of others. */
@@ -140,9 +148,8 @@ export class HostFeatures {
     feature: Feature,
     hosts: readonly NodeId[],
     timeoutMs: number,
-    clock: Pick<Clock, 'now'>,
-    suspicion: Pick<Suspicion, 'staysSuspect'>,
   ): Promise<QuorateError | undefined> {
+    const { clock, suspicion } = this.#context
     const until = clock.now() + Math.min(TIMEOUT_MAX_MS, 0.75 * timeoutMs)
     const without = await this.without(feature, hosts, timeoutMs)
     if (without === undefined) return undefined
@@ -164,7 +171,7 @@ export class HostFeatures {
 
   async #read(host: NodeId, timeoutMs: number): Promise<boolean> {
     const payload = encodeAdmin({ op: 'features' })
-    const reply = await this.#ask(host, { kind: 'admin', timeoutMs, payload })
+    const reply = await this.#context.ask(host, { kind: 'admin', timeoutMs, payload })
     // A host of the first release cannot read the request.
     if (!reply.ok) return isQuorateError(errorOf(reply.error), 'MALFORMED')
     const reported = JSON.parse(decodeUtf8(reply.body)) as readonly string[]

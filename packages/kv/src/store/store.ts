@@ -79,7 +79,7 @@ export class Store {
   readonly events: Emitter<KvEvents>
   readonly fingerprint: number
   /** What its hosts know beyond the first release. */
-  readonly features: HostFeatures = new HostFeatures((host, request) => this.ask(host, request))
+  readonly features: HostFeatures
   /** The users of the store, and the check of their rights. */
   readonly access: Access
   /** Which user has opened which session. */
@@ -161,6 +161,7 @@ export class Store {
       this.#times = new RequestTimes(host, name)
       this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })
       this.#cleanup.push(() => this.#suspicion.close())
+      this.features = new HostFeatures({ ask, clock, suspicion: this.#suspicion })
       // The prefix of its service differs from those of all stores, whatever their names.
       this.#time = new ClusterTime({ host, store: name, service: `kvtime-${name}`, hosts })
       this.#cleanup.push(() => this.#time.close())
@@ -216,7 +217,7 @@ export class Store {
         // All hosts knew such commands when a shard has applied the first one.
         const isKnown = this.served().some((other) => other.machine.hasNewerCommands)
         if (isKnown && feature === 'lifetimes') return undefined
-        return this.features.refusal(feature, this.#hosts, timeoutMs, clock, this.#suspicion)
+        return this.features.refusal(feature, this.#hosts, timeoutMs)
       },
     })
     this.#shards.set(shard, served)

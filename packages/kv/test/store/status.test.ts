@@ -10,6 +10,7 @@ import { writeReply } from '../../src/routing/wire.ts'
 import type { KvReply } from '../../src/routing/wire.ts'
 import { storeOf } from '../../src/store/create-kv.ts'
 import { HostFeatures, notSupported } from '../../src/store/features.ts'
+import type { HostFeaturesContext } from '../../src/store/features.ts'
 import { watchRedundancy } from '../../src/store/redundancy.ts'
 import { encodeJson, statusOf } from '../../src/store/report.ts'
 import type { HostReport, ReplicaReport } from '../../src/store/report.ts'
@@ -188,6 +189,12 @@ test('shards with too few voters that answer are counted within half a second', 
 describe('the features of hosts', () => {
   const has = (...features: string[]): KvReply => ok(encodeJson(features as never))
   const [older, silent] = [refusal('MALFORMED'), refusal('UNAVAILABLE')]
+  const featuresOf = (ask: HostFeaturesContext['ask']): HostFeatures =>
+    new HostFeatures({
+      ask,
+      clock: new ManualClock(),
+      suspicion: { staysSuspect: async () => false },
+    })
 
   test.each([
     ['all have it', has('lifetimes'), has('lifetimes'), undefined],
@@ -209,7 +216,7 @@ describe('the features of hosts', () => {
     ],
   ])('where %s', async (_, a, b, without) => {
     const times: number[] = []
-    const features = new HostFeatures(async (host, { timeoutMs }) => {
+    const features = featuresOf(async (host, { timeoutMs }) => {
       times.push(timeoutMs)
       return host === 'a' ? a : b
     })
@@ -220,7 +227,7 @@ describe('the features of hosts', () => {
   test('are asked for until a host answers, and again once it is back', async () => {
     const peers = new Peers()
     const replies = [silent, has('histories'), has('histories', 'lifetimes')]
-    const features = new HostFeatures(async () => replies.shift() as KvReply)
+    const features = featuresOf(async () => replies.shift() as KvReply)
     const stop = features.learnEarly({ host: peers.host, hosts: () => ['b'] })
     await pass(peers.clock, 1_000, 250)
     peers.set('b', 'unreachable')
@@ -243,8 +250,8 @@ describe('the features of hosts', () => {
     const suspicion = new Suspicion({ host, store: 's', hosts: () => ['b'] })
     peers.set('b', 'unreachable')
     clock.advance(500)
-    const features = new HostFeatures(async () => silent)
-    const refused = features.refusal('lifetimes', ['b'], 1_000, clock, suspicion)
+    const features = new HostFeatures({ ask: async () => silent, clock, suspicion })
+    const refused = features.refusal('lifetimes', ['b'], 1_000)
     await settled()
     await pass(clock, afterMs, 50)
     if (state === 'closed') suspicion.close()
