@@ -416,6 +416,45 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  'a leader that removes itself leaves no witness with entries that its successor lacks'(context) {
+    const group = groupOf(context, { voters: ['a', 'b', 'w'], witnesses: ['w'] })
+    elect(group, 'a')
+    const removal = group.changeMembership('a', { voters: ['b', 'w'], witnesses: ['w'] })
+    const sent = new Set(group.matching())
+    const late = group.propose('a', encodeUtf8('x'))
+    // If x was sent, only w gets it.
+    for (const flight of group.matching({ to: 'b' })) if (!sent.has(flight)) group.drop(flight)
+    live(group, 5_000)
+    expect(group.calls.get(removal).state).toBe('done')
+    expect(group.leader()).toBe('b')
+    put(group, 'b', 'y')
+    expect(group.rejection(late)).toBe('PROPOSAL_DROPPED')
+  },
+
+  'witnesses alone do not commit the removal of their leader'(context) {
+    const group = groupOf(context, { voters: ['a', 'b', 'v', 'w'], witnesses: ['v', 'w'] })
+    elect(group, 'a')
+    const removal = group.changeMembership('a', { voters: ['b', 'v', 'w'], witnesses: ['v', 'w'] })
+    for (const flight of group.matching({ to: 'b' })) group.drop(flight)
+    live(group, 5_000)
+    expect(group.calls.get(removal).state).toBe('done')
+    expect(group.leader()).toBe('b')
+    put(group, 'b', 'x')
+  },
+
+  'a leader is not removed while only witnesses answer'(context) {
+    const group = groupOf(context, { voters: ['a', 'b', 'v', 'w'], witnesses: ['v', 'w'] })
+    elect(group, 'a')
+    group.crash('b')
+    live(group, 1_500)
+    const removal = group.changeMembership('a', { voters: ['b', 'v', 'w'], witnesses: ['v', 'w'] })
+    put(group, 'a', 'x')
+    group.restart('b')
+    live(group, 3_000)
+    expect(group.calls.get(removal).state).toBe('done')
+    put(group, 'b', 'y')
+  },
+
   'a voter that was a witness in an earlier version counts before it is restored'(context) {
     const group = upgraded(context, ['a', 'b', 'w'])
     group.crash('b')

@@ -506,10 +506,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-group-proposals-during-transfer',
     file: `${src}/leader/propose.ts`,
-    find: `  if (r.transfer !== undefined) {
-`,
-    replace: `  if (r.term < 0) {
-`,
+    find: 'r.transfer !== undefined || ',
+    replace: '',
     breaks: 'While leadership is transferred nothing is proposed.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'transfer\\.txt' }],
   },

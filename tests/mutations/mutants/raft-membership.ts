@@ -83,4 +83,28 @@ export const mutants: readonly Mutant[] = [
       'A transfer to a witness is refused also during a change of members, and stops no proposals.',
     killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'a transfer to a witness' }],
   },
+  {
+    id: 'raft-membership-witness-ahead-of-successor',
+    file: 'packages/raft/src/leader/propose.ts',
+    find: ' || leavesWitnesses(r)',
+    replace: '',
+    breaks: 'A leader that leaves a group with witnesses appends no command after its removal.',
+    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'removes itself' }],
+  },
+  {
+    id: 'raft-membership-witnesses-commit-removal',
+    file: 'packages/raft/src/leader/commit.ts',
+    find: 'leavesWitnesses(r) && !hasSuccessor(r)',
+    replace: 'false',
+    breaks: 'A voter that can lead has the whole log when the removal of a leader is committed.',
+    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'removal of their leader' }],
+  },
+  {
+    id: 'raft-membership-only-witnesses-answer',
+    file: 'packages/raft/src/leader/membership.ts',
+    find: 'if (canLead && committable(',
+    replace: 'if (committable(',
+    breaks: 'A change waits while none of its voters that can lead answers.',
+    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'only witnesses answer' }],
+  },
 ]

@@ -2,6 +2,7 @@
 import type { Progress } from '../state/progress.ts'
 import { committable } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
+import { leavesWitnesses } from '../state/witness.ts'
 import { membershipCommitted } from './membership.ts'
 import { tellCommit } from './replication.ts'
 import { barriers } from './rounds.ts'
@@ -17,6 +18,7 @@ export function maybeCommit(r: RaftState): void {
     r.mark('raft/commit/earlier-term')
     return
   }
+  if (leavesWitnesses(r) && !hasSuccessor(r)) return
   const first = r.commitIndex < r.termStart
   r.commitIndex = index
   if (r.tracer.enabled) r.event('commit', { index })
@@ -27,4 +29,10 @@ export function maybeCommit(r: RaftState): void {
   // Under load the next entries carry the commit index; without any, it is sent by itself.
   if (r.commitIndex < r.log.lastIndex) return
   for (let at = 0; at < r.peers.length; at++) tellCommit(r, r.peers[at] as Progress)
+}
+
+/** Whether a voter that keeps state has the whole log. */
+function hasSuccessor(r: RaftState): boolean {
+  const { voters, witnesses } = r.membership
+  return voters.some((id) => !witnesses.includes(id) && r.matchOf(id) >= r.log.lastIndex)
 }

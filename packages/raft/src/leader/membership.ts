@@ -109,7 +109,7 @@ function caughtUp(r: RaftState, id: NodeId): boolean {
 }
 
 /**
- * The voters of the target that must catch up before it can be in force: new ones, and where it has no quorum
+ * The voters of the target that must catch up before it can be in force: new ones, and where it has no quorum or no leader
  * without them, also those that are silent or lost their state. A voter that lost its state counts only once
  * an entry was committed without it, and the target could never commit one.
  */
@@ -122,7 +122,8 @@ function awaited(r: RaftState): readonly NodeId[] {
     const p = r.progress.get(id)
     return p !== undefined && (p.amnesiac || p.answeredAt <= since)
   }
-  if (committable(target, r.options, (id) => (isMissing(id) ? 0 : 1)) > 0) return behind
+  const canLead = target.voters.some((id) => !isMissing(id) && !target.witnesses.includes(id))
+  if (canLead && committable(target, r.options, (id) => (isMissing(id) ? 0 : 1)) > 0) return behind
   return target.voters.filter((id) => isMissing(id) || behind.includes(id))
 }
 

@@ -63,6 +63,15 @@ export function hidesMissingCommands(r: RaftState, index: LogIndex): boolean {
   return lacks && !r.configs.at(index).membership.witnesses.includes(r.id)
 }
 
+/**
+ * Whether this leader has appended its removal from the voters of a group with witnesses. It never campaigns once that is
+ * committed, and a witness votes for no log that is shorter than its own. So its log ends there, and is committed only
+ * when a voter that can lead has all of it.
+ */
+export function leavesWitnesses(r: RaftState): boolean {
+  return r.membership.witnesses.length > 0 && !r.isVoter
+}
+
 /** The entries with an empty no-op in the place of each command after an index. */
 export function withoutCommands(entries: readonly Entry[], after: LogIndex): readonly Entry[] {
   return entries.map((entry) =>
