@@ -24,6 +24,7 @@ export function decide(r: PaxosState, index: LogIndex): void {
   // Before the configuration may end: replicas with the stop-sign can then continue without a
   // request.
   for (let at = 0; at < r.peers.length; at++) tellDecided(r, r.peers[at] as Progress)
-  if (!synced && index >= r.syncIndex) barriers.commitKnown(r)
+  // An adopted stop-sign may have been decided long ago: reads that waited for it belong to the next configuration.
   if (r.configs.at(index).membership.version !== r.config) activate(r)
+  else if (!synced && index >= r.syncIndex) barriers.commitKnown(r)
 }
