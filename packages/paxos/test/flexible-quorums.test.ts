@@ -10,6 +10,7 @@ function started(): Group {
   const group: Group = new CoreCluster({
     consensus: paxos({ quorums: { prepare: 4, accept: 2 } }),
     members: { voters: ['a', 'b', 'c', 'd', 'e'] },
+    promises: { commitQuorum: () => 2 },
   })
   group.campaign('a')
   live(group, 200)
@@ -36,7 +37,10 @@ test('a leader makes no automatic transfer until enough voters can promise', () 
   group.crash('d')
   live(group, 1_000)
   group.replica('a').running.avoidLeading?.(true)
-  live(group, 3_000)
+  for (let n = 0; n < 100; n++) {
+    expect(group.rejection(group.propose('a', Uint8Array.of(n)))).toBeUndefined()
+    live(group, 10)
+  }
   expect(group.leader()).toBe('a')
   group.restart('d')
   live(group, 3_000)
@@ -62,4 +66,38 @@ test('a leader counts on the promise of a voter that only others reach', () => {
   group.cut('d', 'a')
   live(group, 4_000)
   expect(statusOf(group, 'd').leader).toBe('b')
+})
+
+test('a leader whose disk stalls stays while too few voters can promise', () => {
+  const group = started()
+  group.crash('d')
+  group.propose('a', Uint8Array.of(1))
+  for (let passed = 0; passed < 7_000; passed += 50) {
+    group.advance(50)
+    pass(group, group.ids, { disks: ['b', 'c'] })
+  }
+  live(group, 3_000)
+  expect(group.leader()).toBe('a')
+})
+
+test.each([
+  ['an active', 1_000],
+  ['a hibernating', 11_000],
+])('a requested transfer in %s group needs enough voters that can promise', (_, idleMs) => {
+  const group = started()
+  group.restart('e')
+  live(group, idleMs)
+  group.crash('d')
+  group.crash('e')
+  live(group, 1_000)
+  const call = group.transfer('a', 'b')
+  live(group, 3_000)
+  expect(group.leader()).toBe('a')
+  expect(group.rejection(call)).toBe('TIMEOUT')
+  group.restart('d')
+  group.restart('e')
+  live(group, idleMs)
+  group.transfer('a', 'b')
+  live(group, 1_000)
+  expect(group.leader()).toBe('b')
 })

@@ -1,7 +1,7 @@
 // A leader of Paxos that decides with fewer voters than an election needs.
 import type { Mutant } from '../src/mutant.ts'
 
-const file = 'packages/paxos/src/leader/tick.ts'
+const file = 'packages/paxos/src/leader/transfer.ts'
 const killer = (name: string): Mutant['killedBy'] => [
   { file: 'packages/paxos/test/flexible-quorums.test.ts', name },
 ]
@@ -17,10 +17,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'flexible-quorums-transfer-without-quorum',
-    file,
+    file: 'packages/paxos/src/leader/tick.ts',
     find: ' && canElect(r)',
     replace: '',
-    breaks: 'A leader stays while no other voter can be elected.',
+    breaks: 'A leader interrupts no writes for a transfer while no other voter can be elected.',
     killedBy: killer('no automatic transfer'),
   },
   {
@@ -38,5 +38,13 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'Leadership moves to a voter that reaches a quorum which the leader does not.',
     killedBy: killer('only others reach'),
+  },
+  {
+    id: 'flexible-quorums-target-asked-without-quorum',
+    file,
+    find: 'r.options.quorums === undefined || canElect(r)',
+    replace: 'r.now >= 0 || canElect(r)',
+    breaks: 'Neither a request nor a stalled disk ends a leadership that no other can follow.',
+    killedBy: ['packages/paxos/test/flexible-quorums.test.ts'],
   },
 ]

@@ -4,13 +4,13 @@ import type { NodeId } from '@quorate/core'
 import { hibernate, isIdle } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import { becomeDiscontent } from '../follower/election-timer.ts'
-import { contentQuorum, prepareQuorum } from '../state/quorums.ts'
+import { contentQuorum } from '../state/quorums.ts'
 import type { Progress } from '../state/progress.ts'
 import type { PaxosState } from '../state/state.ts'
 import { isIgnored } from '../state/state.ts'
 import { reofferSnapshot } from './replication.ts'
 import { sendHeartbeat, startRound } from './rounds.ts'
-import { transfer } from './transfer.ts'
+import { canElect, transfer } from './transfer.ts'
 
 /** What a leader does when time has passed. */
 export function tickLeader(r: PaxosState): void {
@@ -48,19 +48,6 @@ function hearsQuorum(r: PaxosState): boolean {
   }
   const heard = voters.filter((id) => heardAt(id) > since).length
   return heard >= Math.min(contentQuorum(voters.length, r.options), voters.length)
-}
-
-/**
- * Whether another voter could be elected. A leader may decide with fewer voters than must promise: a transfer would then
- * leave the group without a leader. Voters that reach only other members count too.
- */
-function canElect(r: PaxosState): boolean {
-  const { voters } = r.membership
-  const up = r.peers.filter((p) => p.answeredAt > r.now - r.options.electionTimeoutMs)
-  const canPromise = (id: NodeId): boolean =>
-    id === r.id ||
-    (!r.progress.get(id)?.amnesiac && up.some((p) => p.id === id || p.starved.includes(id)))
-  return voters.filter(canPromise).length >= prepareQuorum(voters.length, r.options)
 }
 
 /**
