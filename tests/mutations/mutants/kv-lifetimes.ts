@@ -111,4 +111,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A watch that was away for long resumes after all hosts were restarted.',
     killedBy: [{ file: longHistory, name: 'lets a watch resume' }],
   },
+  {
+    id: 'kv-lifetimes-lost-lease-removes-key-of-next-owner',
+    file: 'packages/kv/src/locks/lease.ts',
+    find: 'remainingMs(this.#ttlMs, leased.sent, now) > 0',
+    replace: 'remainingMs(this.#ttlMs, now, now) > 0',
+    breaks: 'The release of a lost lease removes the key of another owner of the same value.',
+    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'the next owner' }],
+  },
+  {
+    id: 'kv-lifetimes-lease-drops-expired-key',
+    file: 'packages/kv/src/locks/lease.ts',
+    find: '      this.#check()\n      const raw = rawKey(first.key)',
+    replace: '      const raw = rawKey(first.key)',
+    breaks: 'A key expires during a renewal, and the signal of its lease is not aborted.',
+    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'is suspended' }],
+  },
 ]

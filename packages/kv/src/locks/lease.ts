@@ -275,6 +275,8 @@ export class KeptKeys implements Lease {
       if (compared !== undefined && (first.isUncertain || first.version !== compared.version)) {
         return this.#write(group, type, options)
       }
+      // The key may have expired instead: no timer runs for the time in which the machine was suspended.
+      this.#check()
       const raw = rawKey(first.key)
       // Unless it was written again by this owner.
       if (this.#keys.get(raw) === first) this.#keys.delete(raw)
@@ -287,14 +289,20 @@ export class KeptKeys implements Lease {
     ])
   }
 
-  /** Learns the versions of keys of one shard; `false`: one has another value, or is no longer of this put. */
+  /**
+   * Learns the versions of keys of one shard; `false`: one has another value, is no longer of this put, or may have
+   * expired, so that the next owner may have written the same value.
+   */
   async #readVersions(group: readonly Leased[], options: CallOptions): Promise<boolean> {
     const body = {
       if: group.map(({ key, value }) => ({ key, value })),
       do: group.map(({ key }): TransactionStep => ({ type: 'get', key })),
     }
     const { succeeded, results } = await this.#context.store.transact(body, options)
-    const isCurrent = (leased: Leased): boolean => this.#keys.get(rawKey(leased.key)) === leased
+    const now = momentOf(this.#context.clock)
+    const isCurrent = (leased: Leased): boolean =>
+      this.#keys.get(rawKey(leased.key)) === leased &&
+      remainingMs(this.#ttlMs, leased.sent, now) > 0
     if (!succeeded || !group.every(isCurrent)) return false
     for (const [at, leased] of group.entries()) {
       const result = results[at]

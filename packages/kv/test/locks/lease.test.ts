@@ -52,7 +52,7 @@ class Shards {
   async #transact(shard: number, body: TransactionBody): Promise<DoneResult> {
     if (this.isDown[shard] === true) throw new QuorateError(this.failure, 'no leader')
     const log = this.logs[shard] as Log
-    log.timeMs = START_MS + Math.floor(this.clock.time)
+    log.timeMs = START_MS + Math.floor(this.clock.wallNow())
     this.commands++
     const { success, ...rest } = body
     const result = log.run(this.sessions[shard] as number, ++this.#seq, success, rest)
@@ -64,7 +64,7 @@ class Shards {
   held(): Map<string, string> {
     const all = new Map<string, string>()
     for (const log of this.logs) {
-      log.tick(START_MS + this.clock.time)
+      log.tick(START_MS + this.clock.wallNow())
       for (const { key, value } of log.all()) all.set(decodeUtf8(key), decodeUtf8(value))
     }
     return all
@@ -288,6 +288,34 @@ it('leaves a key to another owner of the same value after a renewal that was not
   await new KeptKeys(shards.context, TTL_MS).put('k', 'v')
   await old.release()
   expect(shards.held()).toEqual(new Map([['k', 'v']]))
+})
+
+it('leaves a key to the next owner of the same value after its own has expired', async () => {
+  const shards = new Shards()
+  const old = new KeptKeys(shards.context, TTL_MS)
+  await old.put('k', 'v')
+  shards.failure = 'OUTCOME_UNKNOWN'
+  shards.isDown.fill(true)
+  await shards.pass(TTL_MS)
+  shards.isDown.fill(false)
+  expect([old.signal.aborted, shards.held().size]).toEqual([true, 0])
+  await new KeptKeys(shards.context, TTL_MS).put('k', 'v')
+  await old.release()
+  expect(shards.held()).toEqual(new Map([['k', 'v']]))
+})
+
+it('is lost if a key expires while the machine is suspended during its renewal', async () => {
+  const shards = new Shards()
+  const { store } = shards
+  const transact = (async (body: StepTransaction, options: CallOptions) => {
+    shards.clock.suspendedMs = TTL_MS
+    return store.transact(body, options)
+  }) as typeof store.transact
+  const put = store.put.bind(store)
+  const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+  await lease.put('k', 'v')
+  await shards.pass(TTL_MS / 2)
+  expect([shards.held().size, lease.signal.aborted]).toEqual([0, true])
 })
 
 it('renews its keys in a store with a low limit on commands', async () => {
