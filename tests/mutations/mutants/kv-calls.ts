@@ -166,4 +166,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/store/operations.test.ts', name: 'version of a condition' },
     ],
   },
+  {
+    id: 'kv-calls-version-beside-value-ignored',
+    file: 'packages/kv/src/store/steps.ts',
+    find: '[onVersion(version), onValue]',
+    replace: '[onValue]',
+    breaks: 'A condition with a version and a value holds although the key has another version.',
+    killedBy: [{ file: 'packages/kv/test/store/operations.test.ts', name: 'needs both to hold' }],
+  },
 ]

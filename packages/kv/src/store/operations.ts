@@ -78,7 +78,7 @@ import { byShard, following, shardOf, unlessMoved } from './following.ts'
 import { rangedScan } from './ranged-scan.ts'
 import { readKeys, readType } from './read-keys.ts'
 import { mergedScan } from './scan.ts'
-import { comparisonOf, conditionOf, countingBody, opOf } from './steps.ts'
+import { comparisonsOf, conditionOf, countingBody, opOf } from './steps.ts'
 import type { Page } from './scan.ts'
 import { watchShards } from './watch.ts'
 
@@ -205,7 +205,7 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
       value === undefined
         ? this.#op({ type: 'delete', key })
         : this.#op({ type: 'put', key, value, ttlMs: options.ttlMs })
-    const comparisons = [comparisonOf(this.#format, { key, ...conditionOf(expected) })]
+    const comparisons = comparisonsOf(this.#format, conditionOf(key, expected))
     const body = { comparisons, success: [op], failure: [{ type: 'get', key: op.key }] } as const
     const result = await this.#write(op.key, body, options, 'compareAndSet')
     if (result.succeeded) return { swapped: true, version: result.revision }
@@ -310,7 +310,7 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
     transaction.if?.forEach(checkCondition)
     for (const steps of [transaction.do, transaction.else]) steps?.forEach(checkStep)
     const body: TransactionBody = {
-      comparisons: (transaction.if ?? []).map((condition) => comparisonOf(this.#format, condition)),
+      comparisons: (transaction.if ?? []).flatMap((one) => comparisonsOf(this.#format, one)),
       success: (transaction.do ?? []).map((op) => this.#op(op)),
       failure: (transaction.else ?? []).map((op) => this.#op(op)),
     }

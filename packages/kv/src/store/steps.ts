@@ -52,41 +52,42 @@ export function countingBody(key: Key, by: number, ttlMs: number | undefined): T
   }
 }
 
-/** The comparison of a condition. */
-export function comparisonOf<In>(
+/** The comparisons of a condition: two where it has a version and a value, which its type allows. */
+export function comparisonsOf<In>(
   format: ValueFormat<In, unknown>,
   condition: Condition<In>,
-): Comparison {
+): readonly Comparison[] {
   const key = keyBytes(condition.key)
   const relation = condition.relation ?? '='
   if (!['=', '!=', '<', '>'].includes(relation))
     throw new TypeError(`unknown relation: ${relation}`)
-  if (isOnValue(condition)) {
-    return { on: 'value', key, relation, value: format.toBytes(condition.value) }
+  const onVersion = (version: number): Comparison => {
+    return { on: 'version', key, relation, version: checkedVersion(version) }
   }
-  const { version } = condition
-  if (Number.isSafeInteger(version) && version >= 0)
-    return { on: 'version', key, relation, version }
-  throw new QuorateError(
-    'INVALID_ARGUMENT',
-    `a version must be a non-negative integer, not ${version}`,
-  )
+  if (!isOnValue(condition)) return [onVersion(condition.version)]
+  const onValue: Comparison = { on: 'value', key, relation, value: format.toBytes(condition.value) }
+  const version = (condition as { readonly version?: number | null }).version ?? undefined
+  return version === undefined ? [onValue] : [onVersion(version), onValue]
 }
 
 /** The condition of a compare-and-set. */
-export function conditionOf<In>(
-  expected: Expected<In>,
-): { readonly version: number } | { readonly value: In } {
+export function conditionOf<In>(key: Key, expected: Expected<In>): Condition<In> {
   // Programs without types can pass `absent: false`, or `undefined` beside a version.
-  if ('absent' in expected && expected.absent) return { version: 0 }
-  if (isOnValue(expected)) return { value: expected.value }
-  return { version: (expected as { readonly version: number }).version }
+  if ('absent' in expected && expected.absent) return { key, version: 0 }
+  const { version } = expected as { readonly version: number }
+  return isOnValue(expected) ? { key, version, value: expected.value } : { key, version }
 }
 
 /** Whether a condition compares values. A codec may write `undefined`, but beside a version it means no value. */
 function isOnValue(condition: object): condition is { readonly value: unknown } {
   const { version, value } = condition as { readonly version?: unknown; readonly value?: unknown }
   return 'value' in condition && (value !== undefined || version === undefined)
+}
+
+function checkedVersion(version: number): number {
+  if (Number.isSafeInteger(version) && version >= 0) return version
+  const message = `a version must be a non-negative integer, not ${version}`
+  throw new QuorateError('INVALID_ARGUMENT', message)
 }
 
 function checkedBy(by: number): number {

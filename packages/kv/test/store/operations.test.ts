@@ -459,6 +459,20 @@ describe('arguments', () => {
     expect(await kv.compareAndSet('a', expected, 'v')).toMatchObject({ swapped: true })
   })
 
+  test('a condition with a version and a value needs both to hold', async () => {
+    const { kv } = new TwoShards()
+    const old = await kv.put('a', 'v')
+    const { version } = await kv.put('a', 'v')
+    for (const [expected, holds] of [
+      [{ version: old.version, value: 'v' }, false],
+      [{ version, value: 'other' }, false],
+      [{ version, value: 'v' }, true],
+    ] as const) {
+      expect((await kv.transact({ if: [{ key: 'a', ...expected }] })).succeeded).toBe(holds)
+      expect((await kv.compareAndSet('a', expected, 'new')).swapped).toBe(holds)
+    }
+  })
+
   test('a step adds 1 by default, 0 if it says so, and a lifetime may be 1 ms', async () => {
     const { kv } = new TwoShards()
     const step = { type: 'increment', key: 'a' } as const
