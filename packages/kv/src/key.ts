@@ -77,6 +77,11 @@ export function rawKey(bytes: Uint8Array): RawKey {
   return String.fromCharCode.apply(null, bytes as unknown as number[])
 }
 
+/** A prefix or a bound of a range as a raw key: one that is longer than any key orders like its first bytes. */
+export function rawBound(bytes: Uint8Array): RawKey {
+  return rawKey(bytes.subarray(0, kvLimits.keyBytesMax + 1))
+}
+
 export function rawKeyBytes(key: RawKey): Uint8Array {
   const bytes = new Uint8Array(key.length)
   for (let at = 0; at < key.length; at++) bytes[at] = key.charCodeAt(at)

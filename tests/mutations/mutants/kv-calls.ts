@@ -134,7 +134,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-watch-page-exceeds-frame',
-    file: 'packages/kv/src/store/shard-replica.ts',
+    file: 'packages/kv/src/store/watch-changes.ts',
     find: 'Math.min(WATCH_BYTES_MAX,',
     replace: 'Math.max(WATCH_BYTES_MAX,',
     breaks: 'A watch that is behind ends with `COMPACTED` on hosts with small frames.',

@@ -34,8 +34,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-watch-skips-long-history',
-    file: 'packages/kv/src/store/shard-replica.ts',
-    find: 'if (seen >= WATCH_SEEN_MAX) {\n        hasMore = true',
+    file: 'packages/kv/src/store/watch-changes.ts',
+    find: 'if (seen >= WATCH_SEEN_MAX) {\n      hasMore = true',
     replace: 'if (seen >= WATCH_SEEN_MAX) {',
     breaks: 'A watch that resumes before many changes of other keys misses the changes after them.',
     killedBy: [

@@ -1,5 +1,5 @@
 // Ranges of keys in the order of their bytes, as a shard of sorted ranges serves them.
-import { rawKey, rawKeyBytes } from '../key.ts'
+import { rawBound, rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { ByteRange } from './range-transfer-command.ts'
 
@@ -50,7 +50,7 @@ export function joined(range: KeyRange | undefined, part: KeyRange): KeyRange | 
 
 /** A range from its bounds as bytes. */
 export function rangeOfBytes({ start, end }: ByteRange): KeyRange {
-  return { start: rawKey(start), end: end.length === 0 ? undefined : rawKey(end) }
+  return { start: rawBound(start), end: end.length === 0 ? undefined : rawBound(end) }
 }
 
 /** The bounds of a range as bytes. */

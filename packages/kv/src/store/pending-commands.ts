@@ -2,10 +2,10 @@
 // still finds the key, and may renew it: until then no fresh read may report the key as absent.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { LogIndex, Replica } from '@quorate/core'
-import { rawKey } from '../key.ts'
-import type { RawKey } from '../key.ts'
+import { rawBound, rawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { decodeCommand } from '../machine/command.ts'
+import { holds, rangeOfBytes } from '../machine/key-range.ts'
 import { decodeQuery, encodeQuery } from '../machine/query.ts'
 import type { ShardMachine } from '../machine/shard-machine.ts'
 
@@ -102,13 +102,8 @@ function askedBy(payload: Uint8Array): (key: Uint8Array) => boolean {
     return (key) => keys.has(rawKey(key))
   }
   if (!('start' in query)) return () => false
-  const [start, end] = [rawBound(query.start), rawBound(query.end)]
-  return (key) => rawKey(key) >= start && (end === '' || rawKey(key) < end)
-}
-
-/** Bytes that are longer than any key order like their beginning. */
-function rawBound(bytes: Uint8Array): RawKey {
-  return rawKey(bytes.subarray(0, kvLimits.keyBytesMax + 1))
+  const range = rangeOfBytes(query)
+  return (key) => holds(range, rawKey(key))
 }
 
 /** The keys on which the effect or the result of a command depends. */

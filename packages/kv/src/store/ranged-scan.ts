@@ -1,8 +1,7 @@
 // Scans of sorted ranges: one shard after the other, in the order of keys, and only those with keys
 // in the requested range. Ranges that are split or merged meanwhile are found again by their keys.
 import type { CallOptions, ShardId } from '@quorate/core'
-import { rawKey, rawKeyBytes } from '../key.ts'
-import type { RawKey } from '../key.ts'
+import { rawBound, rawKeyBytes } from '../key.ts'
 import type { FoundEntry, RangeQuery } from '../machine/query.ts'
 import { KeysInTransitError } from '../routing/routed-call.ts'
 import type { Router } from '../routing/router.ts'
@@ -66,10 +65,10 @@ interface Part {
 
 /** The range that the scan is in when it ascends. */
 function firstOf(router: Router, range: RangeQuery): Part {
-  const route = router.routes.locate(keyOf(range.start))
+  const route = router.routes.locate(rawBound(range.start))
   const end = route?.range?.end
   if (route === undefined) throw new KeysInTransitError()
-  if (end === undefined || (range.end.length > 0 && keyOf(range.end) <= end)) {
+  if (end === undefined || (range.end.length > 0 && rawBound(range.end) <= end)) {
     return { route, part: range, last: true }
   }
   return { route, part: { ...range, end: rawKeyBytes(end) }, last: false }
@@ -77,7 +76,7 @@ function firstOf(router: Router, range: RangeQuery): Part {
 
 /** The range that the scan is in when it descends. */
 function lastOf(router: Router, range: RangeQuery): Part {
-  const end = range.end.length === 0 ? undefined : keyOf(range.end)
+  const end = range.end.length === 0 ? undefined : rawBound(range.end)
   const { sorted } = router.routes
   const route = sorted.findLast(({ range: one }) => end === undefined || (one?.start ?? '') < end)
   const found = route?.range
@@ -89,7 +88,7 @@ function lastOf(router: Router, range: RangeQuery): Part {
   // The end of the range must reach that of the scan, or keys between are on their way.
   if (found.end !== undefined && (end === undefined || found.end < end))
     throw new KeysInTransitError()
-  if (keyOf(range.start) >= found.start) return { route, part: range, last: true }
+  if (rawBound(range.start) >= found.start) return { route, part: range, last: true }
   return { route, part: { ...range, start: rawKeyBytes(found.start) }, last: false }
 }
 
@@ -105,8 +104,4 @@ function after(range: RangeQuery, key: Uint8Array): RangeQuery {
 /** What is left once a part has been read to its end. */
 function beyond(range: RangeQuery, part: RangeQuery): RangeQuery {
   return range.reverse ? { ...range, end: part.start } : { ...range, start: part.end }
-}
-
-function keyOf(bytes: Uint8Array): RawKey {
-  return rawKey(bytes.subarray(0, 4_097))
 }

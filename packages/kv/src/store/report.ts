@@ -5,6 +5,7 @@ import type { NodeId, ShardId } from '@quorate/core'
 import { rangeJson } from '../machine/key-range.ts'
 import type { Route } from '../routing/routes.ts'
 import type { HostStatus, KvStatus, ShardReplicaStatus, ShardStatus } from '../kv.ts'
+import type { ShardReplica } from './shard-replica.ts'
 
 /** The state of one replica in its host's report. */
 export interface ReplicaReport extends ShardReplicaStatus {
@@ -37,6 +38,35 @@ export interface HostReport {
   readonly replicas: readonly ReplicaReport[]
   /** How far its clock is ahead of the median of all hosts, in milliseconds, if known. */
   readonly clockOffsetMs?: number | undefined
+}
+
+/** The report of a host's replica of a shard. */
+export function replicaReport(
+  host: NodeId,
+  shard: ShardId,
+  { replica, machine, requests }: ShardReplica,
+): ReplicaReport {
+  const status = replica.consensus()
+  const { role, leader, appliedIndex, commitIndex, lastIndex, membership } = status
+  const { keys, bytes, sessions, epoch } = machine.info()
+  return {
+    shard,
+    group: replica.group,
+    host,
+    role,
+    leader,
+    term: status.epoch,
+    epoch,
+    voters: membership.voters,
+    learners: membership.learners,
+    appliedIndex,
+    commitIndex,
+    lastIndex,
+    sessions,
+    keys,
+    bytes,
+    requests,
+  }
 }
 
 /** The data for a status. */

@@ -40,8 +40,8 @@ import { HostFeatures } from './features.ts'
 import type { Feature } from './features.ts'
 import { withLateReads } from './late-reads.ts'
 import { neededFeature } from './needed-feature.ts'
-import { decodeReport, encodeJson, statusOf } from './report.ts'
-import type { HostReport, ReplicaReport } from './report.ts'
+import { decodeReport, encodeJson, replicaReport, statusOf } from './report.ts'
+import type { HostReport } from './report.ts'
 import { isCutOff, watchRedundancy } from './redundancy.ts'
 import { RequestTimes } from './request-times.ts'
 import { ShardReplica } from './shard-replica.ts'
@@ -311,7 +311,7 @@ export class Store {
   report(): HostReport {
     const replicas = [...this.#shards]
       .sort(([a], [b]) => a - b)
-      .map(([shard, served]) => this.#replicaReport(shard, served))
+      .map(([shard, served]) => replicaReport(this.host.id, shard, served))
     const clockOffsetMs = this.#time.deviationMs
     const address = this.#addresses.get(this.host.id)
     const services = this.services.size === 0 ? undefined : Object.fromEntries(this.services)
@@ -426,30 +426,6 @@ export class Store {
     throw new QuorateError('NOT_LEADER', `host ${this.host.id} has no replica of shard ${shard}`, {
       details: leader === undefined || leader === this.host.id ? {} : { leader },
     })
-  }
-
-  #replicaReport(shard: ShardId, { replica, machine, requests }: ShardReplica): ReplicaReport {
-    const status = replica.consensus()
-    const { role, leader, appliedIndex, commitIndex, lastIndex, membership } = status
-    const { keys, bytes, sessions, epoch } = machine.info()
-    return {
-      shard,
-      group: replica.group,
-      host: this.host.id,
-      role,
-      leader,
-      term: status.epoch,
-      epoch,
-      voters: membership.voters,
-      learners: membership.learners,
-      appliedIndex,
-      commitIndex,
-      lastIndex,
-      sessions,
-      keys,
-      bytes,
-      requests,
-    }
   }
 
   #exchange(): Exchange {
