@@ -294,7 +294,7 @@ class RunningHost implements Host {
   }
 
   stores(group: GroupId): boolean {
-    return this.#options.storage.groups().some(({ id }) => id === group)
+    return this.stored().includes(group)
   }
 
   stored(): readonly GroupId[] {
@@ -307,7 +307,8 @@ class RunningHost implements Host {
       throw new Failure('CONFLICT', `group "${group}" is being opened or dropped`)
     await this.#occupy(group, async () => {
       await this.#replicas.get(group)?.close()
-      this.#replicas.delete(group)
+      // A close with an aborted signal ends before the log is released.
+      await this.#replicas.get(group)?.release()
       await this.#options.storage.drop(group)
     })
   }

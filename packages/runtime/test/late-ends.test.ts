@@ -35,3 +35,16 @@ test('a service that is ended twice keeps its next handler', async () => {
   stop()
   expect(await host.call('a', 'echo', encodeUtf8('x'))).toEqual(encodeUtf8('x'))
 })
+
+test('a replica whose close was not awaited to its end is dropped after that end', async () => {
+  const { host, replica, storage, clock } = await world().member('a')
+  const steps: string[] = []
+  replica.log.close = async () => {
+    await new Promise<void>((resolve) => clock.setTimer(100, resolve))
+    steps.push('closed')
+  }
+  storage.drop = async () => void steps.push('dropped')
+  await replica.close({ signal: AbortSignal.abort() })
+  await Promise.all([host.dropReplica('g'), clock.advance(100)])
+  expect(steps).toEqual(['closed', 'dropped'])
+})

@@ -29,4 +29,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A new connection ends the calls of the one that it replaces.',
     killedBy,
   },
+  {
+    id: 'runtime-restarts-drop-before-release',
+    file: 'packages/runtime/src/create-host.ts',
+    find: 'await this.#replicas.get(group)?.release()',
+    replace: 'this.#replicas.delete(group)',
+    breaks: 'A group is dropped only after its replica has released the log.',
+    killedBy: [{ file: 'packages/runtime/test/late-ends.test.ts', name: 'dropped after that end' }],
+  },
 ]
