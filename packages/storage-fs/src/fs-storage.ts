@@ -2,6 +2,7 @@
 // harmless, and gives each group its log over the one journal.
 import type {
   AbortOptions,
+  Clock,
   GroupAlgorithm,
   GroupId,
   HostStorage,
@@ -34,6 +35,7 @@ import type { JournalWrite } from './log/journal-context.ts'
 import { Journal } from './log/journal.ts'
 import { noSpace } from './log/journal-errors.ts'
 import { LOCK_FILE, REPAIRED_FILE, TYPE_DROP, TYPE_STATE } from './format/layout.ts'
+import type { SnapshotName } from './format/snapshot-file.ts'
 import type { LogPipe } from './pipe/log-pipe.ts'
 import type { FsStorageOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
@@ -56,6 +58,8 @@ import { StorageMeters } from './storage-meters.ts'
 
 /** Most ranges of damaged entries in one line of the log. */
 const FAULTS_TOLD = 16
+/** A transfer without a writer for this long counts as abandoned; also the least time between two checks for that. */
+const ABANDONED_MS = 120_000
 
 /** Storage of one host in a directory. */
 export interface FsStorage extends HostStorage {
@@ -114,6 +118,8 @@ class DirectoryStorage implements FsStorage {
   #recovery: RecoveryReport | undefined
   #fallbacks: readonly SnapshotFallback[] = []
   #isRepaired = false
+  #clock: Clock | undefined
+  #partsCheckedAt = 0
 
   constructor(directory: string, options: ResolvedOptions, platform: FsPlatform) {
     this.directory = directory
@@ -227,12 +233,15 @@ class DirectoryStorage implements FsStorage {
     const { fs } = this.#platform
     const pipe = this.#platform.pipe(this.#options.ringBytes)
     this.#pipe = pipe
+    this.#clock = context.clock
+    this.#partsCheckedAt = context.clock.now()
     const meters = new StorageMeters({
       fs,
       directory: this.directory,
       context,
       lowWaterBytes: this.#options.lowWaterBytes,
       measured: (freeBytes) => {
+        this.#removeAbandoned(freeBytes, context.clock.now())
         this.#ballast?.keep(freeBytes)
         if (freeBytes < this.#options.lowWaterBytes) this.#journal?.reclaim(freeBytes)
         this.#meters?.setFaulty(this.#faultyCount())
@@ -309,6 +318,18 @@ class DirectoryStorage implements FsStorage {
     })
     this.#tellFaults(context.logger, meters)
     this.#scrubber.start()
+  }
+
+  /** On a nearly full disk, removes the parts of transfers that are not continued: a group may catch up from a log instead. */
+  #removeAbandoned(freeBytes: number, now: number): void {
+    const freeBytesMin = this.#options.lowWaterBytes + this.#options.segmentBytes
+    const since = now - ABANDONED_MS
+    if (freeBytes >= freeBytesMin || this.#partsCheckedAt > since) return
+    this.#partsCheckedAt = now
+    const fetching = new Set([...this.#logs.values()].map((log) => log.numberIfFetching(since)))
+    // One without an id is a snapshot of this host's own state, in progress.
+    const isAbandoned = ({ group, id }: SnapshotName): boolean => id !== '' && !fetching.has(group)
+    this.#tidy(() => removeParts(this.#platform.fs, this.directory, freeBytesMin, isAbandoned))
   }
 
   /** Reports unreadable entries at once if the storage is opened with `repair`. */
@@ -408,6 +429,7 @@ class DirectoryStorage implements FsStorage {
       fs,
       pipe: defined(this.#pipe, 'an open storage has a pipe'),
       journal: defined(this.#journal, 'an open storage has a journal'),
+      clock: defined(this.#clock, 'an open storage has a clock'),
       directory: this.directory,
       store: this.#store,
       assertOpen: () => this.#assertOpen(),

@@ -141,6 +141,34 @@ describe('a transfer that is interrupted', () => {
     },
   )
 
+  it.each([
+    ['goes once the disk is nearly full', 0, []],
+    ['stays while there is room', 1e6, ['1.s10.part']],
+  ])('is kept at a start, and %s', async (_name, freeBytes, expected) => {
+    const first = await storeWith(1)
+    await interrupted(first.log, 10)
+    const again = await store({ lowWaterBytes: 65_536 }, await first.closed())
+    await again.clock.pass(120_000)
+    await again.append(2, 2)
+    again.fs.freeBytes = freeBytes
+    await again.clock.pass(2_000)
+    expect([again.storage.spaceLow, partial(again.fs)]).toEqual([false, expected])
+  })
+
+  it('stays on a nearly full disk only while it is continued', async () => {
+    const { fs, clock, log } = await storeWith(1, { lowWaterBytes: 65_536 })
+    await interrupted(log, 10)
+    fs.freeBytes = 0
+    const target = { index: 10, epoch: 1, membership: MEMBERSHIP, id: 's10' }
+    const writer = await log.snapshotWriter(target)
+    await clock.pass(200_000)
+    await writer.close({ keep: true })
+    await clock.pass(100_000)
+    expect(partial(fs)).toEqual(['1.s10.part'])
+    await clock.pass(100_000)
+    expect(partial(fs)).toEqual([])
+  })
+
   it('lets other work run while a large part is checked, and keeps it at a close then', async () => {
     const host = new Store()
     let between = (): unknown => undefined

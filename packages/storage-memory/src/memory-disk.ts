@@ -38,6 +38,8 @@ export interface StoredSnapshot {
 export interface PartialSnapshot {
   readonly id: string
   readonly chunks: Uint8Array[]
+  /** When its writer was closed, or the current storage was opened. */
+  idleSince: number
 }
 
 /** All that is durable of one group. */

@@ -2,6 +2,7 @@
 // and the two meet when a sync ends.
 import type {
   AbortOptions,
+  Clock,
   DurableState,
   Entry,
   EntryRange,
@@ -28,6 +29,7 @@ export type MemoryOperation =
 /** What a log needs of its storage. */
 export interface LogHome {
   readonly disk: DiskState
+  readonly clock: Pick<Clock, 'now'>
   /** Throws `CLOSED`, or what the storage failed with. */
   readonly assertOpen: () => void
   /** Throws the fault injected into this operation, if any, and poisons the storage where it lasts. */
@@ -149,6 +151,7 @@ export class MemoryLog implements LogStorage {
       {
         disk: this.#home.disk,
         group: this.id,
+        clock: this.#home.clock,
         submit: (change) => {
           this.#assertOpen()
           return this.#home.submit(change)

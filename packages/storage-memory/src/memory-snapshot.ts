@@ -1,6 +1,6 @@
 // Writes a snapshot into memory, chunk by chunk: invisible until finished, resumable when the
 // writer was closed with `keep`.
-import type { GroupId, SnapshotMeta, SnapshotPosition, SnapshotWriter } from '@quorate/core'
+import type { Clock, GroupId, SnapshotMeta, SnapshotPosition, SnapshotWriter } from '@quorate/core'
 import { QuorateError, assert, crc32c, snapshotId } from '@quorate/core'
 import type { DiskState } from './memory-disk.ts'
 
@@ -11,6 +11,7 @@ export type SnapshotTarget = SnapshotPosition & Partial<SnapshotMeta>
 export interface SnapshotSink {
   readonly disk: DiskState
   readonly group: GroupId
+  readonly clock: Pick<Clock, 'now'>
   /** Makes a change durable. */
   readonly submit: (change: () => void) => Promise<void>
   /** Throws where these bytes cannot be stored. */
@@ -72,7 +73,8 @@ export class MemorySnapshotWriter implements SnapshotWriter {
     this.#open = false
     const { id } = this.#target
     if (options.keep === true && id !== undefined && this.#sink.alive()) {
-      this.#sink.disk.partials.set(this.#sink.group, { id, chunks: this.#chunks })
+      const { disk, group, clock } = this.#sink
+      disk.partials.set(group, { id, chunks: this.#chunks, idleSince: clock.now() })
     }
     this.#sink.release()
   }

@@ -2,6 +2,7 @@
 // and what was not durable is gone after a crash.
 import type {
   AbortOptions,
+  Clock,
   GroupAlgorithm,
   GroupId,
   HostStorage,
@@ -17,6 +18,9 @@ import { DiskState, memoryDisk } from './memory-disk.ts'
 import type { LogHome, MemoryOperation } from './memory-log.ts'
 import { MemoryLog } from './memory-log.ts'
 import { SyncQueue } from './sync-queue.ts'
+
+/** The part of a snapshot without a writer for this long is deleted where space is needed. */
+const ABANDONED_MS = 120_000
 
 /** Options of {@link memoryStorage}. */
 export interface MemoryStorageOptions {
@@ -61,6 +65,7 @@ class InMemoryStorage implements MemoryStorage {
   readonly #logs = new Map<GroupId, MemoryLog>()
   readonly #dropping = new Set<GroupId>()
   #queue: SyncQueue | undefined
+  #clock: Clock | undefined
   #status: Lifecycle = 'opening'
   #opened = false
   #crashed = false
@@ -84,7 +89,17 @@ class InMemoryStorage implements MemoryStorage {
   get spaceLow(): boolean {
     const { capacityBytes } = this.#options
     if (capacityBytes === undefined) return false
-    return capacityBytes - this.#takenBytes() < (this.#options.lowWaterBytes ?? capacityBytes / 16)
+    return this.#lacks(this.#options.lowWaterBytes ?? capacityBytes / 16, capacityBytes)
+  }
+
+  /** Whether fewer bytes than these are free, even after the parts of abandoned transfers are deleted. */
+  #lacks(bytes: number, capacityBytes: number): boolean {
+    if (capacityBytes - this.#takenBytes() >= bytes) return false
+    if (this.#clock === undefined || this.#status !== 'open' || this.#crashed) return true
+    for (const [group, { idleSince }] of this.#disk.partials) {
+      if (this.#clock.now() - idleSince >= ABANDONED_MS) this.#disk.partials.delete(group)
+    }
+    return capacityBytes - this.#takenBytes() < bytes
   }
 
   /** As on a real disk, pending writes and unfinished snapshots take space too. */
@@ -116,6 +131,8 @@ class InMemoryStorage implements MemoryStorage {
       this.#fault({ type: 'sync' }),
     )
     this.#queue = queue
+    this.#clock = clock
+    for (const partial of this.#disk.partials.values()) partial.idleSince = clock.now()
     this.#disk.user = { unplug: () => this.#unplug(queue) }
     this.#status = 'open'
   }
@@ -162,6 +179,7 @@ class InMemoryStorage implements MemoryStorage {
     const queue = defined(this.#queue, 'an open storage has a queue')
     return {
       disk: this.#disk,
+      clock: defined(this.#clock, 'an open storage has a clock'),
       assertOpen: () => this.#assertOpen(),
       admit: (operation, bytes) => this.#admit(operation, bytes),
       submit: (change) => queue.submit(change),
@@ -179,7 +197,7 @@ class InMemoryStorage implements MemoryStorage {
       throw fault
     }
     const { capacityBytes } = this.#options
-    if (bytes > 0 && capacityBytes !== undefined && this.#takenBytes() + bytes > capacityBytes) {
+    if (bytes > 0 && capacityBytes !== undefined && this.#lacks(bytes, capacityBytes)) {
       throw new QuorateError('NO_SPACE', `the disk of ${capacityBytes} bytes is full`)
     }
   }

@@ -224,9 +224,14 @@ describe.each<[string, ConsensusFactory]>([
     expect(late.consensus().appliedIndex).toBe(leader.consensus().appliedIndex)
   })
 
-  test('frees the part of a snapshot that fills its disk, and catches up from a log', async () => {
+  test.each([
+    ['fills its disk', Infinity],
+    ['leaves no room for entries', CHUNK_BYTES / 16 - 1],
+  ])('frees the part of a snapshot that %s, and catches up from a log', async (_how, chunks) => {
     const clock = manualClock()
     const wires = createWires(clock)
+    let sent = 0
+    wires.lose = ({ lane }) => lane === 'bulk' && ++sent > chunks
     const start = async (id: string, disk: MemoryStorageOptions = {}) => {
       const host = await createHost({
         id,

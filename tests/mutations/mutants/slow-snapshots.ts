@@ -102,4 +102,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A disk that is full for the second time in a transfer gets five minutes again.',
     killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'had room in between' }],
   },
+  {
+    id: 'slow-snapshots-abandoned-part-stays',
+    file: 'packages/storage-memory/src/memory-storage.ts',
+    find: 'const ABANDONED_MS = 120_000',
+    replace: 'const ABANDONED_MS = Infinity',
+    breaks: 'The part of a snapshot whose donor has failed leaves no room for entries.',
+    killedBy: [
+      { file: 'tests/integration/test/slow-snapshots.test.ts', name: 'no room for entries' },
+    ],
+  },
 ]

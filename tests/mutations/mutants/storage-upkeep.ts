@@ -227,4 +227,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Timers run while a large part of a snapshot is checked.',
     killedBy: test('system', 'ends an empty job'),
   },
+  {
+    id: 'storage-upkeep-abandoned-part-stays',
+    file: `${src}/fs-storage.ts`,
+    find: 'this.#removeAbandoned(freeBytes, context.clock.now())',
+    replace: '',
+    breaks: 'The part of a snapshot that is not continued gives way when the disk fills.',
+    killedBy: test('snapshot-files', 'goes once the disk'),
+  },
+  {
+    id: 'storage-upkeep-continued-part-goes',
+    file: `${src}/fs-storage.ts`,
+    find: "id !== '' && !fetching.has(group)",
+    replace: "id !== ''",
+    breaks: 'A transfer that waits for room keeps its part.',
+    killedBy: test('snapshot-files', 'only while it is continued'),
+  },
 ]

@@ -117,13 +117,23 @@ export function sweepSnapshots(
 /**
  * Removes the parts of transfers where fewer bytes than these are free. No transfer may follow that would finish or
  * discard them, and the log needs their room.
+ *
+ * @param isAbandoned - selects the parts; default: all
  */
-export function removeParts(fs: Fs, directory: string, freeBytesMin: number): void {
+export function removeParts(
+  fs: Fs,
+  directory: string,
+  freeBytesMin: number,
+  isAbandoned: (name: SnapshotName) => boolean = () => true,
+): void {
   let isShort: boolean | undefined
   const removed = remove(
     fs,
     directory,
-    ({ kind }) => kind === 'part' && (isShort ??= fs.statfs(directory).freeBytes < freeBytesMin),
+    (name) =>
+      name.kind === 'part' &&
+      isAbandoned(name) &&
+      (isShort ??= fs.statfs(directory).freeBytes < freeBytesMin),
   )
   // The system gives blocks away again only once their release is durable.
   if (removed > 0) fs.syncDir(`${directory}/${SNAPSHOT_DIRECTORY}`)
