@@ -70,4 +70,14 @@ export const mutants: readonly Mutant[] = [
       'Replicas that are newer than the map of a host do not each wait for a quorum in every poll.',
     killedBy: [{ file: follower, name: 'asks for no removal' }],
   },
+  {
+    id: 'kv-without-map-merged-range-of-options',
+    file: 'packages/kv/src/placement/without-map.ts',
+    find: 'shards: withoutAbsorbed(shards)',
+    replace: 'shards',
+    breaks: 'A host without the map finds the keys of a first shard that was merged and removed.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/emptied-shards.test.ts', name: 'without the map' },
+    ],
+  },
 ]

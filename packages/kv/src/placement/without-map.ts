@@ -2,6 +2,7 @@
 // takes its routes from them and from other hosts. It creates and removes none (ADR 46).
 import { membersOf } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
+import { holds } from '../machine/key-range.ts'
 import { decodeMap } from '../routing/routes.ts'
 import type { MappedShard } from '../routing/routes.ts'
 import type { Store } from '../store/store.ts'
@@ -93,7 +94,7 @@ export class WithoutMap {
     for (const [shard, route] of found.entries()) shards[shard] = merged(all[shard] ?? route, route)
     for (const { members } of shards) for (const id of members) this.#hosts.add(id)
     const hosts = new Set([...Object.keys(placement().hosts), ...this.#hosts])
-    store.install({ version, shards, addresses: new Map() }, [...hosts])
+    store.install({ version, shards: withoutAbsorbed(shards), addresses: new Map() }, [...hosts])
   }
 }
 
@@ -120,4 +121,17 @@ function merged(known: MappedShard, found: MappedShard): MappedShard {
   const members = [...new Set([...known.members, ...found.members])]
   if (found.epoch === known.epoch) return { ...known, members, range: known.range ?? found.range }
   return { ...(found.epoch > known.epoch ? found : known), members }
+}
+
+/**
+ * Takes its first range from a shard whose first key another shard has by now: a shard keeps that key until it is merged.
+ * Once such a shard is removed, no replica is left to correct the options.
+ */
+function withoutAbsorbed(shards: readonly MappedShard[]): readonly MappedShard[] {
+  const changed = shards.filter(({ epoch, range }) => epoch > 1 && range !== undefined)
+  return shards.map((route) => {
+    const start = route.epoch === 1 ? route.range?.start : undefined
+    const isAbsorbed = start !== undefined && changed.some(({ range }) => holds(range, start))
+    return isAbsorbed ? { ...route, range: undefined } : route
+  })
 }

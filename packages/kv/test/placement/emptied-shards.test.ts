@@ -20,3 +20,22 @@ test('is removed after its sessions, also where ranges are changed only by hand'
   expect((await still.run(kv.admin.placement())).shards[1]?.voters).toEqual([])
   expect(kv.replica(1)).toBeUndefined()
 })
+
+test('has no keys on a host that starts without the map, although its options name some', async () => {
+  const still = new StillHosts('a', 'b')
+  const options = {
+    consensus: raft({ electionTimeoutMs: 3_000, heartbeatIntervalMs: 500 }),
+    partitioner: rangeTable({ members: ['b'], splits: ['m'], replicas: 1 }),
+    managed: { intervalMs: 10_000, ranges: false, mapHosts: ['a'] },
+  } as const
+  const [a, b] = [await still.store('a', options), await still.store('b', options)]
+  // It keeps the map, and gets no shard.
+  await still.run(a.admin.cordon('a'))
+  await still.run(b.put('z', 'v', { timeoutMs: 30_000 }))
+  await still.run(b.admin.merge('a'))
+  await pass(still.clock, kvLimits.sessionTtlMs + 120_000, 500)
+  expect(b.replica(1)).toBeUndefined()
+  for (const kv of [a, b]) await still.run(kv.close())
+  const again = await still.store('b', options)
+  expect((await still.run(again.get('z', { timeoutMs: 30_000 })))?.text()).toBe('v')
+})
