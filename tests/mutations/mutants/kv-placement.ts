@@ -472,4 +472,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A lost host of the map is replaced although all other disks are nearly full.',
     killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'gets the map' }],
   },
+  {
+    id: 'kv-placement-leave-out-of-turn',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: "if (command.type !== 'host') return",
+    replace: "if (command.type !== 'host' || command.state === 'gone') return",
+    breaks: 'The drain of a host that is leaving does not add it again.',
+    killedBy: [{ file: 'packages/kv/test/placement/orders.test.ts', name: 'while it leaves' }],
+  },
 ]

@@ -243,8 +243,10 @@ export class UserKeeper {
   ): Promise<Uint8Array> {
     // These are worked out here, from what an admin asks for.
     if (command.type === 'users') throw new QuorateError('MALFORMED', 'users change in another way')
-    if (command.type !== 'host' || command.state === 'gone') return propose(timeoutMs, command)
+    if (command.type !== 'host') return propose(timeoutMs, command)
     return this.#inTurn(timeoutMs, async (leftMs) => {
+      // In turn too: what follows depends on whether the host is in the map.
+      if (command.state === 'gone') return propose(leftMs, command)
       // A new leader may not have applied the first user yet.
       const { machine } = await this.#current(leftMs)
       const isThere = machine.placement.hosts[command.id] !== undefined

@@ -136,6 +136,13 @@ describe('an order', () => {
     expect((await admin.placement()).hosts['d']).toBe('active')
   })
 
+  test('to drain a host while it leaves does not bring it back', async () => {
+    await open()
+    const { admin } = cluster.kv((await eventually(() => cluster.ids.find(leads))) as string)
+    await Promise.all([admin.drain('d'), admin.leave('d')])
+    expect((await admin.placement()).hosts['d']).toBeUndefined()
+  })
+
   test('that is given late under its name does not undo what came after it', async () => {
     const kv = await open()
     const named = (operation: string): OrderOptions => ({ operation })
