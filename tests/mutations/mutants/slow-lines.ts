@@ -60,4 +60,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A client whose map takes over two seconds never finds keys that were in transit.',
     killedBy: [{ file: 'packages/kv/test/client/connect.test.ts', name: 'that were in transit' }],
   },
+  {
+    id: 'slow-lines-map-in-short-attempts',
+    file: 'packages/kv/src/placement/map-reader.ts',
+    find: 'bytes.length > BRIEF_BYTES_MAX',
+    replace: 'bytes.length < 0',
+    breaks: 'A host learns a large shard map over a slow line.',
+    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'map of 300 kB' }],
+  },
 ]

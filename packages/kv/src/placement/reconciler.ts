@@ -2,6 +2,7 @@
 // to match it. No replica is removed before a quorum has confirmed the map.
 import { QuorateError, compareIds, decodeUtf8, isId } from '@quorate/core'
 import type { CallOptions, NodeId, Partitioner, Replica, ShardId, Timer } from '@quorate/core'
+import type { AdminCallOptions } from '../routing/router.ts'
 import type { Route } from '../routing/routes.ts'
 import { errorOf } from '../routing/wire.ts'
 import { rangeFromJson, rangeJson } from '../machine/key-range.ts'
@@ -14,7 +15,8 @@ import type { AdminRequest, FailedReplicas } from './admin.ts'
 import { withFullDisk } from './failures.ts'
 import { answerForGroup } from './group-requests.ts'
 import type { Loss } from './loss.ts'
-import { decodeShardMap, encodeChange, hostTable } from './shard-map-machine.ts'
+import { MapReader, briefAnswer } from './map-reader.ts'
+import { encodeChange, hostTable } from './shard-map-machine.ts'
 import { UserKeeper } from './user-keeper.ts'
 import type { HostMark } from './host-mark.ts'
 import { isUserRequest } from '../access/requests.ts'
@@ -83,6 +85,9 @@ export function initialShardMap(partitioner: Partitioner, mapHosts: readonly Nod
 export class Reconciler implements Administration {
   readonly mapRoute: Route
   readonly #context: ReconcilerContext
+  readonly #reader: MapReader = new MapReader((request, options) =>
+    this.#askLeader(request, options),
+  )
   readonly #users: UserKeeper
   readonly #withoutMap: WithoutMap
   #placement: ShardMap
@@ -237,7 +242,7 @@ export class Reconciler implements Administration {
   /** Reads the map from a quorum. `retries`: replicas are reconciled also if it is the known one. */
   async fetch(options: CallOptions, retries = true): Promise<ShardMap> {
     const askedMs = this.#context.store.host.clock.now()
-    const placement = decodeShardMap(await this.#askLeader({ op: 'placement' }, options))
+    const placement = await this.#reader.read(options)
     this.#context.loss.confirmed(placement)
     this.#install(placement, retries || placement.version !== this.#placement.version)
     this.#users.confirmed(placement, askedMs)
@@ -252,7 +257,7 @@ export class Reconciler implements Administration {
     return placement
   }
 
-  #askLeader(request: AdminRequest, options: CallOptions): Promise<Uint8Array> {
+  #askLeader(request: AdminRequest, options: AdminCallOptions): Promise<Uint8Array> {
     const { router } = this.#context.store
     return router.admin(this.mapRoute, encodeAdmin(request), options, 'reading the map')
   }
@@ -520,7 +525,8 @@ export class Reconciler implements Administration {
       case 'placement': {
         const { replica, machine } = this.#map()
         await replica.readBarrier('quorum', { timeoutMs })
-        return machine.query(new Uint8Array(0))
+        const bytes = machine.query(new Uint8Array(0))
+        return request.isBrief === true ? briefAnswer(machine.placement, bytes) : bytes
       }
       case 'change':
         return this.#users.admit(request.command, timeoutMs, (leftMs, command) => {

@@ -1,5 +1,6 @@
-// Range transfers and users over a line of 2 Mbit/s, on which the longest value takes four seconds.
+// Range transfers, users and the map over a line of 2 Mbit/s, on which the longest value takes four seconds.
 import type { Replica } from '@quorate/core'
+import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import { expect, test } from 'vitest'
@@ -7,6 +8,7 @@ import { kvLimits } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { encodeChange } from '../../src/placement/shard-map-machine.ts'
 import { readRequest } from '../../src/routing/wire.ts'
+import { storeOf } from '../../src/store/create-kv.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 import { pass, tracked } from '../support/turns.ts'
 import { ROOT } from '../support/users.ts'
@@ -81,4 +83,27 @@ test('a host learns 2 MB of users, and their next change with one read', async (
   await add(5, 1)
   await pass(still.clock, 20_000, 100)
   expect([b.access.has('u5-0'), reads]).toEqual([true, 1])
+})
+
+test('a host learns a map of 300 kB, and reads it again only after a change', async () => {
+  const still = new StillHosts('a', 'b')
+  const splits = Array.from({ length: 19 }, (_, at) => String(at + 10).padEnd(4_000, 'x'))
+  const options = {
+    consensus: raft(),
+    partitioner: rangeTable({ members: ['b'], splits, replicas: 1 }),
+    managed: { mapHosts: ['a'], ranges: false, intervalMs: 2_000 },
+  } as const
+  let reads = 0
+  const host = behindLine(await still.host('a'), async (request) => {
+    if (Buffer.from(request).includes('{"op":"placement"}')) reads++
+  })
+  const a = await still.store('a', { ...options, host })
+  // It keeps the map, and gets no shard.
+  await still.run(a.admin.cordon('a'))
+  const b = await still.store('b', options)
+  await pass(still.clock, 6_000, 100)
+  expect([b.replica(0) !== undefined, reads]).toEqual([true, 1])
+  await still.run(a.admin.pause())
+  await pass(still.clock, 6_000, 100)
+  expect([storeOf(b).routes.version, reads]).toEqual([storeOf(a).routes.version, 2])
 })
