@@ -104,4 +104,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Two former leaders of a shard redirect its calls to each other for ever.',
     killedBy: ['packages/kv/test/placement/former-leaders.test.ts'],
   },
+  {
+    id: 'kv-moves-replica-begun-by-older-map',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: '    if (!this.#wants(shard)) return\n',
+    replace: '',
+    breaks: 'A host creates no replica that its map has elsewhere by now.',
+    killedBy: [{ file: 'packages/kv/test/placement/reconciler.test.ts', name: 'has recorded' }],
+  },
 ]

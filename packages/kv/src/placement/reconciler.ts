@@ -430,6 +430,8 @@ export class Reconciler implements Administration {
     const isStored = store.host.stores(store.group(shard))
     // The next start may open the replica without a map, and has to know then whether clients are checked.
     if (!isStored) await this.#users.record()
+    // A newer map may have come meanwhile.
+    if (!this.#wants(shard)) return
     const founders = this.#founders(shard)
     // It may have been here, moved away and been dropped: with nothing of it, this host waits.
     const isUnknown = founders !== undefined && !this.#isConfirmed && !isStored

@@ -208,17 +208,24 @@ describe('a host that follows the map', () => {
     expect(await other.poll(2)).toEqual(['drop'])
   })
 
-  test('creates a replica only once it has recorded that the store has users', async () => {
-    let finish = (): void => {}
-    const made = new Promise<void>((resolve) => (finish = resolve))
-    const usersMark = { isThere: false, make: () => made } as unknown as HostMark
-    const host = new Follower('d', { usersMark })
-    host.confirmed = { ...mapOf(3, MOVED), users: 1 }
-    await host.start()
-    const before = await host.poll()
-    finish()
-    expect([before, await host.poll()]).toEqual([[], ['join']])
-  })
+  test.each([
+    [MOVED, ['join']],
+    [{ epoch: 3 }, []],
+  ])(
+    'creates a replica only once it has recorded that the store has users, by the map of then: %j',
+    async (shard, events) => {
+      let finish = (): void => {}
+      const made = new Promise<void>((resolve) => (finish = resolve))
+      const usersMark = { isThere: false, make: () => made } as unknown as HostMark
+      const host = new Follower('d', { usersMark })
+      host.confirmed = { ...mapOf(3, MOVED), users: 1 }
+      await host.start()
+      host.confirmed = { ...mapOf(4, shard), users: 1 }
+      const before = await host.poll()
+      finish()
+      expect([before, await host.poll()]).toEqual([[], events])
+    },
+  )
 
   test('asks for no removal while only its own map has a replica elsewhere', async () => {
     const host = new Follower('a', { isFresh: false, isStored: true })
