@@ -288,6 +288,44 @@ describe('a disk that is full', () => {
     await storage.close()
   })
 
+  /** A full disk whose oldest segments have many small entries of `g`; the others are dead, and the last has room. */
+  async function behindSmallEntries(lowWaterBytes: number): Promise<Store> {
+    const host = await store({ ballastBytes: 0 })
+    for (let first = 1; first < 300; first += 10)
+      await host.write({ append: Array.from({ length: 10 }, (_, at) => entry(first + at, 40)) })
+    const busy = host.storage.group('busy', ALGORITHM)
+    for (let seq = 1; seq <= 73; seq++) await busy.write({ seq, append: [entry(seq)] })
+    await busy.close()
+    await host.storage.drop('busy')
+    const fs = await host.closed()
+    fs.freeBytes = 0
+    return store({ ballastBytes: 0, lowWaterBytes }, fs)
+  }
+
+  it('keeps the room for votes where the records of the oldest segment do not fit', async () => {
+    const host = await behindSmallEntries(6 * SEGMENT)
+    await host.clock.pass(30_000)
+    for (let vote = 0; vote < 20; vote++)
+      expect(await codeOf(host.write({ hardState: Uint8Array.of(vote) }))).toBe('written')
+    await host.storage.close()
+  })
+
+  it('keeps the room for a compaction, however often a write is refused', async () => {
+    const host = await behindSmallEntries(0)
+    const other = host.storage.group('other', ALGORITHM)
+    const refused = await fill(other, 1)
+    const retry = (): Promise<string> =>
+      codeOf(other.write({ seq: refused, append: [entry(refused)] }))
+    for (let attempt = 0; attempt < 20; attempt++) expect(await retry()).toBe('NO_SPACE')
+    host.fs.freeBytes = SEGMENT / 2
+    const voters = [1, 2, 3, 4, 5].map((zone) => `storage-host-in-the-zone-${zone}`)
+    const position = { index: 300, epoch: 1, membership: { ...membership, voters } }
+    const snapshot = await (await host.log.snapshotWriter(position)).finish()
+    expect(await codeOf(host.write({ snapshot, compactTo: 300 }))).toBe('written')
+    expect(await retry()).toBe('written')
+    await host.storage.close()
+  })
+
   it.each([11_000, 15_000, 20_000])(
     'takes an entry of %s bytes with the last segment that it has room for',
     async (bytes) => {

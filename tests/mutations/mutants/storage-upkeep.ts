@@ -243,4 +243,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A transfer that waits for room keeps its part.',
     killedBy: test('snapshot-files', 'only while it is continued'),
   },
+  {
+    id: 'storage-upkeep-moves-fill-the-last-segment',
+    file: `${src}/log/collector.ts`,
+    find: 'const isLast = log.isLast()',
+    replace: 'const isLast = log.isLast() && round < 0',
+    breaks: 'A full disk keeps room for votes and for a compaction.',
+    killedBy: test('space', 'keeps the room'),
+  },
 ]

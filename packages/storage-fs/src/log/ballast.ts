@@ -47,6 +47,11 @@ export class Ballast {
     context.changed(this.#held ? context.bytes : 0)
   }
 
+  /** Whether it is there to be given up. */
+  get isHeld(): boolean {
+    return this.#held
+  }
+
   /** Makes it, in the background, where it is missing and so much is free that there is room for it. */
   keep(freeBytes: number): void {
     const { bytes, keepFreeBytes } = this.#context

@@ -4,7 +4,7 @@ import type { DraftedMoves } from './collection.ts'
 import { applyMove, draftMoves, planCollection } from './collection.ts'
 import type { Locate } from './entry-reader.ts'
 import type { RecordDraft } from '../format/frame.ts'
-import { SEGMENT_HEADER_BYTES } from '../format/layout.ts'
+import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES } from '../format/layout.ts'
 import type { Groups } from '../recovery/replay.ts'
 import type { Segment } from '../format/segment.ts'
 import { positionAt } from '../format/segment.ts'
@@ -36,6 +36,8 @@ export interface QuietLog {
   offset(): number
   /** How many bytes that segment can hold. */
   size(): number
+  /** Whether the disk has room for no segment after it. */
+  isLast(): boolean
   /**
    * Continues in a segment with space for this many bytes if the current one is too full; returns
    * whether there is one.
@@ -50,7 +52,8 @@ export interface QuietLog {
 /**
  * Rewrites what is still needed of the oldest segments, and removes them, while it pays. It moves as much
  * as leaves room for `waiting` bytes of a frame in turn and for what is new; the rest follows with the
- * next segments, so that no amount of it holds them back.
+ * next segments, so that no amount of it holds them back. Where none can follow, it moves all that a segment holds
+ * or nothing: a part frees no space, and takes the room of votes and compactions.
  */
 export async function collect(log: QuietLog, waiting: number): Promise<Collected> {
   const { groups, segments, segmentBytes, locate } = log
@@ -62,7 +65,10 @@ export async function collect(log: QuietLog, waiting: number): Promise<Collected
     const end = positionAt(current.header, log.offset())
     const plan = planCollection(groups, segments, end, segmentBytes)
     if (plan === undefined) return 'done'
-    const drafted = draftMoves(plan.moves, locate, room, isFresh && round === 0)
+    const isLast = log.isLast()
+    const bytesMax = isLast ? log.size() - log.offset() - waiting - 2 * FRAME_HEADER_BYTES : room
+    const drafted = draftMoves(plan.moves, locate, bytesMax, isFresh && round === 0)
+    if (isLast && drafted.rest !== 'all') return 'full'
     if (!(await move(log, drafted, waiting))) return 'full'
     if (drafted.rest === 'unreadable') return 'done'
     if (drafted.rest === 'more') return round === 0 && drafted.bytes === 0 ? 'cramped' : 'more'

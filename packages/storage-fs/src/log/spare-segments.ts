@@ -43,6 +43,16 @@ export class SpareSegments {
     return this.#isMissing
   }
 
+  /** Whether the disk still has no room for one, and there is no reserve to give up. */
+  isExhausted(): boolean {
+    if (!this.#isMissing || this.#ballast.isHeld) return false
+    try {
+      return this.#fs.statfs(this.#directory).freeBytes < this.#bytes
+    } catch {
+      return true
+    }
+  }
+
   /** Begins to build the next one, unless one is there. */
   prepare(): void {
     this.#building ??= this.#build(this.#bytes)
