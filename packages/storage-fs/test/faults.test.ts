@@ -270,6 +270,17 @@ describe('a process without a free file descriptor', () => {
     await Promise.all([storage.close(), host.storage.close()])
   })
 
+  it('records a snapshot that it has finished', async () => {
+    const host = await storeWith(2)
+    const snapshot = await snapshotAt(host.log, 2)
+    failing(host.fs, 'readdir', 'EMFILE')
+    await host.write({ snapshot, compactTo: 2 })
+    host.fs.hook = undefined
+    const storage = await opened(await host.closed())
+    expect(await storage.group('g', ALGORITHM).load()).toMatchObject({ snapshot })
+    await storage.close()
+  })
+
   it('removes old segments later', async () => {
     const host = await storeWith(40)
     await host.write({ snapshot: await snapshotAt(host.log, 40), compactTo: 40 })

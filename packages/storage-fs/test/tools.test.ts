@@ -5,6 +5,7 @@ import { describe, expect, it } from 'vitest'
 import { repairStoreOn } from '../src/repair/cut.ts'
 import { dumpStoreOn, verifyStoreOn } from '../src/repair/inspect.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
+import { toolFailed } from '../src/repair/tool-errors.ts'
 import { ALGORITHM, entry, failure, snapshotAt } from './fs/samples.ts'
 import {
   FIRST_SEGMENT,
@@ -267,4 +268,13 @@ it.each<[string, (fs: CrashFs) => unknown]>([
       expect(fs.openFiles, `${call} ${k} of ${path}`).toBe(0)
     }
   }
+})
+
+it.each([
+  ['EMFILE', 'run it again'],
+  ['ENOMEM', 'run it again'],
+  ['EIO', 'a sound disk'],
+])('names the remedy for %s', (code, remedy) => {
+  const message = expect.stringContaining(remedy)
+  expect(toolFailed('/data', failure(code))).toMatchObject({ code: 'STORAGE_FAILED', message })
 })

@@ -251,4 +251,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A full disk keeps room for votes and for a compaction.',
     killedBy: test('space', 'keeps the room'),
   },
+  {
+    id: 'storage-upkeep-snapshot-needs-descriptor',
+    file: `${src}/snapshots/snapshot-reader.ts`,
+    find: 'if (lacksResources(error)) return true',
+    replace: 'if (lacksResources(error)) throw error',
+    breaks: 'A batch that names a snapshot is written without a free file descriptor.',
+    killedBy: test('faults', 'has finished'),
+  },
+  {
+    id: 'storage-upkeep-tool-blames-the-disk',
+    file: `${src}/repair/tool-errors.ts`,
+    find: 'if (lacksResources(cause))',
+    replace: 'if (lacksResources(cause) && isRefused(cause))',
+    breaks: 'A tool does not blame the disk for a lack of file descriptors.',
+    killedBy: test('tools', 'names the remedy'),
+  },
 ]

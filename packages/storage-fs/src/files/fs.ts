@@ -70,6 +70,11 @@ export function isRefused(error: unknown): boolean {
   return ['EACCES', 'EPERM'].includes(systemCode(error))
 }
 
+/** Whether the process lacks file descriptors or memory, which says nothing about the disk. */
+export function lacksResources(error: unknown): boolean {
+  return ['EMFILE', 'ENFILE', 'ENOMEM'].includes(systemCode(error))
+}
+
 const ZEROS = new Uint8Array(1024 * 1024)
 
 /** Writes all of `bytes`, continuing after a short write. */

@@ -1,6 +1,6 @@
 // The errors of the tools for an unused store: what the system refuses gets a code and a remedy.
 import { QuorateError, isQuorateError } from '@quorate/core'
-import { isNoSpace, isRefused, systemCode } from '../files/fs.ts'
+import { isNoSpace, isRefused, lacksResources, systemCode } from '../files/fs.ts'
 
 /** The typed error for one of the system; any other error as it is. */
 export function toolFailed(directory: string, cause: unknown): unknown {
@@ -8,8 +8,12 @@ export function toolFailed(directory: string, cause: unknown): unknown {
   const what = `${directory} cannot be checked or repaired: ${cause.message}`
   if (isNoSpace(cause))
     return new QuorateError('NO_SPACE', `${what}; free some space, and run it again`, { cause })
-  const remedy = isRefused(cause)
-    ? 'run it as the owner of the files there'
-    : 'copy what can be read to a sound disk and run it there, or rebuild this host from its peers'
-  return new QuorateError('STORAGE_FAILED', `${what}; ${remedy}`, { cause })
+  return new QuorateError('STORAGE_FAILED', `${what}; ${remedyFor(cause)}`, { cause })
+}
+
+/** What to do about an error of the system. */
+function remedyFor(cause: Error): string {
+  if (isRefused(cause)) return 'run it as the owner of the files there'
+  if (lacksResources(cause)) return 'raise the limit of open files or of memory, and run it again'
+  return 'copy what can be read to a sound disk and run it there, or rebuild this host from its peers'
 }

@@ -3,7 +3,7 @@
 import type { AbortOptions } from '@quorate/core'
 import { QuorateError, abortError, isId, isQuorateError } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
-import { namesIn, systemCode } from '../files/fs.ts'
+import { lacksResources, namesIn, systemCode } from '../files/fs.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { OpenSnapshot, SnapshotFileOwner } from '../format/snapshot-file.ts'
 import { CHUNK_BYTES, openSnapshot, snapshotPath } from '../format/snapshot-file.ts'
@@ -17,10 +17,17 @@ export interface SnapshotSource {
   readonly assertOpen: () => void
 }
 
-/** Whether a finished snapshot of that id is there. */
-export function snapshotExists(fs: Fs, directory: string, group: number, id: string): boolean {
-  const names = reading(() => namesIn(fs, `${directory}/${SNAPSHOT_DIRECTORY}`)) ?? []
-  return names.includes(`${group}.${id}.snap`)
+/** Whether a finished snapshot of that id may be there: a process without a free descriptor cannot look. */
+export function snapshotMayExist(fs: Fs, directory: string, group: number, id: string): boolean {
+  return reading(() => {
+    try {
+      const names = namesIn(fs, `${directory}/${SNAPSHOT_DIRECTORY}`) ?? []
+      return names.includes(`${group}.${id}.snap`)
+    } catch (error) {
+      if (lacksResources(error)) return true
+      throw error
+    }
+  })
 }
 
 /** The bytes of a snapshot from an offset on. */
