@@ -1,6 +1,7 @@
 // After a salvage every group starts: its log continues a sound snapshot. A group without one is dropped, or
 // the salvage changes nothing.
 import type { DurableState, Entry } from '@quorate/core'
+import { crc32c } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
 import { snapshotPath } from '../src/format/snapshot-file.ts'
@@ -9,10 +10,12 @@ import { DIRECTORY } from './fs/crash-run.ts'
 import { ALGORITHM, MEMBERSHIP, entry, snapshotAt } from './fs/samples.ts'
 import type { Store } from './fs/stores.ts'
 import {
+  contentOf,
   damage,
   failing,
   flip,
   flipIn,
+  overwrite,
   positionOf,
   recordsIn,
   store,
@@ -110,6 +113,25 @@ it('continues after a snapshot that holds the lost end of the log', async () => 
   expect(await salvaged(fs)).toMatchObject({ snapshot, firstIndex: 5, lastIndex: 4, epochs })
 })
 
+it.each([
+  [1, 1, true],
+  [1, 2, true],
+  [2, 1, false],
+])(
+  'uses an unrecorded snapshot of a lost entry, of epoch %s before epoch %s: %s',
+  async (epoch, laterEpoch, isUsed) => {
+    const host = await storeWith(4)
+    const writer = await host.log.snapshotWriter({ index: 4, epoch, membership: MEMBERSHIP })
+    const snapshot = await writer.finish()
+    const tail = entriesOf(laterEpoch, 5)
+    await host.write({ append: tail })
+    const fs = await closed(host)
+    flip(fs, positionOf(fs, 'entry', 4))
+    const kept = { snapshot: undefined, faulty: [{ first: 4, last: 4 }] }
+    expect(await salvaged(fs)).toMatchObject(isUsed ? { snapshot, faulty: [], tail } : kept)
+  },
+)
+
 it('changes nothing while the only snapshot of a group is there and damaged', async () => {
   const host = await storeWith(2)
   const snapshot = await snapshotAt(host.log, 2)
@@ -193,3 +215,24 @@ it.each(['EMFILE', 'EACCES'])('gives up no snapshot for %s, nor does a start', a
   fs.hook = undefined
   expect(await salvaged(fs)).toMatchObject({ snapshot })
 })
+
+it.each([false, true])(
+  'gives up no snapshot of a newer format, nor does a start; its record is lost: %s',
+  async (isUnrecorded) => {
+    const host = await storeWith(4)
+    await host.write({ snapshot: await snapshotAt(host.log, 2), compactTo: 2 })
+    const snapshot = await snapshotAt(host.log, 4)
+    await host.write({ snapshot, compactTo: 4 })
+    const fs = await closed(host)
+    const path = snapshotPath(DIRECTORY, 1, snapshot.id)
+    const header = contentOf(fs, path).slice(0, 64)
+    const view = new DataView(header.buffer)
+    view.setUint32(8, 2, true)
+    view.setUint32(4, crc32c(header, 0, 8), true)
+    overwrite(fs, path, header)
+    const mismatch = expect.objectContaining({ code: 'STORAGE_VERSION_MISMATCH' })
+    await expect(store({}, fs)).rejects.toEqual(mismatch)
+    if (isUnrecorded) damage(fs, 'snapshot', 4)
+    expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: true })).toThrow(mismatch)
+  },
+)

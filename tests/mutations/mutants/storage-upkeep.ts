@@ -198,8 +198,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-unopened-snapshot-damaged',
     file: `${src}/format/snapshot-file.ts`,
-    find: 'includes(systemCode(error))) throw error',
-    replace: "includes(systemCode(error))) return 'refused'",
+    find: 'lacksResources(error)) throw error',
+    replace: "lacksResources(error)) return 'refused'",
     breaks: 'A sound snapshot that cannot be opened for now is not set aside.',
     killedBy: test('salvage-snapshots', 'gives up no snapshot'),
   },
@@ -260,11 +260,27 @@ export const mutants: readonly Mutant[] = [
     killedBy: test('faults', 'has finished'),
   },
   {
+    id: 'storage-upkeep-newer-snapshot-is-damage',
+    file: `${src}/format/snapshot-file.ts`,
+    find: "if (isQuorateError(error, 'STORAGE_VERSION_MISMATCH')) throw error",
+    replace: '',
+    breaks: 'A snapshot of a newer format is not given up as damaged.',
+    killedBy: test('salvage-snapshots', 'newer format'),
+  },
+  {
     id: 'storage-upkeep-tool-blames-the-disk',
     file: `${src}/repair/tool-errors.ts`,
     find: 'if (lacksResources(cause))',
     replace: 'if (lacksResources(cause) && isRefused(cause))',
     breaks: 'A tool does not blame the disk for a lack of file descriptors.',
     killedBy: test('tools', 'names the remedy'),
+  },
+  {
+    id: 'storage-upkeep-lost-entries-uncovered',
+    file: `${src}/repair/salvage.ts`,
+    find: 'coverLostEntries(fs, directory, owner, image)',
+    replace: 'if (number < 0) coverLostEntries(fs, directory, owner, image)',
+    breaks: 'A salvage keeps a sound snapshot of entries that are lost.',
+    killedBy: test('salvage-snapshots', 'unrecorded snapshot of'),
   },
 ]

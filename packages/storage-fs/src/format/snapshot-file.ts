@@ -12,7 +12,7 @@ import {
   snapshotMetaCodec,
 } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
-import { isRefused, readFully, systemCode, writeAll } from '../files/fs.ts'
+import { isRefused, lacksResources, readFully, writeAll } from '../files/fs.ts'
 import { SNAPSHOT_DIRECTORY } from './layout.ts'
 
 /** Bytes of the snapshot in each chunk but the last. */
@@ -238,7 +238,7 @@ export function openSnapshot(fs: Fs, path: string, owner: SnapshotFileOwner): Op
 
 /**
  * Compares a finished snapshot with its description; returns the fault. A lack of permission, descriptors or memory
- * says nothing about the file, and is thrown.
+ * says nothing about the file, and is thrown; so is a newer format.
  */
 export function checkSnapshot(
   fs: Fs,
@@ -255,7 +255,8 @@ export function checkSnapshot(
     for (let at = 0; at * CHUNK_BYTES < open.meta.sizeBytes; at++) crc = crc32c(open.chunk(at), crc)
     return crc === expected.checksum ? undefined : 'its checksum is not the one recorded'
   } catch (error) {
-    if (isRefused(error) || ['EMFILE', 'ENFILE', 'ENOMEM'].includes(systemCode(error))) throw error
+    if (isRefused(error) || lacksResources(error)) throw error
+    if (isQuorateError(error, 'STORAGE_VERSION_MISMATCH')) throw error
     return error instanceof Error ? error.message : String(error)
   } finally {
     open?.close()

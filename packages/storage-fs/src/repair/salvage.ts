@@ -28,7 +28,7 @@ import { metaOf, replaceMeta } from '../format/meta-file.ts'
 import { markRepaired } from './repair-mark.ts'
 import type { FoundSegment, LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, hopeless } from './salvage-scan.ts'
-import { useUnrecordedSnapshot } from './unrecorded-snapshots.ts'
+import { coverLostEntries, useUnrecordedSnapshot } from './unrecorded-snapshots.ts'
 import { interruptedSalvage, keptLogs, keptName } from '../recovery/kept-logs.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { offsetAt, positionAt, segmentReader } from '../format/segment.ts'
@@ -104,6 +104,7 @@ function findSnapshots(
       checkSnapshot(fs, snapshotPath(directory, number, meta.id), owner, meta) === undefined
     if (useRecordedSnapshot(image, snapshots.get(number) ?? [], isSound)) {
       restoreEpochs(image)
+      coverLostEntries(fs, directory, owner, image)
       continue
     }
     if (useUnrecordedSnapshot(fs, directory, owner, image)) continue

@@ -22,16 +22,8 @@ export function useUnrecordedSnapshot(
   owner: SnapshotFileOwner,
   image: GroupImage,
 ): boolean {
-  const folder = `${directory}/${SNAPSHOT_DIRECTORY}`
-  const files = (namesIn(fs, folder) ?? []).flatMap((name) => {
-    const { group, kind } = parseSnapshotName(name) ?? {}
-    const path = `${folder}/${name}`
-    return group === owner.group && kind === 'snap' ? { path, sound: soundAt(fs, path, owner) } : []
-  })
-  const [newest] = files
-    .flatMap(({ sound }) => sound)
-    .filter((meta) => continues(image, meta))
-    .sort((a, b) => b.index - a.index)
+  const files = filesOf(fs, directory, owner)
+  const newest = newestOf(files, (meta) => continues(image, meta))
   if (newest !== undefined) {
     startFrom(image, newest)
     return true
@@ -42,6 +34,52 @@ export function useUnrecordedSnapshot(
     directory,
     `group "${image.identity?.id}" has no snapshot to start from, and is dropped only if the damaged ${damaged.path} is moved away`,
   )
+}
+
+/** Gives a group the newest sound snapshot among its files that holds entries which it has lost, if there is one. */
+export function coverLostEntries(
+  fs: Fs,
+  directory: string,
+  owner: SnapshotFileOwner,
+  image: GroupImage,
+): void {
+  const { snapshot, table, epochs, last } = image
+  const [lost] = table.faults((snapshot?.index ?? 0) + 1, last)
+  if (lost === undefined) return
+  // A lost entry has its own epoch or a later one. A snapshot beyond that is of another history.
+  const covers = ({ index, epoch }: SnapshotMeta): boolean =>
+    index >= lost.first && index <= last && epoch <= epochs.at(index)
+  const files = filesOf(fs, directory, owner)
+  const covering = newestOf(files, (meta) => covers(meta) && continues(image, meta))
+  if (covering !== undefined) startFrom(image, covering)
+}
+
+/** The file of a finished snapshot. */
+interface FoundFile {
+  readonly path: string
+  /** Its snapshot; none where it is damaged. */
+  readonly sound: readonly SnapshotMeta[]
+}
+
+/** Checks the files of a group's finished snapshots. */
+function filesOf(fs: Fs, directory: string, owner: SnapshotFileOwner): readonly FoundFile[] {
+  const folder = `${directory}/${SNAPSHOT_DIRECTORY}`
+  return (namesIn(fs, folder) ?? []).flatMap((name) => {
+    const { group, kind } = parseSnapshotName(name) ?? {}
+    const path = `${folder}/${name}`
+    return group === owner.group && kind === 'snap' ? { path, sound: soundAt(fs, path, owner) } : []
+  })
+}
+
+/** The sound snapshot with the highest index among those that fit. */
+function newestOf(
+  files: readonly FoundFile[],
+  fits: (meta: SnapshotMeta) => boolean,
+): SnapshotMeta | undefined {
+  return files
+    .flatMap(({ sound }) => sound)
+    .filter(fits)
+    .sort((a, b) => b.index - a.index)[0]
 }
 
 /** Makes a snapshot the only one of a group, and lets its log begin after it. */
@@ -69,7 +107,7 @@ function soundAt(fs: Fs, path: string, owner: SnapshotFileOwner): readonly Snaps
     open.close()
     return checkSnapshot(fs, path, owner, open.meta) === undefined ? [open.meta] : []
   } catch (error) {
-    if (isQuorateError(error) || systemCode(error) === 'EIO') return []
+    if (isQuorateError(error, 'STORAGE_CORRUPT') || systemCode(error) === 'EIO') return []
     throw error
   }
 }
