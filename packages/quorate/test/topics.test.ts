@@ -163,10 +163,9 @@ it('a host is ready before the other topic hosts', async () => {
   await run('--topics --topic-hosts a,b,c')
   await host.kv.put('k', 'v')
   await host.kv.admin.placement()
-  expect(await (await fetch(`${host.dashboard}/readyz`)).json()).toEqual({
-    ready: true,
-    reasons: [],
-  })
+  // The store has further groups, which get their leaders later. Those of the topics never do.
+  const readiness = async (): Promise<unknown> => (await fetch(`${host.dashboard}/readyz`)).json()
+  await expect.poll(readiness, { timeout: 500_000 }).toEqual({ ready: true, reasons: [] })
 })
 
 it('the topic hosts cannot change once they have worked, and need a disk', async () => {

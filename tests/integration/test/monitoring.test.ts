@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { eventually } from '../../../packages/kv/test/support/eventually.ts'
 import type { ProcessCluster } from './processes.ts'
 import { processCluster } from './processes.ts'
 
@@ -104,7 +105,13 @@ describe('promtool', () => {
 describe('probes', () => {
   it('find a host alive, and ready while its shards have a quorum', async () => {
     expect(await ask('/livez')).toMatchObject({ status: 200, body: '{"alive":true}' })
-    expect(await ask('/readyz')).toMatchObject({ status: 200, body: '{"ready":true,"reasons":[]}' })
+    // The first write has waited for the leader of one group only.
+    const ready = await eventually(
+      () => ask('/readyz'),
+      ({ body }) => !body.includes('NO_LEADER'),
+      50,
+    )
+    expect(ready).toMatchObject({ status: 200, body: '{"ready":true,"reasons":[]}' })
     await cluster.kill('b')
     let answer = await ask('/readyz')
     while (answer.status === 200) answer = await ask('/readyz')
