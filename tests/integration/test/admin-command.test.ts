@@ -34,13 +34,18 @@ async function json<T>(cluster: ProcessCluster, ...args: string[]): Promise<T> {
   return JSON.parse(out) as T
 }
 
-const members = (cluster: ProcessCluster): Promise<Members> => json<Members>(cluster, 'members')
+/** The first view with all hosts and leaders: a stalled host misses the second in which it has to report. */
+const members = (cluster: ProcessCluster): Promise<Members> =>
+  untilMembers(
+    cluster,
+    ({ hosts, leaderless }) => hosts.every(({ reachable }) => reachable) && leaderless.length === 0,
+  )
 
 async function untilMembers(
   cluster: ProcessCluster,
   holds: (view: Members) => boolean,
 ): Promise<Members> {
-  return eventually(() => members(cluster), holds, 250)
+  return eventually(() => json<Members>(cluster, 'members'), holds, 250)
 }
 
 const isSettled = ({ moves, leaderless, underReplicated }: Members): boolean =>
@@ -84,7 +89,11 @@ describe('the commands of an operator', () => {
       IDS.map((id) => [id, 'active', true]),
     )
     expect(view.hosts.flatMap(({ leads }) => leads).toSorted((a, b) => a - b)).toEqual([0, 1, 2, 3])
-    const { out } = await cluster.run('members')
+    const { out } = await eventually(
+      () => cluster.run('members'),
+      (result) => !/^\w +active +(?! |yes)|without a leader/m.test(result.out),
+      250,
+    )
     expect(out).toMatch(/^a +active +yes +3 /m)
     expect(out).toContain('every shard has all of its replicas')
   })

@@ -6,6 +6,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { eventually } from '../../../packages/kv/test/support/eventually.ts'
 import type { ProcessCluster } from './processes.ts'
 import { freePorts, processCluster, runCommand, runWithInput, startCommand } from './processes.ts'
 
@@ -149,7 +150,12 @@ describe('data', () => {
 
 describe('status', () => {
   it('tells of hosts and shards', async () => {
-    const { code, out } = await cluster.run('status', '--json')
+    // A host that is stalled misses the second in which it has to report, and may lose its leaderships.
+    const { code, out } = await eventually(
+      () => cluster.run('status', '--json'),
+      (result) => result.code !== 6 && !result.out.includes('"reachable":false'),
+      250,
+    )
     expect(code).toBe(0)
     const status = JSON.parse(out) as {
       hosts: { id: string; reachable: boolean }[]

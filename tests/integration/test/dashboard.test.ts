@@ -118,7 +118,12 @@ describe('the page', () => {
       await cluster.run('plan', 'pause')
       await cluster.join('d')
       await cluster.run('members', 'cordon', 'd')
-      const page = await untilPage((html) => html.includes('data-host="d" data-state="cordoned"'))
+      // Two hosts have just started, and the browser competes with them for the cores.
+      const page = await untilPage(
+        (html) =>
+          html.includes('data-host="d" data-state="cordoned"') &&
+          html.includes('data-state="healthy"'),
+      )
       expect(page).toContain('4 hosts, 4 shards, each with a leader')
       expect(page).toContain('Paused: nothing begins by itself.')
       // A move to a host that is not there goes on until it is back.

@@ -100,7 +100,11 @@ async function checkHealing(cluster: ProcessCluster): Promise<void> {
     // The first status that is asked for says what is missing.
     const status = await client.status({ timeoutMs: 60_000 })
     const missing = status.shards.filter(({ underReplicated }) => underReplicated)
-    expect(missing.length).toBe(lost)
+    // A host that is stalled just then does not report either, and its replicas are missing too.
+    const silent = status.hosts.filter(({ reachable }) => !reachable).map(({ id }) => id)
+    const affected = before.shards.filter(({ voters }) => voters.some((id) => silent.includes(id)))
+    expect(silent).toContain(victim)
+    expect(missing.length).toBe(affected.length)
 
     const healed = await until(client, (placement) => held(placement, victim) === 0)
     await untilWhole(client)

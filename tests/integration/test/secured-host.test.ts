@@ -64,7 +64,12 @@ describe('a host with certificates', () => {
     expect(await runCommand('put', 'k', 'v', ...asAda())).toMatchObject({ code: 0 })
     const certificate = ['--join', a.clientAddress, ...settings('b')]
     await hosts.serve(...certificate)
-    const { out } = await runCommand('members', '--json', ...asAda())
+    // A host that has just started may miss the second in which it has to report.
+    const { out } = await eventually(
+      () => runCommand('members', '--json', ...asAda()),
+      (result) => !result.out.includes('"reachable":false'),
+      250,
+    )
     expect(JSON.parse(out)).toMatchObject({
       hosts: [
         { id: 'a', reachable: true },

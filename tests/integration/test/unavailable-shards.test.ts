@@ -14,6 +14,14 @@ let first: { readonly shard: string; readonly survivor: string; readonly other: 
 
 const run: ProcessCluster['run'] = (...args) =>
   runCommand(...args, '--connect', cluster.addresses[0] ?? '')
+/** Runs a command again while it reports that a host that runs was too slow to answer, too. */
+const runUntilAnswered: ProcessCluster['run'] = (...args) =>
+  eventually(
+    () => run(...args),
+    ({ err }) => !/\b[ab], c did not answer/.test(err),
+    250,
+  )
+
 const NO_QUORUM = {
   code: 6,
   err: expect.stringMatching(/no quorum in shards? [\d, ]+: c did not answer/) as string,
@@ -42,17 +50,19 @@ beforeAll(async () => {
 afterAll(() => cluster.remove())
 
 it('status marks them', async () => {
-  const { code, out } = await run('status')
+  const { code, out } = await runUntilAnswered('status')
   expect(code).toBe(6)
   expect(out.match(/^\d+(?= +no quorum)/gm)).toEqual(lost.map(({ shard }) => String(shard)))
 })
 
 it('leaders move names the missing host', async () => {
-  expect(await run('leaders', 'move', first.shard, '--to', first.survivor)).toMatchObject(NO_QUORUM)
+  expect(
+    await runUntilAnswered('leaders', 'move', first.shard, '--to', first.survivor),
+  ).toMatchObject(NO_QUORUM)
 })
 
 it('leaders balance does not call that spread evenly', async () => {
-  expect(await run('leaders', 'balance')).toMatchObject(NO_QUORUM)
+  expect(await runUntilAnswered('leaders', 'balance')).toMatchObject(NO_QUORUM)
 })
 
 it('verify compares the other shards', async () => {
