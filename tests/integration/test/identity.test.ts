@@ -12,6 +12,7 @@ import { fsStorage } from '@quorate/storage-fs'
 import { webSockets } from '@quorate/transport-ws'
 import type { WebSocketTransport } from '@quorate/transport-ws'
 import { eventually } from '../../../packages/kv/test/support/eventually.ts'
+import { freePort } from './processes.ts'
 
 const IDS = ['a', 'b', 'c']
 const consensus = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 60 })
@@ -70,6 +71,7 @@ class Cluster {
   readonly #root: string
   readonly #ports = new Map<string, number>()
   readonly #named = new Set<string>()
+  #added = 0
 
   constructor(root: string) {
     this.#root = root
@@ -89,7 +91,7 @@ class Cluster {
 
   async start(id: string, options: { readonly rejoin?: true } = {}): Promise<Member> {
     const transport = webSockets({
-      listen: this.#ports.get(id) ?? 0,
+      listen: this.#ports.get(id) ?? (await freePort()),
       backoff: { baseMs: 10, maxMs: 50 },
     })
     const host = await createHost({
@@ -131,17 +133,22 @@ class Cluster {
 
   /** Adds a number at the leader, once there is one. */
   async add(value: number): Promise<number> {
+    let mayBeDone = false
     const sum = await eventually(async () => {
       for (const { replica, machine, host } of this.members.values()) {
         if (host.status !== 'open' || replica.consensus().role !== 'leader') continue
         try {
-          return await machine.on(replica).propose(value, { timeoutMs: 5_000 })
+          const state = mayBeDone ? await machine.on(replica).query(null) : undefined
+          if (state !== undefined && state.count > this.#added) return state.sum
+          return await machine.on(replica).propose(value, { timeoutMs: 60_000 })
         } catch {
-          // Lost its leadership: the sum says at the end what came of it.
+          // Lost its leadership: the next leader knows what came of it.
+          mayBeDone = true
         }
       }
       return undefined
     })
+    this.#added++
     return sum as number
   }
 

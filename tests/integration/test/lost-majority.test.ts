@@ -55,8 +55,11 @@ it('makes what is left of a group the group again', async () => {
     const options = { group: 'g', consensus, stateMachine, members: { voters } }
     return { host, replica: await host.createReplica(options) }
   }
+  // Another member may lead by the time of an attempt.
   const proposed = (replica: Replica, text: string): Promise<void> =>
-    vi.waitFor(async () => void (await replica.propose(encodeUtf8(text))), { timeout: 300_000 })
+    vi.waitFor(async () => void (await replica.propose(encodeUtf8(text), { forward: true })), {
+      timeout: 300_000,
+    })
   const logged = vi.spyOn(console, 'log').mockImplementation(() => {})
   try {
     const members = await Promise.all(voters.map(start))
