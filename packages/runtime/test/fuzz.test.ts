@@ -1,6 +1,8 @@
 // Frames of a peer, damaged: a host reads them or refuses them with a typed error, in bounded time
 // and memory, and goes on. QUORATE_FUZZ_INPUTS makes the run longer, QUORATE_SEED repeats one.
 import { readFileSync } from 'node:fs'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
 import type { Random } from '@quorate/core'
 import {
@@ -91,7 +93,12 @@ function records(bytes: Uint8Array): readonly unknown[] | undefined {
   }
 }
 
+setFlagsFromString('--expose-gc')
+const collect = runInNewContext('gc') as () => void
+
+/** What is in use. Garbage does not count: how much of it may gather depends on what else the process holds. */
 function memory(): number {
+  collect()
   const { heapUsed, external } = process.memoryUsage()
   return heapUsed + external
 }

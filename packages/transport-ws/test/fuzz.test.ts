@@ -1,6 +1,8 @@
 // Every decoder against damaged input: it returns what was written or refuses with a typed error,
 // in bounded time and memory. QUORATE_FUZZ_INPUTS makes the run longer, QUORATE_SEED repeats one.
 import { readFileSync } from 'node:fs'
+import { setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { equalBytes, isQuorateError, randomSeed } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { BATCH_FRAMES_MAX, framedBytes, readFrames, writeFrame } from '../src/batch.ts'
@@ -81,6 +83,16 @@ function typed<T>(run: () => T): T | undefined {
   }
 }
 
+setFlagsFromString('--expose-gc')
+const collect = runInNewContext('gc') as () => void
+
+/** What is in use. Garbage does not count: how much of it may gather depends on what else the process holds. */
+function memory(): number {
+  collect()
+  const { heapUsed, external } = process.memoryUsage()
+  return heapUsed + external
+}
+
 type Make = ReturnType<typeof fuzzer>
 
 const DECODERS: readonly (readonly [
@@ -104,7 +116,7 @@ const DECODERS: readonly (readonly [
 test.each(DECODERS)(`${INPUTS} damaged inputs, seed ${seed}: %s`, (name, input, decode) => {
   const make = fuzzer(seed)
   const outcomes = { ok: 0, refused: 0 }
-  const heapBefore = process.memoryUsage().heapUsed + process.memoryUsage().external
+  const heapBefore = memory()
   let slow = 0
   for (let count = 0; count < INPUTS; count++) {
     const bytes = input(make)
@@ -117,7 +129,7 @@ test.each(DECODERS)(`${INPUTS} damaged inputs, seed ${seed}: %s`, (name, input, 
     }
     if (process.cpuUsage(used).user > 50_000) slow++
   }
-  const grownBytes = process.memoryUsage().heapUsed + process.memoryUsage().external - heapBefore
+  const grownBytes = memory() - heapBefore
   console.log(`${name}: ${INPUTS} inputs, ${outcomes.ok} accepted, ${outcomes.refused} refused`)
   // The inputs reach both ends: a fuzzer that is always refused at the first byte finds nothing.
   expect(outcomes.ok).toBeGreaterThan(INPUTS / 100)

@@ -216,9 +216,8 @@ describe('hosts that come and go', () => {
         heap.push(process.memoryUsage().heapUsed)
       }
     }
-    expect(process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length).toBe(
-      handles.filter((kind) => kind === 'Timeout').length,
-    )
+    // Timers of the runner, or of an earlier file in this process, may have run out meanwhile.
+    expect(timeouts()).toBeLessThanOrEqual(handles.filter((kind) => kind === 'Timeout').length)
     expect(process.getActiveResourcesInfo().length).toBeLessThanOrEqual(handles.length)
     // Each round would leave hundreds of kilobytes, did anything keep its hosts.
     const third = Math.ceil(heap.length / 3)
