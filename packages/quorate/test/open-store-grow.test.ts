@@ -10,6 +10,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import { memoryStorage } from '@quorate/storage-memory'
 import type { Store, StoreOptions } from '../src/index.ts'
 import { openStore } from '../src/index.ts'
+import { freePorts } from './free-port.ts'
 
 const secret = 'sixteen bytes or more'
 const open = new Set<Store>()
@@ -30,10 +31,7 @@ afterAll(async () => {
 
 beforeEach(async () => {
   data = await mkdtemp(join(tmpdir(), 'quorate-grow-'))
-  const servers = Array.from({ length: 4 }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  addresses = servers.map((server) => `ws://127.0.0.1:${(server.address() as AddressInfo).port}`)
-  await Promise.all(servers.map((server) => new Promise((resolve) => server.close(resolve))))
+  addresses = (await freePorts(4)).map((port) => `ws://127.0.0.1:${port}`)
 })
 
 afterEach(async () => {
