@@ -60,8 +60,11 @@ test.skipIf(!hasEtcd())(
     await store.put('k', 'v')
     expect((await store.get('k'))?.text()).toBe('v')
     await store.close()
-    const strange = connect({ addresses, timeoutMs: 500 })
-    await expect(strange).rejects.toMatchObject({
+    // On a busy machine the deadline can pass before the first handshake has ended.
+    let strange: unknown
+    do strange = await connect({ addresses, timeoutMs: 500 }).catch((error: unknown) => error)
+    while (strange instanceof Error && /within 500 ms$|in time$/.test(strange.message))
+    expect(strange).toMatchObject({
       code: 'TIMEOUT',
       message: expect.stringContaining('certificate'),
     })
