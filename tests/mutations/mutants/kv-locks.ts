@@ -7,6 +7,7 @@ const leases = 'packages/kv/test/locks/lease.test.ts'
 const lease = 'packages/kv/src/locks/lease.ts'
 const contender = 'packages/kv/src/locks/contender.ts'
 const unit = 'packages/kv/test/locks/kept-key.test.ts'
+const lifetimes = 'packages/kv/test/locks/lifetimes.test.ts'
 const locks = 'packages/kv/test/locks/locks.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -171,5 +172,13 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (lock.signal.aborted || mayPass(error)) throw error',
     breaks: 'A job that has ended is not run again because a leader was missing at that moment.',
     killedBy: [{ file: semaphores, name: 'is not run again where the record of its end fails' }],
+  },
+  {
+    id: 'kv-locks-error-after-suspension-ends-candidacy',
+    file: 'packages/kv/src/locks/locks.ts',
+    find: 'if (!leadership.signal.aborted) throw error',
+    replace: 'if (!stop.signal.aborted) throw error',
+    breaks: 'A leader that has lost its leadership during a suspension is a candidate again.',
+    killedBy: [{ file: lifetimes, name: 'fails after a suspension' }],
   },
 ]

@@ -352,6 +352,16 @@ describe('an election', () => {
     expect(seen).toEqual([true, false])
   })
 
+  test('goes on if a leader fails after a suspension, before it has looked at its signal', async () => {
+    let terms = 0
+    await kv.elect('e', { id: 'me' }, () => {
+      if (++terms > 1) return
+      engine.clock.suspendedMs += 10_000
+      throw new Error('the resource has refused the token')
+    })
+    expect(terms).toBe(2)
+  })
+
   test('shows observers each change once, and no renewal', async () => {
     const [stop, resign] = [new AbortController(), new AbortController()]
     const seen: (ElectedLeader | undefined)[] = []
