@@ -181,4 +181,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that has lost its leadership during a suspension is a candidate again.',
     killedBy: [{ file: lifetimes, name: 'fails after a suspension' }],
   },
+  {
+    id: 'kv-locks-end-expires-before-lock',
+    file: 'packages/kv/src/locks/periods.ts',
+    find: '2 * Math.max(periodMs, lockTtlMs)',
+    replace: '2 * Math.max(periodMs, 0 * lockTtlMs)',
+    breaks: 'A job whose end is recorded is not run again by a caller that has waited for it.',
+    killedBy: [{ file: lifetimes, name: 'waits for its lock to expire' }],
+  },
 ]

@@ -27,6 +27,8 @@ export interface PeriodJob {
   readonly periodMs: number
   /** The number of the period. */
   readonly period: number
+  /** The lifetime of its lock, in milliseconds. */
+  readonly lockTtlMs: number
 }
 
 /** Throws unless a period may be so long. */
@@ -62,11 +64,11 @@ export async function recordEnd(
   job: PeriodJob,
   lock: Pick<KeptKey, 'fence' | 'signal'>,
 ): Promise<void> {
-  const { key, periodMs, period } = job
+  const { key, periodMs, period, lockTtlMs } = job
   const { fence, signal } = lock
   const value = JSON.stringify({ period, periodMs, fence } satisfies Finished)
-  // A name that is no longer used leaves nothing behind.
-  const ttlMs = Math.min(Number.MAX_SAFE_INTEGER, 2 * periodMs)
+  // A name that is no longer used leaves nothing behind. Callers that wait for the lock to expire must still find it.
+  const ttlMs = Math.min(Number.MAX_SAFE_INTEGER, 2 * Math.max(periodMs, lockTtlMs))
   for (;;) {
     try {
       const before = await store.get(key, { signal })

@@ -433,6 +433,21 @@ describe('a job', () => {
     expect(engine.keys()).toEqual([ENDED])
   })
 
+  test('of a short period is not run again by a caller that waits for its lock to expire', async () => {
+    const short = { periodMs: 1_000 }
+    let end = (): void => {}
+    const first = kv.oncePerPeriod('j', short, () => new Promise((resolve) => (end = resolve)))
+    await turn()
+    const next = tracked(kv.oncePerPeriod('j', short, () => {}))
+    await turn()
+    // The end is recorded, and the release does not get through.
+    engine.before = failingFor(1, 'TIMEOUT', ({ body }) => body?.success[0]?.type === 'delete')
+    end()
+    expect(await first).toBe(true)
+    await pass(engine.clock, 16_000, 1_000)
+    expect(next).toEqual({ isDone: true, value: false })
+  })
+
   test('rejects where its end cannot be recorded for good, and is not taken for done', async () => {
     engine.before = failingFor(1, 'UNAUTHORIZED', (called) => keyOf(called) === ENDED)
     const job = tracked(kv.oncePerPeriod('j', options, () => {}))
