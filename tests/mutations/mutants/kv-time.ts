@@ -181,6 +181,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'earlier renewal' }],
   },
   {
+    id: 'kv-time-absent-behind-expired-writes',
+    file: 'packages/kv/src/store/pending-commands.ts',
+    find: 'if (this.#mayCrowd(commands, timeMs)) return true',
+    replace: '',
+    breaks: 'A key that a fresh read has found absent is not found by a later command.',
+    killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'of a pending write' }],
+  },
+  {
     id: 'kv-time-replaced-leader-reports-absent',
     file: 'packages/kv/src/store/pending-commands.ts',
     find: "await this.#replica.readBarrier('quorum', { timeoutMs })",

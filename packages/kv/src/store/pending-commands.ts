@@ -5,6 +5,7 @@ import type { LogIndex, Replica } from '@quorate/core'
 import { rawBound, rawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { decodeCommand } from '../machine/command.ts'
+import type { TransactionBody } from '../machine/command.ts'
 import { holds, rangeOfBytes } from '../machine/key-range.ts'
 import { decodeQuery, encodeQuery } from '../machine/query.ts'
 import type { ShardMachine } from '../machine/shard-machine.ts'
@@ -18,7 +19,7 @@ export interface PendingCommand {
 /** The pending commands of one replica. */
 export class PendingCommands {
   readonly #replica: Pick<Replica, 'consensus' | 'readBarrier'>
-  readonly #machine: Pick<ShardMachine, 'showsDue'>
+  readonly #machine: Pick<ShardMachine, 'showsDue' | 'dueBy'>
   readonly #open = new Set<PendingCommand>()
   /** Commands whose proposal has ended without an outcome, and the last index at which each can be; oldest first. */
   readonly #unknown = new Map<PendingCommand, LogIndex>()
@@ -27,7 +28,7 @@ export class PendingCommands {
 
   constructor(
     replica: Pick<Replica, 'consensus' | 'readBarrier'>,
-    machine: Pick<ShardMachine, 'showsDue'>,
+    machine: Pick<ShardMachine, 'showsDue' | 'dueBy'>,
   ) {
     this.#replica = replica
     this.#machine = machine
@@ -81,12 +82,21 @@ export class PendingCommands {
     const { role, appliedIndex } = this.#replica.consensus()
     if (role !== 'leader' || appliedIndex < this.#inheritedIndex) return true
     this.applied()
+    const commands = [...this.#open, ...this.#unknown.keys()]
+    if (this.#mayCrowd(commands, timeMs)) return true
     const isAsked = askedBy(query)
-    return [...this.#open, ...this.#unknown.keys()].some((command) =>
+    return commands.some((command) =>
       keysReadBy(command.payload).some(
         (key) => isAsked(key) && this.#isDue(key, timeMs) && !this.#isDue(key, command.timeMs),
       ),
     )
+  }
+
+  /** Whether commands write keys that end by a time, and may use up the removals of a later command before a due key. */
+  #mayCrowd(commands: readonly PendingCommand[], timeMs: number): boolean {
+    const max = kvLimits.expiredPerCommandMax
+    const ending = commands.reduce((sum, command) => sum + keysEnding(command, timeMs), 0)
+    return ending > 0 && ending + this.#machine.dueBy(timeMs, max) > max
   }
 
   #isDue(key: Uint8Array, timeMs: number): boolean {
@@ -108,14 +118,26 @@ function askedBy(payload: Uint8Array): (key: Uint8Array) => boolean {
 
 /** The keys on which the effect or the result of a command depends. */
 function keysReadBy(payload: Uint8Array): readonly Uint8Array[] {
+  const { comparisons, success, failure } = bodyOf(payload)
+  const ops = [...success, ...failure].filter(({ type }) => type !== 'put')
+  const keys = [...comparisons, ...ops].map(({ key }) => key)
+  return keys.filter(({ length }) => length <= kvLimits.keyBytesMax)
+}
+
+/** To how many keys a command may give a lifetime that ends by a time. */
+function keysEnding(command: PendingCommand, timeMs: number): number {
+  const { success, failure } = bodyOf(command.payload)
+  const lifetimes = [...success, ...failure].map((op) => ('ttlMs' in op ? op.ttlMs : 0))
+  return lifetimes.filter((ttlMs) => ttlMs > 0 && command.timeMs + ttlMs <= timeMs).length
+}
+
+/** The comparisons and operations of a command; none unless it is a transaction. */
+function bodyOf(payload: Uint8Array): TransactionBody {
   try {
     const command = decodeCommand(payload)
-    if (command.type !== 'transaction') return []
-    const ops = [...command.success, ...command.failure].filter(({ type }) => type !== 'put')
-    const keys = [...command.comparisons, ...ops].map(({ key }) => key)
-    return keys.filter(({ length }) => length <= kvLimits.keyBytesMax)
+    if (command.type === 'transaction') return command
   } catch {
     // It is refused when it is applied.
-    return []
   }
+  return { comparisons: [], success: [], failure: [] }
 }

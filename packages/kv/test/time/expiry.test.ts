@@ -383,6 +383,19 @@ test.each(['quorum', 'local'] as const)(
   },
 )
 
+test('a fresh read does not miss a key that expired keys of a pending write keep alive', async () => {
+  const leader = new Leader({ 200: 1 })
+  leader.barrier = () => Promise.resolve(0)
+  void leader.command(...Array.from({ length: 600 }, (_, n) => put(`short/${n}`, 'v', 5)))
+  leader.clock.advance(300)
+  const answer = leader.query({ type: 'get', keys: [encodeUtf8('200/0')] }, 'quorum')
+  await settled()
+  leader.clock.advance(1_100)
+  await expect(answer).rejects.toThrow('not applied yet')
+  const renewed = await leader.done(leader.command(touch('200/0', 60_000)))
+  expect(incremented(renewed)).toEqual({ type: 'touch', existed: true })
+})
+
 test('a backup that begins before the time is known has what keys have left to live', async () => {
   const leader = new Leader({ 500: 2, 900: 1 }, { isKnown: false })
   leader.clock.advance(600)
