@@ -28,7 +28,7 @@ import { makeDirectories } from './files/directories.ts'
 import type { FsLogHome } from './log/fs-log.ts'
 import { FsLog } from './log/fs-log.ts'
 import type { Fs, Unlock } from './files/fs.ts'
-import { isRefused } from './files/fs.ts'
+import { isNoSpace, isRefused } from './files/fs.ts'
 import type { GroupImage } from './groups/group-image.ts'
 import { encodeGroupState } from './groups/group-state.ts'
 import type { JournalWrite } from './log/journal-context.ts'
@@ -39,7 +39,7 @@ import type { SnapshotName } from './format/snapshot-file.ts'
 import type { LogPipe } from './pipe/log-pipe.ts'
 import type { FsStorageOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
-import type { RecoveredLog, RecoveryReport } from './recovery/recovery.ts'
+import type { RecoveredLog, RecoveryContext, RecoveryReport } from './recovery/recovery.ts'
 import { recoverLog, refuseFaults, refuseFaultsOf } from './recovery/recovery.ts'
 import type { FaultyRange, ScrubFinding } from './scrub/scrubber.ts'
 import { isRepaired } from './repair/repair-mark.ts'
@@ -202,7 +202,7 @@ class DirectoryStorage implements FsStorage {
     const recovery = { fs, directory, cluster, host, segmentBytes, onDamage, strictTail, newStore }
     // First, since the recovery may need a segment.
     this.#tidy(() => removeParts(fs, directory, lowWaterBytes + segmentBytes))
-    const log = sparingly(fs, directory, () => recoverLog(recovery))
+    const log = recoverWithRoom(recovery)
     try {
       this.#store = log.store
       this.#recovery = log.report
@@ -322,7 +322,9 @@ class DirectoryStorage implements FsStorage {
 
   /** On a nearly full disk, removes the parts of transfers that are not continued: a group may catch up from a log instead. */
   #removeAbandoned(freeBytes: number, now: number): void {
-    const freeBytesMin = this.#options.lowWaterBytes + this.#options.segmentBytes
+    const { lowWaterBytes, segmentBytes } = this.#options
+    // A full quota shows only in refused writes.
+    const freeBytesMin = this.spaceLow ? Number.POSITIVE_INFINITY : lowWaterBytes + segmentBytes
     const since = now - ABANDONED_MS
     if (freeBytes >= freeBytesMin || this.#partsCheckedAt > since) return
     this.#partsCheckedAt = now
@@ -539,6 +541,17 @@ class DirectoryStorage implements FsStorage {
     if (this.#status !== 'open') throw new QuorateError('CLOSED', `the storage is ${this.#status}`)
     const failure = this.#journal?.failure
     if (failure !== undefined) throw failure
+  }
+}
+
+/** Recovers the log; without the reserve if it finds no room, and then without the parts of transfers, as in a full quota. */
+function recoverWithRoom(recovery: RecoveryContext): RecoveredLog {
+  const { fs, directory } = recovery
+  try {
+    return sparingly(fs, directory, () => recoverLog(recovery))
+  } catch (error) {
+    if (!isNoSpace(error) || !removeParts(fs, directory, Number.POSITIVE_INFINITY)) throw error
+    return recoverLog(recovery)
   }
 }
 

@@ -7,7 +7,15 @@ import type { RecordDraft } from '../src/format/frame.ts'
 import { TYPE_ENTRY, TYPE_HARD_STATE } from '../src/format/layout.ts'
 import { readMeta } from '../src/format/meta-file.ts'
 import { checkRecords } from '../src/log/journal-errors.ts'
-import { ALGORITHM, MEMBERSHIP, entry, segmentCount, settled, snapshotAt } from './fs/samples.ts'
+import {
+  ALGORITHM,
+  MEMBERSHIP,
+  entry,
+  failure,
+  segmentCount,
+  settled,
+  snapshotAt,
+} from './fs/samples.ts'
 import type { Store } from './fs/stores.ts'
 import {
   FIRST_SEGMENT,
@@ -436,6 +444,17 @@ describe('free space', () => {
     await one.clock.pass(1000)
     expect(one.storage.spaceLow).toBe(false)
     await one.log.write(large)
+  })
+
+  it('in a quota is known by the number of its error', async () => {
+    const one = await storeWith(1)
+    one.fs.hook = ({ name }) => {
+      if (name === 'open')
+        throw Object.assign(failure('Unknown system error -122'), { errno: -122 })
+    }
+    await expect(one.write({ append: [entry(2, 20_000)] })).rejects.toMatchObject({
+      code: 'NO_SPACE',
+    })
   })
 
   it('that is missing for the first batch of a group leaves no group', async () => {

@@ -15,7 +15,7 @@ import {
   snapshotAt,
   workOn,
 } from './fs/samples.ts'
-import { Store, store, storeWith } from './fs/stores.ts'
+import { Store, store, storeWith, underQuota } from './fs/stores.ts'
 
 describe('on a disk without a byte left', () => {
   async function onFullDisk(ballastBytes: number) {
@@ -153,6 +153,30 @@ describe('a transfer that is interrupted', () => {
     again.fs.freeBytes = freeBytes
     await again.clock.pass(2_000)
     expect([again.storage.spaceLow, partial(again.fs)]).toEqual([false, expected])
+  })
+
+  it('gives way to the log in a full quota', async () => {
+    const host = await storeWith(1, { ballastBytes: 0 })
+    await interrupted(host.log, 10)
+    underQuota(host.fs)
+    host.fs.freeBytes = 0
+    await host.clock.pass(120_000)
+    const batch = { seq: 2, append: [entry(2, 20_000)] }
+    await expect(host.log.write(batch)).rejects.toMatchObject({ code: 'NO_SPACE' })
+    await host.clock.pass(2_000)
+    await host.log.write(batch)
+  })
+
+  it('gives way to a start in a full quota', async () => {
+    const { fs, log } = await storeWith(1, { ballastBytes: 0 })
+    await interrupted(log, 10)
+    fs.endProcess()
+    for (const name of fs.readdir('/data/log'))
+      if (name.endsWith('.tmp')) fs.unlink(`/data/log/${name}`)
+    underQuota(fs)
+    fs.freeBytes = 0
+    const again = await store({ ballastBytes: 0 }, fs)
+    expect((await again.log.load()).lastIndex).toBe(1)
   })
 
   it('stays on a nearly full disk only while it is continued', async () => {

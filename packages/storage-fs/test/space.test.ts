@@ -10,7 +10,7 @@ import type { FsStorageOptions } from '../src/options.ts'
 import { DIRECTORY, HandClock, contextWith, storageOver } from './fs/crash-run.ts'
 import { snapshotAt } from './fs/samples.ts'
 import type { Store } from './fs/stores.ts'
-import { callsOf, damage, store } from './fs/stores.ts'
+import { callsOf, damage, store, underQuota } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -289,7 +289,7 @@ describe('a disk that is full', () => {
   })
 
   /** A full disk whose oldest segments have many small entries of `g`; the others are dead, and the last has room. */
-  async function behindSmallEntries(lowWaterBytes: number): Promise<Store> {
+  async function behindSmallEntries(lowWaterBytes: number, freeBytes = 0): Promise<Store> {
     const host = await store({ ballastBytes: 0 })
     for (let first = 1; first < 300; first += 10)
       await host.write({ append: Array.from({ length: 10 }, (_, at) => entry(first + at, 40)) })
@@ -298,7 +298,7 @@ describe('a disk that is full', () => {
     await busy.close()
     await host.storage.drop('busy')
     const fs = await host.closed()
-    fs.freeBytes = 0
+    fs.freeBytes = freeBytes
     return store({ ballastBytes: 0, lowWaterBytes }, fs)
   }
 
@@ -310,8 +310,9 @@ describe('a disk that is full', () => {
     await host.storage.close()
   })
 
-  it('keeps the room for a compaction, however often a write is refused', async () => {
+  it.each(['disk', 'quota'])('keeps the room for a compaction on a full %s', async (limit) => {
     const host = await behindSmallEntries(0)
+    if (limit === 'quota') underQuota(host.fs)
     const other = host.storage.group('other', ALGORITHM)
     const refused = await fill(other, 1)
     const retry = (): Promise<string> =>
@@ -323,6 +324,15 @@ describe('a disk that is full', () => {
     const snapshot = await (await host.log.snapshotWriter(position)).finish()
     expect(await codeOf(host.write({ snapshot, compactTo: 300 }))).toBe('written')
     expect(await retry()).toBe('written')
+    await host.storage.close()
+  })
+
+  it('moves records into the segment that is ready, after a larger one had no room', async () => {
+    const host = await behindSmallEntries(4 * SEGMENT, SEGMENT)
+    const large = { seq: 1, append: [entry(1, 20_000)] }
+    expect(await codeOf(host.storage.group('other', ALGORITHM).write(large))).toBe('NO_SPACE')
+    await host.clock.pass(30_000)
+    expect(host.storage.spaceLow).toBe(false)
     await host.storage.close()
   })
 

@@ -136,6 +136,13 @@ describe.skipIf(!hasStrace)('a process under strace', () => {
     expect(refusals, 'writes that were refused').toBeGreaterThan(0)
   })
 
+  it('goes on at a full quota, for which Node may have no code', async () => {
+    const directory = join(root, 'quota')
+    const { lines, status } = underStrace('pwrite64:error=EDQUOT:when=18', directory)
+    expect([lines.includes('full'), lines.at(-1), status]).toEqual([true, 'closed', 0])
+    expect(await kept(directory)).toBe(60)
+  })
+
   it('stops at a failed fdatasync and says so', async () => {
     for (let when = 2; when < 2 + KILLS * 9; when += 9) {
       const directory = join(root, `eio-${when}`)

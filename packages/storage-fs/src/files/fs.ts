@@ -52,9 +52,13 @@ export interface FsFile {
   close(): void
 }
 
+/** `EDQUOT` on Linux, and on macOS and BSD. Node 20 reports it as an unknown error. */
+const QUOTA_ERRNOS: readonly unknown[] = [-122, -69]
+
 /** The system's code of an error, such as `ENOSPC`; empty where it has none. */
 export function systemCode(error: unknown): string {
-  const code = (error as { code?: unknown } | undefined)?.code
+  const { code, errno } = (error ?? {}) as { code?: unknown; errno?: unknown }
+  if (QUOTA_ERRNOS.includes(errno)) return 'EDQUOT'
   return typeof code === 'string' ? code : ''
 }
 

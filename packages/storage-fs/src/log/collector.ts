@@ -37,7 +37,7 @@ export interface QuietLog {
   /** How many bytes that segment can hold. */
   size(): number
   /** Whether the disk has room for no segment after it. */
-  isLast(): boolean
+  isLast(): Promise<boolean>
   /**
    * Continues in a segment with space for this many bytes if the current one is too full; returns
    * whether there is one.
@@ -65,7 +65,7 @@ export async function collect(log: QuietLog, waiting: number): Promise<Collected
     const end = positionAt(current.header, log.offset())
     const plan = planCollection(groups, segments, end, segmentBytes)
     if (plan === undefined) return 'done'
-    const isLast = log.isLast()
+    const isLast = await log.isLast()
     const bytesMax = isLast ? log.size() - log.offset() - waiting - 2 * FRAME_HEADER_BYTES : room
     const drafted = draftMoves(plan.moves, locate, bytesMax, isFresh && round === 0)
     if (isLast && drafted.rest !== 'all') return 'full'

@@ -44,12 +44,23 @@ export class SpareSegments {
   }
 
   /** Whether the disk still has no room for one, and there is no reserve to give up. */
-  isExhausted(): boolean {
+  async isExhausted(): Promise<boolean> {
     if (!this.#isMissing || this.#ballast.isHeld) return false
+    // What had no room may have been a larger one.
+    const ready = await this.#building
+    if (ready !== undefined && !(ready instanceof QuorateError)) return false
+    if (!this.#mayFit()) return true
+    // Only an attempt shows a quota.
+    this.#building = this.#build(this.#bytes)
+    return (await this.#building) instanceof QuorateError
+  }
+
+  /** Whether the file system reports room for one. */
+  #mayFit(): boolean {
     try {
-      return this.#fs.statfs(this.#directory).freeBytes < this.#bytes
+      return this.#fs.statfs(this.#directory).freeBytes >= this.#bytes
     } catch {
-      return true
+      return false
     }
   }
 

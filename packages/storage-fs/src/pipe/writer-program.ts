@@ -157,12 +157,14 @@ export const writerProgram: string = `function writerThread() {
     }
   }
   function isNoSpace(error) {
-    return ["ENOSPC", "EDQUOT", "EFBIG"].includes(String(error.code));
+    return ["ENOSPC", "EDQUOT", "EFBIG"].includes(String(plain(error).code));
   }
   function plain(error) {
+    const { code, errno } = error;
     return {
       message: error instanceof Error ? error.message : String(error),
-      code: error.code
+      // As \`systemCode\` has it.
+      code: errno === -122 || errno === -69 ? "EDQUOT" : code
     };
   }
   while (open) {

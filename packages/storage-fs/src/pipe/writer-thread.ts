@@ -185,13 +185,15 @@ export function writerThread(): void {
   }
 
   function isNoSpace(error: unknown): boolean {
-    return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(String((error as { code?: unknown }).code))
+    return ['ENOSPC', 'EDQUOT', 'EFBIG'].includes(String(plain(error).code))
   }
 
   function plain(error: unknown): { message: string; code: unknown } {
+    const { code, errno } = error as { code?: unknown; errno?: unknown }
     return {
       message: error instanceof Error ? error.message : String(error),
-      code: (error as { code?: unknown }).code,
+      // As `systemCode` has it.
+      code: errno === -122 || errno === -69 ? 'EDQUOT' : code,
     }
   }
 

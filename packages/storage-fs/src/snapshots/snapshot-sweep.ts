@@ -116,7 +116,7 @@ export function sweepSnapshots(
 
 /**
  * Removes the parts of transfers where fewer bytes than these are free. No transfer may follow that would finish or
- * discard them, and the log needs their room.
+ * discard them, and the log needs their room. Returns whether there were any.
  *
  * @param isAbandoned - selects the parts; default: all
  */
@@ -125,7 +125,7 @@ export function removeParts(
   directory: string,
   freeBytesMin: number,
   isAbandoned: (name: SnapshotName) => boolean = () => true,
-): void {
+): boolean {
   let isShort: boolean | undefined
   const removed = remove(
     fs,
@@ -137,6 +137,7 @@ export function removeParts(
   )
   // The system gives blocks away again only once their release is durable.
   if (removed > 0) fs.syncDir(`${directory}/${SNAPSHOT_DIRECTORY}`)
+  return removed > 0
 }
 
 /** Removes a group's files of snapshots that are neither in force nor kept, and of other transfers than one. */

@@ -110,6 +110,11 @@ export function failing(fs: CrashFs, call: FsCall['name'], code: string, path = 
   }
 }
 
+/** Makes `freeBytes` the rest of a quota, which `statfs` does not show. */
+export function underQuota(fs: CrashFs): void {
+  fs.statfs = () => ({ freeBytes: 1e9, totalBytes: 1e9 })
+}
+
 /** The paths of all calls of a kind from now on. */
 export function callsOf(fs: CrashFs, call: FsCall['name']): string[] {
   const paths: string[] = []
