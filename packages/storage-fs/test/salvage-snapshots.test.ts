@@ -132,6 +132,18 @@ it.each([
   },
 )
 
+it.each(['EIO', 'EBADMSG'])('does without an older snapshot that fails with %s', async (code) => {
+  const host = await storeWith(5)
+  const older = await snapshotAt(host.log, 1)
+  await host.write({ snapshot: older, compactTo: 1 })
+  const snapshot = await snapshotAt(host.log, 2)
+  await host.write({ snapshot, compactTo: 2 })
+  const fs = await closed(host)
+  flip(fs, positionOf(fs, 'entry', 4))
+  failing(fs, 'open', code, new RegExp(older.id))
+  expect(await salvaged(fs)).toMatchObject({ snapshot, faulty: [{ first: 4, last: 4 }] })
+})
+
 it('changes nothing while the only snapshot of a group is there and damaged', async () => {
   const host = await storeWith(2)
   const snapshot = await snapshotAt(host.log, 2)

@@ -198,8 +198,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-unopened-snapshot-damaged',
     file: `${src}/format/snapshot-file.ts`,
-    find: 'lacksResources(error)) throw error',
-    replace: "lacksResources(error)) return 'refused'",
+    find: 'lacksResources(error)) return false',
+    replace: 'lacksResources(error)) return true',
     breaks: 'A sound snapshot that cannot be opened for now is not set aside.',
     killedBy: test('salvage-snapshots', 'gives up no snapshot'),
   },
@@ -262,8 +262,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-newer-snapshot-is-damage',
     file: `${src}/format/snapshot-file.ts`,
-    find: "if (isQuorateError(error, 'STORAGE_VERSION_MISMATCH')) throw error",
-    replace: '',
+    find: "return !isQuorateError(error, 'STORAGE_VERSION_MISMATCH')",
+    replace: 'return true',
     breaks: 'A snapshot of a newer format is not given up as damaged.',
     killedBy: test('salvage-snapshots', 'newer format'),
   },
@@ -322,5 +322,13 @@ export const mutants: readonly Mutant[] = [
     replace: '= sparingly(fs, directory, () => recoverLog(recovery))',
     breaks: 'A host starts in a quota that the part of a snapshot has filled.',
     killedBy: test('snapshot-files', 'to a start in a full quota'),
+  },
+  {
+    id: 'storage-upkeep-unreadable-snapshot-ends-salvage',
+    file: `${src}/repair/unrecorded-snapshots.ts`,
+    find: 'if (!isDamage(error)) throw error',
+    replace: "if (!isDamage(error) || String(error).includes('EBADMSG')) throw error",
+    breaks: 'A salvage succeeds with an older snapshot that cannot be read.',
+    killedBy: test('salvage-snapshots', 'does without an older'),
   },
 ]

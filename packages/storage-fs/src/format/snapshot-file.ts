@@ -237,9 +237,15 @@ export function openSnapshot(fs: Fs, path: string, owner: SnapshotFileOwner): Op
 }
 
 /**
- * Compares a finished snapshot with its description; returns the fault. A lack of permission, descriptors or memory
- * says nothing about the file, and is thrown; so is a newer format.
+ * Whether an error in reading a snapshot shows damage, which file systems report with several codes. A lack of
+ * permission, descriptors or memory says nothing about the file, nor does a newer format.
  */
+export function isDamage(error: unknown): boolean {
+  if (isRefused(error) || lacksResources(error)) return false
+  return !isQuorateError(error, 'STORAGE_VERSION_MISMATCH')
+}
+
+/** Compares a finished snapshot with its description; returns the fault. An error that shows no damage is thrown. */
 export function checkSnapshot(
   fs: Fs,
   path: string,
@@ -255,8 +261,7 @@ export function checkSnapshot(
     for (let at = 0; at * CHUNK_BYTES < open.meta.sizeBytes; at++) crc = crc32c(open.chunk(at), crc)
     return crc === expected.checksum ? undefined : 'its checksum is not the one recorded'
   } catch (error) {
-    if (isRefused(error) || lacksResources(error)) throw error
-    if (isQuorateError(error, 'STORAGE_VERSION_MISMATCH')) throw error
+    if (!isDamage(error)) throw error
     return error instanceof Error ? error.message : String(error)
   } finally {
     open?.close()

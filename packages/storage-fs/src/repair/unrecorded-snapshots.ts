@@ -1,12 +1,16 @@
 // Snapshots whose record in the log is lost. The files of those before them may have been removed, so that a
 // salvaged group has no other to start from.
 import type { SnapshotMeta } from '@quorate/core'
-import { isQuorateError } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
-import { namesIn, systemCode } from '../files/fs.ts'
+import { namesIn } from '../files/fs.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { SnapshotFileOwner } from '../format/snapshot-file.ts'
-import { checkSnapshot, openSnapshot, parseSnapshotName } from '../format/snapshot-file.ts'
+import {
+  checkSnapshot,
+  isDamage,
+  openSnapshot,
+  parseSnapshotName,
+} from '../format/snapshot-file.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import { hopeless } from './salvage-scan.ts'
 
@@ -107,7 +111,7 @@ function soundAt(fs: Fs, path: string, owner: SnapshotFileOwner): readonly Snaps
     open.close()
     return checkSnapshot(fs, path, owner, open.meta) === undefined ? [open.meta] : []
   } catch (error) {
-    if (isQuorateError(error, 'STORAGE_CORRUPT') || systemCode(error) === 'EIO') return []
-    throw error
+    if (!isDamage(error)) throw error
+    return []
   }
 }
