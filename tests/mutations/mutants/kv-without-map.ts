@@ -73,11 +73,21 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-without-map-merged-range-of-options',
     file: 'packages/kv/src/placement/without-map.ts',
-    find: 'shards: withoutAbsorbed(shards)',
+    find: 'shards: current',
     replace: 'shards',
     breaks: 'A host without the map finds the keys of a first shard that was merged and removed.',
     killedBy: [
       { file: 'packages/kv/test/placement/emptied-shards.test.ts', name: 'without the map' },
+    ],
+  },
+  {
+    id: 'kv-without-map-merged-range-of-old-map',
+    file: 'packages/kv/src/placement/without-map.ts',
+    find: 'if (other === shard || ',
+    replace: 'if (other === shard || route.epoch > 1 || ',
+    breaks: 'Hosts without the map find the keys of a merged shard that an old map still names.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/emptied-shards.test.ts', name: 'missed the merge' },
     ],
   },
 ]

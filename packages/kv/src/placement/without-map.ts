@@ -29,6 +29,8 @@ export class WithoutMap {
   readonly #context: WithoutMapContext
   /** The hosts that routes have named. */
   readonly #hosts = new Set<NodeId>()
+  /** The states, by {@link stateOf}, of shards that have been merged into others since. */
+  readonly #absorbed = new Set<string>()
   #isLooking = false
 
   constructor(context: WithoutMapContext) {
@@ -42,6 +44,7 @@ export class WithoutMap {
     try {
       await this.#context.inTurn(() => this.#openStored())
       await Promise.all(hosts.map((host) => this.#askRoutes(host)))
+      await this.#findAbsorbed()
     } finally {
       this.#isLooking = false
     }
@@ -80,6 +83,32 @@ export class WithoutMap {
     if (reply.ok) this.#merge(decodeMap(reply.body).shards)
   }
 
+  /** Asks each shard whose range overlaps another: the epochs of two shards do not say which route is older. */
+  async #findAbsorbed(): Promise<void> {
+    const { sorted } = this.#context.store.routes
+    const overlapping = sorted.filter(({ range }, at) =>
+      [sorted[at - 1]?.range, sorted[at + 1]?.range].some((one) => one && holds(range, one.start)),
+    )
+    await Promise.allSettled(overlapping.map(({ shard }) => this.#askRange(shard)))
+  }
+
+  /**
+   * A shard keeps its first key until it is merged, so it was merged if a quorum of another shard has that key later.
+   * Once it is removed, no replica is left to correct its route.
+   */
+  async #askRange(shard: ShardId): Promise<void> {
+    const { store, isOver } = this.#context
+    if (isOver()) return
+    const before = store.map().shards
+    const options = { timeoutMs: ASK_TIMEOUT_MS }
+    const info = await store.router.query(shard, { type: 'info' }, options, 'the range of a shard')
+    for (const [other, route] of before.entries()) {
+      if (other === shard || route.range === undefined) continue
+      if (holds(info.ownership.owned, route.range.start)) this.#absorbed.add(stateOf(other, route))
+    }
+    this.#merge([])
+  }
+
   #mergeOwn(): void {
     const { store } = this.#context
     this.#merge(store.routes.all.map((route) => ownRoute(store, route.shard) ?? route))
@@ -94,7 +123,10 @@ export class WithoutMap {
     for (const [shard, route] of found.entries()) shards[shard] = merged(all[shard] ?? route, route)
     for (const { members } of shards) for (const id of members) this.#hosts.add(id)
     const hosts = new Set([...Object.keys(placement().hosts), ...this.#hosts])
-    store.install({ version, shards: withoutAbsorbed(shards), addresses: new Map() }, [...hosts])
+    const current = shards.map((route, shard) =>
+      this.#absorbed.has(stateOf(shard, route)) ? { ...route, range: undefined } : route,
+    )
+    store.install({ version, shards: current, addresses: new Map() }, [...hosts])
   }
 }
 
@@ -123,15 +155,7 @@ function merged(known: MappedShard, found: MappedShard): MappedShard {
   return { ...(found.epoch > known.epoch ? found : known), members }
 }
 
-/**
- * Takes its first range from a shard whose first key another shard has by now: a shard keeps that key until it is merged.
- * Once such a shard is removed, no replica is left to correct the options.
- */
-function withoutAbsorbed(shards: readonly MappedShard[]): readonly MappedShard[] {
-  const changed = shards.filter(({ epoch, range }) => epoch > 1 && range !== undefined)
-  return shards.map((route) => {
-    const start = route.epoch === 1 ? route.range?.start : undefined
-    const isAbsorbed = start !== undefined && changed.some(({ range }) => holds(range, start))
-    return isAbsorbed ? { ...route, range: undefined } : route
-  })
+/** Names the state of a shard that a route has. */
+function stateOf(shard: ShardId, { epoch, range }: MappedShard): string {
+  return `${shard}/${epoch}/${range?.start}`
 }
