@@ -112,4 +112,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host creates no replica that its map has elsewhere by now.',
     killedBy: [{ file: 'packages/kv/test/placement/reconciler.test.ts', name: 'has recorded' }],
   },
+  {
+    id: 'kv-moves-own-prepare-without-limit',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'await this.#waitFor(this.#lane, timeoutMs)',
+    replace: 'await this.#lane',
+    breaks: 'A host leaves the map although its rebalancer has waited for one of its own replicas.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/leaving-leaders.test.ts', name: 'opened slowly' },
+    ],
+  },
 ]

@@ -6,6 +6,7 @@ import type { AdminCallOptions } from '../routing/router.ts'
 import type { Route } from '../routing/routes.ts'
 import { errorOf } from '../routing/wire.ts'
 import { rangeFromJson, rangeJson } from '../machine/key-range.ts'
+import { pause } from '../pause.ts'
 import type { Administration } from '../store/administration.ts'
 import { hostsOf, shardsOf } from '../store/store.ts'
 import type { Feature } from '../store/features.ts'
@@ -542,17 +543,24 @@ export class Reconciler implements Administration {
       }
       case 'prepare':
         await this.fetch({ timeoutMs })
-        await this.#lane
+        await this.#waitFor(this.#lane, timeoutMs)
         if (this.#context.store.replica(request.shard) !== undefined) return encodeAnswerJson(true)
         throw new QuorateError('UNAVAILABLE', `shard ${request.shard} has no replica here yet`)
       case 'prepare-map':
         await this.fetch({ timeoutMs })
-        await this.#mapLane
+        await this.#waitFor(this.#mapLane, timeoutMs)
         if (this.#context.map() !== undefined) return encodeAnswerJson(true)
         throw new QuorateError('UNAVAILABLE', 'the map has no replica here yet')
       default:
         return answerForGroup(this.#context.store, request, timeoutMs)
     }
+  }
+
+  /** A request of this host's own rebalancer has no other time limit, and a lane may wait for the end of that rebalancer. */
+  async #waitFor(lane: Promise<void>, timeoutMs: number): Promise<void> {
+    const over = new AbortController()
+    const limit = pause(this.#context.store.host.clock, timeoutMs, over.signal)
+    await Promise.race([lane, limit]).finally(() => over.abort())
   }
 
   #map(): { readonly replica: Replica; readonly machine: ShardMapMachine } {
