@@ -50,6 +50,8 @@ export interface ShardMapMachine extends StateMachine {
   readonly placement: ShardMap
   /** The users of the store, which no answer with the placement contains. */
   readonly users: KeptUsers
+  /** The bytes of the placement. */
+  query(payload: Uint8Array): Uint8Array
   /** The result of a recent command; see {@link encodeChange}. */
   outcome(operation: string): ShardMapResult | undefined
   /** Calls `listener` after the placement may have changed, until the returned function is called. */

@@ -227,7 +227,7 @@ describe('a map', () => {
       expect(one.outcome('o1')).toEqual(results[1])
       expect(apply(one, { type: 'pause', paused: false }, 'o128')).toEqual(results[128])
       expect(one.placement.paused).toBe(true)
-      expect(decodeUtf8((await one.query(new Uint8Array(0))) as Uint8Array)).not.toContain('o128')
+      expect(decodeUtf8(one.query(new Uint8Array(0)))).not.toContain('o128')
     }
   })
 })
