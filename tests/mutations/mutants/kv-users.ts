@@ -82,6 +82,17 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: hosts, name: 'waits for as long as rights are valid' }],
   },
   {
+    id: 'kv-users-promise-lost-with-a-removal',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'if (usersRemoved > this.#promisedAfter) this.#forget()',
+    replace: 'if (usersRemoved > this.#promisedAfter * 0) this.#forget()',
+    breaks:
+      'A host that learns late of the removal of all users keeps its promise for the next first user.',
+    killedBy: [
+      { file: 'packages/kv/test/access/unknown-users.test.ts', name: 'keeps its promise' },
+    ],
+  },
+  {
     id: 'kv-users-join-beside-the-first',
     file: 'packages/kv/src/placement/user-keeper.ts',
     find: 'const done = this.#arrivals.then(() => {',
@@ -118,8 +129,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-users-forgotten',
     file: 'packages/kv/src/placement/user-keeper.ts',
-    find: 'if (access.version > 0 && usersRemoved > access.version) this.#turnOff()',
-    replace: 'if (access.version > usersRemoved * 0) this.#turnOff()',
+    find: 'if (access.version > 0 && usersRemoved > access.version) this.#turnOff(usersRemoved)',
+    replace: 'if (access.version > usersRemoved * 0) this.#turnOff(usersRemoved)',
     breaks: 'A map that knows no users lets no client in.',
     killedBy: [{ file: hosts, name: 'is not forgotten' }],
   },

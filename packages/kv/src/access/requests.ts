@@ -22,7 +22,12 @@ export type UserRequest =
    * To any host: remembers that clients have to be checked, also after a restart, and answers once it has the
    * users in this version or a later one; 0: there are none yet.
    */
-  | { readonly op: 'users-seen'; readonly version: number }
+  | {
+      readonly op: 'users-seen'
+      readonly version: number
+      /** Before a first user: the version without users. The removal that has led to it does not end the promise. */
+      readonly after?: number | undefined
+    }
   /** To any host: a user has opened a session with a shard. */
   | {
       readonly op: 'session-opened'
@@ -68,7 +73,7 @@ export interface UserChangeResult {
 
 /** Whether this is a request about users. */
 export function isUserRequest(value: object): value is UserRequest {
-  const { op, change, operation, version, shard, session, user } = value as Readonly<
+  const { op, change, operation, version, after, shard, session, user } = value as Readonly<
     Record<string, unknown>
   >
   const whole = (number: unknown): boolean => Number.isSafeInteger(number) && Number(number) >= 0
@@ -80,7 +85,7 @@ export function isUserRequest(value: object): value is UserRequest {
     case 'user-change':
       return isUserChange(change) && isId(operation)
     case 'users-seen':
-      return whole(version)
+      return whole(version) && whole(after ?? 0)
     case 'session-opened':
       return whole(shard) && whole(session) && typeof user === 'string'
     case 'session-owner':

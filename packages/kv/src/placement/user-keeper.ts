@@ -61,6 +61,8 @@ export class UserKeeper {
   #promisedMs: number | undefined
   /** When it has first done so. Hosts with users ask again at each of its requests, which must not put off the checks. */
   #firstPromisedMs: number | undefined
+  /** The version of the users that the last promise for a first user was given after. */
+  #promisedAfter = 0
   /** A first user and hosts that join come one after the other: each host is asked to check its clients. */
   #arrivals: Promise<unknown> = Promise.resolve()
   /** The replica of the map that no earlier release opens any more. */
@@ -101,7 +103,7 @@ export class UserKeeper {
     const { access } = this.#context.store
     if (users === undefined) {
       // A map that knows nothing of the users is no reason to let every client in.
-      if (access.version > 0 && usersRemoved > access.version) this.#turnOff()
+      if (access.version > 0 && usersRemoved > access.version) this.#turnOff(usersRemoved)
       return
     }
     access.turnOn()
@@ -147,11 +149,12 @@ export class UserKeeper {
     }
   }
 
-  #turnOff(): void {
+  #turnOff(usersRemoved: number): void {
     const { access } = this.#context.store
     if (!access.isOn) return
     access.turnOff()
-    this.#forget()
+    // A host that lags may have given its promise for the next first user already.
+    if (usersRemoved > this.#promisedAfter) this.#forget()
   }
 
   /** Removes the record that there are users. */
@@ -219,6 +222,7 @@ export class UserKeeper {
           ),
         })
       case 'users-seen':
+        this.#promisedAfter = Math.max(this.#promisedAfter, request.after ?? 0)
         return encodeAnswerJson(await this.#see(request.version, timeoutMs))
       case 'session-opened':
         store.owners.add(request.shard, request.session, request.user)
@@ -295,7 +299,7 @@ export class UserKeeper {
       const records: UserRecords = changeUsers(new Map(users), change, this.#context.store.timeMs())
       if (users.length === 0) {
         const hosts = Object.keys(machine.placement.hosts)
-        await Promise.all(hosts.map((host) => this.#askPromise(host)))
+        await Promise.all(hosts.map((host) => this.#askPromise(host, base)))
       }
       const command = { type: 'users', base, records, order: operation } as const
       const result = decodeChangeResult(await replica.propose(encodeChange(command), { timeoutMs }))
@@ -304,10 +308,10 @@ export class UserKeeper {
     throw new QuorateError('UNAVAILABLE', 'too many changes of users at once: try again')
   }
 
-  /** Has a host promise to check its clients from the first user on. */
-  async #askPromise(host: NodeId): Promise<void> {
+  /** Has a host promise to check its clients from the first user on, which comes after this version of the users. */
+  async #askPromise(host: NodeId, after?: number): Promise<void> {
     try {
-      await this.#context.ask(host, { op: 'users-seen', version: 0 }, PROMISE_TIMEOUT_MS)
+      await this.#context.ask(host, { op: 'users-seen', version: 0, after }, PROMISE_TIMEOUT_MS)
     } catch (error) {
       const isSilent =
         !isQuorateError(error, 'MALFORMED') && !isQuorateError(error, 'NOT_SUPPORTED')

@@ -2,15 +2,19 @@
 // has lost its majority.
 import { encodeUtf8, silentLogger, systemClock } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { Access } from '../../src/access/access.ts'
+import { Access, RIGHTS_VALID_MS } from '../../src/access/access.ts'
 import { HostGuard } from '../../src/access/host-guard.ts'
+import type { UserRequest } from '../../src/access/requests.ts'
+import type { KvUserChange } from '../../src/access/users.ts'
 import type { HostMark } from '../../src/placement/host-mark.ts'
 import type { ShardMap } from '../../src/placement/shard-map.ts'
+import { shardMapMachine } from '../../src/placement/shard-map-machine.ts'
 import { UserKeeper } from '../../src/placement/user-keeper.ts'
 import type { UserKeeperContext } from '../../src/placement/user-keeper.ts'
 import { okReply } from '../../src/routing/wire.ts'
 import type { KvRequest } from '../../src/routing/wire.ts'
 import type { Store } from '../../src/store/store.ts'
+import { ROOT } from '../support/users.ts'
 
 const clock = systemClock()
 const newAccess = (): Access => new Access({ clock, logger: silentLogger, timeMs: () => 0 })
@@ -69,4 +73,38 @@ test('a host that has the users says so without a majority of the map', async ()
   const seen = await keeper.answer({ op: 'users-seen', version: 1 }, 1)
   expect(JSON.parse(new TextDecoder().decode(seen))).toEqual({ wasOn: true })
   await expect(keeper.answer({ op: 'users-seen', version: 2 }, 1)).rejects.toBe(NO_MAJORITY)
+})
+
+test('a host that learns late of the removal of all users keeps its promise for the next one', async () => {
+  let now = 0
+  const host = { clock: { ...clock, now: () => now }, logger: silentLogger, reachable: () => false }
+  const access = newAccess()
+  const mark = { isThere: true, remove: async () => void (mark.isThere = false) }
+  const lagging = new UserKeeper({ store: { access, host }, mark } as unknown as UserKeeperContext)
+  const machine = shardMapMachine({ ...without, hosts: { c: 'active' } })
+  let index = 0
+  const propose = async (payload: Uint8Array): Promise<unknown> =>
+    (await machine.apply([{ index: ++index, payload }]))[0]
+  const leader = new UserKeeper({
+    store: { host, timeMs: () => 0 },
+    mark: { isThere: false },
+    placement: () => machine.placement,
+    map: () => ({ replica: { propose, readBarrier: () => Promise.resolve() }, machine }),
+    ask: (_host: string, request: UserRequest) => lagging.answer(request, 1),
+  } as unknown as UserKeeperContext)
+  const change = async (wanted: KvUserChange): Promise<ShardMap> => {
+    await leader.answer({ op: 'user-change', change: wanted, operation: `o${index}` }, 1_000)
+    return machine.placement
+  }
+  await change(ROOT)
+  access.install(machine.users)
+  const removed = await change({ type: 'turn-off' })
+  await change(ROOT)
+  // The last that it gets before it is cut off.
+  lagging.installed(removed)
+  expect(access.isOn).toBe(false)
+  await Promise.resolve()
+  now = RIGHTS_VALID_MS + 1
+  lagging.look()
+  expect([access.isOn, mark.isThere]).toEqual([true, true])
 })
