@@ -93,6 +93,17 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'kv-users-trusted-across-a-removal',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'after < stored.version) store.access.turnOff()',
+    replace: 'after < stored.version) void after',
+    breaks:
+      'A host that has missed a time without users asks the others again whether they check their clients.',
+    killedBy: [
+      { file: 'packages/kv/test/access/unchecked-requests.test.ts', name: 'has missed the time' },
+    ],
+  },
+  {
     id: 'kv-users-join-beside-the-first',
     file: 'packages/kv/src/placement/user-keeper.ts',
     find: 'const done = this.#arrivals.then(() => {',

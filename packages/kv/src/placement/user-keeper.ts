@@ -189,6 +189,9 @@ export class UserKeeper {
       this.#isReadLong = bytes.length > LONG_READ_BYTES
       const stored = JSON.parse(decodeUtf8(bytes)) as StoredUsers
       if (stored.users.length === 0) return
+      // This host has missed a time without users, in which others have ceased to check their clients.
+      const after = this.#promisedAfter
+      if (store.access.version < after && after < stored.version) store.access.turnOff()
       store.access.install(stored)
       store.access.confirm(stored.version, atMs)
     })()

@@ -14,7 +14,8 @@ import type { KvReply, KvRequest } from '../../src/routing/wire.ts'
 import { storeOf } from '../../src/store/create-kv.ts'
 import type { Store } from '../../src/store/store.ts'
 import type { TestCluster } from '../support/cluster.ts'
-import { ROOT, clusterForUsers } from '../support/users.ts'
+import { eventually } from '../support/eventually.ts'
+import { MANAGED, ROOT, clusterForUsers } from '../support/users.ts'
 
 const admin = (request: AdminRequest): KvRequest => ({
   kind: 'admin',
@@ -76,6 +77,33 @@ describe('an anonymous client of a new host', () => {
 })
 
 describe('a host that says that it checks its clients', () => {
+  test('is asked again for new users by one that has missed the time without any', async () => {
+    await using cluster = await clusterForUsers({
+      hosts: ['a', 'b'],
+      spare: ['d'],
+      shards: 1,
+      replicas: 2,
+      kvOf: (id) => ({
+        managed: { ...MANAGED, mapHosts: ['a'], intervalMs: id === 'b' ? 60_000 : 30 },
+      }),
+    })
+    const kv = cluster.kv('a')
+    await kv.admin.changeUsers(ROOT)
+    const outside = storeOf((await cluster.start('d')).kv)
+    const local = { ...GET, level: { mode: 'local', revisionMin: 0 } } as KvRequest
+    await eventually(async () => (await outside.ask('b', local)).ok && outside.access.version > 0)
+    cluster.network.cut('a', 'b')
+    await kv.admin.changeUsers({ type: 'turn-off' })
+    await eventually(() => !outside.access.isOn)
+    cluster.network.cut('a', 'd')
+    cluster.network.heal('a', 'b')
+    await eventually(() => storeOf(kv).host.reachable('b'))
+    await kv.admin.changeUsers(ROOT)
+    await eventually(() => storeOf(cluster.kv('b')).access.version === 3)
+    const reply = anonymously(outside, 'b', { ...local, timeoutMs: 200 })
+    expect((await reply).ok).toBe(false)
+  })
+
   function guarded(): { readonly guard: HostGuard; reconnect(): void } {
     const access = newAccess()
     access.turnOn()
