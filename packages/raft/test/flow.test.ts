@@ -117,7 +117,7 @@ describe('a leader sends', () => {
     const sent = a
       .take('append')
       .map(({ to, entries }) => `${to} ${entries[0]?.kind} ${entries[0]?.payload.length}`)
-    expect(sent).toEqual(['b command 5', 'c noop 0', 'l command 5', 'c noop 0'])
+    expect(sent).toEqual(['b command 5', 'l command 5', 'c noop 0', 'c noop 0'])
   })
 })
 

@@ -30,6 +30,15 @@ function fill(group: Group): void {
   }
 }
 
+/** w stores what the leader a has sent, and a starts again without its last write. */
+function crashBeforeWrite(group: Group): void {
+  for (const flight of group.matching({ to: 'w' })) group.deliver(flight)
+  group.persist('w')
+  group.crash('a')
+  group.restart('a')
+  live(group, 5_000)
+}
+
 /** An earlier version has let the witness w become a voter like any other, without the state that it lacked. */
 function upgraded(context: ScenarioContext, voters: readonly NodeId[]): Group {
   const group = groupOf(context, { voters })
@@ -453,6 +462,31 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     live(group, 3_000)
     expect(group.calls.get(removal).state).toBe('done')
     put(group, 'b', 'y')
+  },
+
+  'a witness gets no entry that a crash of its leader can lose'(context) {
+    const group = groupOf(context, { voters: ['a', 'w'], witnesses: ['w'] })
+    elect(group, 'a')
+    group.propose('a', encodeUtf8('x'))
+    crashBeforeWrite(group)
+    put(group, 'a', 'y')
+    group.changeMembership('a', { voters: ['a'] })
+    crashBeforeWrite(group)
+    // Its removal does not overtake the entry before it.
+    change(group, { voters: ['a'] })
+    expect(group.replica('w').running.status().membership.voters).toEqual(['a'])
+  },
+
+  'a leader whose stalled disk keeps entries from a witness is replaced'(context) {
+    const group = groupOf(context, { voters: ['a', 'b', 'w'], witnesses: ['w'] })
+    elect(group, 'a')
+    group.propose('a', encodeUtf8('x'))
+    for (let passed = 0; passed < 7_000; passed += 50) {
+      group.advance(50)
+      for (const id of ['b', 'w']) group.persist(id)
+      for (const flight of group.matching()) group.deliver(flight)
+    }
+    expect(group.leader()).toBe('b')
   },
 
   'a voter that was a witness in an earlier version counts before it is restored'(context) {

@@ -28,8 +28,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-removal-sent-first',
     file: `${src}/leader/replication.ts`,
-    find: 'if (isLeavingPair(r))',
-    replace: 'if (r.now < 0)',
+    find: 'isLeavingPair(r) || ',
+    replace: '',
     breaks: 'A leader that left a group of two never leads it without a vote.',
     killedBy: pairs('stores its own removal'),
   },

@@ -107,4 +107,28 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A change waits while none of its voters that can lead answers.',
     killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'only witnesses answer' }],
   },
+  {
+    id: 'raft-membership-witness-ahead-of-leader',
+    file: 'packages/raft/src/leader/replication.ts',
+    find: ' || r.configs.hasWitness(to)',
+    replace: '',
+    breaks: 'A witness gets no entry that a crash of its leader can lose.',
+    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'its leader can lose' }],
+  },
+  {
+    id: 'raft-membership-removal-overtakes',
+    file: 'packages/raft/src/leader/membership.ts',
+    find: 'sendRequest(r, to, {',
+    replace: 'r.out.send(to, {',
+    breaks: 'A removed witness gets its removal after the entries before it.',
+    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'its leader can lose' }],
+  },
+  {
+    id: 'raft-membership-stalled-before-witness',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: 'r.configs.hasWitness(id) ? lastIndex : r.matchOf(id)',
+    replace: 'r.matchOf(id)',
+    breaks: 'A leader whose stalled disk keeps entries from a witness lets another voter lead.',
+    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'stalled disk' }],
+  },
 ]

@@ -7,8 +7,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-raft-stays',
     file: 'packages/raft/src/leader/tick.ts',
-    find: 'r.commitIndex > r.log.stableIndex',
-    replace: 'false',
+    find: 'waitsForDisk(r))',
+    replace: 'false)',
     breaks: 'A leader with a stalled disk lets another voter lead.',
     killedBy,
   },

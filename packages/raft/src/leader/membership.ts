@@ -8,7 +8,7 @@ import { Progress } from '../state/progress.ts'
 import { committable } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import type { VoteRequest } from '../wire/messages.ts'
-import { appendOwn, broadcastAppend } from './replication.ts'
+import { appendOwn, broadcastAppend, sendRequest } from './replication.ts'
 import { sendHeartbeat, startRound, wakeLeader } from './rounds.ts'
 import { passOn } from './transfer.ts'
 
@@ -321,7 +321,7 @@ function sendRemoval(r: RaftState, to: NodeId, next: LogIndex): void {
   const bytes = entries.reduce((sum, { payload }) => sum + payload.length, 0)
   r.tellRemovedAfter = r.now + Math.floor(bytes / SLOW_BYTES_PER_MS)
   r.appendId += 1
-  r.out.send(to, {
+  sendRequest(r, to, {
     type: 'append',
     term: r.term,
     id: r.appendId,

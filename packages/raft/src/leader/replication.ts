@@ -123,8 +123,16 @@ function sendMessage(
   }
   const usable = Math.min(r.commitIndex, prevIndex + entries.length)
   if (usable > p.commitSent) p.commitSent = usable
-  if (isLeavingPair(r)) r.out.sendAfterPersist(p.id, message)
-  else r.out.send(p.id, message)
+  sendRequest(r, p.id, message)
+}
+
+/**
+ * Sends entries, to a witness only once they are durable here. If a crash lost them, its log would be longer than that of
+ * every replica that can lead, and it would vote for none.
+ */
+export function sendRequest(r: RaftState, to: NodeId, message: AppendRequest): void {
+  if (isLeavingPair(r) || r.configs.hasWitness(to)) r.out.sendAfterPersist(to, message)
+  else r.out.send(to, message)
 }
 
 /**

@@ -27,10 +27,17 @@ export function tickLeader(r: RaftState): void {
   if (!canCommit(r)) transfer.improve(r, undefined, r.change?.stage === 'learn')
   else if (r.commitIndex >= r.termStart) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
-  transfer.watchDisk(r, r.commitIndex > r.log.stableIndex)
+  transfer.watchDisk(r, waitsForDisk(r))
   // A peer that has lost its state needs heartbeats until it is readmitted.
   const idle = isIdle(r, r.commitIndex) && !r.peers.some((p) => p.amnesiac)
   if (!idle || !hibernate(r)) startRound(r, idle)
+}
+
+/** Whether the others have committed entries that are not durable here, or would if witnesses got those. */
+function waitsForDisk(r: RaftState): boolean {
+  const { lastIndex, stableIndex } = r.log
+  const reach = (id: NodeId): number => (r.configs.hasWitness(id) ? lastIndex : r.matchOf(id))
+  return Math.max(r.commitIndex, committable(r.membership, r.options, reach)) > stableIndex
 }
 
 function hearsQuorum(r: RaftState): boolean {
