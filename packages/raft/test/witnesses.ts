@@ -489,6 +489,28 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     expect(group.leader()).toBe('b')
   },
 
+  'a leader that is removed right after it was added campaigns after a restart'(context) {
+    const group = groupOf(context, { voters: ['a', 'w'], learners: ['b'], witnesses: ['w'] })
+    elect(group, 'a')
+    live(group, 500)
+    // b is elected before it knows that it is a voter for good, and stores no later commit index.
+    group.changeMembership('a', { voters: ['a', 'b', 'w'], witnesses: ['w'] })
+    for (const flight of group.matching()) group.deliver(flight)
+    group.persist('b')
+    group.crash('a')
+    group.restart('a')
+    group.advance(1_000)
+    elect(group, 'b')
+    group.cut('b', 'a')
+    group.changeMembership('b', { voters: ['a', 'w'], witnesses: ['w'] })
+    group.stabilize()
+    group.crash('b')
+    group.restart('b')
+    group.heal()
+    live(group, 10_000)
+    put(group, 'a', 'x')
+  },
+
   'a voter that was a witness in an earlier version counts before it is restored'(context) {
     const group = upgraded(context, ['a', 'b', 'w'])
     group.crash('b')

@@ -274,10 +274,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-group-removed-unheard',
     file: `${src}/follower/election-timer.ts`,
-    find: `function leaving(r: RaftState): boolean {
-  return`,
-    replace: `function leaving(r: RaftState): boolean {
-  return r.term < 0 &&`,
+    find: 'return lastIndex > r.commitIndex &&',
+    replace: 'return r.term < 0 &&',
     breaks: 'A member whose removal may not be committed may still be needed.',
     killedBy: [{ file: `${tests}/transcripts.test.ts`, name: 'two-to-one\\.txt' }],
   },

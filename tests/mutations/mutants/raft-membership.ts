@@ -131,4 +131,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader whose stalled disk keeps entries from a witness lets another voter lead.',
     killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'stalled disk' }],
   },
+  {
+    id: 'raft-membership-leaving-by-stored-commit',
+    file: 'packages/raft/src/follower/election-timer.ts',
+    find: 'r.configs.at(lastIndex - 1)',
+    replace: 'r.configs.at(r.commitIndex)',
+    breaks:
+      'A voter whose removal may not be committed campaigns, whatever commit index it has stored.',
+    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'right after it was added' }],
+  },
 ]

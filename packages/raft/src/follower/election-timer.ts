@@ -77,9 +77,9 @@ export function promotable(r: RaftState): boolean {
  * win, so that without it the remaining members could wait forever (Ongaro, section 4.2.2).
  */
 function leaving(r: RaftState): boolean {
-  return (
-    r.configs.lastIndex > r.commitIndex && isVoter(r.configs.at(r.commitIndex).membership, r.id)
-  )
+  const { lastIndex } = r.configs
+  // After a restart the commit index may be before the entry that made it a voter.
+  return lastIndex > r.commitIndex && isVoter(r.configs.at(lastIndex - 1).membership, r.id)
 }
 
 /** Whether a log that ends at one entry holds all that a log ending at another committed (Raft, section 5.4.1). */
