@@ -1,10 +1,16 @@
 // The reads that wait: each goes by a round that began no earlier than it came, in the order in which they
 // came, or is given up.
 import fc from 'fast-check'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { createRandom } from '@quorate/core'
-import type { LeaderRead } from '../src/algorithm/index.ts'
-import { drawToken, pendingReads } from '../src/algorithm/index.ts'
+import type { Forwarding, LeaderRead } from '../src/algorithm/index.ts'
+import {
+  drawToken,
+  forwardedWakeAt,
+  forwardRead,
+  pendingReads,
+  tickForwarded,
+} from '../src/algorithm/index.ts'
 
 function read(id: number, index: number, deadline = 1_000): LeaderRead {
   return { from: 'a', id, index, round: -1, deadline }
@@ -86,4 +92,25 @@ test('a token is drawn again while it is in use, from 53 bits', () => {
   const token = drawToken(createRandom(1), (each) => drawn.push(each) < 3)
   expect([new Set(drawn).size, drawn.at(-1)]).toEqual([3, token])
   expect(drawn.every((each) => Number.isSafeInteger(each) && each > 2 ** 40)).toBe(true)
+})
+
+test('a forwarded read is sent again at its tick, also where the time is rounded', () => {
+  const sentAt = 212.3
+  const r: Forwarding & { now: number } = {
+    id: 'b',
+    now: sentAt,
+    leader: 'a',
+    options: { heartbeatIntervalMs: 100 },
+    reads: pendingReads(),
+    out: { reject: () => undefined },
+    retryReadsAt: Number.POSITIVE_INFINITY,
+    markShared: () => undefined,
+  }
+  const ask = vi.fn<() => void>()
+  forwardRead(r, { id: 1, token: 1, lease: false, deadline: 10_000, sentAt }, ask)
+  r.now = forwardedWakeAt(r)
+  expect(r.now - sentAt).toBeLessThan(300)
+  tickForwarded(r, ask)
+  expect(ask).toHaveBeenCalledTimes(2)
+  expect(forwardedWakeAt(r)).toBeGreaterThan(r.now)
 })

@@ -64,7 +64,7 @@ export function tickForwarded<R extends Forwarding>(r: R, ask: AskLeader<R>): vo
       r.out.reject(read.id, 'NO_QUORUM', 'no leader confirmed the read', r.leader)
     } else if (r.leader === undefined) {
       // Sent once there is a leader.
-    } else if (r.now - read.sentAt >= retryMs(r)) {
+    } else if (r.now >= read.sentAt + retryMs(r)) {
       r.markShared('read/asked-again')
       send(r, r.leader, read, ask)
     } else {
