@@ -55,4 +55,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that decides a stop-sign again answers no read in the old configuration.',
     killedBy: ['packages/paxos/test/adopted-stop-sign.test.ts'],
   },
+  {
+    id: 'paxos-repetitions-round-of-previous-configuration',
+    file: 'packages/paxos/src/follower/heartbeats.ts',
+    find: 'sendHeartbeatReply(r, from, m.round, true)',
+    replace:
+      'if (m.decided > r.decided) startPull(r, from)\n    sendHeartbeatReply(r, from, m.round, true)',
+    breaks: 'A heartbeat is answered in the configuration in which it was sent.',
+    killedBy: ['packages/paxos/test/late-heartbeat.test.ts'],
+  },
 ]

@@ -17,9 +17,11 @@ const STAMPS_MAX = 64
 export function handleHeartbeat(r: PaxosState, from: NodeId, m: Heartbeat): void {
   if (!r.membership.voters.includes(r.id) && !r.membership.learners.includes(r.id)) {
     // It joins, or has left: it is no acceptor of this ballot, and learns decided entries.
-    if (m.decided > r.decided) startPull(r, from)
     askBriefing(r, from)
-    return sendHeartbeatReply(r, from, m.round, true)
+    sendHeartbeatReply(r, from, m.round, true)
+    // Last: entries that came early may end this configuration, and the answer would confirm a round of the next.
+    if (m.decided > r.decided) startPull(r, from)
+    return
   }
   if (!m.happy) return handleUnhappy(r, from, m)
   if (!follow(r, from, m)) return
