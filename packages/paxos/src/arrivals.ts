@@ -1,10 +1,20 @@
 // Entries and snapshots that this replica requested. They complete its log, or the one that it
 // adopts.
 import type { NodeId, SnapshotMeta } from '@quorate/core'
+import { isMember } from '@quorate/core'
 import { adoptionArrived, adoptionSkips } from './adopt.ts'
 import { report } from './follower/accept.ts'
 import { raisePromise, sealedWithout } from './follower/become-follower.ts'
-import { goOn, hold, learnFrom, partLength, settle, stopPull, takeBase } from './follower/pull.ts'
+import {
+  goOn,
+  hold,
+  learnFrom,
+  partLength,
+  seekGroup,
+  settle,
+  stopPull,
+  takeBase,
+} from './follower/pull.ts'
 import { refillsFrom } from './follower/refill.ts'
 import { install } from './follower/snapshot.ts'
 import { wellFormed } from './state/log.ts'
@@ -53,5 +63,7 @@ export function snapshotFetched(r: PaxosState, snapshot: SnapshotMeta): void {
   stopPull(r)
   install(r, snapshot)
   if (r.leader !== undefined) report(r, r.leader)
+  // The snapshot may be from before this replica joined, and a hibernating leader would not send the rest.
+  else if (!isMember(r.membership, r.id)) seekGroup(r, fetch.donor)
   adoptionSkips(r)
 }

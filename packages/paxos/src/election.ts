@@ -16,8 +16,11 @@ import type { Answer, Ask } from './wire/messages.ts'
 /** A follower's time to act has come. */
 export function act(r: PaxosState): void {
   if (r.relearn !== undefined) askToRelearn(r)
-  else if (r.watching) askSuccessors(r)
-  else if (joining(r)) askToRelearn(r)
+  else if (r.watching) {
+    askSuccessors(r)
+    // An empty replica may have learned an old removal, and be a member again.
+    wakeAgain(r)
+  } else if (joining(r)) askToRelearn(r)
   else if (!mayPrepare(r)) {
     if (seeks(r)) seekLeader(r)
     wakeAgain(r)

@@ -9,9 +9,9 @@ import { live, loseAll, pass, statusOf } from './group.ts'
 import { Recorded, answerOf, b1, beat, follower } from './recorded.ts'
 
 /** A group that `a` leads. All members have stored that its first entry is decided. */
-function started(): Group {
+function started(hibernateAfterMs: number = 0): Group {
   const group: Group = new CoreCluster({
-    consensus: paxos({ hibernateAfterMs: 0 }),
+    consensus: paxos({ hibernateAfterMs }),
     members: { voters: ['a', 'b', 'c'] },
   })
   group.campaign('a')
@@ -213,4 +213,41 @@ test.each([
   expect(statusOf(group, id).membership.version).toBe(1)
   live(group, 5_000)
   expect(statusOf(group, id).membership.version).toBe(3)
+})
+
+test('an empty voter wakes its group after a snapshot from before it joined', () => {
+  const group = started(3_000)
+  group.snapshot('a')
+  group.join('f')
+  group.changeMembership('a', { voters: ['a', 'b', 'f'] })
+  live(group, 4_000)
+  group.loseDisk('f')
+  group.restart('f')
+  group.step('f', { type: 'peerReachable', peer: 'a' })
+  pass(group, group.ids, { held: ['wake'] })
+  group.fetchSnapshot('f')
+  loseAll(group)
+  expect(statusOf(group, 'f').membership.version).toBe(1)
+  live(group, 5_000)
+  expect(statusOf(group, 'f').membership.version).toBe(3)
+})
+
+test('an empty voter that was removed and added again wakes its group', () => {
+  const group = started(2_000)
+  for (const id of ['d', 'e']) group.join(id)
+  group.changeMembership('a', { voters: ['d'] })
+  live(group, 500)
+  group.changeMembership('d', { voters: ['c', 'e'] })
+  live(group, 500)
+  group.transfer(group.leader()!, 'e')
+  live(group, 3_000)
+  group.crash('d')
+  group.loseDisk('c')
+  group.restart('c')
+  for (const peer of ['b', 'e']) group.step('c', { type: 'peerReachable', peer })
+  pass(group, ['b', 'c'])
+  loseAll(group)
+  expect(statusOf(group, 'c').membership.version).toBe(2)
+  live(group, 2_000)
+  expect(statusOf(group, 'c').membership.version).toBe(4)
 })

@@ -136,8 +136,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-pulls-first-member-wakes-no-host',
     file: 'packages/paxos/src/election.ts',
-    find: '    wakeAgain(r)\n',
-    replace: '',
+    find: 'seekLeader(r)\n    wakeAgain(r)',
+    replace: 'seekLeader(r)',
     breaks: 'An empty voter wakes its group if the others of its first members are gone.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'is one of them' }],
   },
@@ -148,5 +148,21 @@ export const mutants: readonly Mutant[] = [
     replace: '0 >=',
     breaks: 'Entries that arrive early are limited in bytes.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'limited in bytes' }],
+  },
+  {
+    id: 'slow-pulls-old-snapshot-ends-wakes',
+    file: 'packages/paxos/src/arrivals.ts',
+    find: 'seekGroup(r, fetch.donor)',
+    replace: 'stopPull(r)',
+    breaks: 'An empty voter wakes its group, also with a snapshot that does not name it.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'before it joined' }],
+  },
+  {
+    id: 'slow-pulls-old-removal-ends-wakes',
+    file: 'packages/paxos/src/election.ts',
+    find: 'wakeAgain(r)\n  } else if (joining(r))',
+    replace: '} else if (joining(r))',
+    breaks: 'An empty voter wakes its group, also when it has learned of an earlier removal.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'added again' }],
   },
 ]
