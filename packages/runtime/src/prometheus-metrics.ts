@@ -65,7 +65,7 @@ export function prometheusMetrics(options: PrometheusMetricsOptions = {}): Prome
 }
 
 function createSeries(buckets: readonly number[]): Series {
-  const counts: number[] = Array.from({ length: buckets.length + 1 }, () => 0)
+  const counts: number[] = [...buckets, Infinity].map(() => 0)
   const series: Series = {
     value: 0,
     counts,

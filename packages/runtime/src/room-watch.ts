@@ -44,6 +44,5 @@ export class RoomWatch {
   close(): void {
     this.#stop.abort()
     this.#timer?.cancel()
-    this.#timer = undefined
   }
 }

@@ -17,7 +17,7 @@ export class ServedChunks {
   readonly #clock: Clock
   /** The groups that were requested since the last silence. */
   readonly #groups: Set<GroupId> = new Set()
-  #lastAt = Number.NEGATIVE_INFINITY
+  #lastAt = -Infinity
 
   /** Begins without requests. */
   constructor(clock: Clock, limits: Limits) {

@@ -10,7 +10,7 @@ import type {
   StateMachine,
   Timer,
 } from '@quorate/core'
-import { abortError, QuorateError } from '@quorate/core'
+import { abortError, offAbort, onAbort, QuorateError } from '@quorate/core'
 import type { SnapshotPolicy } from './host.ts'
 import { inTurns } from './in-turns.ts'
 import type { Meters } from './metrics.ts'
@@ -148,15 +148,15 @@ export class SnapshotTaker {
     taking.waiters++
     if (signal === undefined) return taking.done
     return new Promise((resolve, reject) => {
-      const onAbort = (): void => {
+      const aborted = (): void => {
         taking.waiters--
         if (taking.waiters === 0) taking.abort.abort()
         reject(abortError(signal, 'the snapshot'))
       }
-      signal.addEventListener('abort', onAbort, { once: true })
+      onAbort(signal, aborted)
       taking.done
         .then(resolve, reject)
-        .finally(() => signal.removeEventListener('abort', onAbort))
+        .finally(() => offAbort(signal, aborted))
         .catch(ignore)
     })
   }
@@ -185,7 +185,7 @@ export class SnapshotTaker {
     done.catch(ignore)
     const taking: Taking = { abort, done, waiters: 0 }
     // Later callers do not join a cancelled snapshot.
-    abort.signal.addEventListener('abort', () => {
+    onAbort(abort.signal, () => {
       if (this.#taking === taking && !this.#closed) this.#taking = undefined
     })
     return taking
@@ -219,10 +219,10 @@ export class SnapshotTaker {
   #capture(signal: AbortSignal): Promise<Captured | undefined> {
     return new Promise((resolve, reject) => {
       // A lane that has stopped runs no more jobs.
-      const onAbort = (): void => reject(abortError(signal, 'the snapshot'))
-      signal.addEventListener('abort', onAbort, { once: true })
+      const aborted = (): void => reject(abortError(signal, 'the snapshot'))
+      onAbort(signal, aborted)
       this.#context.between(() => {
-        signal.removeEventListener('abort', onAbort)
+        offAbort(signal, aborted)
         try {
           this.#check(signal)
           const position = this.#context.position()

@@ -26,7 +26,7 @@ export function watchSuspensions(clock: Clock): Suspensions {
   let aheadMs = read()
   let lookedMs = clock.now()
   let total = 0
-  let lastMs = Number.NEGATIVE_INFINITY
+  let lastMs = -Infinity
 
   const totalMs = (): number => {
     const now = clock.now()
@@ -46,7 +46,7 @@ export function watchSuspensions(clock: Clock): Suspensions {
     totalMs,
     modeOf(mode) {
       // Of any age will do, also where no quorum can be had.
-      if (typeof mode === 'string' || mode.maxStalenessMs === Number.POSITIVE_INFINITY) return mode
+      if (typeof mode === 'string' || mode.maxStalenessMs === Infinity) return mode
       totalMs()
       return clock.now() - lastMs <= mode.maxStalenessMs ? 'quorum' : mode
     },

@@ -27,10 +27,10 @@ export function createTicker(clock: Clock, gridMs: number, stalls?: Histogram): 
   /** The keys of `slots`, the least first; also some of slots that have become empty since. */
   const order = new SlotHeap()
   let timer: Timer | undefined
-  let timerSlot = Number.POSITIVE_INFINITY
+  let timerSlot = Infinity
   let timerDue = 0
   /** During a tick: the next slot, since sleepers that are due again must not delay others. */
-  let leastSlot = Number.NEGATIVE_INFINITY
+  let leastSlot = -Infinity
   let closed = false
 
   const leave = (sleeper: Sleeper): void => {
@@ -48,7 +48,7 @@ export function createTicker(clock: Clock, gridMs: number, stalls?: Histogram): 
       slots.delete(first)
       order.removeLeast()
     }
-    return Number.POSITIVE_INFINITY
+    return Infinity
   }
 
   const arm = (): void => {
@@ -66,7 +66,7 @@ export function createTicker(clock: Clock, gridMs: number, stalls?: Histogram): 
   const fire = (): void => {
     const now = clock.now()
     stalls?.record(Math.max(0, now - timerDue) / 1_000)
-    timerSlot = Number.POSITIVE_INFINITY
+    timerSlot = Infinity
     leastSlot = Math.floor(now / gridMs) + 1
     for (let slot = firstSlot(); slot * gridMs <= now; slot = firstSlot()) {
       const sleepers = slots.get(slot) as Set<Sleeper>
@@ -80,7 +80,7 @@ export function createTicker(clock: Clock, gridMs: number, stalls?: Histogram): 
         enter(sleeper)
       }
     }
-    leastSlot = Number.NEGATIVE_INFINITY
+    leastSlot = -Infinity
     if (!closed) arm()
   }
 
@@ -104,7 +104,7 @@ export function createTicker(clock: Clock, gridMs: number, stalls?: Histogram): 
   return {
     reschedule(sleeper) {
       // During a tick the timer is set once, at its end.
-      if (enter(sleeper) && leastSlot === Number.NEGATIVE_INFINITY) arm()
+      if (enter(sleeper) && leastSlot === -Infinity) arm()
     },
     remove: leave,
     close() {

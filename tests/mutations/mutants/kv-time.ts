@@ -159,7 +159,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-time-any-age-by-a-quorum',
     file: 'packages/runtime/src/suspensions.ts',
-    find: ' || mode.maxStalenessMs === Number.POSITIVE_INFINITY) return mode',
+    find: ' || mode.maxStalenessMs === Infinity) return mode',
     replace: ') return mode',
     breaks: 'A read of a state of any age needs no quorum.',
     killedBy: [{ file: suspensions, name: 'a fresh state' }],
