@@ -121,11 +121,11 @@ export class MemoryLog implements LogStorage {
     const previous = group.image.snapshot
     group.image.apply(batch)
     if (batch.snapshot === undefined || batch.snapshot.id === previous?.id) return
-    // Two are kept: the one in force and the one that it replaced. The batch of a newer one may follow.
+    // Two are kept: the one in force and the one that it replaced. The batch of one that is not older may follow.
     const snapshots = this.#home.disk.snapshotsOf(this.id)
     for (const [id, { meta }] of snapshots) {
-      if (meta.index > batch.snapshot.index) continue
-      if (id !== batch.snapshot.id && id !== previous?.id) snapshots.delete(id)
+      if (meta.index >= batch.snapshot.index) continue
+      if (id !== previous?.id) snapshots.delete(id)
     }
   }
 

@@ -238,9 +238,9 @@ describe('the disk', () => {
     expect([...used, disk.usedBytes]).toEqual([50, 40, 140, 240, 240, 210, 210, 0])
   })
 
-  it('keeps a finished snapshot while an older one comes into force', async () => {
+  it.each([1, 2])('keeps a finished snapshot at %i while one at 1 comes into force', async (at) => {
     const { log } = await opened()
-    const [older, newer] = [await snapshotAt(log, 1), await snapshotAt(log, 2)]
+    const [older, newer] = [await snapshotAt(log, 1), await snapshotAt(log, at, 50)]
     await log.write({ seq: 1, append: [], snapshot: older })
     expect(await firstChunk(log, newer.id)).toBe('ok')
     await log.write({ seq: 2, append: [], snapshot: newer })

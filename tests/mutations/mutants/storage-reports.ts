@@ -32,9 +32,17 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-newer-snapshot-deleted',
     file: 'packages/storage-memory/src/memory-log.ts',
-    find: '      if (meta.index > batch.snapshot.index) continue\n',
-    replace: '',
+    find: '      if (meta.index >= batch.snapshot.index) continue\n',
+    replace: '      if (id === batch.snapshot.id) continue\n',
     breaks: 'A finished snapshot stays readable while an older one comes into force.',
+    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'keeps a finished' }],
+  },
+  {
+    id: 'storage-reports-same-index-deleted',
+    file: 'packages/storage-memory/src/memory-log.ts',
+    find: 'meta.index >= batch.snapshot.index',
+    replace: 'meta.index > batch.snapshot.index || id === batch.snapshot.id',
+    breaks: 'A finished snapshot stays readable while another one at its index comes into force.',
     killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'keeps a finished' }],
   },
   {
