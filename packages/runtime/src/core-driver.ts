@@ -34,6 +34,7 @@ import { beingRestored, SnapshotTaker } from './snapshot-taker.ts'
 import type { StorageLaneHandlers } from './storage-lane.ts'
 import { StorageLane } from './storage-lane.ts'
 import type { Sleeper } from './ticker.ts'
+import { ignore } from './waiting.ts'
 
 const DEFAULT_POLICY: SnapshotPolicy = {}
 /** The least pause after a snapshot for a peer that did not fit on the disk. */
@@ -124,7 +125,7 @@ export class CoreDriver
   }
 
   get wakeAt(): number {
-    return this.running ? this.#core.wakeAt - this.#aheadMs : Number.POSITIVE_INFINITY
+    return this.running ? this.#core.wakeAt - this.#aheadMs : Infinity
   }
 
   wake(): void {
@@ -226,6 +227,7 @@ export class CoreDriver
   stop(cause: QuorateError): void {
     this.running = false
     this.#context.ticker.remove(this)
+    this.#fetcher?.close().catch(ignore)
     this.#taker.stop()
     this.checkpointer?.stop()
     this.#storage.close(cause)
@@ -292,10 +294,16 @@ export class CoreDriver
       log: this.log,
       random: this.#random.fork('fetch'),
       exclusive: (job) => this.exclusive(job),
-      onFetched: (snapshot) => this.drive({ type: 'snapshotFetched', snapshot }),
+      onFetched: (snapshot) => this.#finished({ type: 'snapshotFetched', snapshot }),
       onFailed: (snapshot) => this.drive({ type: 'snapshotFetchFailed', snapshot }),
     })
     return this.#fetcher
+  }
+
+  /** Reports a finished snapshot. One that the core ignores would take the room of the group's next one. */
+  #finished(input: Input & { readonly snapshot: SnapshotMeta }): void {
+    this.drive(input)
+    if (!this.#storage.names(input.snapshot)) this.log.discardSnapshot?.(input.snapshot.id)
   }
 
   /** The storage lane: every batch up to `seq` is durable. */
@@ -353,7 +361,7 @@ export class CoreDriver
 
   /** The snapshot taker: a snapshot is in storage. */
   onSnapshotTaken(snapshot: SnapshotMeta, compactTo: LogIndex): void {
-    this.drive({ type: 'snapshotTaken', snapshot, compactTo })
+    this.#finished({ type: 'snapshotTaken', snapshot, compactTo })
     // The core ignores one that is overtaken, or of a state that is being replaced.
     if (this.#taker.lastIndex !== snapshot.index) return
     this.#owner.onSnapshot({ index: snapshot.index, cause: 'taken' })

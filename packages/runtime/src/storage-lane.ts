@@ -1,6 +1,13 @@
 // The writes of one replica: in order, reported as one input for all that became durable at once,
 // held and written again when the disk was full, and ended for good by any other failure.
-import type { AbortOptions, Clock, LogStorage, Timer, WriteBatch } from '@quorate/core'
+import type {
+  AbortOptions,
+  Clock,
+  LogStorage,
+  SnapshotMeta,
+  Timer,
+  WriteBatch,
+} from '@quorate/core'
 import { abortError, assert, isQuorateError, offAbort, onAbort, QuorateError } from '@quorate/core'
 
 const FULL_RETRY_MS = 1_000
@@ -56,6 +63,11 @@ export class StorageLane {
     this.#unfinished.push(batch)
     // While the disk is full, batches wait for the next attempt so that their order stays.
     if (this.#retry === undefined && !this.#closed) this.#submit(batch)
+  }
+
+  /** Whether a batch that is not durable yet names a snapshot. The storage does not know those that wait for room. */
+  names({ id }: SnapshotMeta): boolean {
+    return this.#unfinished.some((batch) => batch.snapshot?.id === id)
   }
 
   /** Resolves once all batches so far are durable, and rejects if they may never be. */

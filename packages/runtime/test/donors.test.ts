@@ -70,6 +70,49 @@ it('waits five minutes again for a full disk that had room in between', async ()
   expect(a.inputs('snapshotFetchFailed')).toHaveLength(1)
 })
 
+it('requests no further chunk once its replica has failed', async () => {
+  const { member, clock } = world()
+  const [a, b] = [await member('a'), await member('b')]
+  b.commit('x')
+  await Promise.all([b.replica.takeSnapshot(), clock.settle()])
+  const { snapshot } = b.inputs('snapshotTaken')[0]!
+  let requests = 0
+  b.replica.snapshotRequested = () => {
+    requests++
+    throw new QuorateError('UNAVAILABLE', 'not now')
+  }
+  a.emit({ fetchSnapshot: { snapshot, from: ['b'] } })
+  await clock.settle()
+  a.commit('throw')
+  await clock.advance(10_000)
+  expect([a.replica.failure?.code, requests]).toEqual(['STATE_MACHINE_FAILED', 1])
+})
+
+it('discards a snapshot that its core ignores, unless a batch that waits for room names it', async () => {
+  const { member, clock } = world()
+  const [a, b] = [await member('a'), await member('b')]
+  const discarded: string[] = []
+  a.replica.log.discardSnapshot = (id) => void discarded.push(id)
+  a.storage.auto = false
+  a.emit({ persist: a.batch() })
+  a.storage.writes[0]?.reject(new QuorateError('NO_SPACE', 'the disk is full'))
+  await clock.settle()
+  for (const each of [a, b]) {
+    each.commit('x')
+    watch(each.replica.takeSnapshot())
+  }
+  await clock.settle()
+  const { snapshot } = b.inputs('snapshotTaken')[0]!
+  a.emit({ fetchSnapshot: { snapshot, from: ['b'] } })
+  await clock.settle()
+  expect([a.inputs('snapshotFetched').length, discarded]).toEqual([1, []])
+  a.core.on('snapshotTaken', () => ({}))
+  a.commit('y')
+  watch(a.replica.takeSnapshot())
+  await clock.settle()
+  expect(discarded).toEqual([a.inputs('snapshotTaken')[1]?.snapshot.id])
+})
+
 it('takes no snapshot for a peer for a while after one that did not fit', async () => {
   const a = await world().member('a')
   let attempts = 0

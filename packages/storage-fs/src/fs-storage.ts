@@ -36,6 +36,7 @@ import { Journal } from './log/journal.ts'
 import { noSpace } from './log/journal-errors.ts'
 import { LOCK_FILE, REPAIRED_FILE, TYPE_DROP, TYPE_STATE } from './format/layout.ts'
 import type { SnapshotName } from './format/snapshot-file.ts'
+import { snapshotPath } from './format/snapshot-file.ts'
 import type { LogPipe } from './pipe/log-pipe.ts'
 import type { FsStorageOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
@@ -446,6 +447,11 @@ class DirectoryStorage implements FsStorage {
       release: (log) => {
         if (this.#logs.get(log.id) === log) this.#logs.delete(log.id)
       },
+      removeSnapshot: ({ number }, id) =>
+        this.#tidy(() => {
+          this.#assertOpen()
+          fs.unlink(snapshotPath(this.directory, number, id))
+        }),
       snapshotReplaced: (image, finished, transfer) => {
         const { number, snapshot, previous } = image
         const kept = [snapshot?.id, previous?.id, ...finished]

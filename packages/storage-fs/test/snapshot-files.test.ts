@@ -231,6 +231,23 @@ it('keeps the file of a snapshot whose batch follows that of another one at the 
   await again.close()
 })
 
+it('discards only the file of a snapshot that no batch has named', async () => {
+  const fs = crashFs()
+  const storage = await opened(fs)
+  const log = storage.group('g', ALGORITHM)
+  for (const seq of [1, 2]) {
+    const snapshot = await snapshotAt(log, seq)
+    const written = log.write({ seq, append: [entry(seq, 10)], snapshot })
+    log.discardSnapshot?.(snapshot.id)
+    await written
+  }
+  const named = fs.readdir('/data/snapshots')
+  for (const index of [1, 2, 3]) log.discardSnapshot?.((await snapshotAt(log, index)).id)
+  expect(named).toHaveLength(2)
+  expect(fs.readdir('/data/snapshots').toSorted()).toEqual(named.toSorted())
+  await storage.close()
+})
+
 it('keeps one damaged snapshot of a group at most, and none of a group that is gone', async () => {
   const fs = crashFs()
   let seq = 0

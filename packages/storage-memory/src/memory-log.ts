@@ -46,6 +46,8 @@ export class MemoryLog implements LogStorage {
   readonly #home: LogHome
   readonly #algorithm: GroupAlgorithm
   readonly #visible: LogImage
+  /** The finished snapshots that no batch has named. */
+  readonly #unnamed = new Set<string>()
   #loaded = false
   #closed = false
   #writer: SnapshotWriter | undefined
@@ -95,6 +97,7 @@ export class MemoryLog implements LogStorage {
     )
     const bytes = batch.append.reduce((sum, entry) => sum + entry.payload.length, 0)
     this.#admitWrite(batch, bytes)
+    if (named !== undefined) this.#unnamed.delete(named.id)
     this.#unsyncedBytes += bytes
     this.#nextSeq++
     this.#visible.apply(batch)
@@ -161,6 +164,7 @@ export class MemoryLog implements LogStorage {
           this.#home.admit({ type: 'snapshot-write', group: this.id }, bytes)
         },
         alive: () => this.#home.alive(),
+        added: (id) => void this.#unnamed.add(id),
         release: () => void (this.#writer = undefined),
       },
       target,
@@ -185,6 +189,11 @@ export class MemoryLog implements LogStorage {
       if (skip < chunk.length) yield chunk.slice(skip)
       skip = Math.max(0, skip - chunk.length)
     }
+  }
+
+  discardSnapshot(id: string): void {
+    if (this.#closed || !this.#home.alive() || !this.#unnamed.delete(id)) return
+    this.#home.disk.snapshotsOf(this.id).delete(id)
   }
 
   async close(): Promise<void> {

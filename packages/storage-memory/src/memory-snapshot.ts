@@ -18,6 +18,8 @@ export interface SnapshotSink {
   readonly admit: (bytes: number) => void
   /** Whether the storage still owns the disk. */
   readonly alive: () => boolean
+  /** The disk has a snapshot that it did not have before. */
+  readonly added: (id: string) => void
   /** Lets the next writer of the group begin. */
   readonly release: () => void
 }
@@ -61,7 +63,10 @@ export class MemorySnapshotWriter implements SnapshotWriter {
       const meta = this.#meta()
       const { disk, group } = this.#sink
       const chunks = this.#chunks
-      await this.#sink.submit(() => disk.snapshotsOf(group).set(meta.id, { meta, chunks }))
+      await this.#sink.submit(() => {
+        if (!disk.snapshotsOf(group).has(meta.id)) this.#sink.added(meta.id)
+        disk.snapshotsOf(group).set(meta.id, { meta, chunks })
+      })
       return meta
     } finally {
       this.#sink.release()

@@ -238,6 +238,21 @@ describe('the disk', () => {
     expect([...used, disk.usedBytes]).toEqual([50, 40, 140, 240, 240, 210, 210, 0])
   })
 
+  it('discards only a snapshot that no batch has named', async () => {
+    const { log, disk } = await opened()
+    const named = []
+    for (const seq of [1, 2]) {
+      const snapshot = await snapshotAt(log, seq)
+      const written = log.write({ seq, append: [], snapshot })
+      log.discardSnapshot?.(snapshot.id)
+      await written
+      named.push(snapshot)
+    }
+    for (const index of [1, 2, 3]) log.discardSnapshot?.((await snapshotAt(log, index)).id)
+    for (const { id } of named) expect(await firstChunk(log, id)).toBe('ok')
+    expect(disk.usedBytes).toBe(200)
+  })
+
   it.each([1, 2])('keeps a finished snapshot at %i while one at 1 comes into force', async (at) => {
     const { log } = await opened()
     const [older, newer] = [await snapshotAt(log, 1), await snapshotAt(log, at, 50)]

@@ -224,20 +224,16 @@ describe.each<[string, ConsensusFactory]>([
     expect(late.consensus().appliedIndex).toBe(leader.consensus().appliedIndex)
   })
 
-  test.each([
-    ['fills its disk', Infinity],
-    ['leaves no room for entries', CHUNK_BYTES / 16 - 1],
-  ])('frees the part of a snapshot that %s, and catches up from a log', async (_how, chunks) => {
+  /** Hosts `a` and `b` of a group of three, whose snapshots have 2 KiB; `c` takes them by itself. */
+  async function twoOfThree(snapshotChunkBytes: number) {
     const clock = manualClock()
     const wires = createWires(clock)
-    let sent = 0
-    wires.lose = ({ lane }) => lane === 'bulk' && ++sent > chunks
     const start = async (id: string, disk: MemoryStorageOptions = {}) => {
       const host = await createHost({
         id,
         clock,
         random: createRandom(1).fork(id),
-        limits: { snapshotChunkBytes: 16 },
+        limits: { snapshotChunkBytes },
         storage: memoryStorage(disk),
         transport: wires.transport(id),
       })
@@ -246,7 +242,7 @@ describe.each<[string, ConsensusFactory]>([
         consensus,
         stateMachine: { ...listMachine(), snapshot: () => [new Uint8Array(2 * CHUNK_BYTES)] },
         members: { voters: ['a', 'b', 'c'] },
-        snapshots: { keepEntries: 0 },
+        snapshots: { keepEntries: 0, everyEntries: id === 'c' ? 4 : 1_000 },
       })
       return { host, replica }
     }
@@ -254,6 +250,16 @@ describe.each<[string, ConsensusFactory]>([
     await clock.advance(20_000)
     const leader = members.find(({ replica }) => replica.consensus().role === 'leader')!
     const other = members.find((member) => member !== leader)!
+    return { clock, wires, start, leader, other }
+  }
+
+  test.each([
+    ['fills its disk', Infinity],
+    ['leaves no room for entries', CHUNK_BYTES / 16 - 1],
+  ])('frees the part of a snapshot that %s, and catches up from a log', async (_how, chunks) => {
+    const { clock, wires, start, leader, other } = await twoOfThree(16)
+    let sent = 0
+    wires.lose = ({ lane }) => lane === 'bulk' && ++sent > chunks
     await Promise.all([leader.replica.propose(encodeUtf8('x'.repeat(100))), clock.advance(1_000)])
     await Promise.all([leader.replica.takeSnapshot(), clock.advance(1_000)])
     const late = await start('c', { capacityBytes: CHUNK_BYTES })
@@ -264,5 +270,27 @@ describe.each<[string, ConsensusFactory]>([
     const written = other.replica.propose(encodeUtf8('y'), { forward: true, timeoutMs: 900 })
     const [{ status }] = await Promise.allSettled([written, clock.advance(1_000)])
     expect([late.host.health().reasons, status]).toEqual([[], 'fulfilled'])
+  })
+
+  test('frees a snapshot that entries have overtaken, so that its next one fits', async () => {
+    const { clock, wires, start, leader, other } = await twoOfThree(256)
+    // Three snapshots, and half of one for the log.
+    const late = await start('c', { capacityBytes: 7 * CHUNK_BYTES })
+    const write = async (count: number): Promise<void> => {
+      for (let at = 0; at < count; at++) {
+        const written = other.replica.propose(new Uint8Array(40), { forward: true })
+        await Promise.all([written, clock.advance(1_000)])
+      }
+    }
+    await write(12)
+    wires.lose = ({ to }) => to === 'c'
+    await write(1)
+    await Promise.all([leader.replica.takeSnapshot(), clock.settle()])
+    narrow(wires, clock, 256 / CHUNK_MS)
+    await clock.advance(5_000)
+    await Promise.all([leader.replica.transferLeadership(other.host.id), clock.advance(30_000)])
+    await write(30)
+    expect(late.host.health().reasons).toEqual([])
+    expect(late.replica.consensus().appliedIndex).toBe(other.replica.consensus().appliedIndex)
   })
 })

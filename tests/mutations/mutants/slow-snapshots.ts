@@ -112,4 +112,29 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/slow-snapshots.test.ts', name: 'no room for entries' },
     ],
   },
+  {
+    id: 'slow-snapshots-ignored-snapshot-stays',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: '!this.#storage.names(input.snapshot)',
+    replace: 'false',
+    breaks:
+      'A snapshot that the core ignores takes the room of the next one, and the log fills the disk.',
+    killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'have overtaken' }],
+  },
+  {
+    id: 'slow-snapshots-named-snapshot-goes',
+    file: 'packages/runtime/src/storage-lane.ts',
+    find: 'batch.snapshot?.id === id',
+    replace: 'false',
+    breaks: 'A snapshot is discarded while its batch waits for room.',
+    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'its core ignores' }],
+  },
+  {
+    id: 'slow-snapshots-failed-replica-fetches',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: '    this.#fetcher?.close().catch(ignore)\n',
+    replace: '',
+    breaks: 'A failed replica fills its disk with a snapshot that it never installs.',
+    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'its replica has failed' }],
+  },
 ]

@@ -331,4 +331,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvage succeeds with an older snapshot that cannot be read.',
     killedBy: test('salvage-snapshots', 'does without an older'),
   },
+  {
+    id: 'storage-upkeep-discards-previous',
+    file: `${src}/log/fs-log.ts`,
+    find: '[image.snapshot, image.previous, ...pending]',
+    replace: '[image.snapshot, ...pending]',
+    breaks: 'A snapshot that a batch has named is not discarded.',
+    killedBy: test('snapshot-files', 'discards only'),
+  },
 ]
