@@ -16,7 +16,7 @@ const budgets = {
   'ring/src/index.ts': 24 * kB,
   'raft/src/index.ts': 16 * kB,
   'paxos/src/index.ts': 20 * kB,
-  'runtime/src/index.ts': 19 * kB,
+  'runtime/src/index.ts': 20 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 

@@ -294,16 +294,19 @@ export class CoreDriver
       log: this.log,
       random: this.#random.fork('fetch'),
       exclusive: (job) => this.exclusive(job),
-      onFetched: (snapshot) => this.#finished({ type: 'snapshotFetched', snapshot }),
+      onFetched: (snapshot) => {
+        this.drive({ type: 'snapshotFetched', snapshot })
+        // A core may still name one that is not overtaken.
+        if (snapshot.index <= this.#core.status().commitIndex) this.#discardIgnored(snapshot)
+      },
       onFailed: (snapshot) => this.drive({ type: 'snapshotFetchFailed', snapshot }),
     })
     return this.#fetcher
   }
 
-  /** Reports a finished snapshot. One that the core ignores would take the room of the group's next one. */
-  #finished(input: Input & { readonly snapshot: SnapshotMeta }): void {
-    this.drive(input)
-    if (!this.#storage.names(input.snapshot)) this.log.discardSnapshot?.(input.snapshot.id)
+  /** Deletes a finished snapshot that the core has ignored: it would take the room of the group's next one. */
+  #discardIgnored(snapshot: SnapshotMeta): void {
+    if (!this.#storage.names(snapshot)) this.log.discardSnapshot?.(snapshot.id)
   }
 
   /** The storage lane: every batch up to `seq` is durable. */
@@ -361,7 +364,8 @@ export class CoreDriver
 
   /** The snapshot taker: a snapshot is in storage. */
   onSnapshotTaken(snapshot: SnapshotMeta, compactTo: LogIndex): void {
-    this.#finished({ type: 'snapshotTaken', snapshot, compactTo })
+    this.drive({ type: 'snapshotTaken', snapshot, compactTo })
+    this.#discardIgnored(snapshot)
     // The core ignores one that is overtaken, or of a state that is being replaced.
     if (this.#taker.lastIndex !== snapshot.index) return
     this.#owner.onSnapshot({ index: snapshot.index, cause: 'taken' })

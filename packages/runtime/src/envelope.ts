@@ -35,6 +35,7 @@ export function wrapCommand(origin: Origin, sequence: number, command: Uint8Arra
   let rest = sequence
   for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) payload[at++] = (rest % 0x80) | 0x80
   payload[at++] = rest
+  assert(at === HEADER_BYTES + varintBytes, 'the header has the length that was computed')
   payload.set(command, at)
   return payload
 }

@@ -113,6 +113,21 @@ it('discards a snapshot that its core ignores, unless a batch that waits for roo
   expect(discarded).toEqual([a.inputs('snapshotTaken')[1]?.snapshot.id])
 })
 
+it('keeps a fetched snapshot beyond the commit index, since its core may name it later', async () => {
+  const { member, clock } = world()
+  const [a, b] = [await member('a'), await member('b')]
+  const discarded: string[] = []
+  a.replica.log.discardSnapshot = (id) => void discarded.push(id)
+  a.core.on('snapshotFetched', () => ({}))
+  b.commit('x')
+  watch(b.replica.takeSnapshot())
+  await clock.settle()
+  const { snapshot } = b.inputs('snapshotTaken')[0]!
+  a.emit({ fetchSnapshot: { snapshot, from: ['b'] } })
+  await clock.settle()
+  expect([a.inputs('snapshotFetched').length, discarded]).toEqual([1, []])
+})
+
 it('takes no snapshot for a peer for a while after one that did not fit', async () => {
   const a = await world().member('a')
   let attempts = 0

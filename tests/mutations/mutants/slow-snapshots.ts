@@ -115,7 +115,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-snapshots-ignored-snapshot-stays',
     file: 'packages/runtime/src/core-driver.ts',
-    find: '!this.#storage.names(input.snapshot)',
+    find: '!this.#storage.names(snapshot)',
     replace: 'false',
     breaks:
       'A snapshot that the core ignores takes the room of the next one, and the log fills the disk.',
@@ -128,6 +128,14 @@ export const mutants: readonly Mutant[] = [
     replace: 'false',
     breaks: 'A snapshot is discarded while its batch waits for room.',
     killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'its core ignores' }],
+  },
+  {
+    id: 'slow-snapshots-needed-snapshot-goes',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: 'if (snapshot.index <= this.#core.status().commitIndex) ',
+    replace: '',
+    breaks: 'A core may name a fetched snapshot in a later step.',
+    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'may name it later' }],
   },
   {
     id: 'slow-snapshots-failed-replica-fetches',

@@ -102,6 +102,10 @@ export class WatchedLog implements LogStorage {
     return this.#inner.readSnapshot(id, options)
   }
 
+  discardSnapshot(id: string): void {
+    this.#inner.discardSnapshot?.(id)
+  }
+
   close(): Promise<void> {
     return this.#inner.close()
   }
