@@ -116,10 +116,20 @@ export const mutants: readonly Mutant[] = [
     id: 'kv-moves-own-prepare-without-limit',
     file: 'packages/kv/src/placement/reconciler.ts',
     find: 'await this.#waitFor(this.#lane, timeoutMs)',
-    replace: 'await this.#lane',
+    replace: 'await this.#lane.then(() => true)',
     breaks: 'A host leaves the map although its rebalancer has waited for one of its own replicas.',
     killedBy: [
       { file: 'packages/kv/test/placement/leaving-leaders.test.ts', name: 'opened slowly' },
+    ],
+  },
+  {
+    id: 'kv-moves-prepared-before-a-drop',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'if (isCurrent && ',
+    replace: 'if (',
+    breaks: 'A move uses no replica that its host is about to drop.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/undropped.test.ts', name: 'returns to the leader' },
     ],
   },
 ]

@@ -541,11 +541,13 @@ export class Reconciler implements Administration {
         await replica.readBarrier('quorum', { timeoutMs })
         return encodeAnswerJson(machine.outcome(request.operation))
       }
-      case 'prepare':
+      case 'prepare': {
         await this.fetch({ timeoutMs })
-        await this.#waitFor(this.#lane, timeoutMs)
-        if (this.#context.store.replica(request.shard) !== undefined) return encodeAnswerJson(true)
+        // Until the lane has got this far, the replica may be one that an older map has it drop.
+        const isCurrent = await this.#waitFor(this.#lane, timeoutMs)
+        if (isCurrent && this.#context.store.replica(request.shard)) return encodeAnswerJson(true)
         throw new QuorateError('UNAVAILABLE', `shard ${request.shard} has no replica here yet`)
+      }
       case 'prepare-map':
         await this.fetch({ timeoutMs })
         await this.#waitFor(this.#mapLane, timeoutMs)
@@ -556,11 +558,15 @@ export class Reconciler implements Administration {
     }
   }
 
-  /** A request of this host's own rebalancer has no other time limit, and a lane may wait for the end of that rebalancer. */
-  async #waitFor(lane: Promise<void>, timeoutMs: number): Promise<void> {
+  /**
+   * Resolves with whether work has ended in time. A request of this host's own rebalancer has no other time limit, and a
+   * lane may wait for the end of that rebalancer.
+   */
+  async #waitFor(work: Promise<void>, timeoutMs: number): Promise<boolean> {
     const over = new AbortController()
     const limit = pause(this.#context.store.host.clock, timeoutMs, over.signal)
-    await Promise.race([lane, limit]).finally(() => over.abort())
+    const hasEnded = Promise.race([work.then(() => true), limit.then(() => false)])
+    return hasEnded.finally(() => over.abort())
   }
 
   #map(): { readonly replica: Replica; readonly machine: ShardMapMachine } {

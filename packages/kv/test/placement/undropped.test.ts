@@ -1,8 +1,14 @@
-// A replica that has moved away from a host whose disk refuses at that moment to drop it.
+// A replica that has moved away from a host whose disk refuses at that moment to drop it, or is slow.
 import { QuorateError } from '@quorate/core'
+import type { Replica } from '@quorate/core'
+import { raft } from '@quorate/raft'
+import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
+import { pause } from '../../src/pause.ts'
 import { testCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
+import { StillHosts } from '../support/still-hosts.ts'
+import { pass } from '../support/turns.ts'
 
 test('a shard that could not be dropped on a full disk gives its space back later', async () => {
   let drops = 0
@@ -60,4 +66,32 @@ test('a shard that was not dropped before its host ended gives its space back to
   } finally {
     await cluster.close()
   }
+})
+
+test('a shard keeps its keys if it returns to the leader of the map before its old replica is dropped', async () => {
+  const still = new StillHosts('a', 'b')
+  const options = {
+    consensus: raft({ electionTimeoutMs: 600, heartbeatIntervalMs: 200 }),
+    partitioner: rangeTable({ members: ['a'], splits: [], replicas: 1 }),
+    managed: { balanceLeaders: false, ranges: false },
+  } as const
+  const a = await still.store('a', options)
+  await still.store('b', options)
+  await still.run(a.admin.join('b'))
+  await still.run(a.put('k', 'v'))
+  await pass(still.clock, 2_000, 100)
+  // The snapshot that precedes the drop is written slowly.
+  const map = (await still.host('a')).replica('kv-map') as Replica
+  const take = map.takeSnapshot.bind(map)
+  map.takeSnapshot = async () => {
+    map.takeSnapshot = take
+    await pause(still.clock, 25_000)
+    return take()
+  }
+  await still.run(a.admin.move(0, 'a', 'b'))
+  await pass(still.clock, 5_000, 100)
+  await still.run(a.admin.move(0, 'b', 'a'))
+  await pass(still.clock, 35_000, 100)
+  expect((await still.run(a.admin.placement())).shards[0]?.voters).toEqual(['a'])
+  expect((await still.run(a.get('k')))?.text()).toBe('v')
 })
