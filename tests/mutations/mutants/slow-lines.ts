@@ -68,4 +68,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host learns a large shard map over a slow line.',
     killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'map of 300 kB' }],
   },
+  {
+    id: 'slow-lines-routes-wait-for-whole-map',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'await this.#waitFor(this.#asking, MAP_TIMEOUT_MS)',
+    replace: 'await this.#asking',
+    breaks: 'A host answers with its routes while it reads a large shard map.',
+    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'on its way to it' }],
+  },
 ]

@@ -304,7 +304,8 @@ export class Reconciler implements Administration {
       .finally(() => {
         this.#asking = undefined
       })
-    await this.#asking
+    // A large map may take longer than the caller waits.
+    await this.#waitFor(this.#asking, MAP_TIMEOUT_MS)
   }
 
   #poll(): void {

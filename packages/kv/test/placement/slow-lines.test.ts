@@ -6,6 +6,7 @@ import type { Host } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import { kvLimits } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
+import { pause } from '../../src/pause.ts'
 import { encodeChange } from '../../src/placement/shard-map-machine.ts'
 import { readRequest } from '../../src/routing/wire.ts'
 import { storeOf } from '../../src/store/create-kv.ts'
@@ -106,4 +107,28 @@ test('a host learns a map of 300 kB, and reads it again only after a change', as
   await still.run(a.admin.pause())
   await pass(still.clock, 6_000, 100)
   expect([storeOf(b).routes.version, reads]).toEqual([storeOf(a).routes.version, 2])
+})
+
+test('a host answers with its routes after a split while a large map is still on its way to it', async () => {
+  const still = new StillHosts('a', 'b')
+  const splits = Array.from({ length: 7 }, (_, at) => String(at + 10).padEnd(4_000, 'x'))
+  const options = {
+    consensus: raft(),
+    partitioner: rangeTable({ members: ['b'], splits, replicas: 1 }),
+    managed: { mapHosts: ['a'], ranges: false },
+  } as const
+  let delayMs = 0
+  const host = behindLine(await still.host('a'), async (request) => {
+    if (Buffer.from(request).includes('{"op":"placement"}')) await pause(still.clock, delayMs)
+  })
+  const a = await still.store('a', { ...options, host })
+  await still.run(a.admin.cordon('a'))
+  const b = storeOf(await still.store('b', options))
+  await still.run(a.admin.split('m'))
+  while (b.replica(8) === undefined) await pass(still.clock, 100)
+  delayMs = 10_000
+  await pass(still.clock, 4_000, 100)
+  const routes = tracked(storeOf(a).ask('b', { kind: 'map', timeoutMs: 2_000 }))
+  await pass(still.clock, 2_000, 100)
+  expect([b.routes.all[8]?.range?.start, routes.value?.ok]).toEqual(['m', true])
 })
