@@ -83,8 +83,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-crowd-of-one-moment',
-    file: replica,
-    find: 'timeMs > this.machine.timeMs ? kvLimits.expiredPerCommandMax : 0',
+    file: 'packages/kv/src/store/pending-commands.ts',
+    find: 'timeMs > machine.timeMs ? kvLimits.expiredPerCommandMax : 0',
     replace: 'kvLimits.expiredPerCommandMax',
     breaks: 'A command finds no expired key, also at the log time at which others went before it.',
     killedBy: [{ file: expiry, name: 'due at one moment' }],
@@ -187,6 +187,14 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A key that a fresh read has found absent is not found by a later command.',
     killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'of a pending write' }],
+  },
+  {
+    id: 'kv-time-absent-before-crowded-command',
+    file: 'packages/kv/src/store/pending-commands.ts',
+    find: '!isWaiting && isCrowded(',
+    replace: 'isWaiting && isCrowded(',
+    breaks: 'A key that a fresh read has found absent is not renewed by a command in the log.',
+    killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'later renewal is behind' }],
   },
   {
     id: 'kv-time-replaced-leader-reports-absent',

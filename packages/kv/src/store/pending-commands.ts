@@ -14,29 +14,39 @@ import type { ShardMachine } from '../machine/shard-machine.ts'
 export interface PendingCommand {
   readonly payload: Uint8Array
   readonly timeMs: number
+  /** Whether it is not proposed until it removes all keys that are due. */
+  readonly isWaiting: boolean
+}
+
+type Machine = Pick<ShardMachine, 'showsDue' | 'dueBy' | 'timeMs'>
+
+/**
+ * Whether more keys have expired than a command of that time removes, so that it could see one of them. A command
+ * with the same time as the previous one removes none.
+ */
+export function isCrowded(machine: Machine, timeMs: number): boolean {
+  const max = timeMs > machine.timeMs ? kvLimits.expiredPerCommandMax : 0
+  return machine.dueBy(timeMs, max + 1) > max
 }
 
 /** The pending commands of one replica. */
 export class PendingCommands {
   readonly #replica: Pick<Replica, 'consensus' | 'readBarrier'>
-  readonly #machine: Pick<ShardMachine, 'showsDue' | 'dueBy'>
+  readonly #machine: Machine
   readonly #open = new Set<PendingCommand>()
   /** Commands whose proposal has ended without an outcome, and the last index at which each can be; oldest first. */
   readonly #unknown = new Map<PendingCommand, LogIndex>()
   /** Up to here the log may have commands of earlier leaders. */
   #inheritedIndex: LogIndex = 0
 
-  constructor(
-    replica: Pick<Replica, 'consensus' | 'readBarrier'>,
-    machine: Pick<ShardMachine, 'showsDue' | 'dueBy'>,
-  ) {
+  constructor(replica: Pick<Replica, 'consensus' | 'readBarrier'>, machine: Machine) {
     this.#replica = replica
     this.#machine = machine
   }
 
   /** Notes a command that waits, or is proposed. */
-  add(payload: Uint8Array, timeMs: number): PendingCommand {
-    const command = { payload, timeMs }
+  add(payload: Uint8Array, timeMs: number, isWaiting: boolean = false): PendingCommand {
+    const command = { payload, timeMs, isWaiting }
     this.#open.add(command)
     return command
   }
@@ -87,9 +97,14 @@ export class PendingCommands {
     const isAsked = askedBy(query)
     return commands.some((command) =>
       keysReadBy(command.payload).some(
-        (key) => isAsked(key) && this.#isDue(key, timeMs) && !this.#isDue(key, command.timeMs),
+        (key) => isAsked(key) && this.#isDue(key, timeMs) && this.#mayFind(command, key),
       ),
     )
+  }
+
+  /** Whether a command is from before the end of a key, or keys that were applied after its proposal use up its removals. */
+  #mayFind({ timeMs, isWaiting }: PendingCommand, key: Uint8Array): boolean {
+    return !this.#isDue(key, timeMs) || (!isWaiting && isCrowded(this.#machine, timeMs))
   }
 
   /** Whether commands write keys that end by a time, and may use up the removals of a later command before a due key. */

@@ -129,9 +129,9 @@ class Leader {
     }
   }
 
-  /** Applies what the log has. */
-  apply(): void {
-    while (this.#applied < this.#payloads.length) {
+  /** Applies what the log has, except for its last commands. */
+  apply(leftCount = 0): void {
+    while (this.#applied < this.#payloads.length - leftCount) {
       const index = ++this.#applied
       const payload = this.#payloads[index - 1] as Uint8Array
       const [result] = this.machine.apply([{ index, payload }])
@@ -284,6 +284,29 @@ describe('a fresh read of a key that is due, while nothing is committed,', () =>
     void renew(leader)
     expect(await outcome(leader)).toEqual(refused)
     expect(await outcome(leader, scan('200/', ''))).toEqual(refused)
+  })
+
+  test.each([
+    ['more keys than it removes', 600, false],
+    ['a command of the same time', 300, true],
+  ])('is refused if a later renewal is behind %s', async (_, count, hasTick) => {
+    const leader = new Leader({ 200: 1 })
+    void leader.command(...Array.from({ length: count }, (_, n) => put(`short/${n}`, 'v', 5)))
+    leader.clock.time = 300
+    if (hasTick) leader.clock.advance(0)
+    const renewed = leader.command(touch('200/0', 60_000))
+    await settled()
+    leader.apply(1)
+    const seen = await outcome(leader)
+    expect(incremented(await leader.done(renewed))).toEqual({ type: 'touch', existed: true })
+    expect(seen).toEqual(refused)
+  })
+
+  test('is answered if a later renewal waits for other keys to go', async () => {
+    const leader = new Leader({ 99: 300, 200: 1 })
+    leader.clock.time = 200
+    void renew(leader)
+    expect(await outcome(leader)).toBe('answered')
   })
 
   test('is answered if no earlier command reads the key', async () => {
