@@ -189,4 +189,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A job whose end is recorded is not run again by a caller that has waited for it.',
     killedBy: [{ file: lifetimes, name: 'waits for its lock to expire' }],
   },
+  {
+    id: 'kv-locks-late-job-keeps-period',
+    file: 'packages/kv/src/locks/locks.ts',
+    find: 'jobAt(job, clock.wallNow())',
+    replace: 'jobAt(job, 0)',
+    breaks: 'A job does not run twice in the period in which a suspended caller resumes.',
+    killedBy: [{ file: lifetimes, name: 'longer than a record lives' }],
+  },
 ]

@@ -55,6 +55,20 @@ function covers(finished: Finished, { period, periodMs }: PeriodJob): boolean {
   return finished.period * (finished.periodMs ?? periodMs) >= period * periodMs
 }
 
+/** A name that is no longer used leaves nothing behind. Callers that wait for the lock to expire must still find it. */
+function recordTtlMs({ periodMs, lockTtlMs }: PeriodJob): number {
+  return Math.min(Number.MAX_SAFE_INTEGER, 2 * Math.max(periodMs, lockTtlMs))
+}
+
+/**
+ * What a run counts for that begins at a time of the wall clock: the period of the call, or the current one if the
+ * record of the former may have expired.
+ */
+export function jobAt(job: PeriodJob, wallMs: number): PeriodJob {
+  const isOutdated = wallMs - job.period * job.periodMs >= recordTtlMs(job)
+  return isOutdated ? { ...job, period: Math.floor(wallMs / job.periodMs) } : job
+}
+
 /**
  * Records that a job has ended, unless a later run was faster. What was run must not run again: failures that
  * may pass are no reason to give up, as long as the lock keeps others from it.
@@ -64,11 +78,10 @@ export async function recordEnd(
   job: PeriodJob,
   lock: Pick<KeptKey, 'fence' | 'signal'>,
 ): Promise<void> {
-  const { key, periodMs, period, lockTtlMs } = job
+  const { key, periodMs, period } = job
   const { fence, signal } = lock
   const value = JSON.stringify({ period, periodMs, fence } satisfies Finished)
-  // A name that is no longer used leaves nothing behind. Callers that wait for the lock to expire must still find it.
-  const ttlMs = Math.min(Number.MAX_SAFE_INTEGER, 2 * Math.max(periodMs, lockTtlMs))
+  const ttlMs = recordTtlMs(job)
   for (;;) {
     try {
       const before = await store.get(key, { signal })

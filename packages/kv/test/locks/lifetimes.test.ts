@@ -448,6 +448,26 @@ describe('a job', () => {
     expect(next).toEqual({ isDone: true, value: false })
   })
 
+  test('is run for the current period by a caller that has waited for longer than a record lives', async () => {
+    let runs = 0
+    let end = (): void => {}
+    const first = kv.oncePerPeriod('j', options, () => new Promise((resolve) => (end = resolve)))
+    await turn()
+    const next = tracked(kv.oncePerPeriod('j', options, () => void runs++))
+    await turn()
+    // The machine of the waiting caller is suspended before its next read.
+    let resume = (): void => {}
+    const suspension = new Promise<void>((resolve) => (resume = resolve))
+    engine.before = ({ call }) => (call === 'range' ? suspension : undefined)
+    end()
+    expect(await first).toBe(true)
+    engine.clock.suspendedMs = 150_000
+    resume()
+    await turn()
+    await kv.oncePerPeriod('j', options, () => void runs++)
+    expect([next.value, runs]).toEqual([true, 1])
+  })
+
   test('rejects where its end cannot be recorded for good, and is not taken for done', async () => {
     engine.before = failingFor(1, 'UNAUTHORIZED', (called) => keyOf(called) === ENDED)
     const job = tracked(kv.oncePerPeriod('j', options, () => {}))
