@@ -1,5 +1,6 @@
 // Replicas that are lost, damaged or in the wrong place.
 import { describe, expect, it } from 'vitest'
+import { storageError } from '../src/blocks/directory.ts'
 import { content, sha256 } from './support/content.ts'
 import { startWorld } from './support/world.ts'
 
@@ -53,6 +54,11 @@ describe('repair', () => {
     await expect(world.put('f', 'x')).rejects.toMatchObject({ code: 'UNAVAILABLE' })
     expect(await world.run(world.on('x1').removeHost('y1'))).toBe(true)
     await world.put('f', 'x')
+  })
+
+  it('knows a full quota by the number of its error', () => {
+    const cause = Object.assign(new Error('unknown error'), { code: 'UNKNOWN', errno: -122 })
+    expect(storageError(cause, '/blobs').code).toBe('NO_SPACE')
   })
 
   it('writes around a full disk, down to replicasMin', async () => {

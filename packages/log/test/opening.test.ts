@@ -7,6 +7,7 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { fail } from '../src/disk/node-files.ts'
 import type { LogOptions } from '../src/index.ts'
 import { createLog } from '../src/index.ts'
 import { values } from './support/records.ts'
@@ -52,4 +53,9 @@ it('opens again with its records, and only with the storage that belongs to them
   expect(await values(again.read('t', 0))).toEqual(sent)
   await again.close()
   expect(options.host.replicas()).toEqual([])
+})
+
+it('knows a full quota by the number of its error', () => {
+  const cause = Object.assign(new Error('unknown error'), { code: 'UNKNOWN', errno: -122 })
+  expect(() => fail(cause)).toThrow(expect.objectContaining({ code: 'NO_SPACE' }))
 })

@@ -14,6 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { unwritable } from '../src/output/output-error.ts'
 import { writeWhole } from '../src/output/whole-file.ts'
 
 let folder = ''
@@ -92,6 +93,13 @@ describe('writeWhole', () => {
     await expect(writeWhole(join(folder, 'none', 'a'), () => chunks())).rejects.toMatchObject({
       exit: 'output',
       message: expect.stringContaining('cannot be written: ENOENT') as string,
+    })
+  })
+
+  it('knows a full quota by the number of its error', () => {
+    const fields = { code: 'UNKNOWN', errno: -122, syscall: 'write' }
+    expect(unwritable('a', Object.assign(new Error('unknown error'), fields))).toMatchObject({
+      message: 'a cannot be written: the quota is used up',
     })
   })
 })

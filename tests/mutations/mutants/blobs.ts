@@ -66,4 +66,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An acknowledged block is in two zones.',
     killedBy: [{ file: 'packages/blobs/test/repair.test.ts', name: 'only one zone' }],
   },
+  {
+    id: 'blobs-quota-without-code',
+    file: 'packages/blobs/src/blocks/directory.ts',
+    find: '[-122, -69]',
+    replace: '[]',
+    breaks: 'A full quota is reported as a lack of space.',
+    killedBy: [{ file: 'packages/blobs/test/repair.test.ts', name: 'full quota' }],
+  },
 ]

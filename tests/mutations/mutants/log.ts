@@ -74,4 +74,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replaced disk does not count as the lost one.',
     killedBy: [{ file: 'packages/log/test/crashes.test.ts', name: 'does not vote' }],
   },
+  {
+    id: 'log-quota-without-code',
+    file: 'packages/log/src/disk/node-files.ts',
+    find: '[-122, -69]',
+    replace: '[]',
+    breaks: 'A full quota is reported as a lack of space.',
+    killedBy: [{ file: 'packages/log/test/opening.test.ts', name: 'full quota' }],
+  },
 ]

@@ -95,4 +95,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host without the lock of its data says so.',
     killedBy: [{ file: 'packages/quorate/test/run-host.test.ts', name: 'only with --no-lock' }],
   },
+  {
+    id: 'quorate-quota-without-code',
+    file: `${src}/output/output-error.ts`,
+    find: '[-122, -69]',
+    replace: '[]',
+    breaks: 'A command names a full quota as the reason why it cannot write.',
+    killedBy: [{ file: 'packages/quorate/test/whole-file.test.ts', name: 'full quota' }],
+  },
 ]

@@ -8,6 +8,8 @@ import { except, hasCode } from './files.ts'
 const IDENTITY = 'IDENTITY'
 const CLAIM = 'CLAIM.'
 export const TEMPORARY = '.tmp'
+/** `EDQUOT` on Linux, and on macOS and BSD. Node 20 reports it as an unknown error. */
+const QUOTA_ERRNOS: readonly unknown[] = [-122, -69]
 
 /** The subdirectories that hold blocks, in order; each is named by the first byte of their hashes. */
 export async function bucketsIn(files: Files, directory: string): Promise<string[]> {
@@ -96,7 +98,8 @@ export async function writeIdentity(
 /** Gives an error of the file system a code of Quorate. */
 export function storageError(cause: unknown, directory: string): QuorateError {
   if (isQuorateError(cause)) return cause
-  return hasCode(cause, 'ENOSPC', 'EDQUOT')
+  const { errno } = (cause ?? {}) as { errno?: unknown }
+  return hasCode(cause, 'ENOSPC', 'EDQUOT') || QUOTA_ERRNOS.includes(errno)
     ? new QuorateError('NO_SPACE', `the disk of ${directory} is full; free space or add hosts`, {
         cause,
       })

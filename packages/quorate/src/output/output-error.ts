@@ -9,10 +9,14 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOSPC: 'the disk is full',
 }
 
+/** `EDQUOT` on Linux, and on macOS and BSD. Node 20 reports it as an unknown error. */
+const QUOTA_ERRNOS: readonly unknown[] = [-122, -69]
+
 /** The end of a command whose output could not be written; other errors are returned unchanged. */
 export function unwritable(name: string, error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof CommandEnd) return error
-  const { code, syscall } = error as NodeJS.ErrnoException
+  const { code: reported, errno, syscall } = error as NodeJS.ErrnoException
+  const code = QUOTA_ERRNOS.includes(errno) ? 'EDQUOT' : reported
   if (code === undefined || (syscall === undefined && !Object.hasOwn(REASONS, code))) return error
   return new CommandEnd('output', `${name} cannot be written: ${REASONS[code] ?? code}`)
 }
