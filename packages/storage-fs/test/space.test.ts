@@ -10,7 +10,7 @@ import type { FsStorageOptions } from '../src/options.ts'
 import { DIRECTORY, HandClock, contextWith, storageOver } from './fs/crash-run.ts'
 import { snapshotAt } from './fs/samples.ts'
 import type { Store } from './fs/stores.ts'
-import { callsOf, damage, store, underQuota } from './fs/stores.ts'
+import { callsOf, damage, store, storeWith, underQuota } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -324,6 +324,33 @@ describe('a disk that is full', () => {
     const snapshot = await (await host.log.snapshotWriter(position)).finish()
     expect(await codeOf(host.write({ snapshot, compactTo: 300 }))).toBe('written')
     expect(await retry()).toBe('written')
+    await host.storage.close()
+  })
+
+  it.each([12_000, 20_000])('keeps the room for a compaction behind %s bytes', async (bytes) => {
+    const { fs, storage, log } = await store({ ballastBytes: SEGMENT })
+    fs.freeBytes = 0
+    for (let seq = 1; seq <= 20; seq++) await log.write({ seq, append: [entry(seq, 900)] })
+    fs.freeBytes = bytes - SEGMENT / 2
+    const large = log.write({ seq: 21, append: [entry(21, bytes)] })
+    // It is in turn before it is known that no segment can follow.
+    const next = codeOf(log.write({ seq: 22, append: [entry(22, 1900)] }))
+    await large
+    expect(await next).toBe('NO_SPACE')
+    await log.write({ seq: 22, append: [], snapshot: await snapshotAt(log, 21), compactTo: 21 })
+    await log.write({ seq: 23, append: [entry(22, 9000)] })
+    await storage.close()
+  })
+
+  it('has room for a compaction after a crash', async () => {
+    const fs = (await storeWith(36)).crashed()
+    fs.freeBytes = 0.75 * SEGMENT
+    const host = await store({}, fs)
+    await host.write({ hardState: Uint8Array.of(1) })
+    const other = host.storage.group('other', ALGORITHM)
+    expect(await codeOf(other.write({ seq: 1, append: [entry(1, 2500)] }))).toBe('NO_SPACE')
+    await host.write({ snapshot: await snapshotAt(host.log, 36), compactTo: 36 })
+    await host.append(37, 50)
     await host.storage.close()
   })
 

@@ -137,8 +137,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-start-wants-whole-segment',
     file: `${src}/recovery/recovery.ts`,
-    find: '    if (!isNoSpace(error)) throw error\n    return createSegment(fs, folder, header, frames, least)\n',
-    replace: '    throw error\n',
+    find: 'if (!isNoSpace(error)) throw error',
+    replace: 'if (isNoSpace(error)) throw error',
     breaks: 'A host that died on a full disk starts again with the little room that is left.',
     killedBy: [starts],
   },
@@ -290,8 +290,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-no-room-to-compact',
     file: `${src}/log/journal.ts`,
-    find: 'const isKept = this.#spares.isMissing',
-    replace: 'const isKept = !this.#spares',
+    find: 'const mayBeLast = this.#spares.isMissing',
+    replace: 'const mayBeLast = !this.#spares',
     breaks: 'On a full disk the log can still be compacted.',
     killedBy: [{ file: `${tests}/space.test.ts`, name: 'has room again' }],
   },

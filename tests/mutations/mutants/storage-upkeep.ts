@@ -339,4 +339,28 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot that a batch has named is not discarded.',
     killedBy: test('snapshot-files', 'discards only'),
   },
+  {
+    id: 'storage-upkeep-large-frame-fills-segment',
+    file: `${src}/log/journal.ts`,
+    find: 'frame + keptBytes(this.#context.segmentBytes)',
+    replace: 'frame',
+    breaks: 'A compaction fits behind a large write on a full disk.',
+    killedBy: test('space', 'compaction behind'),
+  },
+  {
+    id: 'storage-upkeep-room-behind-large-frame-used',
+    file: `${src}/log/journal.ts`,
+    find: ' || this.#segmentSize > segmentBytes',
+    replace: '',
+    breaks: 'The write after a large one leaves the room for a compaction.',
+    killedBy: test('space', 'compaction behind'),
+  },
+  {
+    id: 'storage-upkeep-start-leaves-no-room',
+    file: `${src}/recovery/recovery.ts`,
+    find: ', least + 2 * keptBytes(segmentBytes)]',
+    replace: ']',
+    breaks: 'A host that crashed on a full disk can compact its log.',
+    killedBy: test('space', 'compaction after a crash'),
+  },
 ]

@@ -15,6 +15,7 @@ import {
 } from '../format/layout.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import { interruptedSalvage } from './kept-logs.ts'
+import { keptBytes } from '../log/collector.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
 import { META_SLOT_BYTES, encodeMetaSlot, readMeta } from '../format/meta-file.ts'
 import { isRepaired } from '../repair/repair-mark.ts'
@@ -361,7 +362,7 @@ function forward(
   return { offset: SEGMENT_HEADER_BYTES + length, lsn: copy.lsn, crc: copy.crc, report }
 }
 
-/** A segment for frames that must be written: on a full disk the smallest possible one. */
+/** A segment for frames that must be written: on a full disk one with room for votes and compactions, or the smallest possible one. */
 function createSuccessor(
   { fs, directory, segmentBytes }: RecoveryContext,
   header: SegmentHeader,
@@ -369,12 +370,14 @@ function createSuccessor(
 ): Segment {
   const folder = `${directory}/${LOG_DIRECTORY}`
   const least = SEGMENT_HEADER_BYTES + frames.length + 2 * FRAME_HEADER_BYTES
-  try {
-    return createSegment(fs, folder, header, frames, Math.max(segmentBytes, least))
-  } catch (error) {
-    if (!isNoSpace(error)) throw error
-    return createSegment(fs, folder, header, frames, least)
+  for (const bytes of [Math.max(segmentBytes, least), least + 2 * keptBytes(segmentBytes)]) {
+    try {
+      return createSegment(fs, folder, header, frames, bytes)
+    } catch (error) {
+      if (!isNoSpace(error)) throw error
+    }
   }
+  return createSegment(fs, folder, header, frames, least)
 }
 
 /** The frames of a stretch, with checksums for their new place. */
