@@ -140,4 +140,13 @@ export const mutants: readonly Mutant[] = [
       'A voter whose removal may not be committed campaigns, whatever commit index it has stored.',
     killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'right after it was added' }],
   },
+  {
+    id: 'raft-membership-last-leader-waits',
+    file: 'packages/raft/src/follower/election-timer.ts',
+    find: ' && (r.options.preVote || !r.ledLast)',
+    replace: '',
+    breaks:
+      'Without pre-vote, a member that does not know a leader of priority 0 stops deposing it.',
+    killedBy: [{ file: 'packages/raft/test/liveness.test.ts', name: 'overtakes the term' }],
+  },
 ]

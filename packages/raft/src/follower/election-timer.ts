@@ -14,9 +14,12 @@ export function resetElectionDeadline(r: RaftState): void {
   r.electionDeadline = promotable(r) || seeks(r) ? nextDeadline(r) : Number.POSITIVE_INFINITY
 }
 
-/** One that should not lead waits until all others have had their chance. */
+/**
+ * One that should not lead waits until all others have had their chance. Without pre-vote the last leader does not: a
+ * member that does not know it as a voter would raise its own term faster, and depose it after each election.
+ */
 function nextDeadline(r: RaftState): number {
-  const isLast = r.avoidsLeading || r.standsIn
+  const isLast = (r.avoidsLeading || r.standsIn) && (r.options.preVote || !r.ledLast)
   return r.now + r.electionTimeout + (isLast ? 2 * r.options.electionTimeoutMs : 0)
 }
 
