@@ -80,4 +80,27 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'sign-ins-outdated-answer',
+    file: 'packages/kv/src/access/host-guard.ts',
+    find: 'if (!isCurrent) return',
+    replace: 'if (!isCurrent && version < 0) return',
+    breaks: 'A host is asked again after all users were removed or its connection was replaced.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/access/unchecked-requests.test.ts',
+        name: 'is not trusted for an answer',
+      },
+    ],
+  },
+  {
+    id: 'sign-ins-restart-needs-map',
+    file: 'packages/kv/src/access/host-guard.ts',
+    find: '      version = 0\n',
+    replace: '',
+    breaks: 'A restarted host serves its program and operators without a majority of the map.',
+    killedBy: [
+      { file: 'packages/kv/test/access/unknown-users.test.ts', name: 'a restarted host serves' },
+    ],
+  },
 ]

@@ -38,15 +38,22 @@ export class HostGuard {
   readonly #asking = new Map<NodeId, Promise<QuorateError | undefined>>()
   /** Hosts that are being asked, and have sent what may be the request of an unchecked client. */
   readonly #doubted = new Set<NodeId>()
+  /** Hosts that are being asked, and whose answers still count: what makes a host unknown also voids its answer. */
+  readonly #awaited = new Set<NodeId>()
   readonly #cleanup: readonly Unsubscribe[]
 
   constructor(context: HostGuardContext) {
     this.#context = context
     this.#cleanup = [
       // It can come back with another release or an empty disk, also on a connection that replaces its last one.
-      context.host.on('peer', ({ peer }) => void this.#known.delete(peer)),
+      context.host.on('peer', ({ peer }) => {
+        this.#known.delete(peer)
+        this.#awaited.delete(peer)
+      }),
       context.access.onChange(() => {
-        if (!context.access.isOn) this.#known.clear()
+        if (context.access.isOn) return
+        this.#known.clear()
+        this.#awaited.clear()
       }),
     ]
   }
@@ -77,10 +84,16 @@ export class HostGuard {
   }
 
   async #ask(from: NodeId): Promise<QuorateError | undefined> {
-    const { access, ask } = this.#context
-    const { version } = access
-    const payload = encodeAdmin({ op: 'users-seen', version })
-    const reply = await ask(from, { kind: 'admin', timeoutMs: ASK_TIMEOUT_MS, payload })
+    let { version } = this.#context.access
+    this.#awaited.add(from)
+    let reply = await this.#askSeen(from, version)
+    if (!reply.ok && reply.error.code !== 'MALFORMED' && version > 0) {
+      // Without a majority of the map it cannot get the users. It is enough that it checks its clients: it refuses
+      // them while no majority confirms their rights.
+      version = 0
+      reply = await this.#askSeen(from, version)
+    }
+    const isCurrent = this.#awaited.delete(from)
     const isDoubted = this.#doubted.delete(from)
     if (!reply.ok) {
       const isOlder = reply.error.code === 'MALFORMED'
@@ -89,11 +102,17 @@ export class HostGuard {
         : `host ${from} has not confirmed yet that it checks the rights of users`
       return new QuorateError(isOlder ? 'UNAUTHORIZED' : 'UNAVAILABLE', message)
     }
+    if (!isCurrent) return new QuorateError('UNAVAILABLE', `host ${from} has to be asked again`)
     const { wasOn } = JSON.parse(decodeUtf8(reply.body)) as UsersSeen
     // Asked for no version, it has only promised to check them.
     if (wasOn || version > 0) this.#known.add(from)
     if (wasOn && !isDoubted) return undefined
     // It may have learnt of the users after it sent the request. A repetition is checked there first.
     return new QuorateError('UNAVAILABLE', `host ${from} has only now begun to check its clients`)
+  }
+
+  #askSeen(host: NodeId, version: number): Promise<KvReply> {
+    const payload = encodeAdmin({ op: 'users-seen', version })
+    return this.#context.ask(host, { kind: 'admin', timeoutMs: ASK_TIMEOUT_MS, payload })
   }
 }

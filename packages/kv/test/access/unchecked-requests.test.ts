@@ -104,7 +104,7 @@ describe('a host that says that it checks its clients', () => {
     expect((await reply).ok).toBe(false)
   })
 
-  function guarded(): { readonly guard: HostGuard; reconnect(): void } {
+  function guarded(): { readonly guard: HostGuard; readonly access: Access; reconnect(): void } {
     const access = newAccess()
     access.turnOn()
     const events = createEmitter<{ peer: object }>(silentLogger)
@@ -112,6 +112,7 @@ describe('a host that says that it checks its clients', () => {
     const ask = async (): Promise<KvReply> => okReply(1, encodeUtf8('{"wasOn":true}'))
     return {
       guard: new HostGuard({ access, host, ask }),
+      access,
       reconnect: () => events.emit('peer', { peer: 'd', state: 'reachable' }),
     }
   }
@@ -125,6 +126,19 @@ describe('a host that says that it checks its clients', () => {
     expect(second.isOpen('d', { kind: 'report', timeoutMs: 1 })).toBe(false)
     expect(await second.refusal('d')).toBeUndefined()
   })
+
+  test.each(['removal of all users', 'new connection'])(
+    'is not trusted for an answer from before a %s',
+    async (event) => {
+      const { guard, access, reconnect } = guarded()
+      const refusal = guard.refusal('d')
+      if (event === 'new connection') reconnect()
+      else access.turnOff()
+      await refusal
+      access.turnOn()
+      expect(guard.isOpen('d', GET)).toBe(false)
+    },
+  )
 
   test('is asked again on a connection that replaces its last one', async () => {
     const { guard, reconnect } = guarded()

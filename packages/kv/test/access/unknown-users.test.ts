@@ -1,6 +1,7 @@
 // Hosts while the users are not known to all of them: after restarts, while the first user is added, and where the map
 // has lost its majority.
 import { encodeUtf8, silentLogger, systemClock } from '@quorate/core'
+import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { Access, RIGHTS_VALID_MS } from '../../src/access/access.ts'
 import { HostGuard } from '../../src/access/host-guard.ts'
@@ -13,8 +14,11 @@ import { UserKeeper } from '../../src/placement/user-keeper.ts'
 import type { UserKeeperContext } from '../../src/placement/user-keeper.ts'
 import { okReply } from '../../src/routing/wire.ts'
 import type { KvRequest } from '../../src/routing/wire.ts'
+import { storeOf } from '../../src/store/create-kv.ts'
 import type { Store } from '../../src/store/store.ts'
-import { ROOT } from '../support/users.ts'
+import { StillHosts } from '../support/still-hosts.ts'
+import { pass } from '../support/turns.ts'
+import { ROOT, root } from '../support/users.ts'
 
 const clock = systemClock()
 const newAccess = (): Access => new Access({ clock, logger: silentLogger, timeMs: () => 0 })
@@ -73,6 +77,29 @@ test('a host that has the users says so without a majority of the map', async ()
   const seen = await keeper.answer({ op: 'users-seen', version: 1 }, 1)
   expect(JSON.parse(new TextDecoder().decode(seen))).toEqual({ wasOn: true })
   await expect(keeper.answer({ op: 'users-seen', version: 2 }, 1)).rejects.toBe(NO_MAJORITY)
+})
+
+test('without a majority of the map, a restarted host serves its program and operators, and no user', async () => {
+  const still = new StillHosts('a', 'b', 'c')
+  const partitioner = hashRing({ members: ['b'], shards: 1, replicas: 1 })
+  const options = { partitioner, managed: { mapHosts: ['a'] } }
+  const a = await still.store('a', options)
+  const b = await still.store('b', options)
+  const first = await still.store('c', options)
+  await still.run(a.admin.cordon('c'))
+  await still.run(b.put('k', 'v'))
+  await still.run(a.admin.changeUsers(ROOT))
+  await still.run(first.close())
+  await still.run(a.close())
+  still.network.cut('b', 'c')
+  await pass(still.clock, 1_000, 100)
+  still.network.heal('b', 'c')
+  const c = await still.store('c', options)
+  expect([storeOf(b).access.version, storeOf(c).access.version]).toEqual([1, 0])
+  await still.run(c.put('k', 'w'))
+  await still.run(c.forCaller({ user: '', address: '', isOperator: true }).put('k', 'x'))
+  await expect(c.forCaller(root).get('k')).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  await expect(c.forCaller(undefined).get('k')).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
 })
 
 test('a host that learns late of the removal of all users keeps its promise for the next one', async () => {
