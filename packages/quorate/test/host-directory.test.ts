@@ -8,7 +8,7 @@ import type { Timer } from '@quorate/core'
 import { QuorateError, silentLogger } from '@quorate/core'
 import type { CallHandler, Host, HostEvents } from '@quorate/runtime'
 import type { HostDirectory } from '../src/server/host-directory.ts'
-import { hostDirectory } from '../src/server/host-directory.ts'
+import { hostDirectory, placedHosts } from '../src/server/host-directory.ts'
 
 type OnPeer = (event: HostEvents['peer']) => void
 
@@ -118,4 +118,14 @@ it('admits a host again whose first answer was lost, until it is in the placemen
   expect((await a.join(again)).hosts).toMatchObject([{ id: 'a' }, { id: 'd', peer: 'ws://d:2' }])
   network.placed.push('d')
   await expect(a.join(again)).rejects.toThrow('its data is missing')
+})
+
+it('the placed hosts are read from a map that takes four seconds on its line', async () => {
+  const map = { version: 1, shards: [], hosts: { a: 'active' }, paused: false } as const
+  const hosts = placedHosts({
+    placement: ({ timeoutMs = 0 } = {}) =>
+      // The map has to arrive within one attempt.
+      timeoutMs / 4 > 4_000 ? Promise.resolve(map) : Promise.reject(new Error('too late')),
+  })
+  expect(await hosts).toEqual(['a'])
 })

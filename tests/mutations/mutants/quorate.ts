@@ -103,4 +103,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A command names a full quota as the reason why it cannot write.',
     killedBy: [{ file: 'packages/quorate/test/whole-file.test.ts', name: 'full quota' }],
   },
+  {
+    id: 'quorate-short-read-of-map',
+    file: 'packages/quorate/src/server/host-directory.ts',
+    find: 'timeoutMs: MAP_TIMEOUT_MS',
+    replace: 'timeoutMs: 3_000',
+    breaks: 'A host that has left is forgotten where the map takes seconds on its line.',
+    killedBy: [{ file: 'packages/quorate/test/host-directory.test.ts', name: 'the placed hosts' }],
+  },
 ]

@@ -54,4 +54,12 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'topics-read-whole-map',
+    file: 'packages/quorate/src/topics/topic-access.ts',
+    find: '(await admin.users(options)).length > 0',
+    replace: '(await admin.placement(options)).users !== undefined',
+    breaks: 'Topics are served where the shard map is too large for a short read.',
+    killedBy: [{ file: 'packages/quorate/test/topics.test.ts', name: 'knows of no users' }],
+  },
 ]

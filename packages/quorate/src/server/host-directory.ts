@@ -2,6 +2,7 @@
 // passes their addresses to the transport.
 import type { NodeId, Timer } from '@quorate/core'
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { KvAdmin } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from '../cluster/host-table.ts'
 import { checkExpected, isHostEntry, mergeHosts, writeHostFile } from '../cluster/host-table.ts'
@@ -10,6 +11,8 @@ const SERVICE = 'playground-hosts'
 const TIMEOUT_MS = 2_000
 /** Between two exchanges with a host whose table differs. */
 const RETRY_MS = 2_000
+/** An attempt gets a quarter of it: the 12 seconds that a host has for its own read of a large map on a slow line. */
+const MAP_TIMEOUT_MS = 48_000
 
 /** The request of a joining host. */
 export interface JoinRequest {
@@ -66,6 +69,11 @@ export interface HostDirectory {
   forget(id: NodeId): Promise<void>
   /** Waits for current requests. */
   close(): Promise<void>
+}
+
+/** The hosts in the placement of a majority. */
+export async function placedHosts(admin: Pick<KvAdmin, 'placement'>): Promise<readonly NodeId[]> {
+  return Object.keys((await admin.placement({ timeoutMs: MAP_TIMEOUT_MS })).hosts)
 }
 
 /** Starts a host's directory; resolves once its state is stored. */

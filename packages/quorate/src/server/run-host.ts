@@ -21,7 +21,7 @@ import { createClusterView } from './cluster-view.ts'
 import type { CredentialFiles, Credentials } from './credentials.ts'
 import { followCredentials, readCredentials } from './credentials.ts'
 import { certificateProblems, checkReplacement } from './host-certificate.ts'
-import { hostDirectory } from './host-directory.ts'
+import { hostDirectory, placedHosts } from './host-directory.ts'
 import { createHttp } from './http.ts'
 import { hostMetrics, obstaclesOf } from './monitor.ts'
 import type { RedisSettings } from './redis.ts'
@@ -162,7 +162,7 @@ export async function runHost(settings: HostSettings, logger: Logger): Promise<R
       file: { plan, peerPort, clientPort: settings.clientPort, hosts: settings.hosts },
       path: hostFilePath(settings.data, id),
       route: (entry) => routeTo(entry, settings),
-      placed: async () => Object.keys((await kv.admin.placement({ timeoutMs: 3_000 })).hosts),
+      placed: () => placedHosts(kv.admin),
     })
     open.push(hosts)
     const access = accessRule(tls, clientAuth)

@@ -12,7 +12,7 @@ import { joinPlacement } from '../cluster/join.ts'
 import { warnOfOpenHosts } from '../server/access.ts'
 import { boundTo } from '../server/address.ts'
 import type { HostDirectory } from '../server/host-directory.ts'
-import { hostDirectory } from '../server/host-directory.ts'
+import { hostDirectory, placedHosts } from '../server/host-directory.ts'
 import { recoveryFileOf } from '../users/sign-in.ts'
 import { checkStoreOptions, idOf } from './checks.ts'
 import { servePort } from './clients.ts'
@@ -90,7 +90,7 @@ function admitHosts(
     host,
     file,
     path,
-    placed: async () => Object.keys((await kv.admin.placement({ timeoutMs: 3_000 })).hosts),
+    placed: () => placedHosts(kv.admin),
   })
 }
 

@@ -1,7 +1,7 @@
 // Applies the users of the store to topics: rights are those for keys below `quorate.topic/`, and a connection ends with
 // its sign-in.
 import type { ClientListener, Clock, Connection, Random, Timer } from '@quorate/core'
-import { encodeUtf8, QuorateError } from '@quorate/core'
+import { encodeUtf8, isQuorateError, QuorateError } from '@quorate/core'
 import type { Kv, KvCaller, KvNeed, KvRight } from '@quorate/kv'
 import { keyNeed } from '@quorate/kv'
 import type { LogAction } from '@quorate/log'
@@ -24,7 +24,7 @@ const RIGHTS: Readonly<Record<LogAction['operation'], KvRight | undefined>> = {
 
 /** What requests are checked with. */
 export interface TopicAccessContext {
-  readonly kv: Pick<Kv, 'access'> & { readonly admin: Pick<Kv['admin'], 'placement'> }
+  readonly kv: Pick<Kv, 'access'> & { readonly admin: Pick<Kv['admin'], 'placement' | 'users'> }
   readonly clock: Clock
   readonly random: Random
   /** The user of a connection. */
@@ -131,11 +131,23 @@ export class TopicAccess {
   }
 
   async #ask(): Promise<void> {
-    const { kv, clock } = this.#context
-    const askedMs = clock.now()
-    const map = await kv.admin.placement({ timeoutMs: ASK_TIMEOUT_MS }).catch(() => undefined)
-    if (map === undefined) return
-    this.#noUsersAtMs = map.users === undefined ? askedMs : Number.NEGATIVE_INFINITY
+    const askedMs = this.#context.clock.now()
+    const hasUsers = await this.#hasUsers().catch(() => undefined)
+    if (hasUsers === undefined) return
+    this.#noUsersAtMs = hasUsers ? Number.NEGATIVE_INFINITY : askedMs
+  }
+
+  /** Asks a majority. The list of no users is short, while a large map does not cross a slow line in time. */
+  async #hasUsers(): Promise<boolean> {
+    const { admin } = this.#context.kv
+    const options = { timeoutMs: ASK_TIMEOUT_MS }
+    try {
+      return (await admin.users(options)).length > 0
+    } catch (error) {
+      // A host of a release without users has answered.
+      if (!isQuorateError(error, 'NOT_SUPPORTED')) throw error
+      return (await admin.placement(options)).users !== undefined
+    }
   }
 }
 
