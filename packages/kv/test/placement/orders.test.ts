@@ -1,6 +1,6 @@
 // Admin commands whose answer is lost: the caller repeats one with its idempotency key, and it takes effect once.
 import { decodeUtf8 } from '@quorate/core'
-import type { Command } from '@quorate/core'
+import type { Command, Replica } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv, KvAdmin, OrderOptions, ShardMap } from '../../src/index.ts'
@@ -138,8 +138,22 @@ describe('an order', () => {
 
   test('to drain a host while it leaves does not bring it back', async () => {
     await open()
-    const { admin } = cluster.kv((await eventually(() => cluster.ids.find(leads))) as string)
-    await Promise.all([admin.drain('d'), admin.leave('d')])
+    const leader = (await eventually(() => cluster.ids.find(leads))) as string
+    const { admin } = cluster.kv(leader)
+    const map = cluster.hosts.get(leader)?.host.replica('kv-map') as Replica
+    const propose = map.propose.bind(map)
+    let left: Promise<unknown> | undefined
+    // The drain has found the host. The leave comes now, and has time to overtake it.
+    map.propose = async (...call) => {
+      if (left === undefined && Buffer.from(call[0]).includes('draining')) {
+        left = admin.leave('d')
+        for (let round = 0; round < 20; round++) await map.readBarrier('quorum')
+      }
+      return propose(...call)
+    }
+    await admin.drain('d')
+    expect(left).toBeDefined()
+    await left
     expect((await admin.placement()).hosts['d']).toBeUndefined()
   })
 
