@@ -535,6 +535,14 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'raft-state-read-retry-rounded',
+    file: 'packages/core/src/algorithm/forwarded-reads.ts',
+    find: 'r.now >= read.sentAt + retryMs(r)',
+    replace: 'r.now - read.sentAt >= retryMs(r)',
+    breaks: 'A forwarded read is sent again at the tick that was requested for it.',
+    killedBy: [{ file: 'packages/core/test/pending-reads.test.ts', name: 'time is rounded' }],
+  },
 ]
 
 /** Well-known bugs that have no place in these sources. */
@@ -546,13 +554,5 @@ export const notApplicable: readonly NotApplicable[] = [
   {
     bug: `A snapshot's trigger is lost and compaction stalls (openraft #1829).`,
     why: `The policy of snapshots is the host's.`,
-  },
-  {
-    id: 'raft-state-read-retry-rounded',
-    file: 'packages/core/src/algorithm/forwarded-reads.ts',
-    find: 'r.now >= read.sentAt + retryMs(r)',
-    replace: 'r.now - read.sentAt >= retryMs(r)',
-    breaks: 'A forwarded read is sent again at the tick that was requested for it.',
-    killedBy: [{ file: 'packages/core/test/pending-reads.test.ts', name: 'time is rounded' }],
   },
 ]
