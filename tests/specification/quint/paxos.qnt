@@ -167,8 +167,12 @@ module paxos {
       if (holders.isMajority(r.config.voters)) i else best
     })
     if (r.role != "leader" or index == 0) r
-    else sendAll({ ...r, decided: index }, r.peersWhere(p => p.matched >= index), Decide(index))
-      .serveReads().decideUpTo(index)
+    else {
+      pure val s = sendAll({ ...r, decided: index }, r.peersWhere(p => p.matched >= index), Decide(index))
+      // An adopted stop-sign may have been decided long ago: reads that waited for it belong to the next configuration.
+      pure val ends = r.config.configAfter(r.log.slice(r.decided, index)) != r.config
+      decideUpTo(if (ends) s else s.serveReads(), index)
+    }
   }
 
   /// Phase 2a: the log from any index to its end.

@@ -14,7 +14,17 @@ import type { Event, Message, Replica } from './model.ts'
 import { UNBRIEFED, entriesOf, membersOf } from './model.ts'
 
 /** When these messages are sent is left to the core; the specification determines all others. */
-const FREE = new Set(['accept', 'decide', 'offer', 'pull', 'refill', 'ask', 'answer', 'takeOver'])
+const FREE = new Set([
+  'accept',
+  'decide',
+  'offer',
+  'pull',
+  'refill',
+  'ask',
+  'answer',
+  'takeOver',
+  'wake',
+])
 /** Fields for priorities and bounded staleness, and the choice of entries, which `assertAllowed` checks. */
 const NOT_COMPARED = ['priority', 'stamp', 'echo', 'prev', 'entries']
 /** After so many election timeouts every lease has ended, and every request may be repeated. */
