@@ -10,7 +10,8 @@ export interface RawSocket {
 
 /** Connects; `to` is a port, or the path of a socket. */
 export async function raw(to: number | string, localPort?: number): Promise<RawSocket> {
-  const here = localPort === undefined ? {} : { localPort }
+  // With an address the socket is bound, also to port 0, and other connections do not share its port.
+  const here = localPort === undefined ? {} : { localAddress: '127.0.0.1', localPort }
   const socket = connect(
     typeof to === 'string' ? { path: to } : { port: to, host: '127.0.0.1', ...here },
   )

@@ -159,7 +159,7 @@ describe('too slow:', () => {
     const back = async (): Promise<RawSocket> => {
       const port = await listen()
       const { timers } = clock
-      const first = await raw(port)
+      const first = await raw(port, 0)
       await clock.until(timers + 1)
       const { localPort } = first.socket
       // Both before this process looks at its sockets again: the end of the first is told last.
