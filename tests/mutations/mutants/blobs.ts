@@ -69,8 +69,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'blobs-quota-without-code',
     file: 'packages/blobs/src/blocks/directory.ts',
-    find: '[-122, -69]',
-    replace: '[]',
+    find: "'ENOSPC', 'EDQUOT'",
+    replace: "'ENOSPC'",
     breaks: 'A full quota is reported as a lack of space.',
     killedBy: [{ file: 'packages/blobs/test/repair.test.ts', name: 'full quota' }],
   },

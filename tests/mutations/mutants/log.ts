@@ -77,8 +77,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'log-quota-without-code',
     file: 'packages/log/src/disk/node-files.ts',
-    find: '[-122, -69]',
-    replace: '[]',
+    find: "'ENOSPC', 'EDQUOT'",
+    replace: "'ENOSPC'",
     breaks: 'A full quota is reported as a lack of space.',
     killedBy: [{ file: 'packages/log/test/opening.test.ts', name: 'full quota' }],
   },

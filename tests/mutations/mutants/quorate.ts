@@ -98,8 +98,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'quorate-quota-without-code',
     file: `${src}/output/output-error.ts`,
-    find: '[-122, -69]',
-    replace: '[]',
+    find: 'systemCode(error)',
+    replace: "(error as NodeJS.ErrnoException).code ?? ''",
     breaks: 'A command names a full quota as the reason why it cannot write.',
     killedBy: [{ file: 'packages/quorate/test/whole-file.test.ts', name: 'full quota' }],
   },

@@ -285,7 +285,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-upkeep-quota-without-code',
-    file: `${src}/files/fs.ts`,
+    file: 'packages/core/src/system-code.ts',
     find: 'if (QUOTA_ERRNOS.includes(errno))',
     replace: "if (QUOTA_ERRNOS.includes(errno) && code === '')",
     breaks: 'A full quota does not end the storage.',

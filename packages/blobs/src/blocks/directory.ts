@@ -1,15 +1,13 @@
 // Ties a directory to one host of one blob store, and replaces files in it atomically. With the metadata of another
 // store, garbage collection would delete every block.
 import { dirname, join } from 'node:path'
-import { QuorateError, encodeUtf8, isQuorateError } from '@quorate/core'
+import { QuorateError, encodeUtf8, isQuorateError, systemCode } from '@quorate/core'
 import type { Chunks, Files } from './files.ts'
-import { except, hasCode } from './files.ts'
+import { except } from './files.ts'
 
 const IDENTITY = 'IDENTITY'
 const CLAIM = 'CLAIM.'
 export const TEMPORARY = '.tmp'
-/** `EDQUOT` on Linux, and on macOS and BSD. Node 20 reports it as an unknown error. */
-const QUOTA_ERRNOS: readonly unknown[] = [-122, -69]
 
 /** The subdirectories that hold blocks, in order; each is named by the first byte of their hashes. */
 export async function bucketsIn(files: Files, directory: string): Promise<string[]> {
@@ -98,8 +96,7 @@ export async function writeIdentity(
 /** Gives an error of the file system a code of Quorate. */
 export function storageError(cause: unknown, directory: string): QuorateError {
   if (isQuorateError(cause)) return cause
-  const { errno } = (cause ?? {}) as { errno?: unknown }
-  return hasCode(cause, 'ENOSPC', 'EDQUOT') || QUOTA_ERRNOS.includes(errno)
+  return ['ENOSPC', 'EDQUOT'].includes(systemCode(cause))
     ? new QuorateError('NO_SPACE', `the disk of ${directory} is full; free space or add hosts`, {
         cause,
       })

@@ -2,16 +2,12 @@
 import type { FileHandle } from 'node:fs/promises'
 import { constants, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, systemCode } from '@quorate/core'
 import type { Files, FileWriter } from './files.ts'
-
-/** `EDQUOT` on Linux, and on macOS and BSD. Node 20 reports it as an unknown error. */
-const QUOTA_ERRNOS: readonly unknown[] = [-122, -69]
 
 /** Throws the typed error for one of the system. */
 export function fail(cause: NodeJS.ErrnoException): never {
-  const isFull =
-    ['ENOSPC', 'EDQUOT'].includes(cause.code ?? '') || QUOTA_ERRNOS.includes(cause.errno)
+  const isFull = ['ENOSPC', 'EDQUOT'].includes(systemCode(cause))
   const code = isFull ? 'NO_SPACE' : 'STORAGE_FAILED'
   throw new QuorateError(code, `the files of a log could not be used: ${cause.message}`, { cause })
 }

@@ -1,5 +1,6 @@
 // Output that could not be written: the disk is full, or the reader of a pipe has gone. A command then
 // ends with one line and an exit code of its own, since what it has written is not whole.
+import { systemCode } from '@quorate/core'
 import { CommandEnd } from './exit-codes.ts'
 
 const REASONS: Readonly<Record<string, string>> = {
@@ -9,14 +10,11 @@ const REASONS: Readonly<Record<string, string>> = {
   ENOSPC: 'the disk is full',
 }
 
-/** `EDQUOT` on Linux, and on macOS and BSD. Node 20 reports it as an unknown error. */
-const QUOTA_ERRNOS: readonly unknown[] = [-122, -69]
-
 /** The end of a command whose output could not be written; other errors are returned unchanged. */
 export function unwritable(name: string, error: unknown): unknown {
   if (!(error instanceof Error) || error instanceof CommandEnd) return error
-  const { code: reported, errno, syscall } = error as NodeJS.ErrnoException
-  const code = QUOTA_ERRNOS.includes(errno) ? 'EDQUOT' : reported
-  if (code === undefined || (syscall === undefined && !Object.hasOwn(REASONS, code))) return error
+  const { syscall } = error as NodeJS.ErrnoException
+  const code = systemCode(error)
+  if (code === '' || (syscall === undefined && !Object.hasOwn(REASONS, code))) return error
   return new CommandEnd('output', `${name} cannot be written: ${REASONS[code] ?? code}`)
 }

@@ -1,7 +1,8 @@
 // The directory of a storage and those above it: made where they are missing, each durable in its parent.
 import { dirname } from 'node:path'
+import { systemCode } from '@quorate/core'
 import type { Fs } from './fs.ts'
-import { isRefused, namesIn, systemCode } from './fs.ts'
+import { isRefused, namesIn } from './fs.ts'
 
 /**
  * Makes a directory and every missing one above it. Existing ones need not be readable: a path only

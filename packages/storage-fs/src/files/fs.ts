@@ -1,5 +1,6 @@
 // The file system as this storage needs it. All access to the disk uses this interface, so that a
 // test can replace it by a file system with a crash model, or one that fails.
+import { systemCode } from '@quorate/core'
 
 /** Free and total bytes of a file system. */
 export interface FsSpace {
@@ -50,16 +51,6 @@ export interface FsFile {
   size(): number
   /** Closes the file; calls after it are errors. */
   close(): void
-}
-
-/** `EDQUOT` on Linux, and on macOS and BSD. Node 20 reports it as an unknown error. */
-const QUOTA_ERRNOS: readonly unknown[] = [-122, -69]
-
-/** The system's code of an error, such as `ENOSPC`; empty where it has none. */
-export function systemCode(error: unknown): string {
-  const { code, errno } = (error ?? {}) as { code?: unknown; errno?: unknown }
-  if (QUOTA_ERRNOS.includes(errno)) return 'EDQUOT'
-  return typeof code === 'string' ? code : ''
 }
 
 /**

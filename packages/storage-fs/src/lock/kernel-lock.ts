@@ -1,7 +1,7 @@
 // The kernel's lock of an open file, if there is a way to get it: Node has no call for it.
 import { spawnSync } from 'node:child_process'
 import { closeSync, constants, openSync } from 'node:fs'
-import { systemCode } from '../files/fs.ts'
+import { systemCode } from '@quorate/core'
 import { giveToOwner } from '../files/ownership.ts'
 
 /**

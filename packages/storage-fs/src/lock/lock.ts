@@ -3,9 +3,8 @@
 // docs/adr/0023-lock-in-the-directory.md
 import { closeSync, ftruncateSync, statfsSync, writeSync } from 'node:fs'
 import { dirname } from 'node:path'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, systemCode } from '@quorate/core'
 import type { Unlock } from '../files/fs.ts'
-import { systemCode } from '../files/fs.ts'
 import type { KernelLock } from './kernel-lock.ts'
 import { lockWithKernel } from './kernel-lock.ts'
 import { lockForReleased, lockText, mayBeReleased } from './released-lock.ts'

@@ -3,8 +3,8 @@
 // files.
 import { existsSync, readFileSync, readdirSync, readlinkSync, statSync, unlinkSync } from 'node:fs'
 import { join } from 'node:path'
+import { systemCode } from '@quorate/core'
 import type { Unlock } from '../files/fs.ts'
-import { systemCode } from '../files/fs.ts'
 import { LOG_DIRECTORY } from '../format/layout.ts'
 import { isAnswered, listenAt } from './socket-listener.ts'
 

@@ -1,7 +1,7 @@
 // Sockets without messages: only whether one accepts connections matters.
 import { statSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
-import { systemCode } from '../files/fs.ts'
+import { systemCode } from '@quorate/core'
 
 /** A socket that accepts connections while this process runs. */
 export interface Listener {

@@ -15,8 +15,8 @@ import {
   unlinkSync,
 } from 'node:fs'
 import { join } from 'node:path'
+import { systemCode } from '@quorate/core'
 import type { Unlock } from '../files/fs.ts'
-import { systemCode } from '../files/fs.ts'
 import { giveToOwner } from '../files/ownership.ts'
 import type { Listener } from './socket-listener.ts'
 import { isAnswered, listenAt } from './socket-listener.ts'

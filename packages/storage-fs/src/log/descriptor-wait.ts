@@ -1,6 +1,6 @@
 // Waits for a file descriptor. A process can run out of them for a while, as with many connections, and that says
 // nothing about the disk. The log needs one for each new segment, and for each sync of its directory.
-import { systemCode } from '../files/fs.ts'
+import { systemCode } from '@quorate/core'
 import type { FsOp } from '../pipe/log-pipe.ts'
 import type { JournalContext } from './journal-context.ts'
 import type { RoomTimer } from './room-timer.ts'

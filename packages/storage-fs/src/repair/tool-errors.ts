@@ -1,6 +1,6 @@
 // The errors of the tools for an unused store: what the system refuses gets a code and a remedy.
-import { QuorateError, isQuorateError } from '@quorate/core'
-import { isNoSpace, isRefused, lacksResources, systemCode } from '../files/fs.ts'
+import { QuorateError, isQuorateError, systemCode } from '@quorate/core'
+import { isNoSpace, isRefused, lacksResources } from '../files/fs.ts'
 
 /** The typed error for one of the system; any other error as it is. */
 export function toolFailed(directory: string, cause: unknown): unknown {

@@ -1,9 +1,8 @@
 // Reads finished segments and snapshots again, slowly: what a disk has lost is then noticed while
 // other hosts still have it. The reading is done by the thread for slow work, so it delays no write.
 import type { Clock, GroupId, IndexRange, SnapshotMeta, Timer } from '@quorate/core'
-import { isQuorateError } from '@quorate/core'
+import { isQuorateError, systemCode } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
-import { systemCode } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import type { Journal } from '../log/journal.ts'
 import { SEGMENT_HEADER_BYTES } from '../format/layout.ts'

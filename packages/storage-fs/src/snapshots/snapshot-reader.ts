@@ -1,9 +1,9 @@
 // Reads a finished snapshot, chunk by chunk, and verifies each one first. The file stays open
 // during the read, so a reader that has begun can finish after the file was replaced.
 import type { AbortOptions } from '@quorate/core'
-import { QuorateError, abortError, isId, isQuorateError } from '@quorate/core'
+import { QuorateError, abortError, isId, isQuorateError, systemCode } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
-import { lacksResources, namesIn, systemCode } from '../files/fs.ts'
+import { lacksResources, namesIn } from '../files/fs.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { OpenSnapshot, SnapshotFileOwner } from '../format/snapshot-file.ts'
 import { CHUNK_BYTES, openSnapshot, snapshotPath } from '../format/snapshot-file.ts'
