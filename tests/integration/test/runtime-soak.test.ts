@@ -5,7 +5,7 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { describe, expect, it } from 'vitest'
-import type { Replica } from '@quorate/core'
+import { systemClock, type Clock, type Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import type { Host } from '@quorate/runtime'
 import { createHost, jsonCodec, typedStateMachine } from '@quorate/runtime'
@@ -41,8 +41,43 @@ function list() {
   })
 }
 
-function timeouts(): number {
-  return process.getActiveResourcesInfo().filter((kind) => kind === 'Timeout').length
+/** What keeps the process alive, besides timers. */
+function handles(): number {
+  return process.getActiveResourcesInfo().filter((kind) => kind !== 'Timeout').length
+}
+
+interface Cluster {
+  readonly hosts: readonly Host[]
+  /** The pending timers of these hosts: those of the process include the runner's. */
+  readonly timers: ReadonlySet<unknown>
+}
+
+async function cluster(): Promise<Cluster> {
+  const timers = new Set<unknown>()
+  const system = systemClock()
+  const clock: Clock = {
+    ...system,
+    setTimer(delayMs, callback) {
+      const timer = system.setTimer(delayMs, () => {
+        timers.delete(timer)
+        callback()
+      })
+      timers.add(timer)
+      return {
+        cancel(): void {
+          timers.delete(timer)
+          timer.cancel()
+        },
+      }
+    },
+  }
+  const network = memoryNetwork()
+  const hosts = await Promise.all(
+    IDS.map((id) =>
+      createHost({ id, clock, transport: network.transport(), storage: memoryStorage() }),
+    ),
+  )
+  return { hosts, timers }
 }
 
 /** Resolves with the replica that leads, as soon as one does. */
@@ -96,14 +131,12 @@ async function group(hosts: readonly Host[], name: string): Promise<void> {
 }
 
 async function round(): Promise<void> {
-  const network = memoryNetwork()
-  const hosts = await Promise.all(
-    IDS.map((id) => createHost({ id, transport: network.transport(), storage: memoryStorage() })),
-  )
+  const { hosts, timers } = await cluster()
   const names = Array.from({ length: GROUPS }, (_, at) => `g${at}`)
   await Promise.all(names.map((name) => group(hosts, name)))
   await hosts[2]?.dropReplica('g0')
   await Promise.all(hosts.map((host) => host.close()))
+  expect(timers.size).toBe(0)
 }
 
 /** One stretch of the life of hosts that stay: proposals, forwarded ones, reads, calls, some given up. */
@@ -165,10 +198,7 @@ async function live(host: Host): Promise<Living> {
 
 describe('hosts that stay', () => {
   it('keep nothing of what they have done', { timeout: 600_000 + ROUNDS * 10_000 }, async () => {
-    const network = memoryNetwork()
-    const hosts = await Promise.all(
-      IDS.map((id) => createHost({ id, transport: network.transport(), storage: memoryStorage() })),
-    )
+    const { hosts, timers: pending } = await cluster()
     try {
       const members = await Promise.all(hosts.map(live))
       await leaderOf(members.map(({ replica }) => replica))
@@ -182,21 +212,17 @@ describe('hosts that stay', () => {
         if (count < WARM_UP) continue
         collect()
         heap.push(process.memoryUsage().heapUsed)
-        timers.push(timeouts())
+        timers.push(pending.size)
       }
       const third = Math.ceil(heap.length / 3)
       const least = (of: readonly number[]): number => Math.min(...of)
-      const most = (of: readonly number[]): number => Math.max(...of)
       const growth = least(heap.slice(-third)) - least(heap.slice(0, third))
       const perOperation = growth / ((heap.length - third) * STRETCH)
       console.log(`${perOperation.toFixed(1)} bytes kept of an operation, timers ${timers.join()}`)
       // Each makes a dozen objects at three hosts; one of them that stayed would be more than this.
       expect(perOperation).toBeLessThan(60)
-      // Each host has a timer for its proposals only part of the time, so single counts differ by chance.
-      // One timer left behind by each stretch would put every late count above every early one.
-      expect(least(timers.slice(-third))).toBeLessThanOrEqual(
-        most(timers.slice(0, third)) + IDS.length,
-      )
+      // A host has a timer for its ticks and one for its proposals; a snapshot or a call under way adds some by chance.
+      expect(least(timers.slice(-third))).toBeLessThanOrEqual(3 * IDS.length)
     } finally {
       await Promise.all(hosts.map((host) => host.close()))
     }
@@ -206,19 +232,18 @@ describe('hosts that stay', () => {
 describe('hosts that come and go', () => {
   it('leave heap and handles as they were', { timeout: 600_000 + ROUNDS * 10_000 }, async () => {
     const heap: number[] = []
-    let handles: readonly string[] = []
+    let before = 0
     for (let count = 0; count < WARM_UP + ROUNDS; count++) {
       await round()
       await new Promise((resolve) => setImmediate(resolve))
-      if (count < WARM_UP) handles = process.getActiveResourcesInfo().sort()
+      if (count < WARM_UP) before = handles()
       else {
         collect()
         heap.push(process.memoryUsage().heapUsed)
       }
     }
-    // Timers of the runner, or of an earlier file in this process, may have run out meanwhile.
-    expect(timeouts()).toBeLessThanOrEqual(handles.filter((kind) => kind === 'Timeout').length)
-    expect(process.getActiveResourcesInfo().length).toBeLessThanOrEqual(handles.length)
+    // Handles of the runner, or of an earlier file in this process, may have ended meanwhile.
+    expect(handles()).toBeLessThanOrEqual(before)
     // Each round would leave hundreds of kilobytes, did anything keep its hosts.
     const third = Math.ceil(heap.length / 3)
     const least = (of: readonly number[]): number => Math.min(...of)

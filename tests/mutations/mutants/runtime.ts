@@ -288,6 +288,22 @@ export const mutants: readonly Mutant[] = [
     killedBy: [soak],
   },
   {
+    id: 'runtime-timer-for-each-proposal',
+    file: `${src}/proposals.ts`,
+    find: 'this.#sweeper ??= clock',
+    replace: 'this.#sweeper = clock',
+    breaks: 'The proposals of a replica share one timer.',
+    killedBy: [soak],
+  },
+  {
+    id: 'runtime-timer-outlives-host',
+    file: `${src}/proposals.ts`,
+    find: 'this.#sweeper?.cancel()',
+    replace: 'void this.#sweeper',
+    breaks: 'A closed host leaves no timer behind.',
+    killedBy: [{ ...soak, name: 'come and go' }],
+  },
+  {
     id: 'runtime-leaks-a-proposal',
     file: `${src}/proposals.ts`,
     find: 'if (batch?.last === proposal.id) this.#batches.delete(proposal.batch)',
