@@ -90,4 +90,15 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/emptied-shards.test.ts', name: 'missed the merge' },
     ],
   },
+  {
+    id: 'kv-without-map-checks-late',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: '=== Number.NEGATIVE_INFINITY) access.turnOn()',
+    replace: '=== Number.POSITIVE_INFINITY) access.turnOn()',
+    breaks:
+      'A host without the map checks its clients as soon as it has reached a host with users.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'another host asks for it' },
+    ],
+  },
 ]

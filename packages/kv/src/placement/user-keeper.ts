@@ -226,7 +226,7 @@ export class UserKeeper {
         })
       case 'users-seen':
         this.#promisedAfter = Math.max(this.#promisedAfter, request.after ?? 0)
-        return encodeAnswerJson(await this.#see(request.version, timeoutMs))
+        return encodeAnswerJson(await this.#see(request, timeoutMs))
       case 'session-opened':
         store.owners.add(request.shard, request.session, request.user)
         return encodeAnswerJson(true)
@@ -335,10 +335,15 @@ export class UserKeeper {
     return hosts.filter((host) => !seen.includes(host))
   }
 
-  async #see(version: number, timeoutMs: number): Promise<UsersSeen> {
+  async #see(
+    { version, after }: UserRequest & { readonly op: 'users-seen' },
+    timeoutMs: number,
+  ): Promise<UsersSeen> {
     const { store, fetch } = this.#context
     const { access } = store
     const wasOn = access.isOn
+    // Except before a first user, the asking host checks its clients, and no majority has told this one otherwise.
+    if (after === undefined && this.#confirmedMs === Number.NEGATIVE_INFINITY) access.turnOn()
     await this.#promise()
     // Where the map has no majority, hosts that have the users still answer each other.
     if (version === 0 || (wasOn && access.version >= version)) return { wasOn }

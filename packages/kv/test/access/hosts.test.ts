@@ -179,7 +179,7 @@ describe('a host that has promised to check its clients', () => {
       monotonic: (host, now) => now() + (host === 'c' ? aheadMs : 0),
       onReplica: (host, event) => void events.push(`${host}: ${event}`),
     })
-    const payload = encodeAdmin({ op: 'users-seen', version: 0 })
+    const payload = encodeAdmin({ op: 'users-seen', version: 0, after: 0 })
     const request = { kind: 'admin', timeoutMs: 5_000, payload } as const
     await eventually(async () => (await storeOf(cluster.kv('a')).ask('c', request)).ok)
     const { access } = cluster.kv('c')
@@ -206,7 +206,7 @@ describe('a host that has promised to check its clients', () => {
       mark,
       placement: () => ({}),
     } as unknown as UserKeeperContext)
-    await keeper.answer({ op: 'users-seen', version: 0 }, 1_000)
+    await keeper.answer({ op: 'users-seen', version: 0, after: 0 }, 1_000)
     expect([mark.isThere, keeper.isDue]).toEqual([true, true])
     const isOnAt = (ms: number): boolean => {
       now = ms
@@ -214,7 +214,7 @@ describe('a host that has promised to check its clients', () => {
       return access.isOn
     }
     now = 1_000
-    await keeper.answer({ op: 'users-seen', version: 0 }, 1_000)
+    await keeper.answer({ op: 'users-seen', version: 0, after: 0 }, 1_000)
     expect([isOnAt(RIGHTS_VALID_MS), isOnAt(RIGHTS_VALID_MS + 1)]).toEqual([false, true])
     keeper.confirmed({} as ShardMap, now + 1_000)
     expect(access.isOn).toBe(false)

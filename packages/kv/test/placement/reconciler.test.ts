@@ -467,6 +467,19 @@ describe('the keeper of users', () => {
     expect(keeper.isDue).toBe(true)
   })
 
+  test.each([
+    ['at once if no majority has answered since its start', undefined, false, true],
+    ['not yet if a majority has had no users', undefined, true, false],
+    ['not yet for a first user, whose call it would abort', 0, false, false],
+  ])('checks clients when another host asks for it: %s', async (_, after, isConfirmed, isOn) => {
+    const { keeper, access, answer } = keeperOf()
+    if (isConfirmed) keeper.confirmed(mapOf(1), 0)
+    expect(await answer({ op: 'users-seen', version: 0, after })).toEqual({ wasOn: false })
+    expect(access.isOn).toBe(isOn)
+    keeper.confirmed(mapOf(1), 0)
+    expect(access.isOn).toBe(false)
+  })
+
   test('checks clients as soon as a map has users, and confirms no version that it cannot read', async () => {
     const { keeper, access, answer, hooks } = keeperOf()
     keeper.installed({ ...mapOf(2), users: 1 })
