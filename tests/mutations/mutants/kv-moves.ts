@@ -132,4 +132,15 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/undropped.test.ts', name: 'returns to the leader' },
     ],
   },
+  {
+    id: 'kv-moves-postponed-drop-forgotten',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'if (ends && !(await this.#end(shard))) continue',
+    replace: 'if (ends) await this.#end(shard)',
+    breaks:
+      'The data of a replica that is not open is dropped also if the first attempt has to wait.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'at the first attempt' },
+    ],
+  },
 ]

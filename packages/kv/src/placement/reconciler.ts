@@ -416,7 +416,8 @@ export class Reconciler implements Administration {
         if (this.#wants(shard) && !has) await this.#begin(shard)
         const isLeft = has || this.#unopened.has(shard) || this.#undropped.has(shard)
         // A map that no quorum has confirmed may be older than the replica.
-        if (!this.#wants(shard) && isLeft && this.#isConfirmed) await this.#end(shard)
+        const ends = !this.#wants(shard) && isLeft && this.#isConfirmed
+        if (ends && !(await this.#end(shard))) continue
         this.#unopened.delete(shard)
         this.#undropped.delete(shard)
       } catch (error) {
@@ -458,18 +459,19 @@ export class Reconciler implements Administration {
     return first.includes(id) && held?.left?.includes(id) !== true ? first : undefined
   }
 
-  /** Drops a replica, once a quorum has confirmed that it belongs elsewhere; the next poll tries again. */
-  async #end(shard: ShardId): Promise<void> {
+  /** Drops a replica, once a quorum has confirmed that it belongs elsewhere; resolves with whether it has. */
+  async #end(shard: ShardId): Promise<boolean> {
     const { store } = this.#context
     const map = this.#context.map()
     const confirmed = await this.fetch({ timeoutMs: FETCH_TIMEOUT_MS }, false)
-    if (this.#wants(shard, confirmed)) return
+    if (this.#wants(shard, confirmed)) return false
     // After a restart this host must know that the shard has moved, or it would create it again.
-    if (map !== undefined && confirmed.version > map.machine.placement.version) return
+    if (map !== undefined && confirmed.version > map.machine.placement.version) return false
     await map?.replica.takeSnapshot()
     store.remove(shard)
     await this.#context.dropReplica(shard)
     store.dropped(shard)
+    return true
   }
 
   /** Once per start: removes orphaned replicas. */

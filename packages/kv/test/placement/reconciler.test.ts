@@ -227,6 +227,16 @@ describe('a host that follows the map', () => {
     },
   )
 
+  test('drops a replica that does not open also if its own map was behind at the first attempt', async () => {
+    const host = Object.assign(new Follower('a', { isStored: true }), { opens: false })
+    await (await host.start()).poll()
+    host.confirmed = mapOf(4, MOVED)
+    host.applyMove()
+    expect(await host.poll()).toEqual([])
+    void host.machine.apply([{ index: 3, payload: encodeChange({ type: 'pause', paused: true }) }])
+    expect(await host.poll()).toEqual(['drop'])
+  })
+
   test('asks for no removal while only its own map has a replica elsewhere', async () => {
     const host = new Follower('a', { isFresh: false, isStored: true })
     host.confirmed = undefined
