@@ -143,4 +143,15 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'at the first attempt' },
     ],
   },
+  {
+    id: 'kv-moves-passes-pile-up',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: '    if (this.#isQueued) return\n',
+    replace: '',
+    breaks:
+      'A replica that is slow to fail to open does not keep moves of other shards from its host.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'longer than a poll' },
+    ],
+  },
 ]

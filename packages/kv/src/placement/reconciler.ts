@@ -96,6 +96,8 @@ export class Reconciler implements Administration {
   #lane: Promise<void> = Promise.resolve()
   #mapLane: Promise<void> = Promise.resolve()
   #timer: Timer | undefined
+  /** Whether a pass over the replicas waits in the lane. */
+  #isQueued = false
   #fetching = false
   #polls = 1
   #asking: Promise<void> | undefined
@@ -391,8 +393,14 @@ export class Reconciler implements Administration {
     return withFullDisk({ shards, isUnsound: this.#isUnsound }, store, this.#placement)
   }
 
+  /** A pass that has not begun will see the newest map. More would pile up where one takes longer than a poll. */
   #reconcileSoon(): void {
-    this.#lane = this.#lane.then(() => this.#reconcile())
+    if (this.#isQueued) return
+    this.#isQueued = true
+    this.#lane = this.#lane.then(() => {
+      this.#isQueued = false
+      return this.#reconcile()
+    })
   }
 
   #recordSoon(): void {

@@ -4,6 +4,7 @@ import { QuorateError, decodeUtf8, silentLogger } from '@quorate/core'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Access } from '../../src/access/access.ts'
 import type { UserRequest } from '../../src/access/requests.ts'
+import { pause } from '../../src/pause.ts'
 import { decodeAdmin, encodeAdmin, encodeAnswerJson } from '../../src/placement/admin.ts'
 import type { AdminRequest } from '../../src/placement/admin.ts'
 import { answerForGroup } from '../../src/placement/group-requests.ts'
@@ -76,7 +77,7 @@ class Follower {
       },
       ask: () => Promise.reject(new Error('no answer')),
       install: (map: ClusterMap) => this.installed.push(map),
-      replica: () => (this.isOpen ? {} : undefined),
+      replica: (shard: number) => (shard === 0 && this.isOpen ? {} : undefined),
       hasFailed: () => false,
       group: () => 'kv-0',
       remove: () => (this.isOpen = false),
@@ -235,6 +236,22 @@ describe('a host that follows the map', () => {
     expect(await host.poll()).toEqual([])
     void host.machine.apply([{ index: 3, payload: encodeChange({ type: 'pause', paused: true }) }])
     expect(await host.poll()).toEqual(['drop'])
+  })
+
+  test('is prepared for a shard while another one takes longer than a poll to fail to open', async () => {
+    const startReplica = async (shard: number): Promise<void> => {
+      if (shard === 0) return void (host.isOpen = true)
+      await pause(host.clock, 300, over.signal)
+      throw new Error('a long log that is damaged')
+    }
+    const over = new AbortController()
+    const host = new Follower('d', { startReplica })
+    onTestFinished(() => over.abort())
+    host.confirmed = { ...mapOf(3), shards: [MOVED, MOVED] }
+    await (await host.start()).poll(20)
+    const prepared = tracked(host.answer({ op: 'prepare', shard: 0 }))
+    await host.poll(10)
+    expect(prepared).toMatchObject({ value: true })
   })
 
   test('asks for no removal while only its own map has a replica elsewhere', async () => {
