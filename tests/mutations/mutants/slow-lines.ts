@@ -76,4 +76,22 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host answers with its routes while it reads a large shard map.',
     killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'on its way to it' }],
   },
+  {
+    id: 'slow-lines-admin-map-in-short-attempts',
+    file: 'packages/kv/src/placement/admin.ts',
+    find: 'if (readMap !== undefined) return',
+    replace: 'if (readMap !== undefined && options.timeoutMs === -1) return',
+    breaks: 'The administration of a host reads a large shard map over a slow line.',
+    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'splits a range' }],
+  },
+  {
+    id: 'slow-lines-admin-map-shared',
+    file: 'packages/kv/src/placement/map-reader.ts',
+    find: 'return decodeShardMap(encodeAnswerJson(map))',
+    replace: 'return map',
+    breaks: 'A caller that changes its shard map does not change that of the host.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'a copy of the map' },
+    ],
+  },
 ]

@@ -8,6 +8,7 @@ import type { Route } from '../routing/routes.ts'
 import type { StartingAdministration } from '../store/administration.ts'
 import { hostsOf } from '../store/store.ts'
 import type { Store } from '../store/store.ts'
+import type { MapReader } from './map-reader.ts'
 import { Reconciler, initialShardMap } from './reconciler.ts'
 import type { ReconcilerContext } from './reconciler.ts'
 import { HostMark } from './host-mark.ts'
@@ -56,6 +57,8 @@ export const RANGES: OptionNames<RangeOptions> = {
 /** A host's part in a managed placement. */
 export interface ManagedPlacement {
   readonly mapRoute: Route
+  /** Reads the map, and keeps a large one. */
+  readonly reader: MapReader
   /** Stops looking after the placement. */
   stop(): Promise<void>
   /** Closes this host's replica of the map's group. */
@@ -146,6 +149,7 @@ export async function managedPlacement(
   look()
   return {
     mapRoute: reconciler.mapRoute,
+    reader: reconciler.reader,
     async stop() {
       await held?.rebalancer?.close()
       await reconciler.close()

@@ -1,10 +1,19 @@
 // Reads of the shard map from its leader. A large map does not cross a slow line within a short attempt, so the leader
 // answers with a tag instead, and a host reads the whole map only where it does not have the one of that tag.
-import { crc32c, decodeUtf8 } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
+import {
+  QuorateError,
+  abortError,
+  crc32c,
+  decodeUtf8,
+  isQuorateError,
+  offAbort,
+  onAbort,
+} from '@quorate/core'
+import type { CallOptions, Clock } from '@quorate/core'
+import { DEFAULT_TIMEOUT_MS } from '../routing/routed-call.ts'
 import type { AdminCallOptions } from '../routing/router.ts'
 import { encodeAnswerJson } from './admin.ts'
-import type { AdminRequest } from './admin.ts'
+import type { AskLeader } from './admin.ts'
 import { decodeShardMap } from './shard-map-machine.ts'
 import type { ShardMap } from './shard-map.ts'
 
@@ -14,8 +23,6 @@ const BRIEF_BYTES_MAX = 100_000
 const WHOLE_READ: AdminCallOptions = { timeoutMs: 12_000, isLong: true }
 /** The first byte of a tag, which is a string of JSON; a map is an object. */
 const QUOTE = 0x22
-
-type AskLeader = (request: AdminRequest, options: AdminCallOptions) => Promise<Uint8Array>
 
 /** The answer to a brief read: the bytes of a small map, or the tag of a large one. */
 export function briefAnswer({ version }: ShardMap, bytes: Uint8Array): Uint8Array {
@@ -36,7 +43,37 @@ export class MapReader {
   /** The map of a quorum at some time during the call. The transfer of a large map has a time limit of its own. */
   async read(options: CallOptions): Promise<ShardMap> {
     const answer = await this.#askLeader({ op: 'placement', isBrief: true }, options)
+    return answer[0] === QUOTE ? this.#tagged(answer) : decodeShardMap(answer)
+  }
+
+  /**
+   * The same as a copy, and within the time limit of the call. The transfer of a large map goes on
+   * after that limit, so that a later call finds it.
+   *
+   * @param ask - sends a request with the rights of the caller
+   */
+  async readFor(ask: AskLeader, options: CallOptions, clock: Clock): Promise<ShardMap> {
+    const { signal, timeoutMs = DEFAULT_TIMEOUT_MS } = options
+    const untilMs = clock.now() + timeoutMs
+    const answer = await ask({ op: 'placement', isBrief: true }, options)
     if (answer[0] !== QUOTE) return decodeShardMap(answer)
+    const leftMs = (): number => Math.max(0, untilMs - clock.now())
+    let map: ShardMap | undefined
+    try {
+      map = await within(this.#tagged(answer), clock, leftMs(), signal)
+    } catch (error) {
+      if (!isQuorateError(error, 'TIMEOUT')) throw error
+      // The caller has more time than the transfer had.
+      return decodeShardMap(await ask({ op: 'placement' }, { signal, timeoutMs: leftMs() }))
+    }
+    if (map !== undefined) return decodeShardMap(encodeAnswerJson(map))
+    if (signal?.aborted === true) throw abortError(signal, 'placement')
+    const message = `placement was not done within ${timeoutMs} ms: the shard map is still on its way`
+    throw new QuorateError('TIMEOUT', message)
+  }
+
+  /** The map of the tag in an answer, or a later one. */
+  async #tagged(answer: Uint8Array): Promise<ShardMap> {
     const tag = JSON.parse(decodeUtf8(answer)) as string
     // A read that began before this call may bring an older map.
     if (this.#last?.tag !== tag) await this.#reading
@@ -53,6 +90,26 @@ export class MapReader {
     this.#last = { tag: tagOf(map.version, bytes), map }
     return map
   }
+}
+
+/** The result of a read, or `undefined` after a time or an abort. */
+function within(
+  read: Promise<ShardMap>,
+  clock: Clock,
+  timeoutMs: number,
+  signal: AbortSignal | undefined,
+): Promise<ShardMap | undefined> {
+  let end = (): void => {}
+  const over = new Promise<undefined>((resolve) => {
+    end = () => resolve(undefined)
+  })
+  const timer = clock.setTimer(timeoutMs, end)
+  if (signal?.aborted === true) end()
+  else if (signal !== undefined) onAbort(signal, end)
+  return Promise.race([read, over]).finally(() => {
+    timer.cancel()
+    if (signal !== undefined) offAbort(signal, end)
+  })
 }
 
 /** With a checksum, since versions are used again after the recovery from a lost majority. */

@@ -85,10 +85,10 @@ export function initialShardMap(partitioner: Partitioner, mapHosts: readonly Nod
 /** Keeps one host's replicas in line with the map. */
 export class Reconciler implements Administration {
   readonly mapRoute: Route
-  readonly #context: ReconcilerContext
-  readonly #reader: MapReader = new MapReader((request, options) =>
+  readonly reader: MapReader = new MapReader((request, options) =>
     this.#askLeader(request, options),
   )
+  readonly #context: ReconcilerContext
   readonly #users: UserKeeper
   readonly #withoutMap: WithoutMap
   #placement: ShardMap
@@ -245,7 +245,7 @@ export class Reconciler implements Administration {
   /** Reads the map from a quorum. `retries`: replicas are reconciled also if it is the known one. */
   async fetch(options: CallOptions, retries = true): Promise<ShardMap> {
     const askedMs = this.#context.store.host.clock.now()
-    const placement = await this.#reader.read(options)
+    const placement = await this.reader.read(options)
     this.#context.loss.confirmed(placement)
     this.#install(placement, retries || placement.version !== this.#placement.version)
     this.#users.confirmed(placement, askedMs)

@@ -315,6 +315,8 @@ class EmbeddedKv extends LockingOperations implements Kv {
         store.host.random.fork(`kv/${store.name}/orders`),
       ),
       replicas: () => store.partitioner.replicas,
+      readMap:
+        managed && ((ask, options) => managed.reader.readFor(ask, options, store.host.clock)),
       mapRoute() {
         if (managed !== undefined) return Promise.resolve(managed.mapRoute)
         const message = 'the placement of this store is not managed: see the option "managed"'

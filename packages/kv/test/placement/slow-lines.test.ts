@@ -3,8 +3,9 @@ import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { kvLimits } from '../../src/index.ts'
+import type { Kv, ShardMap } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { pause } from '../../src/pause.ts'
 import { encodeChange } from '../../src/placement/shard-map-machine.ts'
@@ -131,4 +132,62 @@ test('a host answers with its routes after a split while a large map is still on
   const routes = tracked(storeOf(a).ask('b', { kind: 'map', timeoutMs: 2_000 }))
   await pass(still.clock, 2_000, 100)
   expect([b.routes.all[8]?.range?.start, routes.value?.ok]).toEqual(['m', true])
+})
+
+describe('the administration of a host, with a map that takes three seconds', () => {
+  /** Host b once it has the map, which has changed just now. `line.losses` whole maps get no answer. */
+  async function afterChange(): Promise<{
+    readonly still: StillHosts
+    readonly b: Kv
+    readonly line: { losses: number }
+  }> {
+    const still = new StillHosts('a', 'b')
+    const splits = Array.from({ length: 7 }, (_, at) => String(at + 10).padEnd(4_000, 'x'))
+    const options = {
+      consensus: raft(),
+      partitioner: rangeTable({ members: ['b'], splits, replicas: 1 }),
+      managed: { mapHosts: ['a'], ranges: false, intervalMs: 60_000 },
+    } as const
+    const line = { losses: 0 }
+    const host = behindLine(await still.host('a'), async (request) => {
+      if (!Buffer.from(request).includes('{"op":"placement"}')) return
+      await pause(still.clock, line.losses-- > 0 ? 600_000 : 2_600)
+    })
+    const a = await still.store('a', { ...options, host })
+    await still.run(a.admin.cordon('a'))
+    const b = await still.store('b', options)
+    await pass(still.clock, 4_000, 100)
+    await still.run(a.admin.pause())
+    return { still, b, line }
+  }
+
+  test('splits a range', async () => {
+    const { still, b } = await afterChange()
+    await expect(still.run(b.admin.split('m'))).resolves.toBeUndefined()
+  })
+
+  test('ends a short call in time, and has a copy of the map for each later one', async () => {
+    const { still, b } = await afterChange()
+    const read = (): Promise<ShardMap> => b.admin.placement({ timeoutMs: 1_000 })
+    await expect(still.run(read())).rejects.toMatchObject({ code: 'TIMEOUT' })
+    await pass(still.clock, 3_000, 100)
+    Object.assign(await still.run(read()), { paused: false })
+    expect((await still.run(read())).paused).toBe(true)
+  })
+
+  test('aborts a call while the map is on its way', async () => {
+    const { still, b } = await afterChange()
+    const abort = new AbortController()
+    still.clock.setTimer(500, () => abort.abort())
+    const read = b.admin.placement({ signal: abort.signal })
+    await expect(still.run(read)).rejects.toMatchObject({ code: 'ABORTED' })
+  })
+
+  test('asks again for a map that was lost, while the call has time', async () => {
+    const { still, b, line } = await afterChange()
+    line.losses = 1
+    const read = tracked(b.admin.placement({ timeoutMs: 48_000 }))
+    await pass(still.clock, 20_000, 100)
+    expect(read.value?.paused).toBe(true)
+  })
 })
