@@ -4,8 +4,9 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { askHost } from '../src/cluster/ask-host.ts'
+import { askToJoin, tellOfLeaving } from '../src/cluster/join.ts'
 
 it.each(['POST', 'DELETE'] as const)('sends what a %s carries', async (method) => {
   const server = createServer((request, response) => {
@@ -19,4 +20,33 @@ it.each(['POST', 'DELETE'] as const)('sends what a %s carries', async (method) =
   const answer = await askHost(address, method, '/api/hosts', { id: 'bär' }, {})
   server.close()
   expect(answer).toEqual({ status: 200, body: { id: 'bär' }, text: '{"id":"bär"}' })
+})
+
+/** A host that reads the shard map for 20 seconds before it answers. A shorter time limit ends when it is asked. */
+async function slowHost(status: number, body: object): Promise<string> {
+  let last = { limitMs: 0, abort: new AbortController() }
+  const timeout = vi.spyOn(AbortSignal, 'timeout').mockImplementation((limitMs) => {
+    last = { limitMs, abort: new AbortController() }
+    return last.abort.signal
+  })
+  const server = createServer((_, response) => {
+    if (last.limitMs < 20_000) last.abort.abort(new DOMException('too late', 'TimeoutError'))
+    else response.writeHead(status).end(JSON.stringify(body))
+  }).listen(0, '127.0.0.1')
+  onTestFinished(() => {
+    timeout.mockRestore()
+    server.close()
+  })
+  await once(server, 'listening')
+  return `ws://127.0.0.1:${(server.address() as AddressInfo).port}`
+}
+
+it('a leave is reported to a host that reads a large map first', async () => {
+  expect(await tellOfLeaving([await slowHost(200, { id: 'd' })], 'd')).toBe(true)
+})
+
+it('a join gets the answer of a host that reads a large map first', async () => {
+  const address = await slowHost(409, { error: { message: 'add --rejoin' } })
+  const request = { id: 'd', peer: 'ws://127.0.0.1:1', fresh: true, rejoin: false, expected: {} }
+  await expect(askToJoin([address], request)).rejects.toThrow('add --rejoin')
 })

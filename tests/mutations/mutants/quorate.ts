@@ -111,4 +111,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host that has left is forgotten where the map takes seconds on its line.',
     killedBy: [{ file: 'packages/quorate/test/host-directory.test.ts', name: 'the placed hosts' }],
   },
+  {
+    id: 'quorate-slow-host-not-asked-again',
+    file: 'packages/quorate/src/cluster/ask-host.ts',
+    find: "answer.name === 'AbortError'",
+    replace: "answer.name === ''",
+    breaks: 'A join and a leave get the answer of a host that reads a large shard map first.',
+    killedBy: [{ file: 'packages/quorate/test/ask-host.test.ts', name: 'reads a large map first' }],
+  },
 ]

@@ -5,6 +5,8 @@ import { httpOrigin } from '../server/address.ts'
 import type { Certificates } from '../server/credentials.ts'
 
 const TIMEOUT_MS = 5_000
+/** A host may wait for a transfer of the shard map that is under way, and then for its own: 12 seconds each. */
+const MAP_TIMEOUT_MS = 30_000
 const ANSWER_BYTES_MAX = 16_777_216
 
 /** What a host may want to see. */
@@ -29,6 +31,7 @@ export function askHost(
   path: string,
   body: object | undefined,
   { authorization, ...tls }: HostCredentials,
+  timeoutMs: number = TIMEOUT_MS,
 ): Promise<HostAnswer> {
   const url = new URL(path, httpOrigin(address))
   const text = body === undefined ? '' : JSON.stringify(body)
@@ -40,7 +43,7 @@ export function askHost(
       'content-length': Buffer.byteLength(text),
       ...(authorization === undefined ? {} : { authorization }),
     },
-    signal: AbortSignal.timeout(TIMEOUT_MS),
+    signal: AbortSignal.timeout(timeoutMs),
     agent: false,
   } as const
   return new Promise((resolve, reject) => {
@@ -65,6 +68,27 @@ export function askHost(
     })
     sent.end(text)
   })
+}
+
+/**
+ * Asks one host after the other, and yields each answer or error.
+ *
+ * @param readsMap - whether a host may read the shard map before it answers. Hosts that were too slow are then asked
+ * again with time for that, after all others: a frozen host looks the same. The request must be safe to repeat.
+ */
+export async function* askInTurn(
+  addresses: readonly string[],
+  readsMap: boolean,
+  ask: (address: string, timeoutMs: number) => Promise<HostAnswer>,
+): AsyncGenerator<{ readonly address: string; readonly answer: HostAnswer | Error }> {
+  const turns = addresses.map((address) => ({ address, timeoutMs: TIMEOUT_MS }))
+  for (const { address, timeoutMs } of turns) {
+    const answer = await ask(address, timeoutMs).catch((error: unknown) => error as Error)
+    const isLate = answer instanceof Error && answer.name === 'AbortError'
+    if (isLate && readsMap && timeoutMs === TIMEOUT_MS)
+      turns.push({ address, timeoutMs: MAP_TIMEOUT_MS })
+    yield { address, answer }
+  }
 }
 
 function jsonOf(text: string): unknown {

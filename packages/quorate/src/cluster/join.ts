@@ -2,7 +2,7 @@
 // receives the options of the cluster and the addresses of all others.
 import { isQuorateError, QuorateError } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
-import { askHost } from './ask-host.ts'
+import { askHost, askInTurn } from './ask-host.ts'
 import type { HostCredentials } from './ask-host.ts'
 import { isClusterPlan, isHostEntry } from './host-table.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
@@ -24,13 +24,15 @@ export async function askToJoin(
   credentials: HostCredentials = {},
 ): Promise<JoinAnswer> {
   let failure = ''
-  for (const address of addresses) {
-    const answered = await askHost(address, 'POST', HOSTS_PATH, request, credentials).catch(
-      (error: unknown) => {
-        failure = reasonOf(error)
-      },
-    )
-    if (answered === undefined) continue
+  // The map tells whether a known host without data has lost it.
+  const turns = askInTurn(addresses, request.fresh && !request.rejoin, (address, timeoutMs) =>
+    askHost(address, 'POST', HOSTS_PATH, request, credentials, timeoutMs),
+  )
+  for await (const { address, answer: answered } of turns) {
+    if (answered instanceof Error) {
+      failure = reasonOf(answered)
+      continue
+    }
     const { status } = answered
     const answer = (answered.body ?? {}) as Partial<JoinAnswer> & {
       error?: { code?: string; message?: string }
@@ -85,11 +87,11 @@ export async function tellOfLeaving(
   id: string,
   credentials: HostCredentials = {},
 ): Promise<boolean> {
-  for (const address of addresses) {
-    const answer = await askHost(address, 'DELETE', HOSTS_PATH, { id }, credentials).catch(
-      () => undefined,
-    )
-    if (answer?.status === 200) return true
+  const turns = askInTurn(addresses, true, (address, timeoutMs) =>
+    askHost(address, 'DELETE', HOSTS_PATH, { id }, credentials, timeoutMs),
+  )
+  for await (const { answer } of turns) {
+    if (!(answer instanceof Error) && answer.status === 200) return true
   }
   return false
 }
