@@ -11,6 +11,8 @@ export interface AppliedWaits {
    * not happened in time. Neither is called during this call.
    */
   wait(timeoutMs: number, check: () => boolean, expired: () => void): void
+  /** Calls each `check` now, unless one of them is running. */
+  checkAll(): void
   /** How many wait. */
   readonly size: number
   /** Ends all as expired. */
@@ -21,14 +23,24 @@ export interface AppliedWaits {
 export function appliedWaits(machine: ShardMachine, clock: Clock): AppliedWaits {
   const due = deadlines(clock)
   const waits = new Set<{ readonly deadline: number; check(): boolean; expire(): void }>()
-  const stop = machine.onApplied(() => {
-    for (const wait of waits) {
-      if (!wait.check()) continue
-      waits.delete(wait)
-      due.remove(wait)
+  let isChecking = false
+  const checkAll = (): void => {
+    // A check that is entered twice would go on twice.
+    if (isChecking) return
+    isChecking = true
+    try {
+      for (const wait of waits) {
+        if (!wait.check()) continue
+        waits.delete(wait)
+        due.remove(wait)
+      }
+    } finally {
+      isChecking = false
     }
-  })
+  }
+  const stop = machine.onApplied(checkAll)
   return {
+    checkAll,
     get size() {
       return waits.size
     },

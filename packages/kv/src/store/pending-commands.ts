@@ -1,5 +1,6 @@
 // The commands of a leader that have their time and are not applied yet. One that is older than the end of a lifetime
-// still finds the key, and may renew it: until then no fresh read may report the key as absent.
+// still finds the key, and may renew it: until then no fresh read may report the key as absent. The keys that they
+// write may expire before they are applied, and then use up the removals of the next command.
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { LogIndex, Replica } from '@quorate/core'
 import { rawBound, rawKey } from '../key.ts'
@@ -14,20 +15,9 @@ import type { ShardMachine } from '../machine/shard-machine.ts'
 export interface PendingCommand {
   readonly payload: Uint8Array
   readonly timeMs: number
-  /** Whether it is not proposed until it removes all keys that are due. */
-  readonly isWaiting: boolean
 }
 
-type Machine = Pick<ShardMachine, 'showsDue' | 'dueBy' | 'timeMs'>
-
-/**
- * Whether more keys have expired than a command of that time removes, so that it could see one of them. A command
- * with the same time as the previous one removes none.
- */
-export function isCrowded(machine: Machine, timeMs: number): boolean {
-  const max = timeMs > machine.timeMs ? kvLimits.expiredPerCommandMax : 0
-  return machine.dueBy(timeMs, max + 1) > max
-}
+type Machine = Pick<ShardMachine, 'showsDue' | 'dueBy' | 'timeMs' | 'nextExpiryMs'>
 
 /** The pending commands of one replica. */
 export class PendingCommands {
@@ -36,6 +26,10 @@ export class PendingCommands {
   readonly #open = new Set<PendingCommand>()
   /** Commands whose proposal has ended without an outcome, and the last index at which each can be; oldest first. */
   readonly #unknown = new Map<PendingCommand, LogIndex>()
+  /** For commands that may be in the log, the earliest times at which the lifetimes that they give can end. */
+  readonly #ends = new Map<PendingCommand, readonly number[]>()
+  /** None of those times is before this one. */
+  #firstEndMs = Number.POSITIVE_INFINITY
   /** Up to here the log may have commands of earlier leaders. */
   #inheritedIndex: LogIndex = 0
 
@@ -44,18 +38,54 @@ export class PendingCommands {
     this.#machine = machine
   }
 
-  /** Notes a command that waits, or is proposed. */
-  add(payload: Uint8Array, timeMs: number, isWaiting: boolean = false): PendingCommand {
-    const command = { payload, timeMs, isWaiting }
+  /** No key is due before this log time, applied or not. */
+  get nextExpiryMs(): number {
+    return Math.min(this.#machine.nextExpiryMs, this.#firstEndMs)
+  }
+
+  /** Whether a key that is not applied yet may be due by a log time. */
+  mayEndBy(timeMs: number): boolean {
+    return timeMs >= this.#firstEndMs
+  }
+
+  /** How many keys may be due by a log time once the log is applied; beyond `max` they are not counted. */
+  dueBy(timeMs: number, max: number): number {
+    let count = this.#machine.dueBy(timeMs, max)
+    if (!this.mayEndBy(timeMs)) return count
+    this.applied()
+    let firstMs = Number.POSITIVE_INFINITY
+    for (const ends of this.#ends.values()) {
+      if (count >= max) return max
+      for (const endMs of ends) {
+        if (endMs <= timeMs) count++
+        firstMs = Math.min(firstMs, endMs)
+      }
+    }
+    this.#firstEndMs = firstMs
+    return Math.min(count, max)
+  }
+
+  /** Notes a command that waits. */
+  add(payload: Uint8Array, timeMs: number): PendingCommand {
+    const command = { payload, timeMs }
     this.#open.add(command)
+    return command
+  }
+
+  /** Notes a command that is proposed. */
+  addProposed(payload: Uint8Array, timeMs: number): PendingCommand {
+    const command = this.add(payload, timeMs)
+    const ends = endsOf(payload, Math.max(timeMs, this.#machine.timeMs))
+    if (ends.length > 0) this.#ends.set(command, ends)
+    for (const endMs of ends) this.#firstEndMs = Math.min(this.#firstEndMs, endMs)
     return command
   }
 
   /** A command waits no longer, or its proposal has ended: with `error`, if it has failed. */
   end(command: PendingCommand, error?: unknown): void {
     this.#open.delete(command)
-    if (error === undefined || !isQuorateError(error, 'OUTCOME_UNKNOWN')) return
-    this.#unknown.set(command, this.#replica.consensus().lastIndex)
+    if (error === undefined || !isQuorateError(error, 'OUTCOME_UNKNOWN')) this.#ends.delete(command)
+    else this.#unknown.set(command, this.#replica.consensus().lastIndex)
   }
 
   /** Called after commands were applied. */
@@ -65,11 +95,13 @@ export class PendingCommands {
     for (const [command, index] of this.#unknown) {
       if (index > appliedIndex) return
       this.#unknown.delete(command)
+      this.#ends.delete(command)
     }
   }
 
   /** Called when the group has another leader, or none. */
   leadershipChanged(): void {
+    for (const command of this.#unknown.keys()) this.#ends.delete(command)
     this.#unknown.clear()
     this.#inheritedIndex = this.#replica.consensus().lastIndex
   }
@@ -93,25 +125,12 @@ export class PendingCommands {
     if (role !== 'leader' || appliedIndex < this.#inheritedIndex) return true
     this.applied()
     const commands = [...this.#open, ...this.#unknown.keys()]
-    if (this.#mayCrowd(commands, timeMs)) return true
     const isAsked = askedBy(query)
     return commands.some((command) =>
       keysReadBy(command.payload).some(
-        (key) => isAsked(key) && this.#isDue(key, timeMs) && this.#mayFind(command, key),
+        (key) => isAsked(key) && this.#isDue(key, timeMs) && !this.#isDue(key, command.timeMs),
       ),
     )
-  }
-
-  /** Whether a command is from before the end of a key, or keys that were applied after its proposal use up its removals. */
-  #mayFind({ timeMs, isWaiting }: PendingCommand, key: Uint8Array): boolean {
-    return !this.#isDue(key, timeMs) || (!isWaiting && isCrowded(this.#machine, timeMs))
-  }
-
-  /** Whether commands write keys that end by a time, and may use up the removals of a later command before a due key. */
-  #mayCrowd(commands: readonly PendingCommand[], timeMs: number): boolean {
-    const max = kvLimits.expiredPerCommandMax
-    const ending = commands.reduce((sum, command) => sum + keysEnding(command, timeMs), 0)
-    return ending > 0 && ending + this.#machine.dueBy(timeMs, max) > max
   }
 
   #isDue(key: Uint8Array, timeMs: number): boolean {
@@ -139,11 +158,14 @@ function keysReadBy(payload: Uint8Array): readonly Uint8Array[] {
   return keys.filter(({ length }) => length <= kvLimits.keyBytesMax)
 }
 
-/** To how many keys a command may give a lifetime that ends by a time. */
-function keysEnding(command: PendingCommand, timeMs: number): number {
-  const { success, failure } = bodyOf(command.payload)
-  const lifetimes = [...success, ...failure].map((op) => ('ttlMs' in op ? op.ttlMs : 0))
-  return lifetimes.filter((ttlMs) => ttlMs > 0 && command.timeMs + ttlMs <= timeMs).length
+/** When the lifetimes end that a command may give at a log time. */
+function endsOf(payload: Uint8Array, timeMs: number): readonly number[] {
+  const { success, failure } = bodyOf(payload)
+  const ends: number[] = []
+  for (const op of [...success, ...failure]) {
+    if ('ttlMs' in op && op.ttlMs > 0) ends.push(timeMs + op.ttlMs)
+  }
+  return ends
 }
 
 /** The comparisons and operations of a command; none unless it is a transaction. */

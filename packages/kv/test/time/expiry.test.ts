@@ -13,6 +13,7 @@ import type { Store } from '../../src/store/store.ts'
 import { decodeResult } from '../../src/machine/result.ts'
 import type { KvResult } from '../../src/machine/result.ts'
 import type { KvReply } from '../../src/routing/wire.ts'
+import { appliedWaits } from '../../src/store/applied-waits.ts'
 import { ShardReplica } from '../../src/store/shard-replica.ts'
 import type { ClusterTime } from '../../src/time/cluster-time.ts'
 import { EVERYTHING, Log, add, put, read, touch } from '../support/machine.ts'
@@ -243,6 +244,18 @@ test('commands go on while more keys expire during each commit than a command re
   expect(results).toEqual([{ type: 'get', found: undefined }])
 })
 
+test('a wait goes on once, also where its check causes a check of all, as a step of the clock does', () => {
+  const waits = appliedWaits(new Log().machine, new ManualClock())
+  let checks = 0
+  const check = (): boolean => {
+    if (++checks === 1) waits.checkAll()
+    return true
+  }
+  waits.wait(1_000, check, () => {})
+  waits.checkAll()
+  expect(checks).toBe(1)
+})
+
 test('a command that waits briefly finds all or none of the keys of one moment', async () => {
   const leader = new Leader({ 100: 300, 101: 300 })
   leader.clock.time = 100
@@ -284,22 +297,6 @@ describe('a fresh read of a key that is due, while nothing is committed,', () =>
     void renew(leader)
     expect(await outcome(leader)).toEqual(refused)
     expect(await outcome(leader, scan('200/', ''))).toEqual(refused)
-  })
-
-  test.each([
-    ['more keys than it removes', 600, false],
-    ['a command of the same time', 300, true],
-  ])('is refused if a later renewal is behind %s', async (_, count, hasTick) => {
-    const leader = new Leader({ 200: 1 })
-    void leader.command(...Array.from({ length: count }, (_, n) => put(`short/${n}`, 'v', 5)))
-    leader.clock.time = 300
-    if (hasTick) leader.clock.advance(0)
-    const renewed = leader.command(touch('200/0', 60_000))
-    await settled()
-    leader.apply(1)
-    const seen = await outcome(leader)
-    expect(incremented(await leader.done(renewed))).toEqual({ type: 'touch', existed: true })
-    expect(seen).toEqual(refused)
   })
 
   test('is answered if a later renewal waits for other keys to go', async () => {
@@ -406,17 +403,56 @@ test.each(['quorum', 'local'] as const)(
   },
 )
 
-test('a fresh read does not miss a key that expired keys of a pending write keep alive', async () => {
-  const leader = new Leader({ 200: 1 })
-  leader.barrier = () => Promise.resolve(0)
-  void leader.command(...Array.from({ length: 600 }, (_, n) => put(`short/${n}`, 'v', 5)))
-  leader.clock.advance(300)
-  const answer = leader.query({ type: 'get', keys: [encodeUtf8('200/0')] }, 'quorum')
-  await settled()
-  leader.clock.advance(1_100)
-  await expect(answer).rejects.toThrow('not applied yet')
-  const renewed = await leader.done(leader.command(touch('200/0', 60_000)))
-  expect(incremented(renewed)).toEqual({ type: 'touch', existed: true })
+describe('behind unapplied writes of keys that have expired already,', () => {
+  const shortLived = (count: number): ReturnType<typeof put>[] =>
+    Array.from({ length: count }, (_, n) => put(`short/${n}`, 'v', 5))
+  const missed = { type: 'touch', existed: false }
+
+  test.each([
+    ['more than it removes', 600, false],
+    ['more than it removes with the applied ones', 256, false],
+    ['without an outcome', 600, true],
+  ])('a command finds no key past its end: %s', async (_, count, isInDoubt) => {
+    const leader = new Leader({ 200: 1 })
+    leader.isInDoubt = isInDoubt
+    void leader.command(...shortLived(count)).catch(() => undefined)
+    await settled()
+    leader.isInDoubt = false
+    leader.clock.time = 300
+    expect(incremented(await leader.done(leader.command(touch('200/0', 60_000))))).toEqual(missed)
+  })
+
+  test('a key that a fresh read has missed is not renewed', async () => {
+    const leader = new Leader({ 200: 1 })
+    leader.barrier = () => Promise.resolve(0)
+    void leader.command(...shortLived(600))
+    leader.clock.advance(300)
+    const renewed = leader.command(touch('200/0', 60_000))
+    const answer = leader.query({ type: 'get', keys: [encodeUtf8('200/0')] }, 'quorum')
+    await settled()
+    leader.clock.advance(1_100)
+    expect(await answer).toMatchObject({ found: [undefined] })
+    expect(incremented(await leader.done(renewed))).toEqual(missed)
+  })
+
+  test('a command goes on where the writes have failed, and no key is left to expire', async () => {
+    const leader = new Leader({})
+    void leader.command(put('text', 'v'), add('text', 1), ...shortLived(600))
+    leader.clock.time = 300
+    expect(incremented(await leader.done(leader.command(touch('text', 60_000))))).toEqual(missed)
+  })
+
+  test('commands go on while each commit has more of them than a command removes', async () => {
+    const leader = new Leader({})
+    let answered = 0
+    for (let turn = 1; turn <= 100; turn++) {
+      void leader.command(...shortLived(100)).then(() => answered++)
+      leader.clock.advance(10)
+      if (turn % 10 === 0) leader.apply()
+      await settled()
+    }
+    expect(answered).toBeGreaterThanOrEqual(60)
+  })
 })
 
 test('a backup that begins before the time is known has what keys have left to live', async () => {
