@@ -299,12 +299,13 @@ export class CoreDriver
         // A core may still name one that is not overtaken.
         if (snapshot.index <= this.#core.status().commitIndex) this.#discardIgnored(snapshot)
       },
+      onUnwanted: (snapshot) => this.#discardIgnored(snapshot),
       onFailed: (snapshot) => this.drive({ type: 'snapshotFetchFailed', snapshot }),
     })
     return this.#fetcher
   }
 
-  /** Deletes a finished snapshot that the core has ignored: it would take the room of the group's next one. */
+  /** Deletes a finished snapshot that the core does not use: it would take the room of the group's next one. */
   #discardIgnored(snapshot: SnapshotMeta): void {
     if (!this.#storage.names(snapshot)) this.log.discardSnapshot?.(snapshot.id)
   }

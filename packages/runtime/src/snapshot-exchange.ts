@@ -197,6 +197,8 @@ export interface SnapshotFetcherContext {
   exclusive<T>(job: () => Promise<T>): Promise<T>
   /** The snapshot is in storage. */
   onFetched(snapshot: SnapshotMeta): void
+  /** The snapshot is in storage, but its request was replaced or stopped while it was synced. */
+  onUnwanted(snapshot: SnapshotMeta): void
   /** It could not be had for now. */
   onFailed(snapshot: SnapshotMeta): void
 }
@@ -335,8 +337,9 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
         .catch(ignore)
     }
     if (running?.abort.signal === signal) running = undefined
-    if (signal.aborted) return
-    if (fetched) {
+    if (signal.aborted) {
+      if (fetched) context.onUnwanted(meta)
+    } else if (fetched) {
       context.meters.snapshotSecondsFetched.record((clock.now() - started) / 1_000)
       context.onFetched(meta)
     } else context.onFailed(meta)

@@ -12,6 +12,7 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage, type MemoryStorageOptions } from '@quorate/storage-memory'
 import { describe, expect, test } from 'vitest'
+import type { HostedReplica } from '../../../packages/runtime/src/hosted-replica.ts'
 import { listMachine } from '../../../packages/runtime/test/fixtures/list-machine.ts'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
 import { createWires, type Wires } from '../../../packages/runtime/test/fixtures/wires.ts'
@@ -291,6 +292,35 @@ describe.each<[string, ConsensusFactory]>([
     await Promise.all([leader.replica.transferLeadership(other.host.id), clock.advance(30_000)])
     await write(30)
     expect(late.host.health().reasons).toEqual([])
+    expect(late.replica.consensus().appliedIndex).toBe(other.replica.consensus().appliedIndex)
+  })
+
+  test('frees a snapshot that is replaced while it is synced, so that the next one fits', async () => {
+    const { clock, wires, start, leader, other } = await twoOfThree(256)
+    const late = await start('c', { capacityBytes: 7 * CHUNK_BYTES })
+    const write = (): Promise<unknown> => {
+      const written = other.replica.propose(new Uint8Array(40), { forward: true })
+      return Promise.all([written, clock.advance(1_000)])
+    }
+    for (let count = 0; count < 12; count++) await write()
+    wires.lose = ({ to }) => to === 'c'
+    for (const { replica } of [leader, other]) {
+      await write()
+      await clock.advance(1_000)
+      await Promise.all([replica.takeSnapshot(), clock.settle()])
+    }
+    // As on a real disk, the log does not wait for the sync of a large file.
+    const { log } = late.replica as HostedReplica
+    const begin = log.snapshotWriter.bind(log)
+    log.snapshotWriter = async (target) => {
+      const writer = await begin(target)
+      const finish = writer.finish.bind(writer)
+      writer.finish = () => new Promise<void>((end) => clock.setTimer(10_000, end)).then(finish)
+      return writer
+    }
+    wires.lose = () => false
+    await clock.advance(5_000)
+    await Promise.all([leader.replica.transferLeadership(other.host.id), clock.advance(60_000)])
     expect(late.replica.consensus().appliedIndex).toBe(other.replica.consensus().appliedIndex)
   })
 })

@@ -145,4 +145,15 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A failed replica fills its disk with a snapshot that it never installs.',
     killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'its replica has failed' }],
   },
+  {
+    id: 'slow-snapshots-replaced-snapshot-stays',
+    file: 'packages/runtime/src/snapshot-exchange.ts',
+    find: 'if (fetched) context.onUnwanted(meta)',
+    replace: '',
+    breaks:
+      'A snapshot whose request is replaced while it is synced takes the room of the next one.',
+    killedBy: [
+      { file: 'tests/integration/test/slow-snapshots.test.ts', name: 'while it is synced' },
+    ],
+  },
 ]
