@@ -41,8 +41,6 @@ export class StorageLane {
   #unfinished: WriteBatch[] = []
   #writtenSeq = 0
   #closed = false
-  /** Counts the interruptions by a full disk: a late rejection of an earlier attempt is ignored. */
-  #attempt = 0
   #full = false
   /** The first batch that the full disk refused. */
   #refusedSeq = 0
@@ -100,10 +98,9 @@ export class StorageLane {
   }
 
   #submit(batch: WriteBatch): void {
-    const attempt = this.#attempt
     this.#log.write(batch).then(
       () => this.#onWritten(batch.seq),
-      (error: unknown) => this.#onError(error, batch.seq, attempt),
+      (error: unknown) => this.#onError(error, batch),
     )
   }
 
@@ -127,8 +124,8 @@ export class StorageLane {
     for (const waiter of this.#waiters) if (waiter.seq <= this.durableSeq) waiter.settle()
   }
 
-  #onError(error: unknown, seq: number, attempt: number): void {
-    if (this.#closed || attempt !== this.#attempt) return
+  #onError(error: unknown, refused: WriteBatch): void {
+    if (this.#closed) return
     if (!isQuorateError(error, 'NO_SPACE')) {
       this.#closed = true
       return this.#handlers.onFailed(
@@ -137,10 +134,14 @@ export class StorageLane {
           : new QuorateError('STORAGE_FAILED', 'the storage failed', { cause: error }),
       )
     }
-    this.#attempt++
+    const { seq } = refused
+    if (this.#unfinished[seq - this.#writtenSeq - 1] !== refused) return
+    // The next attempt uses copies, so that late rejections of these batches are ignored. That of an earlier one counts.
+    this.#unfinished = this.#unfinished.map((each) => (each.seq < seq ? each : { ...each }))
     if (!this.#full) this.#handlers.onFull(true)
     this.#full = true
     this.#refusedSeq = seq
+    this.#retry?.cancel()
     this.#retry = this.#clock.setTimer(FULL_RETRY_MS, () => {
       this.#retry = undefined
       // Earlier batches may still be pending on a slow disk: they were not refused.

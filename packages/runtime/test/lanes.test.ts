@@ -40,6 +40,35 @@ describe('the storage lane', () => {
     await settle()
     expect(durable.at(-1)).toBe(3)
   })
+
+  it.each([10, 1_500])(
+    'writes a refused batch again whose rejection comes %i ms after that of the next one',
+    async (lateMs) => {
+      const clock = manualClock()
+      const full = new QuorateError('NO_SPACE', 'full')
+      let isFull = true
+      let nextSeq = 1
+      const write = async ({ seq }: WriteBatch): Promise<void> => {
+        if (seq !== nextSeq) throw full
+        if (!isFull) return void nextSeq++
+        // The storage first removes the part that it has written.
+        await new Promise<void>((resolve) => clock.setTimer(lateMs, resolve))
+        throw full
+      }
+      const events: unknown[] = []
+      const note = (event: unknown): void => void events.push(event)
+      const lane = new StorageLane({ write }, clock, {
+        onDurable: note,
+        onFull: note,
+        onFailed: note,
+      })
+      for (const seq of [1, 2]) lane.write({ seq, append: [] })
+      await clock.advance(3_000)
+      isFull = false
+      await clock.advance(3_000)
+      expect([events, clock.timers]).toEqual([[true, false, 2], 0])
+    },
+  )
 })
 
 describe('the apply lane', () => {
