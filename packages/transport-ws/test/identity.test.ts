@@ -29,6 +29,20 @@ test('a host that comes back with another storage is refused until it is named a
   await wiped.inbox.until('a reachable')
 })
 
+test('a host that is named anew while it is connected is still refused with another storage', async () => {
+  const a = await host('a', { peers: { b: '' } })
+  const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'first', epoch: 3 })
+  await b.inbox.until('a reachable')
+  a.transport.setPeer('b', '')
+  await b.transport.close()
+  const wiped = await host('b', { peers: { a: a.url }, ...quick }, { store: 'second', epoch: 1 })
+  await Promise.race([
+    wiped.log.until(mentions(/another storage than before/)),
+    wiped.inbox.until('a reachable'),
+  ])
+  expect(wiped.inbox.lines).toEqual([])
+})
+
 test('a host on a copy of an older disk is refused, on the newer one it is not', async () => {
   const a = await host('a', { peers: { b: '' } })
   const start = (epoch: number): Promise<TestHost> =>

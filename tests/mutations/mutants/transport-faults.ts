@@ -152,4 +152,15 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/writing.test.ts', name: 'while its socket closes' },
     ],
   },
+  {
+    id: 'transport-faults-connected-storage-forgotten',
+    file: `${ws}/transport.ts`,
+    find: 'if (url === undefined || link?.channel === undefined) this.#memories',
+    replace: 'this.#memories',
+    breaks:
+      'A host that loses its disk is refused, also if its address was set while it was connected.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/identity.test.ts', name: 'while it is connected' },
+    ],
+  },
 ]
