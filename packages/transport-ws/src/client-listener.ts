@@ -19,6 +19,7 @@ import { payloadBytesMax } from './paced-sender.ts'
 import { positive } from './positive.ts'
 import { Sockets } from './sockets.ts'
 import { sparseWarnings } from './sparse-log.ts'
+import { checkComplete } from './usable-certificates.ts'
 import { WaitingBudget } from './waiting-budget.ts'
 
 /** Options of {@link webSocketListener}. */
@@ -160,6 +161,7 @@ class WsListener implements WebSocketListener {
   }
 
   reload(tls: TlsOptions): void {
+    checkComplete(this.#options.tls ?? {}, tls)
     if (this.#listening?.reload(tls) !== false) return
     this.#context?.logger.warn(
       {},

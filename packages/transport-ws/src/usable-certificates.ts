@@ -20,3 +20,28 @@ export function checkUsable(options: SecureContextOptions): void {
     )
   }
 }
+
+/**
+ * Node takes an empty part for one that is not given, and skips an authority that is cut off. Open connections
+ * survive a reload, so that would show only when one of them is lost.
+ *
+ * @throws QuorateError `INVALID_OPTIONS` where a part is incomplete that was complete in `first`
+ */
+export function checkComplete(first: SecureContextOptions, next: SecureContextOptions): void {
+  for (const name of ['ca', 'cert', 'key'] as const) {
+    if (next[name] === undefined || isComplete(next[name]) || !isComplete(first[name])) continue
+    const message = `the certificates cannot be used: ${name} is empty or cut off`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+}
+
+/** Whether there is a block of PEM, and each one has its end. */
+function isComplete(part: SecureContextOptions['key']): boolean {
+  const text = [part ?? []]
+    .flat()
+    .map((each) => (typeof each === 'object' && each !== null && 'pem' in each ? each.pem : each))
+    .map((each) => (ArrayBuffer.isView(each) ? new TextDecoder().decode(each) : each))
+    .join('\n')
+  const begun = text.match(/-----BEGIN /g)?.length
+  return begun !== undefined && begun === text.match(/-----END [^-]+-----/g)?.length
+}

@@ -242,6 +242,19 @@ describe('certificates that cannot be used, as a file has them that is being wri
     },
   )
 
+  test.each([
+    ['half of an authority', () => ({ ca: ca.cert.slice(0, 300) })],
+    ['an empty file of authorities', () => ({ ca: '' })],
+    ['an empty certificate', () => ({ cert: '' })],
+    ['an empty key', () => ({ key: '' })],
+  ])('are refused by a reload also where Node takes them: %s', async (_name, part) => {
+    const b = await host('b', { tls: of['b']!, peers: { a: '' } })
+    const a = await host('a', { tls: of['a']! })
+    expect(() => a.transport.reload({ tls: { ...of['a']!, ...part() } })).toThrow(refused)
+    a.transport.setPeer('b', b.url)
+    await a.inbox.until('b reachable')
+  })
+
   test('are refused at the start', async () => {
     await expect(host('a', { tls: half() })).rejects.toThrow(refused)
     await expect(host('a', { tls: half(), listen: undefined })).rejects.toThrow(refused)
@@ -263,6 +276,8 @@ describe('certificates that cannot be used, as a file has them that is being wri
     const listener = webSocketListener({ tls: good })
     await listener.start(context, () => new Caller())
     expect(() => listener.reload(bad)).toThrow(refused)
+    expect(() => listener.reload({ ...good, key: '' })).toThrow(refused)
+    listener.reload({ cert: Buffer.from(String(cert)), key: [{ pem: String(key) }], ca: '' })
     const tls = { ca: ca.cert, checkServerIdentity: () => undefined }
     const client = await webSocketDialer({ tls }).dial(
       `wss://127.0.0.1:${listener.port}`,

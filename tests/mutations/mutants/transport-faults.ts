@@ -163,4 +163,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/identity.test.ts', name: 'while it is connected' },
     ],
   },
+  {
+    id: 'transport-faults-empty-certificates-taken',
+    file: `${ws}/transport.ts`,
+    find: 'checkComplete(this.#options.tls ?? {}, tls)',
+    replace: 'checkComplete({}, tls)',
+    breaks: 'A reload refuses an authority, a certificate or a key that is empty or cut off.',
+    killedBy: [{ file: tls, name: 'also where Node takes them' }],
+  },
 ]
