@@ -27,7 +27,6 @@ const FOUNDERS: readonly MembershipTarget[] = [
 const OPTIONS: readonly RaftOptions[] = [
   {},
   { hibernateAfterMs: 300 },
-  // In about one of 3,000 seeds, a removed replica deposes leaders so often that a former witness is not restored in time.
   { preVote: false, checkQuorum: false },
   { commitZones: 2 },
   { commitZones: 2, zones: { a: 'east', b: 'east', v: 'east', c: 'west', w: 'west' } },

@@ -355,6 +355,28 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     put(group, 'w', 'z')
   },
 
+  'a former witness is restored from the snapshot that it fetched while the leader changed'(
+    context,
+  ) {
+    const group = groupOf(context, withWitness)
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    change(group, { voters: ['a', 'b', 'c'] })
+    group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['w'] })
+    liveWithout(group, 1_500)
+    const index = group.replica('w').wish?.snapshot.index
+    expect(index).toBeDefined()
+    group.transfer('a', 'b')
+    liveWithout(group, 1_000)
+    expect(group.leader()).toBe('b')
+    expect(group.replica('w').wish?.snapshot.index).toBe(index)
+    live(group, 500)
+    expect(group.replica('w').durable.snapshot?.index).toBe(index)
+    const read = group.read('w')
+    group.stabilize()
+    expect(group.calls.get(read).state).toBe('done')
+  },
+
   'a former witness that is removed while it is restored asks for no snapshot any more'(context) {
     const group = groupOf(context, withWitness, { hibernateAfterMs: 500 })
     elect(group, 'a')

@@ -149,4 +149,12 @@ export const mutants: readonly Mutant[] = [
       'Without pre-vote, a member that does not know a leader of priority 0 stops deposing it.',
     killedBy: [{ file: 'packages/raft/test/liveness.test.ts', name: 'overtakes the term' }],
   },
+  {
+    id: 'raft-membership-restore-after-repeated-members',
+    file: `${src}/follower/refill.ts`,
+    find: 'lacksCommands(r) ? lastChange(r) : 0',
+    replace: 'lacksCommands(r) ? Math.max(lastChange(r), r.configs.lastIndex) : 0',
+    breaks: 'A change of leader does not discard the snapshot that a former witness fetches.',
+    killedBy: witnesses('while the leader changed'),
+  },
 ]

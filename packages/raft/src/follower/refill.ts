@@ -2,6 +2,7 @@
 // it. Its log and its votes are valid, so it still counts; it only applies nothing before the
 // snapshot is installed.
 import type { CallId, LogIndex, SnapshotMeta } from '@quorate/core'
+import { sameMembers } from '@quorate/core'
 import type { RaftState } from '../state/state.ts'
 import { lacksCommands, needsSnapshot } from '../state/witness.ts'
 import { becomeFollower } from './become-follower.ts'
@@ -84,9 +85,20 @@ export function refillsFrom(r: RaftState, { index, epoch }: SnapshotMeta): boole
 
 /** Only a snapshot that contains a later entry than this one is of use. */
 function replacedUpTo(r: RaftState): LogIndex {
-  // What follows the last membership was sent with its commands, what is before it perhaps not.
-  const whole = lacksCommands(r) ? r.configs.lastIndex : 0
+  // What follows the last change of members was sent with its commands, what is before it perhaps not.
+  const whole = lacksCommands(r) ? lastChange(r) : 0
   return Math.max(r.applying, whole, unfetchableUpTo(r))
+}
+
+/** The first entry with the current members. Each new leader repeats them for a replica that waits to be restored. */
+function lastChange({ configs, membership }: RaftState): LogIndex {
+  let index = configs.lastIndex
+  while (index > configs.firstIndex) {
+    const before = configs.at(index - 1)
+    if (!sameMembers(before.membership, membership)) break
+    index = before.index
+  }
+  return index
 }
 
 /** What must be applied before a read may pass: a state that is to be replaced answers none. */
