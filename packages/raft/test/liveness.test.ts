@@ -41,7 +41,6 @@ class Run {
   readonly #group: CoreCluster<RaftMessage>
   /** The setup, the changes and the faults so far. */
   readonly #events: string[] = []
-  readonly #zones: RaftOptions['zones']
   /** The host that has lost its disk in this round. */
   #lost: NodeId | undefined
   /** The hosts that any target has named as witnesses. */
@@ -52,7 +51,6 @@ class Run {
     this.#random = createRandom(seed)
     const members = this.#pick(FOUNDERS)
     const options = { ...this.#pick(OPTIONS), heartbeatIntervalMs: 300 }
-    this.#zones = options.zones
     this.#witnesses = new Set(members.witnesses)
     const range = this.#pick(PRIORITIES)
     const priorities = Object.fromEntries(HOSTS.map((id) => [id, this.#pick(range)]))
@@ -105,12 +103,12 @@ class Run {
     this.#events.push(`${lost} loses its disk`)
   }
 
-  /** Whether a majority, a voter that keeps state and every zone remain without a host. */
+  /** Whether a majority and a voter that keeps state remain without a host. */
   #tolerates({ voters, witnesses = [] }: MembershipTarget, lost: NodeId | undefined): boolean {
     const others = voters.filter((id) => id !== lost)
     if (others.every((id) => witnesses.includes(id))) return false
     if (lost === undefined || !voters.includes(lost)) return true
-    return others.length >= 2 && others.some((id) => this.#zones?.[id] === this.#zones?.[lost])
+    return others.length >= 2
   }
 
   /** Makes a call at the leader, and mostly interrupts it. */

@@ -17,6 +17,7 @@ import { elect, forget, groupOf, live, put } from './scenarios.ts'
 
 const abc = { voters: ['a', 'b', 'c'] }
 const five = { voters: ['a', 'b', 'c', 'd', 'e'] }
+const twoZones = { zones: { a: 'x', b: 'x', c: 'y' }, commitZones: 2 }
 
 function matchOf(group: Group, id: NodeId): number | undefined {
   const { peers } = group.replica('a').running.status()
@@ -213,6 +214,38 @@ export const returning: Readonly<Record<string, Scenario>> = {
     const handed = group.transfer('a', 'c')
     live(group, 500)
     expect(group.calls.get(handed).state).toBe('done')
+  },
+
+  'the only voter of a zone that commits need is readmitted, also by a new leader'(context) {
+    for (const restarts of [false, true]) {
+      const group = groupOf(context, abc, twoZones)
+      elect(group, 'a')
+      put(group, 'a', 'x')
+      forget(group, 'c')
+      if (restarts) {
+        group.crash('a')
+        group.restart('a')
+      }
+      live(group, 3_000)
+      put(group, group.leader() as NodeId, 'y')
+      group.transfer(group.leader() as NodeId, 'c')
+      live(group, 200)
+      put(group, 'c', 'z')
+    }
+  },
+
+  'a voter that lost its disk counts for its zone, but for no majority'(context) {
+    const group = groupOf(context, abc, twoZones)
+    elect(group, 'a')
+    group.crash('b')
+    forget(group, 'c')
+    const call = group.propose('a', encodeUtf8('x'))
+    live(group, 500)
+    expect(matchOf(group, 'c')).toBe(group.replica('a').running.status().lastIndex)
+    expect(group.calls.get(call).state).toBe('open')
+    group.restart('b')
+    live(group, 500)
+    expect(group.calls.get(call).state).toBe('done')
   },
 
   'a change of members is taken while an entry repeats them for a lost disk'(context) {

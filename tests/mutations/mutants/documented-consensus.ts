@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'documented-consensus-raft-zones-ignored-in-outgoing-half',
     file: 'packages/raft/src/state/quorums.ts',
-    find: 'Math.min(index, half, zoneIndex(membership.outgoing, options, matchOf))',
+    find: 'Math.min(index, half, zoneIndex(membership.outgoing, options, storedAt))',
     replace: 'Math.min(index, half)',
     breaks: 'During joint consensus commitZones is not required of the outgoing voters.',
     killedBy: [

@@ -7,7 +7,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-consensus-raft-zones-of-outgoing',
     file: 'packages/raft/src/state/quorums.ts',
-    find: 'return Math.min(index, half, zoneIndex(membership.outgoing, options, matchOf))',
+    find: 'return Math.min(index, half, zoneIndex(membership.outgoing, options, storedAt))',
     replace: 'return Math.min(index, half)',
     breaks:
       'In joint consensus an entry commits although the outgoing voters have it in fewer than `commitZones` zones.',

@@ -157,4 +157,28 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A change of leader does not discard the snapshot that a former witness fetches.',
     killedBy: witnesses('while the leader changed'),
   },
+  {
+    id: 'raft-membership-lost-disk-in-no-zone',
+    file: `${src}/leader/commit.ts`,
+    find: 'r.matchOf, storedAt)',
+    replace: 'r.matchOf, (id) => Math.min(r.matchOf(id), storedAt(id)))',
+    breaks: 'Writes go on after the only voter of a needed zone has lost its disk.',
+    killedBy: [{ file: `${tests}/returning.test.ts`, name: 'only voter of a zone' }],
+  },
+  {
+    id: 'raft-membership-lost-zone-not-restated',
+    file: `${src}/leader/tick.ts`,
+    find: 'counts, answers)',
+    replace: 'counts)',
+    breaks: 'The only voter of a needed zone is readmitted after it has lost its disk.',
+    killedBy: [{ file: `${tests}/returning.test.ts`, name: 'only voter of a zone' }],
+  },
+  {
+    id: 'raft-membership-lost-disk-in-majority',
+    file: `${src}/leader/commit.ts`,
+    find: 'r.matchOf, storedAt)',
+    replace: 'storedAt)',
+    breaks: 'A voter that lost its disk counts for no majority.',
+    killedBy: [{ file: `${tests}/returning.test.ts`, name: 'but for no majority' }],
+  },
 ]

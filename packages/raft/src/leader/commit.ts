@@ -1,4 +1,5 @@
 // When an entry counts as committed, and what a leader does once one does.
+import type { LogIndex, NodeId } from '@quorate/core'
 import type { Progress } from '../state/progress.ts'
 import { committable } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
@@ -10,7 +11,9 @@ import { barriers } from './rounds.ts'
 /** Commits what a quorum holds durably, this leader counted only as far as its own disk is. */
 export function maybeCommit(r: RaftState): void {
   if (r.role !== 'leader') return
-  const index = committable(r.membership, r.options, r.matchOf)
+  // A voter that lost its state counts for its zone: if it is the only one there, no entry could readmit it otherwise.
+  const storedAt = (id: NodeId): LogIndex => r.progress.get(id)?.match ?? r.matchOf(id)
+  const index = committable(r.membership, r.options, r.matchOf, storedAt)
   if (index <= r.commitIndex) return
   // Entries of earlier terms on a quorum can still be replaced (Raft, figure 8): only one of this
   // term commits them, together with itself.

@@ -67,12 +67,13 @@ function appendReadmissionEntry(r: RaftState): void {
 /** Whether the voters that answer and count are enough to commit an entry soon. */
 function canCommit(r: RaftState): boolean {
   const since = r.now - r.options.electionTimeoutMs
+  const answers = (id: NodeId): number =>
+    id === r.id || (r.progress.get(id)?.heardAt ?? since) > since ? 1 : 0
   const counts = (id: NodeId): number => {
-    if (id === r.id) return 1
     const p = r.progress.get(id)
-    return p !== undefined && p.heardAt > since && (!p.amnesiac || isBack(r, p)) ? 1 : 0
+    return p?.amnesiac === true && !isBack(r, p) ? 0 : answers(id)
   }
-  return committable(r.membership, r.options, counts) > 0
+  return committable(r.membership, r.options, counts, answers) > 0
 }
 
 /** Whether a peer that lost its state counts all the same, and has nearly all of the log again. */
