@@ -20,6 +20,7 @@ import { passToRelay } from './leader/transfer.ts'
 import { electionOutcome } from './state/quorums.ts'
 import type { RaftState } from './state/state.ts'
 import { isOneOfTwo } from './state/state.ts'
+import { voteRequest, votersOf } from './state/vote-request.ts'
 import type { HeartbeatReply, VoteReply, VoteRequest } from './wire/messages.ts'
 
 /** The election timeout has passed. */
@@ -78,16 +79,7 @@ function becomeCandidate(r: RaftState, transfer: boolean): void {
 }
 
 function requestVotes(r: RaftState, pre: boolean, term: Epoch): void {
-  const message: VoteRequest = {
-    type: 'vote',
-    term,
-    pre,
-    transfer: r.transferring,
-    relay: r.relaying,
-    candidate: r.id,
-    lastIndex: r.log.lastIndex,
-    lastTerm: r.log.lastEpoch,
-  }
+  const message = { ...voteRequest(r, pre, term), transfer: r.transferring, relay: r.relaying }
   for (const id of votersOf(r)) {
     if (id === r.id) continue
     // A grant binds the voter to this log: a request that left before the log and the vote were
@@ -95,10 +87,6 @@ function requestVotes(r: RaftState, pre: boolean, term: Epoch): void {
     if (pre) r.out.send(id, message)
     else r.out.sendAfterPersist(id, message)
   }
-}
-
-function votersOf(r: RaftState): ReadonlySet<NodeId> {
-  return new Set([...r.membership.voters, ...r.membership.outgoing])
 }
 
 /** Counts its own vote, now that it is durable. */

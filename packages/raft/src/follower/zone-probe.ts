@@ -1,11 +1,12 @@
 // With `commitZones`, a leader can reach a majority and still commit nothing. It cannot tell a zone that is down from a
 // link that is, and another leader would serve no reads until it commits. So its followers find out which voters they
-// reach, and report them with their answers to heartbeats: the leader transfers leadership only if that helps.
+// reach, and report them with their answers to heartbeats. The leader transfers leadership to one that reaches any voter
+// which it misses, whether or not that follower reaches enough zones.
 import type { LogIndex, NodeId } from '@quorate/core'
 import { isVoter } from '@quorate/core'
 import { zoneOf } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
-import type { VoteRequest } from '../wire/messages.ts'
+import { voteRequest, votersOf } from '../state/vote-request.ts'
 import { leaderPriority } from './election-timer.ts'
 
 /** Probes the voters of other zones once the leader has committed none of the waiting entries for an election timeout. */
@@ -15,18 +16,9 @@ export function probeZones(r: RaftState, leader: NodeId, leaderCommit: LogIndex)
   else if (r.commitStall?.index !== leaderCommit) r.commitStall = { index: leaderCommit, at: r.now }
   if (!isProbing(r)) return
   // A pre-vote for a term that has a leader starts no campaign, and a voter of any release answers it.
-  const probe: VoteRequest = {
-    type: 'vote',
-    term: r.term,
-    pre: true,
-    transfer: false,
-    relay: false,
-    candidate: r.id,
-    lastIndex: r.log.lastIndex,
-    lastTerm: r.log.lastEpoch,
-  }
+  const probe = voteRequest(r, true, r.term)
   const reached = [zoneOf(r.options, leader), zoneOf(r.options, r.id)]
-  for (const id of new Set([...r.membership.voters, ...r.membership.outgoing])) {
+  for (const id of votersOf(r)) {
     if (!reached.includes(zoneOf(r.options, id))) r.out.send(id, probe)
   }
 }

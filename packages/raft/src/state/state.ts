@@ -248,7 +248,10 @@ export class RaftState {
     index: 0,
     at: Number.NEGATIVE_INFINITY,
   }
-  /** The time of each member's last vote request, or of its answer to a probe of zones, if it is recent. */
+  /**
+   * Members that reach this replica and may not reach the leader, with the time of their last vote request or answer to
+   * a probe of zones, if it is recent. The name is that in {@link Transferring}.
+   */
   readonly leaderlessAt: Map<NodeId, number> = new Map()
   /** With `commitZones`: the leader's commit index, and since when entries have waited after it. */
   commitStall: { readonly index: LogIndex; readonly at: number } | undefined = undefined
