@@ -17,6 +17,8 @@ class Network {
   readonly busy = new Set<string>()
   /** Hosts that have joined the placement. */
   readonly placed: string[] = []
+  /** Hosts whose storage a transport has forgotten. */
+  readonly namedAnew: string[] = []
   readonly directories = new Map<string, HostDirectory>()
   readonly #handlers = new Map<string, CallHandler>()
   readonly #listeners = new Map<string, OnPeer>()
@@ -42,7 +44,7 @@ class Network {
       serve: (_service: string, handler: CallHandler) => this.#handlers.set(id, handler),
       on: (_name: 'peer', listener: OnPeer) => this.#listeners.set(id, listener),
       reachable: (peer: string) => this.#handlers.has(peer),
-      setPeer() {},
+      setPeer: (peer: string) => void this.namedAnew.push(peer),
       call(to: string, _service: string, request: Uint8Array) {
         const answer = call(to, request)
         calls.push(answer.catch(() => undefined))
@@ -96,6 +98,16 @@ afterEach(async () => {
 })
 
 const joining = { id: 'd', peer: 'ws://d:1', fresh: true, rejoin: false, expected: {} }
+
+it('keeps what the transport knows of the disk of a host that joins again with data', async () => {
+  const a = await network.start('a', path, ['a', 'b'])
+  const again = { ...joining, id: 'b', peer: 'ws://b:1' }
+  await a.join({ ...again, fresh: false })
+  await a.join({ ...again, fresh: false, rejoin: true })
+  expect(network.namedAnew).toEqual([])
+  await a.join({ ...again, fresh: true, rejoin: true })
+  expect(network.namedAnew).toEqual(['b'])
+})
 
 it('a host that was busy when another one joined hears of it later', async () => {
   const a = await network.start('a', path, ['a', 'b', 'c'])

@@ -119,7 +119,8 @@ export class MemoryTransport implements Transport {
   setPeer(peer: NodeId, address: string | undefined): void {
     if (address === undefined) this.#removed.add(peer)
     else this.#removed.delete(peer)
-    this.#known.delete(peer)
+    // A connected peer is not being refused, and its storage is noted only when it connects.
+    if (address === undefined || !this.#links.has(peer)) this.#known.delete(peer)
     if (this.#status === 'open') this.#board.review(this)
   }
 

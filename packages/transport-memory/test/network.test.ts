@@ -71,6 +71,19 @@ test('hosts find each other, and only those of their cluster and wire version', 
   await inboxes[1].until('a:again')
 })
 
+test('a host that is named anew while it is connected is still refused with another storage', async () => {
+  const network = memoryNetwork()
+  const [a, b, wiped] = [network.transport(), network.transport(), network.transport()]
+  await a.start(context('a'), new Inbox())
+  await b.start(context('b', { store: 'first', epoch: 3 }), new Inbox())
+  a.setPeer('b', '')
+  await b.close()
+  await wiped.start(context('b', { store: 'second', epoch: 1 }), new Inbox())
+  expect(a.send('b', bytes('hello'))).toBe('dropped')
+  a.setPeer('b', '')
+  expect(a.send('b', bytes('hello'))).toBe('queued')
+})
+
 test('a name that is taken is a conflict', async () => {
   const network = memoryNetwork()
   await network.transport().start(context('a'), new Inbox())

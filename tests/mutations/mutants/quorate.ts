@@ -104,6 +104,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/quorate/test/whole-file.test.ts', name: 'full quota' }],
   },
   {
+    id: 'quorate-join-forgets-the-disk',
+    file: 'packages/quorate/src/server/host-directory.ts',
+    find: 'else if (request.fresh) {',
+    replace: 'else {',
+    breaks: 'A host that joins again on an older copy of its disk is refused.',
+    killedBy: [{ file: 'packages/quorate/test/host-directory.test.ts', name: 'again with data' }],
+  },
+  {
     id: 'quorate-short-read-of-map',
     file: 'packages/quorate/src/server/host-directory.ts',
     find: 'timeoutMs: MAP_TIMEOUT_MS',

@@ -189,6 +189,16 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/options.test.ts', name: 'a number as a secret' },
     ],
   },
+  {
+    id: 'transport-memory-forgets-connected-storage',
+    file: `${memory}/transport.ts`,
+    find: 'address === undefined || !this.#links.has(peer)',
+    replace: "peer !== ''",
+    breaks: 'A peer that returns with another storage is refused.',
+    killedBy: [
+      { file: 'packages/transport-memory/test/network.test.ts', name: 'while it is connected' },
+    ],
+  },
 ]
 
 /** Well-known bugs that have no place in these sources. */

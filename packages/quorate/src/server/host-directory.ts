@@ -127,9 +127,12 @@ class Directory implements HostDirectory {
       this.#check(request)
     }
     const known = this.#hosts.find((entry) => entry.id === id)
-    // Set again even without a change: a host on a new disk would be refused otherwise.
-    if (known?.peer === peer) host.setPeer(id, this.#route(known))
-    else this.#merge([{ id, peer, stamp: Math.max(Date.now(), (known?.stamp ?? 0) + 1) }])
+    if (known?.peer !== peer) {
+      this.#merge([{ id, peer, stamp: Math.max(Date.now(), (known?.stamp ?? 0) + 1) }])
+    } else if (request.fresh) {
+      // The transport forgets the previous disk. For a host with data it must not: that may be an older copy.
+      host.setPeer(id, this.#route(known))
+    }
     await this.#lane
     const { plan, peerPort } = file
     return { plan, from: { id: host.id, peerPort }, hosts: this.#hosts }
