@@ -61,4 +61,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The shard that a merge has emptied is removed, whatever planned the merge.',
     killedBy: [{ file: 'packages/kv/test/placement/emptied-shards.test.ts', name: 'is removed' }],
   },
+  {
+    id: 'kv-ranges-split-during-its-merge',
+    file: 'packages/kv/src/placement/admin.ts',
+    find: 'range.start === at ? !isHanded : isHanded',
+    replace: 'range.start === at || isHanded',
+    breaks: 'A split does not resolve for a boundary that a merge is about to remove.',
+    killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'about to remove' }],
+  },
 ]

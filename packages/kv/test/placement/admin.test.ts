@@ -169,6 +169,13 @@ describe('a call of an administration', () => {
     ])
   })
 
+  test('refuses a split at a boundary that a merge is about to remove', async () => {
+    const { admin } = new Administered()
+    await admin.merge('a')
+    await expect(admin.split('g')).rejects.toMatchObject({ code: 'CONFLICT' })
+    await expect(admin.split('p')).resolves.toBeUndefined()
+  })
+
   test('knows no ranges in a store of hash slots, and no shard that is not there', async () => {
     const { admin } = new Administered(placed({}))
     for (const call of [admin.split('a'), admin.merge('a')]) {
