@@ -256,6 +256,8 @@ export class CoreDriver
     }
     if (effects.install !== undefined) this.#install(effects.install)
     this.#apply.apply(effects.apply)
+    // The state machine may have thrown: nothing would end what the rest of the step begins.
+    if (!this.running) return
     const { reads, completed, rejected, readEntries } = effects
     // Most steps have none, and a loop over an empty list allocates.
     if (reads.length + completed.length + rejected.length > 0) this.#owner.onAnswers(effects)

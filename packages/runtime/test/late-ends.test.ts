@@ -2,8 +2,11 @@
 import type { LogStorage } from '@quorate/core'
 import { ByteWriter, defaultLimits, encodeUtf8 } from '@quorate/core'
 import { expect, test } from 'vitest'
+import { wrapCommand } from '../src/envelope.ts'
 import { createSnapshotServer } from '../src/snapshot-exchange.ts'
 import { manualClock } from './fixtures/manual-clock.ts'
+import { recordedMetrics } from './fixtures/meters.ts'
+import { entry } from './fixtures/scripted-core.ts'
 import { world } from './fixtures/world.ts'
 
 test('a chunk that is read while its host closes leaves no timer and no reader', async () => {
@@ -47,4 +50,25 @@ test('a replica whose close was not awaited to its end is dropped after that end
   await replica.close({ signal: AbortSignal.abort() })
   await Promise.all([host.dropReplica('g'), clock.advance(100)])
   expect(steps).toEqual(['closed', 'dropped'])
+})
+
+test('a step whose command throws starts no transfer and reports no leadership', async () => {
+  const { member, clock } = world()
+  const metrics = recordedMetrics()
+  const [a, b] = [await member('a', { metrics }), await member('b')]
+  b.commit('x')
+  await Promise.all([b.replica.takeSnapshot(), clock.settle()])
+  const { snapshot } = b.inputs('snapshotTaken')[0]!
+  const events: string[] = []
+  b.replica.snapshotRequested = () => void events.push('requested')
+  a.become({ role: 'follower', leader: 'b' })
+  for (const name of ['failed', 'leadership'] as const) a.replica.on(name, () => events.push(name))
+  a.core.state = { ...a.core.state, role: 'leader', leader: 'a' }
+  a.emit({
+    apply: [entry(1, wrapCommand({ high: 1, low: 2 }, 1, encodeUtf8('throw')))],
+    fetchSnapshot: { snapshot, from: ['b'] },
+    statusChanged: true,
+  })
+  await clock.settle()
+  expect([events, metrics.value('quorate_replicas_leading')]).toEqual([['failed'], 0])
 })

@@ -156,4 +156,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/slow-snapshots.test.ts', name: 'while it is synced' },
     ],
   },
+  {
+    id: 'slow-snapshots-failed-step-continues',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: 'the step begins.\n    if (!this.running) return\n',
+    replace: 'the step begins.\n',
+    breaks: 'A replica that has just failed starts a transfer, and is counted as a leader.',
+    killedBy: [{ file: 'packages/runtime/test/late-ends.test.ts', name: 'whose command throws' }],
+  },
 ]
