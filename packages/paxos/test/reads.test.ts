@@ -366,6 +366,17 @@ describe('a read without a leader', () => {
     expect(r.times('inspect', 'b')).toEqual([0, 100, 400])
   })
 
+  test('asks again at its tick, also where the time is rounded', () => {
+    const r = follower({ paxos })
+    r.now = 212.3
+    r.read()
+    r.now = r.core.wakeAt
+    expect(r.now - 212.3).toBeLessThan(300)
+    r.step({ type: 'tick' })
+    expect(r.sent('inspect', 'c')).toHaveLength(2)
+    expect(r.core.wakeAt).toBeGreaterThan(r.now)
+  })
+
   test('gets the end of a log, decided or not, once that is durable', () => {
     const r = follower({}, 3, 1)
     r.from('c', { type: 'inspect', config: 1, ballot: 0, token: 4 })

@@ -64,4 +64,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A heartbeat is answered in the configuration in which it was sent.',
     killedBy: ['packages/paxos/test/late-heartbeat.test.ts'],
   },
+  {
+    id: 'paxos-repetitions-inspection-retry-rounded',
+    file: 'packages/paxos/src/follower/quorum-read.ts',
+    find: 'r.now >= inspection.sentAt + retryMs(r)',
+    replace: 'r.now - inspection.sentAt >= retryMs(r)',
+    breaks: 'A read without a leader asks again at the tick that was requested for it.',
+    killedBy: [{ file: 'packages/paxos/test/reads.test.ts', name: 'time is rounded' }],
+  },
 ]

@@ -116,7 +116,7 @@ export function tickInspections(r: PaxosState): void {
     if (r.now >= inspection.deadline) {
       r.inspections.delete(inspection.token)
       r.out.reject(inspection.id, 'NO_QUORUM', 'no quorum confirmed the read', r.leader)
-    } else if (r.now - inspection.sentAt >= retryMs(r)) {
+    } else if (r.now >= inspection.sentAt + retryMs(r)) {
       send(r, inspection)
     } else {
       r.retryInspectionsAt = Math.min(r.retryInspectionsAt, inspection.sentAt + retryMs(r))
