@@ -101,3 +101,16 @@ test.each([
   live(group, 1_000)
   expect(group.leader()).toBe('b')
 })
+
+test('a leader stays if only the links of several voters together reach a quorum', () => {
+  const group: Group = new CoreCluster({
+    consensus: paxos({ quorums: { prepare: 5, accept: 2 } }),
+    members: { voters: ['a', 'b', 'c', 'd', 'e', 'f'] },
+    promises: { commitQuorum: () => 2 },
+  })
+  group.campaign('a')
+  live(group, 200)
+  group.partition(['a', 'b', 'c'], ['b', 'd'], ['c', 'e'])
+  live(group, 5_000)
+  expect(group.leader()).toBe('a')
+})

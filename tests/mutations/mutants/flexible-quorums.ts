@@ -47,4 +47,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Neither a request nor a stalled disk ends a leadership that no other can follow.',
     killedBy: ['packages/paxos/test/flexible-quorums.test.ts'],
   },
+  {
+    id: 'flexible-quorums-links-counted-together',
+    file,
+    find: 'canPromise(id, p))',
+    replace: 'up.some((each) => canPromise(id, each) || canPromise(id, p)))',
+    breaks: 'A leader stays if no single voter reaches enough others to be elected.',
+    killedBy: killer('several voters together'),
+  },
 ]

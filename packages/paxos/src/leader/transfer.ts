@@ -23,13 +23,14 @@ export const transfer: Transfers<PaxosState, Progress> = transfers({
 
 /**
  * Whether another voter could be elected. A leader may decide with fewer voters than must promise: a transfer would then
- * leave the group without a leader. Voters that reach only other members count too.
+ * leave the group without a leader. Voters that only the candidate reaches count too.
  */
 export function canElect(r: PaxosState): boolean {
   const { voters } = r.membership
   const up = r.peers.filter((p) => p.answeredAt > r.now - r.options.electionTimeoutMs)
-  const canPromise = (id: NodeId): boolean =>
+  const canPromise = (id: NodeId, p: Progress): boolean =>
     id === r.id ||
-    (!r.progress.get(id)?.amnesiac && up.some((p) => p.id === id || p.starved.includes(id)))
-  return voters.filter(canPromise).length >= prepareQuorum(voters.length, r.options)
+    (!r.progress.get(id)?.amnesiac && (up.some((each) => each.id === id) || p.starved.includes(id)))
+  const needed = prepareQuorum(voters.length, r.options)
+  return up.some((p) => voters.filter((id) => canPromise(id, p)).length >= needed)
 }
