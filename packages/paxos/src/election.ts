@@ -9,7 +9,7 @@ import { askSuccessors, successorAnswered } from './follower/next-configuration.
 import { wakeLeader } from './leader/rounds.ts'
 import { takeOver } from './prepare.ts'
 import { leaderPriority, leadsAlone, mayLead, mayPrepare, seeks } from './state/capability.ts'
-import { prepareQuorum } from './state/quorums.ts'
+import { workingQuorum } from './state/quorums.ts'
 import type { PaxosState } from './state/state.ts'
 import type { Answer, Ask } from './wire/messages.ts'
 
@@ -85,7 +85,7 @@ function weigh(r: PaxosState, over: boolean): void {
     }
     if (answer.priority > own) preferred = true
   }
-  if (r.answers.size + 1 < prepareQuorum(voters.length, r.options)) {
+  if (r.answers.size + 1 < workingQuorum(voters.length, r.options)) {
     r.mark('paxos/election/no-quorum')
     return
   }

@@ -131,7 +131,7 @@ describe('a voter without a leader', () => {
     ['one has a higher priority', 200, { b: {}, c: { priority: 2 } }],
     ['one has the same priority', 100, { b: {}, c: { priority: 2 } }, { priority: 2 }],
     ['four must promise', undefined, { b: {}, c: {} }, { quorums: { prepare: 4, accept: 2 } }],
-    ['two must promise', 100, { b: {} }, { quorums: { prepare: 2, accept: 4 } }],
+    ['four must accept', undefined, { b: {}, c: {} }, { quorums: { prepare: 2, accept: 4 } }],
   ])('where %s prepares after %s ms', (_what, time, answers, paxos = {}) => {
     const r = new Recorded({ members: five, paxos })
     r.tick()

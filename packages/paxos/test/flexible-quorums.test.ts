@@ -1,7 +1,9 @@
 // A leader that decides with fewer voters than an election needs: it must stay, and be able to replace those that are down.
+// And the reverse: a voter that could be elected, but could not decide, must not campaign.
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import { paxos } from '../src/index.ts'
+import { mixed } from './chaos.ts'
 import type { Group } from './group.ts'
 import { live, pass, statusOf } from './group.ts'
 
@@ -113,4 +115,16 @@ test('a leader stays if only the links of several voters together reach a quorum
   group.partition(['a', 'b', 'c'], ['b', 'd'], ['c', 'e'])
   live(group, 5_000)
   expect(group.leader()).toBe('a')
+})
+
+test('voters that reach too few others to decide leave the election to one that reaches all', () => {
+  const group: Group = new CoreCluster({
+    consensus: mixed({ quorums: { prepare: 2, accept: 3 } }, { a: { priority: 0 } }),
+    members: { voters: ['a', 'b', 'c', 'd'] },
+  })
+  group.partition(['a', 'b'], ['a', 'c'], ['a', 'd'])
+  for (let passed = 0; passed < 10_000 && group.leader() !== 'a'; passed += 10) live(group, 10)
+  const call = group.propose('a', Uint8Array.of(1))
+  group.stabilize()
+  expect(group.calls.get(call)).toMatchObject({ state: 'done' })
 })

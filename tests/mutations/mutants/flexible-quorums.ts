@@ -55,4 +55,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader stays if no single voter reaches enough others to be elected.',
     killedBy: killer('several voters together'),
   },
+  {
+    id: 'flexible-quorums-campaign-without-accept-quorum',
+    file: 'packages/paxos/src/state/quorums.ts',
+    find: 'Math.max(prepareQuorum(voters, options), acceptQuorum(voters, options))',
+    replace: 'prepareQuorum(voters, options)',
+    breaks: 'One voter that reaches both quorums is enough for the group to decide.',
+    killedBy: killer('too few others to decide'),
+  },
 ]

@@ -5,7 +5,7 @@ import type { CallId, LogIndex, Membership, MembershipTarget, NodeId } from '@qu
 import { isQuorateError, membershipOf, sameMembers } from '@quorate/core'
 import { membershipPayload } from '@quorate/core/algorithm'
 import type { Progress } from '../state/progress.ts'
-import { acceptQuorum, prepareQuorum, votersRefuse } from '../state/quorums.ts'
+import { votersRefuse, workingQuorum } from '../state/quorums.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { PendingChange } from '../state/under-way.ts'
 import { appendOwn, becomeAmnesiac, broadcastAccept } from './replication.ts'
@@ -142,7 +142,7 @@ function canVoteNext(r: PaxosState, { target, joiners }: PendingChange): boolean
   }
   const unsure = target.voters.filter(isUnsure).length
   const { length } = target.voters
-  const needed = Math.max(prepareQuorum(length, r.options), acceptQuorum(length, r.options))
+  const needed = workingQuorum(length, r.options)
   return unsure === 0 || length - unsure >= needed
 }
 

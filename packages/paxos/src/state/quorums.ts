@@ -33,6 +33,11 @@ export function contentQuorum(voters: number, options: ResolvedOptions): number 
   return Math.max(acceptQuorum(voters, options), confirmQuorum(voters, options))
 }
 
+/** How many of `voters` voters a proposer must reach to be elected and then to decide. */
+export function workingQuorum(voters: number, options: ResolvedOptions): number {
+  return Math.max(prepareQuorum(voters, options), acceptQuorum(voters, options))
+}
+
 /**
  * Whether only the proposer has its state, and nothing was decided without it. No other ballot of
  * these members can have a leader then, and it knows everything that was accepted in earlier ones:
