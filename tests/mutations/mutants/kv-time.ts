@@ -189,6 +189,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: expiry, name: 'finds no key past its end' }],
   },
   {
+    id: 'kv-time-command-behind-unapplied-merge',
+    file: replica,
+    find: 'if (this.#awaitsKeys(payload, epoch))',
+    replace: 'if (epoch < 0)',
+    breaks: 'A key that a fresh read has found absent is not renewed behind a merge of ranges.',
+    killedBy: [{ file: expiry, name: 'behind a merge' }],
+  },
+  {
     id: 'kv-time-waits-for-keys-never-written',
     file: replica,
     find: 'this.#waits.checkAll()',

@@ -169,6 +169,11 @@ export function hasNewerVersion(bytes: Uint8Array): boolean {
   return bytes[VERSION_AT] !== COMMAND_VERSION
 }
 
+/** Whether the bytes of a command are a step of a range transfer. */
+export function isTransferStep(bytes: Uint8Array): boolean {
+  return (bytes[KIND_AT] as number) >= RANGE_TRANSFER_AT
+}
+
 /** Appends what a transaction does. */
 export function writeTransaction(writer: ByteWriter, body: TransactionBody): void {
   writer.varint(body.comparisons.length)
@@ -255,7 +260,7 @@ function readVersion(reader: ByteReader): number {
  */
 export function stampCommand(bytes: Uint8Array, timeMs: number): void {
   if (bytes.length < TIME_AT + 8) throw malformed('a command that is too short')
-  const isStep = (bytes[KIND_AT] as number) >= RANGE_TRANSFER_AT
+  const isStep = isTransferStep(bytes)
   let rest = isStep ? 0 : Math.max(0, Math.floor(timeMs))
   for (let at = 0; at < 8; at++) {
     bytes[TIME_AT + at] = rest % 256

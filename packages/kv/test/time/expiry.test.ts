@@ -7,6 +7,7 @@ import { decodeCommand, encodeCommand } from '../../src/machine/command.ts'
 import { answerForGroup } from '../../src/placement/group-requests.ts'
 import { decodeAnswer, encodeQuery } from '../../src/machine/query.ts'
 import type { KvAnswer, KvQuery } from '../../src/machine/query.ts'
+import type { RangeTransferCommand } from '../../src/machine/range-transfer-command.ts'
 import { readEntries } from '../../src/backup/captures.ts'
 import type { CaptureRequest, HeldState } from '../../src/backup/captures.ts'
 import type { Store } from '../../src/store/store.ts'
@@ -65,6 +66,8 @@ class Leader {
   #seq = 1
   readonly served: ShardReplica
   role = 'leader'
+  /** The epoch of the shard that requests name. */
+  epoch = 1
   /** Whether proposals end at once without an outcome; they stay in the log. */
   isInDoubt = false
   onLeadership = (): void => {}
@@ -156,9 +159,10 @@ class Leader {
   }
 
   command(...ops: Parameters<Log['command']>[2]): Promise<KvResult> {
+    this.#log.epoch = this.epoch
     const payload = this.#log.command(this.session, this.#seq++, ops)
     return new Promise((resolve, reject) => {
-      this.served.command(payload, 1, 60_000, (reply: KvReply) => {
+      this.served.command(payload, this.epoch, 60_000, (reply: KvReply) => {
         if (reply.ok) resolve(decodeResult(reply.body))
         else reject(new Error(reply.error.message))
       })
@@ -173,7 +177,7 @@ class Leader {
         kind: 'query',
         timeoutMs: 60_000,
         shard: 0,
-        epoch: 1,
+        epoch: this.epoch,
         level,
         payload,
       } as const
@@ -453,6 +457,39 @@ describe('behind unapplied writes of keys that have expired already,', () => {
     }
     expect(answered).toBeGreaterThanOrEqual(60)
   })
+})
+
+test('a key that a fresh read has missed is not renewed behind a merge of expired keys', async () => {
+  const leader = new Leader({ 200: 1 })
+  const step = (command: RangeTransferCommand): void => {
+    const header = { shard: 0, epoch: Number.MAX_SAFE_INTEGER, timeMs: 0 }
+    leader.served.command(encodeCommand({ ...header, ...command }), header.epoch, 60_000, () => {})
+  }
+  const range = { start: encodeUtf8('m'), end: encodeUtf8('') }
+  step({ type: 'yield', handover: 1, to: 1, next: 2, ...range })
+  step({ type: 'forget', handover: 1, max: 1 })
+  step({ type: 'receive', handover: 2, ...range })
+  leader.apply()
+  const transfer = { handover: 2, token: leader.machine.revision }
+  const stored = { version: 1, expiresMs: START + 100, value: encodeUtf8('v') }
+  const entries = Array.from({ length: 600 }, (_, n) => ({ key: encodeUtf8(`m/${n}`), stored }))
+  step({ type: 'install', ...transfer, piece: 1, entries })
+  leader.apply()
+  step({ type: 'own', ...transfer, next: 3, from: 1, revision: 1 })
+  // A follower has applied the step before the leader, and its router has learned the epoch.
+  leader.epoch = 3
+  leader.clock.time = 300
+  const renew = (): Promise<KvResult> => leader.command(touch('200/0', 60_000))
+  const early = renew().catch(() => undefined)
+  await settled()
+  leader.apply(leader.stamps.length - leader.machine.revision - 1)
+  leader.barrier = () => Promise.resolve(0)
+  const answer = leader.query({ type: 'get', keys: [encodeUtf8('200/0')] }, 'quorum')
+  await settled()
+  leader.clock.advance(1_100)
+  expect(await answer).toMatchObject({ found: [undefined] })
+  const renewed = (await leader.done(early)) ?? (await leader.done(renew()))
+  expect(incremented(renewed)).toEqual({ type: 'touch', existed: false })
 })
 
 test('a backup that begins before the time is known has what keys have left to live', async () => {
