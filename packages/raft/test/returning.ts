@@ -248,6 +248,23 @@ export const returning: Readonly<Record<string, Scenario>> = {
     expect(group.calls.get(call).state).toBe('done')
   },
 
+  'a leader with a stalled disk is replaced while the only voter of a zone waits for readmission'(
+    context,
+  ) {
+    const zones = { ...twoZones.zones, d: 'x', e: 'x' }
+    const group = groupOf(context, { ...five, witnesses: ['e'] }, { ...twoZones, zones })
+    elect(group, 'a')
+    forget(group, 'c')
+    group.propose('a', encodeUtf8('x'))
+    for (let passed = 0; passed < 7_000; passed += 50) {
+      group.advance(50)
+      for (const id of ['b', 'c', 'd', 'e']) group.persist(id)
+      for (const flight of group.matching()) group.deliver(flight)
+    }
+    expect(group.leader()).toBe('b')
+    expect(group.replica('b').appliedIndex).toBeGreaterThan(2)
+  },
+
   'a change of members is taken while an entry repeats them for a lost disk'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')

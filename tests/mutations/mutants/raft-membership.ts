@@ -181,4 +181,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A voter that lost its disk counts for no majority.',
     killedBy: [{ file: `${tests}/returning.test.ts`, name: 'but for no majority' }],
   },
+  {
+    id: 'raft-membership-stalled-with-lost-zone',
+    file: `${src}/leader/tick.ts`,
+    find: 'reach, storedAt)',
+    replace: 'reach, (id) => Math.min(reach(id), storedAt(id)))',
+    breaks:
+      'A leader with a stalled disk is replaced while a needed zone has only a voter that lost its disk.',
+    killedBy: [{ file: `${tests}/returning.test.ts`, name: 'stalled disk' }],
+  },
 ]

@@ -11,8 +11,7 @@ import { barriers } from './rounds.ts'
 /** Commits what a quorum holds durably, this leader counted only as far as its own disk is. */
 export function maybeCommit(r: RaftState): void {
   if (r.role !== 'leader') return
-  // A voter that lost its state counts for its zone: if it is the only one there, no entry could readmit it otherwise.
-  const storedAt = (id: NodeId): LogIndex => r.progress.get(id)?.match ?? r.matchOf(id)
+  const storedAt = (id: NodeId): LogIndex => storedIndex(r, id)
   const index = committable(r.membership, r.options, r.matchOf, storedAt)
   if (index <= r.commitIndex) return
   // Entries of earlier terms on a quorum can still be replaced (Raft, figure 8): only one of this
@@ -32,6 +31,14 @@ export function maybeCommit(r: RaftState): void {
   // Under load the next entries carry the commit index; without any, it is sent by itself.
   if (r.commitIndex < r.log.lastIndex) return
   for (let at = 0; at < r.peers.length; at++) tellCommit(r, r.peers[at] as Progress)
+}
+
+/**
+ * What counts for the zone of a voter, also of one that lost its state: if it is the only one there, no entry could
+ * readmit it otherwise.
+ */
+export function storedIndex(r: RaftState, id: NodeId): LogIndex {
+  return r.progress.get(id)?.match ?? r.matchOf(id)
 }
 
 /** Whether a voter that keeps state has the whole log. */

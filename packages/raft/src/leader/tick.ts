@@ -6,6 +6,7 @@ import type { Progress } from '../state/progress.ts'
 import { committable, confirmed } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import { countsAmnesiacs } from '../state/state.ts'
+import { storedIndex } from './commit.ts'
 import { restateMembers } from './membership.ts'
 import { reofferSnapshot } from './replication.ts'
 import { startRound } from './rounds.ts'
@@ -37,7 +38,9 @@ export function tickLeader(r: RaftState): void {
 function waitsForDisk(r: RaftState): boolean {
   const { lastIndex, stableIndex } = r.log
   const reach = (id: NodeId): number => (r.configs.hasWitness(id) ? lastIndex : r.matchOf(id))
-  return Math.max(r.commitIndex, committable(r.membership, r.options, reach)) > stableIndex
+  const storedAt = (id: NodeId): number => Math.max(reach(id), storedIndex(r, id))
+  const index = committable(r.membership, r.options, reach, storedAt)
+  return Math.max(r.commitIndex, index) > stableIndex
 }
 
 function hearsQuorum(r: RaftState): boolean {
