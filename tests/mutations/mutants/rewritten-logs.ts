@@ -140,7 +140,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'rewritten-logs-failed-seal',
-    file: `${storage}/log/journal.ts`,
+    file: `${storage}/log/segment-chain.ts`,
     find: '      spare.file.close()\n',
     replace: '',
     breaks: 'A storage that fails to seal a segment closes the file of the next one.',
@@ -172,8 +172,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'rewritten-logs-segment-after-close',
-    file: `${storage}/log/journal.ts`,
-    find: '      if (this.#failure !== undefined) throw this.#failure\n',
+    file: `${storage}/log/segment-chain.ts`,
+    find: '      if (this.#writer.failure !== undefined) throw this.#writer.failure\n',
     replace: '',
     breaks: 'A change of segments that ends after an aborted close leaves no file open.',
     killedBy: ['packages/storage-fs/test/aborted-close.test.ts'],

@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-faults-immutable-segment-ends-log',
-    file: `${src}/log/journal.ts`,
+    file: `${src}/log/segment-chain.ts`,
     find: '      if (!isRefused(error)) throw error\n',
     replace: '      throw error\n',
     breaks: 'An old part of the log that cannot be removed does not end the storage.',

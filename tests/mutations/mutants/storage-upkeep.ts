@@ -350,7 +350,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-room-behind-large-frame-used',
     file: `${src}/log/journal.ts`,
-    find: ' || this.#segmentSize > segmentBytes',
+    find: ' || this.#chain.size > segmentBytes',
     replace: '',
     breaks: 'The write after a large one leaves the room for a compaction.',
     killedBy: test('space', 'compaction behind'),

@@ -42,8 +42,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-moved-entries-not-synced',
     file: `${src}/log/journal.ts`,
-    find: "        { op: 'datasync', file },\n        { op: 'target', file, position: this.#offset },",
-    replace: "        { op: 'target', file, position: this.#offset },",
+    find: "        { op: 'datasync', file },\n        { op: 'target', file, position: this.#chain.end.offset },",
+    replace: "        { op: 'target', file, position: this.#chain.end.offset },",
     breaks: 'A segment goes only once what was moved out of it is durable.',
     killedBy: [collection],
   },
@@ -90,7 +90,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-rotation-without-directory-sync',
-    file: `${src}/log/journal.ts`,
+    file: `${src}/log/segment-chain.ts`,
     find: "        { op: 'rename', from: spare.path, to: path },\n        { op: 'syncDir', path: folder },\n",
     replace: "        { op: 'rename', from: spare.path, to: path },\n",
     breaks: 'A segment has its name durably before anything is written to it.',

@@ -1,0 +1,202 @@
+// The segments of the log, and the place where it ends: links each frame to the one before, continues
+// in another segment, and removes the oldest. The journal decides when.
+import { QuorateError, defined } from '@quorate/core'
+import type { DescriptorWait } from './descriptor-wait.ts'
+import type { Locate } from './entry-reader.ts'
+import { isRefused } from '../files/fs.ts'
+import type { RecordDraft } from '../format/frame.ts'
+import { frameBytes, segmentSeed, writeFrame } from '../format/frame.ts'
+import {
+  FLAG_SEAL,
+  FORMAT_VERSION,
+  FRAME_HEADER_BYTES,
+  LOG_DIRECTORY,
+  SEGMENT_HEADER_BYTES,
+  segmentName,
+} from '../format/layout.ts'
+import type { Segment, WalkEnd } from '../format/segment.ts'
+import { offsetAt, positionAt, segmentAt } from '../format/segment.ts'
+import { encodeSegmentHeader } from '../format/segment-header.ts'
+import type { JournalContext } from './journal-context.ts'
+import { exceptFull, noSpace } from './journal-errors.ts'
+import { isFullJob } from '../pipe/log-pipe.ts'
+import type { RecoveredLog } from '../recovery/recovery.ts'
+import type { Groups } from '../recovery/replay.ts'
+import type { SpareSegments } from './spare-segments.ts'
+
+/** What a chain reads of its journal. */
+export interface ChainWriter {
+  readonly groups: Groups
+  readonly durable: number
+  readonly failure: QuorateError | undefined
+}
+
+/** The segments of one log. */
+export class SegmentChain {
+  /** The segment that is being removed. */
+  removing: Segment | undefined
+  readonly #context: JournalContext
+  readonly #writer: ChainWriter
+  readonly #spares: SpareSegments
+  readonly #descriptors: DescriptorWait
+  readonly #segments: Segment[]
+  #seed: number
+  #size: number
+  #end: WalkEnd
+
+  constructor(
+    context: JournalContext,
+    { segments, offset, lsn, crc }: RecoveredLog,
+    writer: ChainWriter,
+    spares: SpareSegments,
+    descriptors: DescriptorWait,
+  ) {
+    this.#context = context
+    this.#writer = writer
+    this.#spares = spares
+    this.#descriptors = descriptors
+    this.#segments = segments
+    this.#end = { offset, lsn, crc }
+    const { header, file } = this.current
+    this.#seed = segmentSeed(header.store, header.seq)
+    this.#size = file.size()
+  }
+
+  /** The segment that is written. */
+  get current(): Segment {
+    return defined(this.#segments.at(-1), 'a log has a segment')
+  }
+
+  /** How many bytes it can hold. */
+  get size(): number {
+    return this.#size
+  }
+
+  /** Where the next frame goes in it, and what that continues. */
+  get end(): WalkEnd {
+    return this.#end
+  }
+
+  /** The position of the next frame in the log. */
+  get position(): number {
+    return positionAt(this.current.header, this.#end.offset)
+  }
+
+  /** Makes the next frame in a buffer. */
+  frame(
+    view: DataView,
+    bytes: Uint8Array,
+    at: number,
+    records: readonly RecordDraft[],
+    flags = 0,
+  ): void {
+    const { offset, lsn, crc: previousCrc } = this.#end
+    const fields = { lsn, durable: this.#writer.durable, previousCrc, flags }
+    const crc = writeFrame(view, bytes, at, this.#seed, offset, fields, records)
+    this.#end = { offset: offset + frameBytes(records), lsn: lsn + 1, crc }
+  }
+
+  /** Takes back the frames since an earlier end. Parts of them may be in the file: `advance` must follow. */
+  rewind(end: WalkEnd): void {
+    this.#end = end
+  }
+
+  /**
+   * Continues in another segment, with space for a frame of this size, from the current end of the
+   * log. Later bytes in the previous segment are invalid from then on. Returns an error if the disk
+   * is full.
+   */
+  async advance(bytes: number, seal: boolean): Promise<QuorateError | undefined> {
+    const old = this.current
+    const spare = await this.#spares.take(SEGMENT_HEADER_BYTES + bytes + 2 * FRAME_HEADER_BYTES)
+    if (spare instanceof QuorateError) {
+      if (spare.code !== 'NO_SPACE') throw spare
+      return spare
+    }
+    const folder = `${this.#context.directory}/${LOG_DIRECTORY}`
+    const header = {
+      ...old.header,
+      version: FORMAT_VERSION,
+      seq: old.header.seq + 1,
+      start: this.position,
+      previousEnd: this.#end.offset,
+      previousCrc: this.#end.crc,
+      lsn: this.#end.lsn,
+      nextGroup: this.#writer.groups.nextNumber,
+    }
+    const path = `${folder}/${segmentName(header.seq)}`
+    try {
+      await this.#descriptors.job('run', [
+        { op: 'write', file: spare.file, bytes: encodeSegmentHeader(header), position: 0 },
+        { op: 'datasync', file: spare.file },
+        { op: 'rename', from: spare.path, to: path },
+        { op: 'syncDir', path: folder },
+      ])
+    } catch (error) {
+      this.#spares.discard(spare)
+      if (!isFullJob(error)) throw error
+      return noSpace(error)
+    }
+    try {
+      // Only now, so that a sealed segment without a successor means that one was lost.
+      if (seal) await this.finish(FLAG_SEAL).catch(exceptFull)
+      await this.#context.pipe.run([
+        { op: 'target', file: spare.file, position: SEGMENT_HEADER_BYTES },
+      ])
+      if (this.#writer.failure !== undefined) throw this.#writer.failure
+    } catch (error) {
+      // It stays on the disk, but a close does not release it, and an aborted one may be over.
+      spare.file.close()
+      throw error
+    }
+    old.end = header.previousEnd
+    this.#segments.push({ header, path, file: spare.file, end: undefined })
+    this.#end = { offset: SEGMENT_HEADER_BYTES, lsn: header.lsn, crc: header.previousCrc }
+    this.#size = spare.bytes
+    this.#seed = segmentSeed(header.store, header.seq)
+    this.#spares.prepare()
+    this.#context.events.space(true)
+    return undefined
+  }
+
+  /** Writes a frame without records at the end of what is written. */
+  finish(flags: number): Promise<void> {
+    const { file } = this.current
+    const bytes = new Uint8Array(FRAME_HEADER_BYTES)
+    const before = this.#end
+    this.frame(new DataView(bytes.buffer), bytes, 0, [], flags)
+    // It is no part of the log: the next frame takes its place.
+    this.#end = before
+    return this.#context.pipe.run([
+      { op: 'write', file, bytes, position: before.offset },
+      { op: 'datasync', file },
+    ])
+  }
+
+  /** Returns whether it is gone. One that cannot be removed stays, and all later ones with it: a log has no gaps. */
+  async removeOldest(): Promise<boolean> {
+    this.removing = defined(this.#segments[0], 'a segment is there to be removed')
+    const { file, path } = this.removing
+    try {
+      await this.#descriptors.job('background', [
+        { op: 'unlink', path },
+        { op: 'syncDir', path: `${this.#context.directory}/${LOG_DIRECTORY}` },
+      ])
+    } catch (error) {
+      if (!isRefused(error)) throw error
+      this.#context.events.kept(path, error)
+      return false
+    } finally {
+      this.removing = undefined
+    }
+    this.#segments.shift()
+    file.close()
+    return true
+  }
+
+  /** Where a position is: its segment and the offset in it. */
+  locate(position: number): ReturnType<Locate> {
+    const segment = defined(segmentAt(this.#segments, position), 'a position lies in a segment')
+    return { segment, offset: offsetAt(segment.header, position) }
+  }
+}
