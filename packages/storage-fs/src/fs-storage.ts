@@ -550,15 +550,23 @@ class DirectoryStorage implements FsStorage {
   }
 }
 
-/** Recovers the log; without the reserve if it finds no room, and then without the parts of transfers, as in a full quota. */
+/**
+ * Recovers the log; without the reserve if it finds no room, then without the parts of transfers, as in a full quota,
+ * and at last without another segment. Each attempt reads the directory again: a failed one may have named a segment.
+ */
 function recoverWithRoom(recovery: RecoveryContext): RecoveredLog {
   const { fs, directory } = recovery
   try {
     return sparingly(fs, directory, () => recoverLog(recovery))
   } catch (error) {
-    if (!isNoSpace(error) || !removeParts(fs, directory, Number.POSITIVE_INFINITY)) throw error
-    return recoverLog(recovery)
+    if (!isNoSpace(error)) throw error
   }
+  try {
+    if (removeParts(fs, directory, Number.POSITIVE_INFINITY)) return recoverLog(recovery)
+  } catch (error) {
+    if (!isNoSpace(error)) throw error
+  }
+  return recoverLog({ ...recovery, inPlace: true })
 }
 
 function assertAlgorithm(id: GroupId, found: GroupAlgorithm, expected: GroupAlgorithm): void {

@@ -2,7 +2,7 @@
 // whole and durable, so a file with that name and a bad header is damage, not a crash.
 import { QuorateError } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
-import { fillZero, isRefused, namesIn, readFully, writeAll } from '../files/fs.ts'
+import { fillZero, isNoSpace, isRefused, namesIn, readFully, writeAll } from '../files/fs.ts'
 import { storageFailed } from '../log/journal-errors.ts'
 import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES, segmentName, segmentSeq } from './layout.ts'
 import type { Segment } from './segment.ts'
@@ -60,6 +60,22 @@ export function trim({ file, end }: Segment): void {
   } catch {
     // It only uses more space than necessary.
   }
+}
+
+/**
+ * Makes a segment end in zeros from an offset on, as far as the disk has room. It truncates first: after a failed sync,
+ * zeros that were written over frames would hide frames that are still on the disk.
+ */
+export function clearFrom({ file }: Segment, offset: number): void {
+  const size = file.size()
+  file.truncate(offset)
+  file.sync()
+  try {
+    fillZero(file, offset, size)
+  } catch (error) {
+    if (!isNoSpace(error)) throw error
+  }
+  file.sync()
 }
 
 /**

@@ -16,6 +16,7 @@ import {
 } from '../format/layout.ts'
 import type { Segment, WalkEnd } from '../format/segment.ts'
 import { offsetAt, positionAt, segmentAt } from '../format/segment.ts'
+import { clearFrom } from '../format/segment-files.ts'
 import { encodeSegmentHeader } from '../format/segment-header.ts'
 import type { JournalContext } from './journal-context.ts'
 import { exceptFull, noSpace } from './journal-errors.ts'
@@ -94,6 +95,12 @@ export class SegmentChain {
     const fields = { lsn, durable: this.#writer.durable, previousCrc, flags }
     const crc = writeFrame(view, bytes, at, this.#seed, offset, fields, records)
     this.#end = { offset: offset + frameBytes(records), lsn: lsn + 1, crc }
+  }
+
+  /** Removes what follows the end in the file. */
+  clearRest(): void {
+    clearFrom(this.current, this.#end.offset)
+    this.#size = this.current.file.size()
   }
 
   /** Takes back the frames since an earlier end. Parts of them may be in the file: `advance` must follow. */

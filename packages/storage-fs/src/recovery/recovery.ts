@@ -37,6 +37,8 @@ export interface RecoveryContext {
   readonly onDamage: 'halt' | 'repair'
   /** Whether an unfinished write at the end is refused rather than cut off. */
   readonly strictTail?: boolean | undefined
+  /** Whether unproven frames are written again where they are, for lack of room for another segment. */
+  readonly inPlace?: boolean | undefined
   /** 16 random bytes, for a new store. */
   readonly newStore: () => Uint8Array
 }
@@ -71,6 +73,8 @@ export interface RecoveredLog {
   readonly meta: MetaSlot
   readonly metaFile: FsFile
   readonly report: RecoveryReport
+  /** Whether parts of an unfinished write follow `offset`; they must be removed before the next frame is written. */
+  readonly hasLeftovers?: boolean | undefined
 }
 
 /** Opens the log of a directory, or makes one. */
@@ -303,11 +307,11 @@ function finish(context: RecoveryContext, log: Unfinished): RecoveredLog {
     )
   }
   const isProven = verdict.clean && verdict.proven === verdict.cut
-  const inPlace = verdict.closedAt ?? (isProven ? verdict.cut : undefined)
-  const stop = inPlace ?? verdict.proven
+  const provenEnd = verdict.closedAt ?? (isProven ? verdict.cut : undefined)
+  const stop = provenEnd ?? (context.inPlace === true ? verdict.cut : verdict.proven)
   const end = walkFrames(bytes, stop, (frame) => applyFrame(groups, bytes, frame))
   const common = { store: bytes.header.store, segments, groups, meta, metaFile }
-  if (inPlace !== undefined) {
+  if (provenEnd !== undefined) {
     const tail = verdict.closedAt === undefined ? 'clean' : 'closed'
     const report: RecoveryReport = {
       tail,
@@ -318,8 +322,20 @@ function finish(context: RecoveryContext, log: Unfinished): RecoveredLog {
     }
     return settle(context, { ...common, offset: end.offset, lsn: end.lsn, crc: end.crc, report })
   }
-  const moved = forward(context, log, verdict, end)
-  return settle(context, { ...common, ...moved, report: { ...moved.report, scannedBytes } })
+  const report: RecoveryReport = {
+    tail: verdict.clean ? 'clean' : 'torn',
+    tailAmbiguous: !verdict.clean,
+    cutBytes: verdict.clean ? 0 : writtenEnd(bytes, verdict.cut) - verdict.cut,
+    forwardedBytes: verdict.cut - verdict.proven,
+    scannedBytes,
+  }
+  if (context.inPlace !== true)
+    return settle(context, { ...common, ...forward(context, log, verdict, end), report })
+  // The same bytes at the same place: no sector changes that is on the disk already.
+  const { file } = defined(segments.at(-1), 'a log has a segment')
+  writeAll(file, bytes.bytes.subarray(verdict.proven, verdict.cut), verdict.proven)
+  file.datasync()
+  return settle(context, { ...common, ...end, report, hasLeftovers: !verdict.clean })
 }
 
 /**
@@ -331,7 +347,7 @@ function forward(
   log: Unfinished,
   verdict: TailVerdict,
   end: WalkEnd,
-): Pick<RecoveredLog, 'offset' | 'lsn' | 'crc' | 'report'> {
+): Pick<RecoveredLog, 'offset' | 'lsn' | 'crc'> {
   const { bytes, segments, groups } = log
   const old = defined(segments.at(-1), 'a log has a segment')
   const header: SegmentHeader = {
@@ -351,18 +367,10 @@ function forward(
   segments.push(segment)
   for (const frame of copy.frames)
     applyFrame(groups, { ...bytes, header, bytes: copy.image }, frame)
-  const cutBytes = verdict.clean ? 0 : writtenEnd(bytes, verdict.cut) - verdict.cut
-  const report: RecoveryReport = {
-    tail: verdict.clean ? 'clean' : 'torn',
-    tailAmbiguous: !verdict.clean,
-    cutBytes,
-    forwardedBytes: length,
-    scannedBytes: 0,
-  }
-  return { offset: SEGMENT_HEADER_BYTES + length, lsn: copy.lsn, crc: copy.crc, report }
+  return { offset: SEGMENT_HEADER_BYTES + length, lsn: copy.lsn, crc: copy.crc }
 }
 
-/** A segment for frames that must be written: on a full disk one with room for votes and compactions, or the smallest possible one. */
+/** A segment for frames that must be written: on a full disk one with room for votes and compactions. */
 function createSuccessor(
   { fs, directory, segmentBytes }: RecoveryContext,
   header: SegmentHeader,
@@ -370,14 +378,12 @@ function createSuccessor(
 ): Segment {
   const folder = `${directory}/${LOG_DIRECTORY}`
   const least = SEGMENT_HEADER_BYTES + frames.length + 2 * FRAME_HEADER_BYTES
-  for (const bytes of [Math.max(segmentBytes, least), least + 2 * keptBytes(segmentBytes)]) {
-    try {
-      return createSegment(fs, folder, header, frames, bytes)
-    } catch (error) {
-      if (!isNoSpace(error)) throw error
-    }
+  try {
+    return createSegment(fs, folder, header, frames, Math.max(segmentBytes, least))
+  } catch (error) {
+    if (!isNoSpace(error)) throw error
+    return createSegment(fs, folder, header, frames, least + 2 * keptBytes(segmentBytes))
   }
-  return createSegment(fs, folder, header, frames, least)
 }
 
 /** The frames of a stretch, with checksums for their new place. */
