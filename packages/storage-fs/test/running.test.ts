@@ -533,7 +533,7 @@ describe('the scrubber', () => {
   it('checks a frame that is larger than one read', async () => {
     const one = await store(scrubbing)
     await one.write({ append: [entry(1, CHUNK + 1000)] })
-    await one.append(2, 3)
+    await one.append(2, 5)
     await one.clock.pass(10_000)
     expect(places(one)).toEqual([])
     damage(one.fs, 'entry', 1)

@@ -9,8 +9,7 @@ import type { FsStorage } from '../src/fs-storage.ts'
 import type { FsStorageOptions } from '../src/options.ts'
 import { DIRECTORY, HandClock, contextWith, storageOver } from './fs/crash-run.ts'
 import { snapshotAt } from './fs/samples.ts'
-import type { Store } from './fs/stores.ts'
-import { callsOf, damage, store, storeWith, underQuota } from './fs/stores.ts'
+import { Store, callsOf, damage, store, storeWith, underQuota } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -340,6 +339,27 @@ describe('a disk that is full', () => {
     await log.write({ seq: 22, append: [], snapshot: await snapshotAt(log, 21), compactTo: 21 })
     await log.write({ seq: 23, append: [entry(22, 9000)] })
     await storage.close()
+  })
+
+  it('keeps the room for a compaction while the next segment is still being made', async () => {
+    const host = new Store({}, await (await storeWith(30)).closed())
+    host.fs.freeBytes = SEGMENT / 2
+    host.adapt = (pipe) => {
+      const background = pipe.background.bind(pipe)
+      // Zeros take longer than the writes that fill a segment.
+      pipe.background = async (ops) => {
+        if (ops[0]?.op === 'zero') await new Promise((resolve) => setImmediate(resolve))
+        return background(ops)
+      }
+      return pipe
+    }
+    await host.storage.open(contextWith(host.clock))
+    const other = host.storage.group('other', ALGORITHM)
+    let seq = 1
+    while ((await codeOf(other.write({ seq, append: [entry(seq, 8)] }))) === 'written') seq++
+    await host.write({ snapshot: await snapshotAt(host.log, 30), compactTo: 30 })
+    await other.write({ seq, append: [entry(seq, 8)] })
+    await host.storage.close()
   })
 
   it('has room for a compaction after a crash', async () => {

@@ -290,7 +290,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-no-room-to-compact',
     file: `${src}/log/journal.ts`,
-    find: 'const mayBeLast = this.#spares.isMissing',
+    find: 'const mayBeLast = !this.#spares.isReady',
     replace: 'const mayBeLast = !this.#spares',
     breaks: 'On a full disk the log can still be compacted.',
     killedBy: [{ file: `${tests}/space.test.ts`, name: 'has room again' }],

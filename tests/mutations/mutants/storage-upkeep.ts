@@ -350,8 +350,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-room-behind-large-frame-used',
     file: `${src}/log/journal.ts`,
-    find: ' || this.#chain.size > segmentBytes',
-    replace: '',
+    find: '= !this.#spares.isReady',
+    replace: '= !this.#spares.isReady && this.#chain.size <= segmentBytes',
     breaks: 'The write after a large one leaves the room for a compaction.',
     killedBy: test('space', 'compaction behind'),
   },
@@ -386,5 +386,13 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A start on a full disk removes an unfinished write.',
     killedBy: test('unclean-starts', 'brings back nothing'),
+  },
+  {
+    id: 'storage-upkeep-unfinished-spare-counted',
+    file: `${src}/log/spare-segments.ts`,
+    find: 'return this.#isReady',
+    replace: 'return !this.#isMissing',
+    breaks: 'The room for a compaction is kept until the next segment is complete.',
+    killedBy: test('space', 'still being made'),
   },
 ]

@@ -27,7 +27,9 @@ export class SpareSegments {
   readonly #descriptors: DescriptorWait
   #count = 0
   #building: Promise<Spare | QuorateError> | undefined
+  /** Whether the disk had no room for the last one that was to be built. */
   #isMissing = false
+  #isReady = false
 
   constructor(context: JournalContext, descriptors: DescriptorWait) {
     this.#descriptors = descriptors
@@ -38,9 +40,9 @@ export class SpareSegments {
     this.#ballast = context.ballast
   }
 
-  /** Whether the disk had no room for the last one that was to be built. */
-  get isMissing(): boolean {
-    return this.#isMissing
+  /** Whether the next one is complete: until then the disk may have no room for it. */
+  get isReady(): boolean {
+    return this.#isReady
   }
 
   /** Whether the disk still has no room for one, and there is no reserve to give up. */
@@ -51,7 +53,7 @@ export class SpareSegments {
     if (ready !== undefined && !(ready instanceof QuorateError)) return false
     if (!this.#mayFit()) return true
     // Only an attempt shows a quota.
-    this.#building = this.#build(this.#bytes)
+    this.#building = this.#buildNext()
     return (await this.#building) instanceof QuorateError
   }
 
@@ -66,7 +68,13 @@ export class SpareSegments {
 
   /** Begins to build the next one, unless one is there. */
   prepare(): void {
-    this.#building ??= this.#build(this.#bytes)
+    this.#building ??= this.#buildNext()
+  }
+
+  async #buildNext(): Promise<Spare | QuorateError> {
+    const spare = await this.#build(this.#bytes)
+    this.#isReady = !(spare instanceof QuorateError)
+    return spare
   }
 
   /** The next segment's file, of at least this size, or the reason why there is none. */
@@ -76,6 +84,7 @@ export class SpareSegments {
     // From now on the caller closes its file, also if `close` is called meanwhile.
     this.#building = undefined
     const spare = await building
+    this.#isReady = false
     // What failed a while ago may be possible now, and the reserve is for this.
     return spare instanceof Error ? this.#reclaim(this.#bytes) : spare
   }
