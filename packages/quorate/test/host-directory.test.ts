@@ -109,6 +109,16 @@ it('keeps what the transport knows of the disk of a host that joins again with d
   expect(network.namedAnew).toEqual(['b'])
 })
 
+it('all hosts forget the disk of a host that was never placed and begins again without data', async () => {
+  const a = await network.start('a', path, ['a', 'b', 'c'])
+  await network.start('b', path, ['a', 'b', 'c'])
+  await network.start('c', path, ['a', 'b', 'c'])
+  await a.join(joining)
+  network.namedAnew.length = 0
+  await a.join(joining)
+  expect(network.namedAnew).toEqual(['d', 'd', 'd'])
+})
+
 it('a host that was busy when another one joined hears of it later', async () => {
   const a = await network.start('a', path, ['a', 'b', 'c'])
   await network.start('b', path, ['a', 'b', 'c'])

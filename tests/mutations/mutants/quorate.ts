@@ -112,6 +112,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/quorate/test/host-directory.test.ts', name: 'again with data' }],
   },
   {
+    id: 'quorate-one-host-forgets-the-first-disk',
+    file: 'packages/quorate/src/server/host-directory.ts',
+    find: 'if (isNew || known?.peer !== peer) {',
+    replace: 'if (known?.peer !== peer) {',
+    breaks: 'All hosts accept a host that was never placed and joins again on an empty disk.',
+    killedBy: [{ file: 'packages/quorate/test/host-directory.test.ts', name: 'never placed' }],
+  },
+  {
     id: 'quorate-short-read-of-map',
     file: 'packages/quorate/src/server/host-directory.ts',
     find: 'timeoutMs: MAP_TIMEOUT_MS',

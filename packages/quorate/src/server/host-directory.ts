@@ -121,13 +121,15 @@ class Directory implements HostDirectory {
     const { id, peer } = request
     const { host, file } = this.#context
     this.#check(request)
-    if (request.fresh && !request.rejoin && this.#hosts.some((entry) => entry.id === id)) {
+    const isNew = request.fresh && !request.rejoin
+    if (isNew && this.#hosts.some((entry) => entry.id === id)) {
       await this.#checkNeverPlaced(id)
       // The table may have changed meanwhile.
       this.#check(request)
     }
     const known = this.#hosts.find((entry) => entry.id === id)
-    if (known?.peer !== peer) {
+    // A new entry reaches all hosts: each would otherwise refuse the disk that follows that of a failed first start.
+    if (isNew || known?.peer !== peer) {
       this.#merge([{ id, peer, stamp: Math.max(Date.now(), (known?.stamp ?? 0) + 1) }])
     } else if (request.fresh) {
       // The transport forgets the previous disk. For a host with data it must not: that may be an older copy.
