@@ -154,4 +154,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'longer than a poll' },
     ],
   },
+  {
+    id: 'kv-moves-new-host-founds',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'if (held?.voters.includes(id) !== true) return undefined',
+    replace: 'if (held === undefined) return undefined',
+    breaks: 'A host to which a shard is moved joins its group, whatever its options say.',
+    killedBy: [{ file: 'packages/kv/test/placement/founding.test.ts', name: 'a new host whose' }],
+  },
 ]

@@ -463,8 +463,10 @@ export class Reconciler implements Administration {
     const { initial, store } = this.#context
     const held = this.#placement.shards[shard]
     const { id } = store.host
-    const first = held?.founders ?? initial.shards[shard]?.voters ?? []
-    return first.includes(id) && held?.left?.includes(id) !== true ? first : undefined
+    // The options may name a host that only a move brings to the shard.
+    if (held?.voters.includes(id) !== true) return undefined
+    const first = held.founders ?? initial.shards[shard]?.voters ?? []
+    return first.includes(id) && held.left?.includes(id) !== true ? first : undefined
   }
 
   /** Drops a replica, once a quorum has confirmed that it belongs elsewhere; resolves with whether it has. */

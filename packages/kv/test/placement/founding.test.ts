@@ -63,3 +63,23 @@ test('a store that is started with more splits than it has founds the ranges tha
   expect((await kv.get('z'))?.text()).toBe('kept')
   await recorded(cluster, 'a', 'w2')
 })
+
+test('a new host whose options name it for a shard joins the group that is moved to it', async () => {
+  const managed = { intervalMs: 50, balanceLeaders: false, ranges: false } as const
+  const placedOn = (owner: string) => rangeTable({ members: [owner], splits: [], replicas: 1 })
+  const events: string[] = []
+  await using cluster = await testCluster({
+    hosts: ['a'],
+    spare: ['d'],
+    kv: { partitioner: placedOn('a'), managed: { ...managed, mapHosts: ['a'] } },
+    onReplica: (host, event) => events.push(`${host} ${event}`),
+  })
+  const { admin } = cluster.kv('a')
+  await cluster.kv('a').put('k', 'kept')
+  await admin.join('d')
+  await admin.move(0, 'a', 'd')
+  const { kv } = await cluster.start('d', { partitioner: placedOn('d') })
+  await eventually(() => kv.replica(0))
+  expect((await kv.get('k'))?.text()).toBe('kept')
+  expect(events).toContain('d join kv-0')
+})
