@@ -69,4 +69,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A split does not resolve for a boundary that a merge is about to remove.',
     killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'about to remove' }],
   },
+  {
+    id: 'kv-ranges-merge-key-not-recorded',
+    file: 'packages/kv/src/placement/admin.ts',
+    find: 'options?.operation === undefined && now.shards',
+    replace: 'now.shards',
+    breaks: 'A merge that is repeated with its key does not merge a further range.',
+    killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'met another one' }],
+  },
 ]

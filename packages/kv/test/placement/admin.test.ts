@@ -176,6 +176,22 @@ describe('a call of an administration', () => {
     await expect(admin.split('p')).resolves.toBeUndefined()
   })
 
+  test('answers a merge that met another one alike when it is repeated after that', async () => {
+    const { admin, machine } = new Administered()
+    const merge = (): Promise<unknown> =>
+      admin.merge('a', { operation: 'mine' }).catch((error: QuorateError) => error.code)
+    await admin.merge('a')
+    const first = await merge()
+    const id = machine.placement.shards[1]?.handover?.id as number
+    for (const type of ['handed', 'forgotten'] as const) {
+      apply(machine, encodeChange({ type, shard: 1, handover: id }))
+    }
+    const merged = machine.placement
+    expect(merged.shards[0]?.range).toEqual({ start: '', end: '70' })
+    expect(await merge()).toBe(first)
+    expect(machine.placement).toBe(merged)
+  })
+
   test('knows no ranges in a store of hash slots, and no shard that is not there', async () => {
     const { admin } = new Administered(placed({}))
     for (const call of [admin.split('a'), admin.merge('a')]) {
