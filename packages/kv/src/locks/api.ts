@@ -74,7 +74,10 @@ export interface Lease extends AsyncDisposable {
   readonly signal: AbortSignal
   /** How many keys it has. */
   readonly size: number
-  /** Sets a value that is kept as long as the lease. Errors as for a put, and `CLOSED` once the lease has ended. */
+  /**
+   * Sets a value that is kept as long as the lease. Errors as for a put, and `CLOSED` once the lease has ended.
+   * Repeat a put that failed: the key may have left the lease, and then expires without an abort of `signal`.
+   */
   put(key: Key, value: KvValue, options?: CallOptions): Promise<WriteResult>
   /** Removes a key of the lease; resolves with whether it still was one. */
   delete(key: Key, options?: CallOptions): Promise<boolean>
