@@ -80,6 +80,21 @@ describe('the directory of a storage', () => {
     expect(made()).toEqual(['/srv/me/data'])
   })
 
+  it('may be mounted below a file system that has no sync, but not below one whose sync fails', () => {
+    const syncedBelow = (code: string): readonly string[] => {
+      const { fs, synced } = directories(['/', '/var'])
+      const syncDir = (path: string): void => {
+        if (path === '/') throw failure(code)
+        fs.syncDir(path)
+      }
+      makeDirectories({ ...fs, syncDir }, '/var/data')
+      return synced
+    }
+    expect(syncedBelow('EINVAL')).toEqual(['/var'])
+    expect(syncedBelow('EROFS')).toEqual(['/var'])
+    expect(() => syncedBelow('EIO')).toThrow('EIO')
+  })
+
   // Only root can make a directory of another user, and then has to become one that may not list it.
   it.skipIf(process.getuid?.() !== 0)('may be below one of mode 0711, for the system too', () => {
     const nobody = 65_534

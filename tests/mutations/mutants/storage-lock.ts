@@ -39,6 +39,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: platforms, name: 'only lets pass' }],
   },
   {
+    id: 'storage-lock-parents-without-sync',
+    file: `${src}/files/directories.ts`,
+    find: "    if (['EINVAL', 'EROFS'].includes(systemCode(error))) return\n",
+    replace: '',
+    breaks: 'A data directory may be mounted below a file system that has no sync.',
+    killedBy: [{ file: platforms, name: 'that has no sync' }],
+  },
+  {
     id: 'storage-lock-space-in-transfers',
     file: `${src}/files/free-space.ts`,
     find: '  if (frsize !== undefined && frsize > 0) return frsize\n',

@@ -43,11 +43,15 @@ function isThere(fs: Fs, path: string): boolean {
   }
 }
 
-/** A directory that cannot be opened belongs to another user, and cannot be synced here. */
+/**
+ * A directory that cannot be opened belongs to another user, and cannot be synced here. One above a mount point may be
+ * on a file system that has no sync, such as squashfs, EROFS or autofs.
+ */
 function syncWhereAllowed(fs: Fs, path: string): void {
   try {
     fs.syncDir(path)
   } catch (error) {
+    if (['EINVAL', 'EROFS'].includes(systemCode(error))) return
     if (!isRefused(error)) throw error
   }
 }
