@@ -231,6 +231,26 @@ it('keeps the file of a snapshot whose batch follows that of another one at the 
   await again.close()
 })
 
+it.each([true, false])(
+  'a writer that outlives its storage leaves the files of the next one alone, with keep: %s',
+  async (keep) => {
+    const target = { index: 9, epoch: 1, membership: MEMBERSHIP, id: 'theirs' }
+    const first = await storeWith(1)
+    const late = await first.log.snapshotWriter(target)
+    await late.write(new Uint8Array(100))
+    await first.storage.close()
+    const next = await store({}, first.fs)
+    const writer = await next.log.snapshotWriter(target)
+    await writer.write(new Uint8Array(300_000))
+    await late.close({ keep })
+    await next.write({ snapshot: await writer.finish(), compactTo: 9 })
+    const again = await store({}, await next.closed())
+    expect((await again.log.load()).snapshot?.id).toBe('theirs')
+    expect(first.fs.openFiles).toBe(0)
+    await again.storage.close()
+  },
+)
+
 it('discards only the file of a snapshot that no batch has named', async () => {
   const fs = crashFs()
   const storage = await opened(fs)

@@ -61,4 +61,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot keeps its bytes when the state machine reuses a Buffer.',
     killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'has a copy' }],
   },
+  {
+    id: 'storage-reports-writer-after-close',
+    file: `${src}/snapshots/snapshot-writer.ts`,
+    find: 'if (this.#isOrphaned()) this.#file.close()',
+    replace: 'if (false) this.#file.close()',
+    breaks: 'A snapshot writer changes no file when it is closed after its storage.',
+    killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'outlives its storage' }],
+  },
 ]

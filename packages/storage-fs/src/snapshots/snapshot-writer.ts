@@ -176,10 +176,22 @@ export class FsSnapshotWriter implements SnapshotWriter {
     if (!this.#open) return
     this.#open = false
     try {
-      if (options.keep === true && this.#target.id !== undefined) await this.#keep()
+      // The directory may be another process's by now, and the part that of its writer.
+      if (this.#isOrphaned()) this.#file.close()
+      else if (options.keep === true && this.#target.id !== undefined) await this.#keep()
       else discard(this.#home.fs, this.#path, this.#file)
     } finally {
       this.#home.release()
+    }
+  }
+
+  /** Whether its log or its storage is closed. */
+  #isOrphaned(): boolean {
+    try {
+      this.#home.assertOpen()
+      return false
+    } catch (error) {
+      return isQuorateError(error, 'CLOSED')
     }
   }
 
