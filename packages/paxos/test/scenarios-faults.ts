@@ -554,8 +554,12 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
     group.propose('a', encodeUtf8('x'))
     group.step('d', { type: 'peerReachable', peer: 'a' })
     live(group, 5_000)
-    for (const id of group.ids) {
-      expect(group.replica(id).running.wakeAt).toBe(Number.POSITIVE_INFINITY)
+    // It cannot know that it is no member, and repeats its `wake`: the members ignore that.
+    for (let passed = 0; passed < 2_000; passed += 100) {
+      live(group, 100)
+      for (const id of ['a', 'b', 'c']) {
+        expect(group.replica(id).running.wakeAt).toBe(Number.POSITIVE_INFINITY)
+      }
     }
     const call = group.changeMembership('a', { voters: ['a', 'b', 'c', 'd'] })
     live(group, 2_000)

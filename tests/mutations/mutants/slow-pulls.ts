@@ -165,4 +165,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An empty voter wakes its group, also when it has learned of an earlier removal.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'added again' }],
   },
+  {
+    id: 'slow-pulls-old-entries-end-wakes',
+    file: 'packages/paxos/src/follower/election-timer.ts',
+    find: ' || wakesHosts(r)',
+    replace: ' || (wakesHosts(r) && seeks(r))',
+    breaks: 'An empty voter wakes its group, also with a complete old log that does not name it.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'fetched all entries' }],
+  },
+  {
+    id: 'slow-pulls-old-leader-ends-wakes',
+    file: 'packages/paxos/src/follower/next-configuration.ts',
+    find: '  actLater(r)\n',
+    replace: '  actLater(r)\n  r.actAt = Number.POSITIVE_INFINITY\n',
+    breaks: 'An empty voter wakes its group, also when an old configuration had a leader.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'reported a leader' }],
+  },
 ]

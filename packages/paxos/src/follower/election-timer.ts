@@ -2,6 +2,7 @@
 // resets it.
 import { isMember } from '@quorate/core'
 import { mayLead, mayPrepare, seeks } from '../state/capability.ts'
+import { NO_CONFIGURATION } from '../state/hard-state.ts'
 import type { PaxosState } from '../state/state.ts'
 
 // Replicas that lost their leader at the same time act at different times, by up to this share of
@@ -35,7 +36,7 @@ export function actLater(r: PaxosState): void {
     return
   }
   if (r.role !== 'follower' || !mayPrepare(r)) {
-    const misses = seeks(r) || (r.role === 'follower' && mayLead(r))
+    const misses = seeks(r) || wakesHosts(r) || (r.role === 'follower' && mayLead(r))
     r.actAt = misses ? r.now + r.options.electionTimeoutMs : Number.POSITIVE_INFINITY
     return
   }
@@ -50,6 +51,11 @@ export function actLater(r: PaxosState): void {
 export function joining(r: PaxosState): boolean {
   if (r.config === 0) return r.hostsToWake.length > 0
   return r.pulling !== undefined && !isMember(r.membership, r.id)
+}
+
+/** Whether it is empty and no leader has answered it yet: it may be a member, whatever its log says. */
+function wakesHosts(r: PaxosState): boolean {
+  return r.amnesiacUpTo === NO_CONFIGURATION && r.hostsToWake.length > 0
 }
 
 /** The leader is lost, or reports that it has no quorum: looks for another without the timeout. */

@@ -5,6 +5,7 @@ import type { PaxosState } from '../state/state.ts'
 import type { Answer } from '../wire/messages.ts'
 import { sendAsk } from './asking.ts'
 import { configurationStarted } from './become-follower.ts'
+import { actLater } from './election-timer.ts'
 
 /**
  * Waits for the first leader of a configuration without this replica. Its members may not know
@@ -36,6 +37,6 @@ export function askSuccessors(r: PaxosState): void {
 export function successorAnswered(r: PaxosState, m: Answer): void {
   if (!m.led) return
   r.watching = false
-  r.actAt = Number.POSITIVE_INFINITY
+  actLater(r)
   configurationStarted(r)
 }
