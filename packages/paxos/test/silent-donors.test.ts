@@ -290,3 +290,22 @@ test('an empty voter wakes its group after a former member has reported a leader
   live(group, 5_000)
   expect(statusOf(group, 'c').membership.version).toBe(4)
 })
+
+test('a voter campaigns if the repair of its log was the last message of its leader', () => {
+  const group: Group = new CoreCluster({
+    consensus: paxos({ hibernateAfterMs: 0 }),
+    members: { voters: ['a', 'b', 'c', 'd'] },
+  })
+  group.campaign('a')
+  live(group, 200)
+  group.propose('a', Uint8Array.of(1))
+  live(group, 200)
+  group.damage('c', 1)
+  group.crash('c')
+  group.restart('c')
+  for (let ms = 0; ms < 2_000 && group.replica('c').appliedIndex === 0; ms += 10) live(group, 10)
+  group.partition(['c', 'a'], ['c', 'b'], ['c', 'd'])
+  group.crash('a')
+  live(group, 3_000)
+  expect(group.leader()).toBe('c')
+})

@@ -181,4 +181,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An empty voter wakes its group, also when an old configuration had a leader.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'reported a leader' }],
   },
+  {
+    id: 'slow-pulls-repaired-without-timer',
+    file: 'packages/paxos/src/follower/election-timer.ts',
+    find: "(r.role === 'follower' && r.isVoter)",
+    replace: "(r.role === 'follower' && r.isVoter && r.leftoverFrom === undefined)",
+    breaks: 'A voter misses its leader, also when the last message has repaired its log.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'the last message' }],
+  },
 ]

@@ -1,7 +1,7 @@
 // The election timer: when a follower starts to look for another leader. Each sign of a leader
 // resets it.
 import { isMember } from '@quorate/core'
-import { mayLead, mayPrepare, seeks } from '../state/capability.ts'
+import { mayPrepare, seeks } from '../state/capability.ts'
 import { NO_CONFIGURATION } from '../state/hard-state.ts'
 import type { PaxosState } from '../state/state.ts'
 
@@ -36,7 +36,8 @@ export function actLater(r: PaxosState): void {
     return
   }
   if (r.role !== 'follower' || !mayPrepare(r)) {
-    const misses = seeks(r) || wakesHosts(r) || (r.role === 'follower' && mayLead(r))
+    // A voter may become able to lead with the last message of its leader.
+    const misses = seeks(r) || wakesHosts(r) || (r.role === 'follower' && r.isVoter)
     r.actAt = misses ? r.now + r.options.electionTimeoutMs : Number.POSITIVE_INFINITY
     return
   }
