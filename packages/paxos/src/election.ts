@@ -9,7 +9,7 @@ import { askSuccessors, successorAnswered } from './follower/next-configuration.
 import { wakeLeader } from './leader/rounds.ts'
 import { takeOver } from './prepare.ts'
 import { leaderPriority, leadsAlone, mayLead, mayPrepare, seeks } from './state/capability.ts'
-import { workingQuorum } from './state/quorums.ts'
+import { acceptQuorum, workingQuorum } from './state/quorums.ts'
 import type { PaxosState } from './state/state.ts'
 import type { Answer, Ask } from './wire/messages.ts'
 
@@ -52,7 +52,16 @@ export function handleAsk(r: PaxosState, from: NodeId, m: Ask): void {
   if (m.ballot > r.seen) r.seen = m.ballot
   if (r.membership.voters.includes(from)) r.leaderlessAt.set(from, r.now)
   if (r.hibernating) stirred(r)
-  sendAnswer(r, from, m.round)
+  sendAnswer(r, from, isContent(r) || mayCount(r) ? m.round : 0)
+}
+
+/**
+ * Whether its promise may count. If not, its answer belongs to no round: it would start campaigns that fail, and keep a
+ * voter that reaches a quorum content. One that has lost its state counts only where all must accept (`knowsAll`).
+ */
+function mayCount(r: PaxosState): boolean {
+  const { length } = r.membership.voters
+  return !r.amnesiac || acceptQuorum(length, r.options) >= length
 }
 
 /** Handles a peer's answer. */

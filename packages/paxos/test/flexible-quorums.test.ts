@@ -128,3 +128,23 @@ test('voters that reach too few others to decide leave the election to one that 
   group.stabilize()
   expect(group.calls.get(call)).toMatchObject({ state: 'done' })
 })
+
+test.each([
+  ['majorities', undefined],
+  ['a larger accept quorum', { prepare: 2, accept: 3 }],
+])('with %s, a voter that has lost its disk completes no quorum for a campaign', (_, quorums) => {
+  const group: Group = new CoreCluster({
+    consensus: paxos({ quorums }),
+    members: { voters: ['a', 'b', 'c', 'd'] },
+  })
+  group.campaign('d')
+  live(group, 200)
+  group.replica('a').running.avoidLeading?.(true)
+  group.partition(['a', 'b', 'c'], ['a', 'd'])
+  group.loseDisk('c')
+  group.restart('c')
+  for (let passed = 0; passed < 15_000 && group.leader() !== 'a'; passed += 10) live(group, 10)
+  const call = group.propose('a', Uint8Array.of(1))
+  group.stabilize()
+  expect(group.calls.get(call)).toMatchObject({ state: 'done' })
+})

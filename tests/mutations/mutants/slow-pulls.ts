@@ -189,4 +189,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A voter misses its leader, also when the last message has repaired its log.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'the last message' }],
   },
+  {
+    id: 'slow-pulls-empty-voter-starts-campaigns',
+    file: 'packages/paxos/src/election.ts',
+    find: 'isContent(r) || mayCount(r) ? m.round : 0',
+    replace: 'isContent(r) || mayCount(r) ? m.round : m.round',
+    breaks: 'A voter campaigns only if those that answer can elect it.',
+    killedBy: [
+      { file: 'packages/paxos/test/flexible-quorums.test.ts', name: 'completes no quorum' },
+    ],
+  },
 ]
