@@ -248,9 +248,25 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     const group = groupOf(context, four, options)
     elect(group, 'a')
     ring(group)
+    // Only `b` learns that `c` has no leader.
+    group.cut('c', 'd')
     for (let ms = 0; ms < 5_000 && group.leader() !== 'b'; ms += 100) live(group, 100)
     expect(group.leader()).toBe('b')
     expect(recovery(group, 6)).toBeLessThan(5)
+  },
+
+  'two voters that reach too few zones do not keep leadership from one that reaches all'(context) {
+    const options = { zones: { a: 'x', b: 'x', c: 'x', d: 'y', e: 'z' }, commitZones: 3 }
+    const group = groupOf(context, five, options)
+    elect(group, 'a')
+    group.cut('a', 'e')
+    group.cut('e', 'a')
+    group.cut('b', 'd')
+    group.cut('d', 'b')
+    group.cut('d', 'e')
+    group.cut('e', 'd')
+    recovery(group)
+    expect(group.leader()).toBe('c')
   },
 
   'a leader that reaches too few zones transfers leadership during a change of members'(context) {

@@ -71,6 +71,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: killer('does not stay'),
   },
   {
+    id: 'automatic-transfers-fixed-order',
+    file: 'packages/raft/src/leader/transfer.ts',
+    find: 'r.random.below(count)',
+    replace: '0',
+    breaks: 'Leadership does not alternate for ever between voters that reach too few zones.',
+    killedBy: killer('one that reaches all'),
+  },
+  {
     id: 'automatic-transfers-await-stuck-change',
     file: 'packages/raft/src/leader/tick.ts',
     find: "r.change?.stage === 'learn'",

@@ -107,6 +107,8 @@ export interface TransferRules<R, P> {
   readonly wake: (r: R) => void
   /** Asks a peer to lead at once, without waiting for the end of this leadership. */
   readonly ask: (r: R, to: NodeId) => void
+  /** Which of `count` voters that reach a member which the leader misses is to lead, in order of id. Default 0. */
+  readonly choose?: (r: R, count: number) => number
 }
 
 /** Leadership transfers by the rules of one algorithm. */
@@ -259,12 +261,12 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
   #betterConnected(r: R, tookOverAt: number): P | undefined {
     const pauseEnd = tookOverAt + PAUSE_TIMEOUTS_MAX * r.options.electionTimeoutMs
     if (r.now < pauseEnd) return undefined
-    for (const p of r.peers) {
-      if (!p.starved.some((id) => isLost(r, id)) || !this.#isReady(r, p)) continue
-      r.markShared('transfer/better-connected')
-      return p
-    }
-    return undefined
+    const found = r.peers.filter(
+      (p) => p.starved.some((id) => isLost(r, id)) && this.#isReady(r, p),
+    )
+    if (found.length === 0) return undefined
+    r.markShared('transfer/better-connected')
+    return found[this.#rules.choose?.(r, found.length) ?? 0]
   }
 
   #isReady(r: R, p: P): boolean {

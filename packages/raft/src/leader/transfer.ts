@@ -16,6 +16,8 @@ export const transfer: Transfers<RaftState, Progress> = transfers({
   ownPriority: leaderPriority,
   wake: wakeLeader,
   ask: (r, to) => r.out.send(to, { type: 'timeoutNow', term: r.term }),
+  // The next leader may reach too few zones as well. In a fixed order, two such voters would alternate for ever.
+  choose: (r, count) => (r.options.commitZones > 1 && count > 1 ? r.random.below(count) : 0),
 })
 
 /**
