@@ -388,6 +388,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: test('unclean-starts', 'brings back nothing'),
   },
   {
+    id: 'storage-upkeep-start-in-place-interrupted',
+    file: `${src}/log/journal.ts`,
+    find: 'this.#chain.restoreRoom()',
+    replace: '',
+    breaks: 'A start on a full disk that is interrupted leaves room for a compaction.',
+    killedBy: test('unclean-starts', 'a start that ended while'),
+  },
+  {
     id: 'storage-upkeep-unfinished-spare-counted',
     file: `${src}/log/spare-segments.ts`,
     find: 'return this.#isReady',

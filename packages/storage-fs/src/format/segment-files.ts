@@ -66,12 +66,17 @@ export function trim({ file, end }: Segment): void {
  * Makes a segment end in zeros from an offset on, as far as the disk has room. It truncates first: after a failed sync,
  * zeros that were written over frames would hide frames that are still on the disk.
  */
-export function clearFrom({ file }: Segment, offset: number): void {
-  const size = file.size()
-  file.truncate(offset)
-  file.sync()
+export function clearFrom(segment: Segment, offset: number): void {
+  const size = segment.file.size()
+  segment.file.truncate(offset)
+  segment.file.sync()
+  extend(segment, size)
+}
+
+/** Adds zeros to a segment up to a size, as far as the disk has room. */
+export function extend({ file }: Segment, size: number): void {
   try {
-    fillZero(file, offset, size)
+    fillZero(file, file.size(), size)
   } catch (error) {
     if (!isNoSpace(error)) throw error
   }

@@ -1,6 +1,7 @@
 // The segments of the log, and the place where it ends: links each frame to the one before, continues
 // in another segment, and removes the oldest. The journal decides when.
 import { QuorateError, defined } from '@quorate/core'
+import { keptBytes } from './collector.ts'
 import type { DescriptorWait } from './descriptor-wait.ts'
 import type { Locate } from './entry-reader.ts'
 import { isRefused } from '../files/fs.ts'
@@ -16,7 +17,7 @@ import {
 } from '../format/layout.ts'
 import type { Segment, WalkEnd } from '../format/segment.ts'
 import { offsetAt, positionAt, segmentAt } from '../format/segment.ts'
-import { clearFrom } from '../format/segment-files.ts'
+import { clearFrom, extend } from '../format/segment-files.ts'
 import { encodeSegmentHeader } from '../format/segment-header.ts'
 import type { JournalContext } from './journal-context.ts'
 import { exceptFull, noSpace } from './journal-errors.ts'
@@ -100,6 +101,14 @@ export class SegmentChain {
   /** Removes what follows the end in the file. */
   clearRest(): void {
     clearFrom(this.current, this.#end.offset)
+    this.#size = this.current.file.size()
+  }
+
+  /** Gives room for votes and compactions back to a segment that an interrupted `clearRest` has left without any. */
+  restoreRoom(): void {
+    const least = this.#end.offset + 2 * FRAME_HEADER_BYTES
+    if (this.#size >= least) return
+    extend(this.current, least + 2 * keptBytes(this.#context.segmentBytes))
     this.#size = this.current.file.size()
   }
 
