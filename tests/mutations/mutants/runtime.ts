@@ -430,6 +430,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/drained-host.test.ts', name: 'opened after a drain' },
     ],
   },
+  {
+    id: 'runtime-late-refusal-ignored',
+    file: `${src}/storage-lane.ts`,
+    find: '(each.seq < seq ? each : { ...each })',
+    replace: '({ ...each })',
+    breaks: 'A refused batch is written again also if a later one was rejected first.',
+    killedBy: [{ file: 'packages/runtime/test/lanes.test.ts', name: 'whose rejection comes' }],
+  },
 ]
 
 /** Well-known bugs that have no place in these sources. */
@@ -441,13 +449,5 @@ export const notApplicable = [
   {
     bug: 'Timers go by the wall clock, and a clock that is set back stops them.',
     why: 'Only the injected clock is there, and a rule of the repository refuses any other.',
-  },
-  {
-    id: 'runtime-late-refusal-ignored',
-    file: `${src}/storage-lane.ts`,
-    find: '(each.seq < seq ? each : { ...each })',
-    replace: '({ ...each })',
-    breaks: 'A refused batch is written again also if a later one was rejected first.',
-    killedBy: [{ file: 'packages/runtime/test/lanes.test.ts', name: 'whose rejection comes' }],
   },
 ]
