@@ -42,6 +42,7 @@ export class Channel {
   readonly peer: Peer
   readonly dialedBy: 'us' | 'them'
   readonly #ws: WebSocket
+  readonly #socket: Socket
   readonly #liveness: Liveness
   readonly #sender: PacedSender
   readonly #owner: ChannelOwner
@@ -62,6 +63,7 @@ export class Channel {
     this.peer = peer
     this.dialedBy = dialedBy
     this.#ws = ws
+    this.#socket = socket
     this.#liveness = new Liveness(ws, socket, owner.limits.frameBytesMax)
     this.#sender = new PacedSender(ws)
     this.#owner = owner
@@ -76,6 +78,11 @@ export class Channel {
 
   get ended(): boolean {
     return this.#ended
+  }
+
+  /** Grows with everything that the peer sends, also an answer to a ping. */
+  get bytesRead(): number {
+    return this.#socket.bytesRead
   }
 
   send(frame: Uint8Array, lane: Lane): SendOutcome {

@@ -139,6 +139,38 @@ async function byHand(
   return { ws, seal, ended }
 }
 
+test('a host that is named anew while its dead connection stands may come with another storage', async () => {
+  const a = await host('a', { secret, peers: { b: '' } })
+  const dead = await byHand(a, 'b')
+  await a.inbox.until('b reachable')
+  a.transport.setPeer('b', '')
+  dead.ws.terminate()
+  await a.inbox.until('b unreachable')
+  const next = await host('b', { secret, peers: { a: a.url }, ...quick }, { store: 'second' })
+  await Promise.race([
+    next.log.until(mentions(/another storage than before/)),
+    next.inbox.until('a reachable'),
+  ])
+  expect(next.inbox.lines).toEqual(['a reachable'])
+})
+
+test('the storage of a host that replaces its dead connection is kept, although it was named anew', async () => {
+  const a = await host('a', { secret, peers: { b: '' } })
+  await byHand(a, 'b')
+  await a.inbox.until('b reachable')
+  a.transport.setPeer('b', '')
+  const options = { secret, peers: { a: a.url }, ...quick }
+  const next = await host('b', options, { store: 'second', rejoin: true })
+  await next.inbox.until('a reachable')
+  await next.transport.close()
+  const wiped = await host('b', options, { store: 'third' })
+  await Promise.race([
+    wiped.log.until(mentions(/another storage than before/)),
+    wiped.inbox.until('a reachable'),
+  ])
+  expect(wiped.inbox.lines).toEqual([])
+})
+
 test('a message of an earlier connection, played again, ends the connection', async () => {
   const a = await host('a', { secret, peers: { b: '' } })
   const one = await byHand(a, 'b')

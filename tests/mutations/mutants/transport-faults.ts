@@ -171,4 +171,24 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A reload refuses an authority, a certificate or a key that is empty or cut off.',
     killedBy: [{ file: tls, name: 'also where Node takes them' }],
   },
+  {
+    id: 'transport-faults-dead-connection-keeps-storage',
+    file: `${ws}/transport.ts`,
+    find: 'this.#namedAt.get(channel) === channel.bytesRead',
+    replace: 'false',
+    breaks: 'A host that is named anew while its connection is half open may have another disk.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/identity.test.ts', name: 'its dead connection stands' },
+    ],
+  },
+  {
+    id: 'transport-faults-successor-storage-forgotten',
+    file: `${ws}/transport.ts`,
+    find: 'if (wasDead && link?.channel === channel)',
+    replace: 'if (wasDead)',
+    breaks: 'The storage of a connection that replaces a half open one is remembered.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/identity.test.ts', name: 'replaces its dead connection' },
+    ],
+  },
 ]
