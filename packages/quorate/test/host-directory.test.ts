@@ -44,7 +44,10 @@ class Network {
       serve: (_service: string, handler: CallHandler) => this.#handlers.set(id, handler),
       on: (_name: 'peer', listener: OnPeer) => this.#listeners.set(id, listener),
       reachable: (peer: string) => this.#handlers.has(peer),
-      setPeer: (peer: string) => void this.namedAnew.push(peer),
+      setPeer: (peer: string, address?: string) => {
+        if (address?.startsWith('wss:') === true) throw new QuorateError('INVALID_OPTIONS', address)
+        this.namedAnew.push(peer)
+      },
       call(to: string, _service: string, request: Uint8Array) {
         const answer = call(to, request)
         calls.push(answer.catch(() => undefined))
@@ -116,7 +119,14 @@ it('all hosts forget the disk of a host that was never placed and begins again w
   await a.join(joining)
   network.namedAnew.length = 0
   await a.join(joining)
-  expect(network.namedAnew).toEqual(['d', 'd', 'd'])
+  // The host that admits it tries the address first.
+  expect(network.namedAnew).toEqual(['d', 'd', 'd', 'd'])
+})
+
+it('keeps no entry of a host whose address the transport refuses', async () => {
+  const a = await network.start('a', path, ['a'])
+  await expect(a.join({ ...joining, peer: 'wss://d:1' })).rejects.toThrow('wss://d:1')
+  expect(network.known()).toEqual({ a: 'a' })
 })
 
 it('a host that was busy when another one joined hears of it later', async () => {

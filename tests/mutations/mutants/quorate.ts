@@ -135,4 +135,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A join and a leave get the answer of a host that reads a large shard map first.',
     killedBy: [{ file: 'packages/quorate/test/ask-host.test.ts', name: 'reads a large map first' }],
   },
+  {
+    id: 'quorate-refused-address-kept',
+    file: 'packages/quorate/src/server/host-directory.ts',
+    find: 'host.setPeer(id, this.#route(entry))',
+    replace: '',
+    breaks: 'A request to join with an address that the transport refuses leaves no entry.',
+    killedBy: [{ file: 'packages/quorate/test/host-directory.test.ts', name: 'transport refuses' }],
+  },
 ]

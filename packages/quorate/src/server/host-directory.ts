@@ -58,7 +58,7 @@ export interface HostDirectory {
    * Admits a host.
    *
    * @throws QuorateError `CONFLICT` where its name belongs to another host, or to one that has
-   * left, `INVALID_OPTIONS` if it expects other options of the cluster
+   * left, `INVALID_OPTIONS` if it expects other options of the cluster, or the transport refuses its address
    */
   join(request: JoinRequest): Promise<JoinAnswer>
   /**
@@ -130,7 +130,10 @@ class Directory implements HostDirectory {
     const known = this.#hosts.find((entry) => entry.id === id)
     // A new entry reaches all hosts: each would otherwise refuse the disk that follows that of a failed first start.
     if (isNew || known?.peer !== peer) {
-      this.#merge([{ id, peer, stamp: Math.max(Date.now(), (known?.stamp ?? 0) + 1) }])
+      const entry = { id, peer, stamp: Math.max(Date.now(), (known?.stamp ?? 0) + 1) }
+      // Throws for an address that the transport cannot use: with that in its table a host would not start again.
+      host.setPeer(id, this.#route(entry))
+      this.#merge([entry])
     } else if (request.fresh) {
       // The transport forgets the previous disk. For a host with data it must not: that may be an older copy.
       host.setPeer(id, this.#route(known))
