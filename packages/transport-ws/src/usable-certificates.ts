@@ -35,13 +35,17 @@ export function checkComplete(first: SecureContextOptions, next: SecureContextOp
   }
 }
 
-/** Whether there is a block of PEM, and each one has its end. */
+/** Whether there is a file, and each one is whole. */
 function isComplete(part: SecureContextOptions['key']): boolean {
-  const text = [part ?? []]
+  const texts = [part ?? []]
     .flat()
     .map((each) => (typeof each === 'object' && each !== null && 'pem' in each ? each.pem : each))
-    .map((each) => (ArrayBuffer.isView(each) ? new TextDecoder().decode(each) : each))
-    .join('\n')
+    .map((each) => (ArrayBuffer.isView(each) ? new TextDecoder().decode(each) : String(each)))
+  return texts.length > 0 && texts.every(isWhole)
+}
+
+/** Whether there is a block of PEM, and each one has its end. */
+function isWhole(text: string): boolean {
   const begun = text.match(/-----BEGIN /g)?.length
   return begun !== undefined && begun === text.match(/-----END [^-]+-----/g)?.length
 }

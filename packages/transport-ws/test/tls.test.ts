@@ -245,6 +245,7 @@ describe('certificates that cannot be used, as a file has them that is being wri
   test.each([
     ['half of an authority', () => ({ ca: ca.cert.slice(0, 300) })],
     ['an empty file of authorities', () => ({ ca: '' })],
+    ['one empty file among authorities', () => ({ ca: [ca.cert, ''] })],
     ['an empty certificate', () => ({ cert: '' })],
     ['an empty key', () => ({ key: '' })],
   ])('are refused by a reload also where Node takes them: %s', async (_name, part) => {

@@ -191,4 +191,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/identity.test.ts', name: 'replaces its dead connection' },
     ],
   },
+  {
+    id: 'transport-faults-empty-authority-in-list-taken',
+    file: `${ws}/usable-certificates.ts`,
+    find: 'texts.every(isWhole)',
+    replace: 'isWhole(texts.join())',
+    breaks: 'A reload refuses a list of authorities of which one is empty.',
+    killedBy: [{ file: tls, name: 'one empty file among authorities' }],
+  },
 ]
