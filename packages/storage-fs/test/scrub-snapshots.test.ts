@@ -14,6 +14,7 @@ import type { FsStorageOptions } from '../src/options.ts'
 import { contextWith, storageOver } from './fs/crash-run.ts'
 import { forEachCrashState } from './fs/crash-states.ts'
 import { SteppedClock } from './fs/stepped-clock.ts'
+import { failingAt } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -244,6 +245,7 @@ describe('the scrubber', () => {
   it.each([
     ['open', 'ENOENT', 'damaged', 1],
     ['read', 'EIO', 'damaged', 1],
+    ['open', 'EBADMSG', 'damaged', 1],
     ['open', 'EMFILE', 'not there to be judged now', 0],
   ] as const)('takes one whose %s fails with %s for %s', async (name, code, _, damaged) => {
     const { fs, clock, storage, newer } = await inUse()
@@ -255,6 +257,17 @@ describe('the scrubber', () => {
     fs.hook = undefined
     expect(storage.damagedSnapshots).toHaveLength(damaged)
     await storage.close()
+  })
+
+  it('gives none up whose chunk cannot be read for lack of memory', async () => {
+    const { fs, clock, watch, storage } = await inUse()
+    const files = fs.readdir(FOLDER)
+    failingAt(fs, 5000, 'ENOMEM')
+    await clock.pass(ROUND_MS)
+    expect(fs.readdir(FOLDER)).toEqual(files)
+    expect(errors(watch)).toEqual([])
+    await storage.close()
+    expect(fs.openFiles).toBe(0)
   })
 
   it('says nothing of what is replaced or dropped while it is read', async () => {

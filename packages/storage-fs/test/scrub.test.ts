@@ -9,6 +9,7 @@ import type { FsStorageOptions } from '../src/options.ts'
 import { contextWith, storageOver } from './fs/crash-run.ts'
 import { snapshotAt } from './fs/samples.ts'
 import { SteppedClock } from './fs/stepped-clock.ts'
+import { failing } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -126,6 +127,17 @@ describe('the scrubber', () => {
     expect(watch.sum('quorate_storage_damage_total')).toBe(1)
     expect(watch.lines.at(-1)).toMatchObject({ fields: { segment: 2 } })
     await storage.close()
+  })
+
+  it('takes a lack of memory for no damage of a segment', async () => {
+    const { fs, clock, watch, storage } = await filled()
+    failing(fs, 'read', 'ENOMEM')
+    await clock.pass(60_000)
+    fs.hook = undefined
+    expect(storage.faults).toEqual([])
+    expect(watch.sum('quorate_storage_damage_total')).toBe(0)
+    await storage.close()
+    expect(fs.openFiles).toBe(0)
   })
 
   it('is not disturbed by segments that go', async () => {

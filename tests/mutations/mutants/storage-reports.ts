@@ -69,4 +69,28 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot writer changes no file when it is closed after its storage.',
     killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'outlives its storage' }],
   },
+  {
+    id: 'storage-reports-scrub-snapshot-without-memory',
+    file: `${src}/scrub/scrub-snapshot.ts`,
+    find: 'unread !== undefined && !showsDamage(unread)',
+    replace: 'false',
+    breaks: 'A snapshot that cannot be read for lack of memory is not set aside.',
+    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'for lack of memory' }],
+  },
+  {
+    id: 'storage-reports-scrub-segment-without-memory',
+    file: `${src}/scrub/scrub-segment.ts`,
+    find: 'if (!showsDamage(error)) return',
+    replace: 'if (false) return',
+    breaks: 'The scrubber marks no entry as faulty for lack of memory.',
+    killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'a lack of memory' }],
+  },
+  {
+    id: 'storage-reports-scrub-damage-codes',
+    file: `${src}/scrub/scrub-segment.ts`,
+    find: "systemCode(error) !== '' && isDamage(error)",
+    replace: "['STORAGE_CORRUPT', 'ENOENT', 'EIO'].includes(systemCode(error))",
+    breaks: 'The scrubber reports a snapshot that a start would take for damaged.',
+    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'fails with EBADMSG' }],
+  },
 ]

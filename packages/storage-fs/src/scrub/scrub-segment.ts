@@ -1,6 +1,7 @@
 // Reads one finished segment again, part by part, and marks lost entries. With its own file
 // descriptor it can finish if the segment is removed meanwhile.
 import type { Clock } from '@quorate/core'
+import { systemCode } from '@quorate/core'
 import { readEntries } from '../log/entry-reader.ts'
 import { payloadIsSound, readFrameHeader, readRecords, segmentSeed } from '../format/frame.ts'
 import type { FsFile } from '../files/fs.ts'
@@ -11,6 +12,7 @@ import type { LogPipe } from '../pipe/log-pipe.ts'
 import type { Segment } from '../format/segment.ts'
 import { positionAt } from '../format/segment.ts'
 import { decodeSegmentHeader } from '../format/segment-header.ts'
+import { isDamage } from '../format/snapshot-file.ts'
 
 /** How much is read at a time. */
 export const READ_BYTES = 262_144
@@ -23,6 +25,14 @@ export interface Scrub {
   step(): Promise<{ readonly bytes: number; readonly done: boolean }>
   /** Closes the file; called once, at the end. */
   close(): void
+}
+
+/**
+ * Whether an error shows damage, by the rule of a start. After any other the file is left to the next round; one
+ * without a code does not come from the file system.
+ */
+export function showsDamage(error: unknown): boolean {
+  return systemCode(error) !== '' && isDamage(error)
 }
 
 export interface SegmentScrubContext {
@@ -59,7 +69,8 @@ export class SegmentScrub implements Scrub {
     const position = this.#offset
     try {
       await this.#context.pipe.background([{ op: 'read', file: this.#file, into, position }])
-    } catch {
+    } catch (error) {
+      if (!showsDamage(error)) return { bytes: 0, done: true }
       // The whole unreadable part counts as damaged.
       into.fill(0)
     }

@@ -1,14 +1,13 @@
 // Reads finished segments and snapshots again, slowly: what a disk has lost is then noticed while
 // other hosts still have it. The reading is done by the thread for slow work, so it delays no write.
 import type { Clock, GroupId, IndexRange, SnapshotMeta, Timer } from '@quorate/core'
-import { isQuorateError, systemCode } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import type { Journal } from '../log/journal.ts'
 import { SEGMENT_HEADER_BYTES } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
 import type { Scrub } from './scrub-segment.ts'
-import { READ_BYTES, SegmentScrub } from './scrub-segment.ts'
+import { READ_BYTES, SegmentScrub, showsDamage } from './scrub-segment.ts'
 import { SnapshotScrub } from './scrub-snapshot.ts'
 import type { Segment } from '../format/segment.ts'
 import { positionAt } from '../format/segment.ts'
@@ -125,7 +124,7 @@ export class Scrubber {
       const context = { pipe, clock, journal, stopped, found }
       return new SegmentScrub(context, segment, segment.end ?? 0, file)
     } catch (error) {
-      if (isDamage(error)) this.#report(segment, 0)
+      if (showsDamage(error)) this.#report(segment, 0)
       return undefined
     }
   }
@@ -150,7 +149,7 @@ export class Scrubber {
       const open = openSnapshot(fs, snapshotPath(directory, number, meta.id), owner)
       return new SnapshotScrub({ pipe, owner, expected: meta, found }, open)
     } catch (error) {
-      if (isDamage(error)) found(error instanceof Error ? error.message : String(error))
+      if (showsDamage(error)) found(error instanceof Error ? error.message : String(error))
       return undefined
     }
   }
@@ -189,9 +188,4 @@ export class Scrubber {
     await this.#work
     if (this.#scrub !== undefined) this.#finish(this.#scrub)
   }
-}
-
-/** Whether it is the disk that has lost something, rather than the system that cannot look now. */
-function isDamage(error: unknown): boolean {
-  return isQuorateError(error, 'STORAGE_CORRUPT') || ['ENOENT', 'EIO'].includes(systemCode(error))
 }

@@ -110,6 +110,20 @@ export function failing(fs: CrashFs, call: FsCall['name'], code: string, path = 
   }
 }
 
+/** Makes the reads that cover an offset fail, in the files that are opened from now on. */
+export function failingAt(fs: CrashFs, offset: number, code: string): void {
+  const open = fs.open.bind(fs)
+  fs.open = (path, flags) => {
+    const file = open(path, flags)
+    const read = file.read.bind(file)
+    file.read = (buffer, position) => {
+      if (position <= offset && offset < position + buffer.length) throw failure(code)
+      return read(buffer, position)
+    }
+    return file
+  }
+}
+
 /** Makes `freeBytes` the rest of a quota, which `statfs` does not show. */
 export function underQuota(fs: CrashFs): void {
   fs.statfs = () => ({ freeBytes: 1e9, totalBytes: 1e9 })
