@@ -14,7 +14,7 @@ import type { FsStorageOptions } from '../src/options.ts'
 import { contextWith, storageOver } from './fs/crash-run.ts'
 import { forEachCrashState } from './fs/crash-states.ts'
 import { SteppedClock } from './fs/stepped-clock.ts'
-import { failingAt } from './fs/stores.ts'
+import { failing, failingAt } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -204,6 +204,20 @@ describe('the scrubber', () => {
     expect(await started(state)).toBe('20 and 20 entries from 21')
     await storage.close()
     expect(fs.readdir(FOLDER).join()).toContain(newer.id)
+  })
+
+  it('keeps the spare of a damaged one where it cannot be read, and says that none is left', async () => {
+    const { fs, clock, watch, storage, newer } = await inUse()
+    flip(fs, newer, 5000)
+    await clock.pass(ROUND_MS)
+    failing(fs, 'read', 'EIO', /\.snap$/)
+    await clock.pass(2 * ROUND_MS)
+    fs.hook = undefined
+    expect(await started(fs.afterCrash(fs.effects))).toBe('10 and 30 entries from 11')
+    expect(storage.damagedSnapshots).toMatchObject([{ damaged: newer.id, used: undefined }])
+    expect(errors(watch)).toHaveLength(2)
+    expect(errors(watch)[1]?.message).toContain('there is no fallback')
+    await storage.close()
   })
 
   it('lets a salvage find the sound one where the log has lost which were damaged', async () => {

@@ -93,4 +93,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The scrubber reports a snapshot that a start would take for damaged.',
     killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'fails with EBADMSG' }],
   },
+  {
+    id: 'storage-reports-last-snapshot-given-up',
+    file: `${src}/snapshots/lost-snapshots.ts`,
+    find: '!isNewest && known === undefined',
+    replace: '!isNewest',
+    breaks: 'The last snapshot of a group is never set aside.',
+    killedBy: [
+      { file: `${tests}/scrub-snapshots.test.ts`, name: 'keeps the spare of a damaged one' },
+    ],
+  },
 ]

@@ -49,20 +49,21 @@ export class LostSnapshots {
     const { meters, isDropped } = this.#context
     if (identity === undefined || isDropped(identity.id)) return
     const fields = { group: identity.id, damaged: id, reason }
-    if (id !== image.snapshot?.id) {
+    const known = this.#damaged.get(image)
+    const isNewest = id === image.snapshot?.id
+    if (!isNewest && known === undefined) {
       meters.damaged(
         fields,
         'the fallback snapshot is damaged; no damage is known in the newest one, and the next snapshot replaces the fallback',
       )
       return this.#giveUp(image, id)
     }
-    const used = image.canFallBack ? image.previous?.id : undefined
-    if (this.#damaged.get(image)?.damaged !== id) {
-      const damaged: DamagedSnapshot = { ...fields, used }
-      this.#damaged.set(image, damaged)
+    const used = isNewest && image.canFallBack ? image.previous?.id : undefined
+    if (known === undefined || (known.used !== undefined && used === undefined)) {
+      this.#damaged.set(image, { ...(known ?? fields), used })
       meters.setFaultySnapshots(this.#damaged.size)
       meters.damaged(
-        { ...damaged },
+        { ...fields, used },
         used === undefined
           ? 'a snapshot is damaged and there is no fallback: this host cannot start again before its group has taken another; where it has ended, start it without its data, with "rejoin"'
           : 'a snapshot is damaged: until its group takes another, a start uses the one before it',
