@@ -9,7 +9,7 @@ import type { FsStorageOptions } from '../src/options.ts'
 import { contextWith, storageOver } from './fs/crash-run.ts'
 import { snapshotAt } from './fs/samples.ts'
 import { SteppedClock } from './fs/stepped-clock.ts'
-import { failing } from './fs/stores.ts'
+import { FRAME_BYTES, Store, failing, failingAt } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -192,6 +192,17 @@ describe('the scrubber', () => {
     expect(watch.sum('quorate_storage_scrubbed_bytes_total')).toBe(0)
     await storage.close()
   })
+})
+
+it('a sector that cannot be read costs only its entry, not those that are read with it', async () => {
+  const one = new Store({ onDamage: 'repair' })
+  failingAt(one.fs, 4096 + 3.5 * FRAME_BYTES, 'EIO')
+  await (await one.open()).append(1, 5)
+  await one.log.close()
+  const { faulty, tail } = await one.storage.group('g', ALGORITHM).load()
+  expect(faulty).toEqual([{ first: 4, last: 4 }])
+  expect(tail).toMatchObject([{ index: 5 }])
+  await one.storage.close()
 })
 
 describe('the metrics', () => {

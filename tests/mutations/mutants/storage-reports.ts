@@ -103,4 +103,12 @@ export const mutants: readonly Mutant[] = [
       { file: `${tests}/scrub-snapshots.test.ts`, name: 'keeps the spare of a damaged one' },
     ],
   },
+  {
+    id: 'storage-reports-bad-sector-in-span',
+    file: `${src}/log/entry-reader.ts`,
+    find: '  if (got === 0 && end - from > 1) return undefined\n',
+    replace: '',
+    breaks: 'A sector that cannot be read makes only its own entries faulty.',
+    killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'costs only its entry' }],
+  },
 ]
