@@ -162,4 +162,24 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host to which a shard is moved joins its group, whatever its options say.',
     killedBy: [{ file: 'packages/kv/test/placement/founding.test.ts', name: 'a new host whose' }],
   },
+  {
+    id: 'kv-moves-removal-waits-for-good',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: 'voters.length > move.to.length && lackMajority(move.to, isLost)',
+    replace: 'false',
+    breaks: 'A move that only removes a voter does not wait for good for a host that has failed.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/rebalancer.test.ts', name: 'only removes a voter' },
+    ],
+  },
+  {
+    id: 'kv-moves-removal-without-majority',
+    file: 'packages/kv/src/placement/planner.ts',
+    find: 'areEnough && this.#haveMajority(others, shard)',
+    replace: 'areEnough',
+    breaks: 'A removal that would be abandoned at once is not planned.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/stuck-moves.test.ts', name: 'without a replacement' },
+    ],
+  },
 ]

@@ -58,11 +58,17 @@ export function nextMoves(
   }
   const stuck = new Set<ShardId>()
   for (const [shard, { voters }] of shards.entries()) {
-    const lost = voters.filter((id) => dead.has(id) || failed?.get(shard)?.has(id))
-    if (lost.length > 0 && lost.length * 2 >= voters.length) stuck.add(shard)
+    const isLost = (id: NodeId): boolean => dead.has(id) || failed?.get(shard)?.has(id) === true
+    if (lackMajority(voters, isLost)) stuck.add(shard)
   }
   const planned = within(stuck)
   return planned.length > 0 || stuck.size === 0 ? planned : within(new Set())
+}
+
+/** Whether so many of these voters are lost that the others are no majority. */
+export function lackMajority(voters: readonly NodeId[], isLost: (id: NodeId) => boolean): boolean {
+  const lost = voters.filter(isLost)
+  return lost.length > 0 && lost.length * 2 >= voters.length
 }
 
 /** The next moves, the most urgent first; current moves count as done. */
@@ -153,7 +159,8 @@ class Plan {
       if (from === undefined) continue
       const target = this.#leastLoaded(held.voters)
       const others = held.voters.filter((id) => id !== from)
-      if (target === undefined && others.length < this.#options.replicas) continue
+      const areEnough = others.length >= this.#options.replicas
+      if (target === undefined && !(areEnough && this.#haveMajority(others, shard))) continue
       const to = target === undefined ? others : [...others, target]
       const kind = why === 'drained' ? 'drain' : 'repair'
       this.#add(shard, held, to, REASONS[why](from), kind, why === 'dead' ? from : undefined)
@@ -228,6 +235,11 @@ class Plan {
     for (const id of held.voters) if (!to.includes(id)) this.#count(this.#load, id, -1)
     for (const id of to) if (!held.voters.includes(id)) this.#count(this.#load, id, 1)
     this.#occupy(held.voters, to)
+  }
+
+  #haveMajority(voters: readonly NodeId[], shard: ShardId): boolean {
+    const { dead, failed } = this.#options
+    return !lackMajority(voters, (id) => dead.has(id) || failed?.get(shard)?.has(id) === true)
   }
 
   #leastLoaded(besides: readonly NodeId[]): NodeId | undefined {

@@ -7,7 +7,7 @@ import type { Store } from '../store/store.ts'
 import type { AdminRequest, GroupView } from './admin.ts'
 import { THE_MAP, encodeAdmin } from './admin.ts'
 import type { Reconciler } from './reconciler.ts'
-import { nextMoves, planLeaders } from './planner.ts'
+import { lackMajority, nextMoves, planLeaders } from './planner.ts'
 import { decodeChangeResult, encodeChange } from './shard-map-machine.ts'
 import { Failures } from './failures.ts'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
@@ -332,7 +332,7 @@ export class Rebalancer {
     if (!group.settled || !(await this.#isStill(shard, move))) return
     const { voters, learners, version } = membership
     const missing = move.to.filter((id) => !voters.includes(id))
-    if (missing.length > 0 && (await this.#givenUp(shard, move, group, dead))) return
+    if (await this.#givenUp(shard, move, group, dead)) return
     await Promise.all(
       missing.map((id) => reconciler.ask(id, { op: 'prepare', shard }, STEP_TIMEOUT_MS)),
     )
@@ -372,8 +372,8 @@ export class Rebalancer {
   }
 
   /**
-   * Abandons a move before the replacement: a repair whose failed host has returned, and any move
-   * whose new host has failed.
+   * Abandons a move before the replacement: a repair whose failed host has returned, any move
+   * whose new host has failed, and one that only removes a voter and would leave no majority.
    */
   async #givenUp(
     shard: ShardId,
@@ -385,7 +385,9 @@ export class Rebalancer {
     const back = move.dead !== undefined && voters.includes(move.dead) && this.#reachable(move.dead)
     const failed = this.#failed().get(shard)
     const isLost = (id: NodeId): boolean => dead.has(id) || failed?.has(id) === true
-    if (!back && !move.to.some((id) => !voters.includes(id) && isLost(id))) return false
+    const missing = move.to.filter((id) => !voters.includes(id))
+    const isBlocked = voters.length > move.to.length && lackMajority(move.to, isLost)
+    if (!(missing.length > 0 ? back || missing.some(isLost) : isBlocked)) return false
     const kept = learners.filter((id) => !move.to.includes(id))
     await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })
     await this.#change({ type: 'cancel', shard, move: move.id })

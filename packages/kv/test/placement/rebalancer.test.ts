@@ -329,6 +329,13 @@ describe('a move', () => {
     ])
   })
 
+  test('that only removes a voter is given up where too few of the others are left', async () => {
+    const world = new World({ replaceAfterMs: 1_000 }).order(PAUSE)
+    await world.check()
+    world.move('ab').away.add('b')
+    expect(await world.check()).toEqual(['0: members abc+', '0: cancel'])
+  })
+
   test('is completed where the failed host returns after it was replaced', async () => {
     const world = new World({}).order(PAUSE).move('abd', 'c')
     world.group.membership.voters = ids('abd')

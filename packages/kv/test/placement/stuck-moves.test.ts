@@ -40,3 +40,14 @@ test('a move with a majority takes room', () => {
   const moving = { ...degraded, move: { ...move, to: ['a', 'b', 'c'] } }
   expect(nextMoves(placed(moving, degraded, stuck), options)).toEqual([])
 })
+
+test('a voter is removed without a replacement only where a majority of the others is left', () => {
+  const shrunk = (voters: string[]): ShardMap => ({
+    ...placed({ epoch: 1, voters }),
+    hosts: hostTable(voters.map((id) => [id, id === 'b' ? 'draining' : 'active'] as const)),
+  })
+  // With a suspect besides it, the failed host is not replaced.
+  const lowered = { ...options, suspects: new Set(['a']), replicas: 2 }
+  expect(nextMoves(shrunk(['a', 'b', 'e']), lowered)).toEqual([])
+  expect(nextMoves(shrunk(['a', 'b', 'c', 'e']), lowered)).toMatchObject([{ to: ['a', 'c', 'e'] }])
+})
