@@ -182,4 +182,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/stuck-moves.test.ts', name: 'without a replacement' },
     ],
   },
+  {
+    id: 'kv-moves-more-owners-found-again',
+    file: 'packages/kv/src/store/create-kv.ts',
+    find: 'voters === 0 || voters * 2 >= owners.length',
+    replace: 'voters >= 0',
+    breaks: 'New owners of a shard that is not managed do not found it again without its keys.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/founding.test.ts', name: 'not managed refuses' },
+    ],
+  },
 ]

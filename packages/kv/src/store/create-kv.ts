@@ -156,7 +156,8 @@ export function storeOf(kv: object): Store {
  * still have to wait for a leader.
  *
  * @throws QuorateError `INVALID_OPTIONS` for a partitioner without hosts, a bad name or an unknown
- * option, or where the database is not the one of the host's log, `CONFLICT` if the host has a store of that name, and the errors of `Host.createReplica`
+ * option, for more than twice the `replicas` that a store without `managed` was founded with,
+ * or where the database is not the one of the host's log, `CONFLICT` if the host has a store of that name, and the errors of `Host.createReplica`
  */
 export async function createKv(options: KvOptions): Promise<Kv> {
   checkNames(options)
@@ -226,13 +227,33 @@ async function startAll(
   const isWhole = mine.every(([shard]) => stored.has(store.group(shard)))
   if (rejoin && !isWhole && !mark.isThere) await mark.make(initialShardMap(partitioner, []))
   const hasLost = rejoin || mark.isThere
-  const started = await Promise.allSettled(
-    mine.map(([shard, { owners }]) => start(shard, hasLost ? undefined : owners)),
-  )
-  const failed = started.find((outcome) => outcome.status === 'rejected')
-  if (failed !== undefined) throw failed.reason
+  const startEach = async (areStored: boolean): Promise<void> => {
+    const started = await Promise.allSettled(
+      mine
+        .filter(([shard]) => stored.has(store.group(shard)) === areStored)
+        .map(([shard, { owners }]) => start(shard, hasLost ? undefined : owners)),
+    )
+    const failed = started.find((outcome) => outcome.status === 'rejected')
+    if (failed !== undefined) throw failed.reason
+  }
+  await startEach(true)
+  // After a loss or a repair, this host founds no group that others have.
+  if (!isWhole && !hasLost && host.mayLackGroups !== true) checkOwners(store)
+  await startEach(false)
   // Where the disk has no room for that, the next start does it.
   if (isWhole && mark.isThere) await mark.remove().catch(() => undefined)
+}
+
+/** Refuses a partitioner whose new owners of a shard would be a majority: they would found it again, without its keys. */
+function checkOwners(store: Store): void {
+  for (const [shard, { owners }] of shardsOf(store.partitioner).entries()) {
+    const voters = store.replica(shard)?.replica.consensus().membership.voters.length ?? 0
+    if (voters === 0 || voters * 2 >= owners.length) continue
+    const message =
+      `the partitioner places shard ${shard} on ${owners.length} hosts, but it is stored on ${voters}: ` +
+      'a store that is not managed keeps the replicas that it was founded with'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
 }
 
 function checkNames(options: KvOptions): void {

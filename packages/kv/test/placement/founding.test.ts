@@ -1,5 +1,5 @@
 // Options decide how a store is founded. Started again with others, it has the ranges and hosts that it has got since.
-import { rangeTable } from '@quorate/ring'
+import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { storeOf } from '../../src/store/create-kv.ts'
 import { testCluster } from '../support/cluster.ts'
@@ -82,4 +82,20 @@ test('a new host whose options name it for a shard joins the group that is moved
   await eventually(() => kv.replica(0))
   expect((await kv.get('k'))?.text()).toBe('kept')
   expect(events).toContain('d join kv-0')
+})
+
+test('a store that is not managed refuses so many more replicas that empty ones are a majority', async () => {
+  const members = ['a', 'b', 'c']
+  const placed = (replicas: number) => ({ partitioner: hashRing({ members, shards: 8, replicas }) })
+  await using cluster = await testCluster({ kv: placed(1) })
+  const keys = [...Array(24).keys()].map(String)
+  await Promise.all(keys.map((key) => cluster.kv('a').put(key, key)))
+  await cluster.kill('a')
+  // The first refusal has founded nothing that would let the second start pass.
+  for (let start = 0; start < 2; start++) {
+    await expect(cluster.start('a', placed(3))).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
+  }
+  const { kv } = await cluster.start('a')
+  const read = await Promise.all(keys.map(async (key) => (await kv.get(key))?.text()))
+  expect(read).toEqual(keys)
 })
