@@ -309,3 +309,30 @@ test('a voter campaigns if the repair of its log was the last message of its lea
   live(group, 3_000)
   expect(group.leader()).toBe('c')
 })
+
+test('a draining voter that reaches all leads where the campaigns of another keep failing', () => {
+  const group: Group = new CoreCluster({
+    consensus: paxos(),
+    members: { voters: ['a', 'b', 'c', 'd', 'e'] },
+  })
+  group.replica('a').running.avoidLeading?.(true)
+  group.campaign('d')
+  live(group, 200)
+  group.propose('d', Uint8Array.of(1))
+  pass(group, ['c', 'd'])
+  loseAll(group)
+  // `c` answers `b`, but its promise counts only with the log of `d`, or with three undamaged ones.
+  group.partition(['a', 'b', 'c'], ['a', 'd'], ['a', 'e'])
+  group.damage('c', 1)
+  for (const id of ['c', 'd']) {
+    group.crash(id)
+    group.restart(id)
+  }
+  for (let ms = 0; ms < 30_000 && group.leader() === undefined; ms += 50) {
+    group.advance(50)
+    group.stabilize()
+  }
+  const call = group.propose('a', Uint8Array.of(2))
+  group.stabilize()
+  expect(group.calls.get(call)).toMatchObject({ state: 'done' })
+})

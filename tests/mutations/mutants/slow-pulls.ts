@@ -199,4 +199,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/paxos/test/flexible-quorums.test.ts', name: 'completes no quorum' },
     ],
   },
+  {
+    id: 'slow-pulls-failed-campaigns-hold-draining-voter',
+    file: 'packages/paxos/src/follower/promise.ts',
+    find: '  if (r.avoidsLeading) r.timeouts += 1\n',
+    replace: '',
+    breaks: 'A draining voter leads where no other can, also if another keeps campaigning.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'keep failing' }],
+  },
 ]

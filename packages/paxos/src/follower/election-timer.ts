@@ -1,7 +1,7 @@
 // The election timer: when a follower starts to look for another leader. Each sign of a leader
 // resets it.
 import { isMember } from '@quorate/core'
-import { mayPrepare, seeks } from '../state/capability.ts'
+import { TIMEOUTS_MAX, mayPrepare, seeks } from '../state/capability.ts'
 import { NO_CONFIGURATION } from '../state/hard-state.ts'
 import type { PaxosState } from '../state/state.ts'
 
@@ -69,9 +69,12 @@ export function becomeDiscontent(r: PaxosState): void {
   r.actAt = r.now + lastInTurn(r) + r.options.heartbeatIntervalMs * (0.1 + r.reluctance)
 }
 
-/** How much longer a replica waits that should not lead, so that all others can campaign first. */
+/**
+ * How much longer a replica waits that should not lead, so that all others can campaign first. Not after many of their
+ * campaigns have failed: each promise restarts the wait, and they may repeat sooner than it ends.
+ */
 function lastInTurn(r: PaxosState): number {
-  return r.avoidsLeading ? 2 * r.options.electionTimeoutMs : 0
+  return r.avoidsLeading && r.timeouts <= TIMEOUTS_MAX ? 2 * r.options.electionTimeoutMs : 0
 }
 
 /** Whether it needs no other leader than the one it has. */

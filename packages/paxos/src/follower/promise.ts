@@ -36,6 +36,7 @@ function mayFollow(r: PaxosState, from: NodeId, ballot: Ballot, released: boolea
 /** Promises a larger ballot, and gives its owner the time to lead. */
 function promise(r: PaxosState, ballot: Ballot): void {
   if (r.role !== 'follower') r.mark('paxos/prepare/preempted')
+  if (r.avoidsLeading) r.timeouts += 1
   becomeFollower(r, ballot, undefined)
   releaseGrant(r)
   becomeContent(r)

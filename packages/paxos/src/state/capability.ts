@@ -31,8 +31,8 @@ export function mayLead(r: PaxosState): boolean {
   return r.leftoverFrom === undefined && missing(r) === undefined
 }
 
-// After this many election timeouts without a leader a voter of priority 0 prepares too.
-const TIMEOUTS_MAX = 5
+/** After this many election timeouts without a leader a voter of priority 0 prepares too. */
+export const TIMEOUTS_MAX = 5
 
 /**
  * Whether it prepares by itself. In the end one of priority 0 does: the voters that should lead may have lost their

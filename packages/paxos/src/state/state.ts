@@ -151,7 +151,7 @@ export class PaxosState {
   /** The round with which it began to ask, when it last lost its leader. */
   firstAskRound = 0
   readonly answers: Map<NodeId, Answer> = new Map()
-  /** With a priority of 0: how many election timeouts have passed without a leader. */
+  /** Since its last leader: the election timeouts with a priority of 0, and the promises while it avoids leading. */
   timeouts = 0
   /** How many rounds it has left to a neighbour of higher priority. */
   patience = 0
