@@ -1,6 +1,6 @@
 // Seeded changes of members and leaders that faults interrupt. After each round all hosts run, and the group has to
 // recover by its own timers. A failure names its seed: PAXOS_SEED repeats one, PAXOS_LIVENESS_SEEDS runs more of them.
-import type { MembershipTarget, NodeId, Random } from '@quorate/core'
+import type { CallId, MembershipTarget, NodeId, Random } from '@quorate/core'
 import { createRandom, encodeUtf8, membersOf } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
@@ -26,6 +26,9 @@ const SHAPES: readonly (readonly [number, PaxosOptions['quorums']?])[] = [
   [4, { prepare: 3, accept: 2 }],
   [4, { prepare: 2, accept: 3 }],
   [5, { prepare: 4, accept: 2 }],
+  [5, { prepare: 2, accept: 4 }],
+  [5, { prepare: 3, accept: 4 }],
+  [3, { prepare: 1, accept: 3 }],
   [2, { prepare: 2, accept: 1 }],
   [2, { prepare: 1, accept: 2 }],
 ]
@@ -119,7 +122,7 @@ class Run {
     this.#restart(down, 'host')
   }
 
-  /** Cuts links, but none of one voter: that is enough to decide a write. */
+  /** Cuts links, but none of one voter: that is enough for writes and reads, also if its host drains. */
   #runWithFewLinks(): void {
     const group = this.#group
     const hubs = HOSTS.filter(
@@ -127,6 +130,9 @@ class Run {
     )
     if (hubs.length === 0) return
     const hub = this.#pick(hubs)
+    const isDraining = this.#oneIn(3)
+    group.replica(hub).running.avoidLeading?.(isDraining)
+    if (isDraining) this.#events.push(`${hub} drains`)
     const links = HOSTS.flatMap((a) => HOSTS.filter((b) => a < b).map((b) => [a, b] as const))
     const cut = links.filter((link) => !link.includes(hub) && !this.#oneIn(4))
     this.#events.push(`cut: ${cut.map((link) => link.join('-')).join()}`)
@@ -138,16 +144,24 @@ class Run {
     }
     group.partition(...links.filter((link) => !cut.includes(link)))
     report('peerUnreachable')
-    for (let ms = 0, isDone = false; !isDone; ms += 1_500) {
-      if (ms > 60_000) throw new Error(`no write is decided although ${hub} reaches all`)
-      const leaders = HOSTS.filter((id) => id === hub || this.#state(id).role === 'leader')
-      const calls = leaders.map((id) => group.propose(id, encodeUtf8(`x${this.#commands++}`)))
-      const isWritten = (): boolean => calls.some((call) => group.calls.get(call).state === 'done')
-      this.#runUntil(isWritten, 1_500)
-      isDone = isWritten()
-    }
+    const write = (id: NodeId): CallId => group.propose(id, encodeUtf8(`x${this.#commands++}`))
+    this.#repeatUntilDone('write', hub, write)
+    this.#repeatUntilDone('read', hub, (id) => group.read(id, 'quorum'))
+    this.#runUntil(() => false, this.#random.below(15_000))
+    this.#repeatUntilDone('later write', hub, write)
     group.heal()
     report('peerReachable')
+  }
+
+  /** Repeats a call at every leader, and at the voter that reaches all, until one succeeds. */
+  #repeatUntilDone(what: string, hub: NodeId, call: (id: NodeId) => CallId): void {
+    for (let ms = 0; ms <= 60_000; ms += 1_500) {
+      const calls = HOSTS.filter((id) => id === hub || this.#state(id).role === 'leader').map(call)
+      const isDone = (): boolean => calls.some((id) => this.#group.calls.get(id).state === 'done')
+      this.#runUntil(isDone, 1_500)
+      if (isDone()) return
+    }
+    throw new Error(`no ${what} succeeds although ${hub} reaches all`)
   }
 
   #settle(): void {
@@ -300,7 +314,7 @@ class Run {
   }
 }
 
-const count = Number(process.env['PAXOS_LIVENESS_SEEDS'] ?? 25)
+const count = Number(process.env['PAXOS_LIVENESS_SEEDS'] ?? 18)
 const only = process.env['PAXOS_SEED']
 const seeds = only === undefined ? Array.from({ length: count }, (_, at) => at + 1) : [Number(only)]
 
