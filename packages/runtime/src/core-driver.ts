@@ -283,7 +283,8 @@ export class CoreDriver
   }
 
   #readEntries({ id, ...range }: Effects['readEntries'][number]): void {
-    readBack(this.log, range).then(
+    const seq = this.#storage.lastSeq
+    readBack(this.log, range, () => this.#storage.truncatingSeq > seq).then(
       (entries) => this.drive({ type: 'entriesRead', id, entries }),
       (error: QuorateError) => this.onFailed(error),
     )

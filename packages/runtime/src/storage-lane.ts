@@ -32,6 +32,8 @@ interface Waiter {
 export class StorageLane {
   /** The highest written `seq`. */
   lastSeq = 0
+  /** The `seq` of the last batch that removes entries from the end. */
+  truncatingSeq = 0
   /** The highest durable `seq` that was reported. */
   durableSeq = 0
   readonly #log: Pick<LogStorage, 'write'>
@@ -58,6 +60,7 @@ export class StorageLane {
   write(batch: WriteBatch): void {
     assert(batch.seq === this.lastSeq + 1, 'batches are numbered without gaps')
     this.lastSeq = batch.seq
+    if (batch.truncateFrom !== undefined) this.truncatingSeq = batch.seq
     this.#unfinished.push(batch)
     // While the disk is full, batches wait for the next attempt so that their order stays.
     if (this.#retry === undefined && !this.#closed) this.#submit(batch)

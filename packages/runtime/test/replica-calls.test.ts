@@ -417,6 +417,7 @@ describe('events', () => {
 describe('a replica stops', () => {
   const thrown = new Error('a bug')
   const corrupt = new QuorateError('STORAGE_CORRUPT', 'a bad checksum')
+  const pastEnd = new QuorateError('INVALID_ARGUMENT', 'the log ends before')
   const readBack = (a: Member, error: Error): void => {
     a.replica.log.read = () => Promise.reject(error)
     a.emit({ readEntries: [{ id: 1, first: 1, last: 1, bytesMax: 1 }] })
@@ -467,6 +468,7 @@ describe('a replica stops', () => {
       (a) => a.emit({ apply: [entry(2, x, 'noop')] }),
     ],
     ['entries that it reads back are damaged', 'STORAGE_CORRUPT', (a) => readBack(a, corrupt)],
+    ['its core reads past the end of the log', 'INVALID_ARGUMENT', (a) => readBack(a, pastEnd)],
     ['entries cannot be read back', 'STORAGE_FAILED', (a) => readBack(a, thrown)],
     ['a write fails with a code', 'STORAGE_CORRUPT', (a) => a.storage.writes[0]?.reject(corrupt)],
   ]
@@ -489,6 +491,14 @@ describe('a replica stops', () => {
     await a.replica.close()
     const gauges = ['quorate_replicas', 'quorate_replicas_leading']
     expect(gauges.map((name) => a.metrics.value(name))).toEqual([0, 0])
+  })
+
+  it('but not where a truncation has overtaken a read', async () => {
+    const a = await world().member('a')
+    readBack(a, pastEnd)
+    a.emit({ persist: { ...a.batch(), truncateFrom: 1 } })
+    await a.clock.settle()
+    expect(a.core.inputs).toContainEqual({ type: 'entriesRead', id: 1, entries: undefined })
   })
 })
 

@@ -267,6 +267,11 @@ export const keptSeeds: readonly KeptSeed[] = [
     found:
       'a simulated machine that was restarted while suspended, and ran with both clocks stopped',
   },
+  {
+    algorithm: 'raft',
+    seed: 99_000_609,
+    found: 'a deposed leader that stopped because it had truncated the entries of a pending read',
+  },
 ]
 
 /** Seeds that found something in the log on disk, or in what a cluster does with it. */

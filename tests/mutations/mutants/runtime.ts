@@ -304,6 +304,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ ...soak, name: 'come and go' }],
   },
   {
+    id: 'runtime-truncated-read-stops',
+    file: `${src}/read-back.ts`,
+    find: '&& wasTruncated()',
+    replace: '&& !wasTruncated()',
+    breaks: 'A replica goes on where it has truncated the entries of a pending read.',
+    killedBy: [{ file: 'packages/runtime/test/replica-calls.test.ts', name: 'overtaken a read' }],
+  },
+  {
     id: 'runtime-leaks-a-proposal',
     file: `${src}/proposals.ts`,
     find: 'if (batch?.last === proposal.id) this.#batches.delete(proposal.batch)',
