@@ -86,7 +86,8 @@ class Run {
       this.#lost = undefined
       this.#isDamaged = false
       for (let left = this.#random.below(4); left >= 0; left--) this.#disturb()
-      if (this.#oneIn(2)) this.#runWithFewLinks()
+      const hasFewLinks = this.#oneIn(2)
+      if (hasFewLinks) this.#runWithFewLinks()
       else if (this.#oneIn(2)) this.#runWithout(this.#pick([group.leader() ?? 'a', ...HOSTS]))
       // Calls and new connections, as in `recover`, would hide a missing timer.
       this.#settle()

@@ -358,7 +358,7 @@ describe('a disk that is full', () => {
     let seq = 1
     while ((await codeOf(other.write({ seq, append: [entry(seq, 8)] }))) === 'written') seq++
     await host.write({ snapshot: await snapshotAt(host.log, 30), compactTo: 30 })
-    await other.write({ seq, append: [entry(seq, 8)] })
+    expect(await codeOf(other.write({ seq, append: [entry(seq, 8)] }))).toBe('written')
     await host.storage.close()
   })
 

@@ -278,7 +278,7 @@ describe('certificates that cannot be used, as a file has them that is being wri
     await listener.start(context, () => new Caller())
     expect(() => listener.reload(bad)).toThrow(refused)
     expect(() => listener.reload({ ...good, key: '' })).toThrow(refused)
-    listener.reload({ cert: Buffer.from(String(cert)), key: [{ pem: String(key) }], ca: '' })
+    listener.reload({ cert: Buffer.from(String(cert)), key: [{ pem: key as string }], ca: '' })
     const tls = { ca: ca.cert, checkServerIdentity: () => undefined }
     const client = await webSocketDialer({ tls }).dial(
       `wss://127.0.0.1:${listener.port}`,

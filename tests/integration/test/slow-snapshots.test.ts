@@ -4,6 +4,7 @@ import type {
   Clock,
   ConsensusFactory,
   DurableStateMachine,
+  LogStorage,
   Replica,
   StateMachine,
 } from '@quorate/core'
@@ -12,7 +13,6 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage, type MemoryStorageOptions } from '@quorate/storage-memory'
 import { describe, expect, test } from 'vitest'
-import type { HostedReplica } from '../../../packages/runtime/src/hosted-replica.ts'
 import { listMachine } from '../../../packages/runtime/test/fixtures/list-machine.ts'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
 import { createWires, type Wires } from '../../../packages/runtime/test/fixtures/wires.ts'
@@ -310,7 +310,7 @@ describe.each<[string, ConsensusFactory]>([
       await Promise.all([replica.takeSnapshot(), clock.settle()])
     }
     // As on a real disk, the log does not wait for the sync of a large file.
-    const { log } = late.replica as HostedReplica
+    const { log } = late.replica as Replica & { readonly log: LogStorage }
     const begin = log.snapshotWriter.bind(log)
     log.snapshotWriter = async (target) => {
       const writer = await begin(target)
