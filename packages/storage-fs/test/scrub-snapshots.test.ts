@@ -189,6 +189,26 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
+  it.each([
+    ['before', 0],
+    ['after', 10_000],
+  ])('does not judge a rewritten snapshot by its old file, with the batch %s', async (_, ms) => {
+    const { fs, clock, storage, log, newer, seq } = await inUse()
+    const path = fileOf(fs, newer)
+    let isOpen = false
+    flip(fs, newer, 290_000)
+    fs.hook = (call) => void (isOpen ||= call.path === path)
+    for (let steps = 0; steps < 1_000; steps++) if (!isOpen) await clock.pass(100)
+    expect([isOpen, storage.damagedSnapshots]).toEqual([true, []])
+    const again = await snapshotAt(log, 20)
+    await clock.pass(ms)
+    await log.write({ seq, append: [], snapshot: again })
+    await clock.pass(10_000)
+    expect(storage.damagedSnapshots).toEqual([])
+    expect(await started(fs.afterCrash(fs.effects))).toBe('20 and 20 entries from 21')
+    await storage.close()
+  })
+
   it('gives up a damaged spare, and the next snapshot has a sound one again', async () => {
     const { fs, clock, watch, storage, log, older, newer, seq } = await inUse()
     flip(fs, older, 5000)

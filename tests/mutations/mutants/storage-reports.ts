@@ -111,4 +111,24 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A sector that cannot be read makes only its own entries faulty.',
     killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'costs only its entry' }],
   },
+  {
+    id: 'storage-reports-old-file-judges-new',
+    file: 'packages/storage-fs/src/scrub/scrubber.ts',
+    find: 'image.snapshot === meta ||',
+    replace: 'image.snapshot?.id === meta.id ||',
+    breaks: 'A sound snapshot is not set aside for the file that it replaced.',
+    killedBy: [
+      { file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'with the batch before' },
+    ],
+  },
+  {
+    id: 'storage-reports-finished-file-set-aside',
+    file: 'packages/storage-fs/src/snapshots/lost-snapshots.ts',
+    find: 'if (logOf(identity.id)?.isFinished(id) === true) return',
+    replace: 'void logOf',
+    breaks: 'A finished snapshot keeps its file until its batch arrives.',
+    killedBy: [
+      { file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'with the batch after' },
+    ],
+  },
 ]

@@ -154,12 +154,12 @@ export class Scrubber {
     }
   }
 
-  /** Whether a group still has a snapshot: damage to replaced ones does not matter. */
-  #isThere(image: GroupImage, { id }: SnapshotMeta): boolean {
+  /** Whether a group still has a snapshot: damage to replaced ones does not matter, even if the new one has the same id. */
+  #isThere(image: GroupImage, meta: SnapshotMeta): boolean {
     const { groups } = this.#context.journal
     return (
       groups.byNumber.get(image.number) === image &&
-      (image.snapshot?.id === id || image.previous?.id === id)
+      (image.snapshot === meta || image.previous === meta)
     )
   }
 

@@ -46,8 +46,10 @@ export class LostSnapshots {
   /** A snapshot is damaged: the one in force, or the one that is kept for its sake. */
   found(image: GroupImage, { id }: SnapshotMeta, reason: string): void {
     const { identity } = image
-    const { meters, isDropped } = this.#context
+    const { meters, isDropped, logOf } = this.#context
     if (identity === undefined || isDropped(identity.id)) return
+    // The damaged file is being replaced, and a batch is about to name the new one.
+    if (logOf(identity.id)?.isFinished(id) === true) return
     const fields = { group: identity.id, damaged: id, reason }
     const known = this.#damaged.get(image)
     const isNewest = id === image.snapshot?.id
