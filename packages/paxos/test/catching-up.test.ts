@@ -219,7 +219,7 @@ describe('a replica that lacks decided entries', () => {
 })
 
 describe('a snapshot', () => {
-  test('of the driver is recorded if it is applied and newer, and compacts as far as is asked', () => {
+  test('of the driver is recorded if it is applied and not older, and compacts as far as is asked', () => {
     const r = donor()
     expect(compact(r, 4)).toBeUndefined()
     expect(compact(r, 1, 0)).toMatchObject({ snapshot: { index: 1 }, compactTo: undefined })
@@ -227,7 +227,8 @@ describe('a snapshot', () => {
     const { persist } = r.step({ type: 'snapshotTaken', snapshot: wrong, compactTo: 1 })
     const snapshot = { ...wrong, epoch: b1, membership: membershipOf(abc) }
     expect(persist).toMatchObject({ snapshot, compactTo: 1 })
-    expect([compact(r, 3), compact(r, 2), r.status.firstIndex]).toEqual([undefined, undefined, 2])
+    expect([compact(r, 2), r.status.firstIndex]).toEqual([undefined, 2])
+    expect(compact(r, 3)).toMatchObject({ snapshot: { index: 3 } })
   })
 
   test.each([

@@ -81,10 +81,11 @@ describe('a follower', () => {
     expect([install, a.status.lastIndex]).toEqual([undefined, 4])
   })
 
-  test('stores no second snapshot at the same index', () => {
+  test('stores a second snapshot at the same index, but no older one', () => {
     const a = follower()
     a.snapshot(2, 0)
-    expect(a.snapshot(2, 0).persist).toBeUndefined()
+    expect(a.snapshot(2, 0).persist).toMatchObject({ snapshot: { index: 2 } })
+    expect(a.snapshot(1, 0).persist).toBeUndefined()
   })
 
   test('applies entries two terms back only once its term is durable', () => {

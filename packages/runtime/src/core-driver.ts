@@ -121,7 +121,7 @@ export class CoreDriver
       this.checkpointer = new Checkpointer(context, this, this.stateMachine, policy, newest)
       policy = { ...policy, everyBytes: Infinity, everyEntries: Infinity }
     }
-    this.#taker = new SnapshotTaker(context, this, policy, newest?.index ?? 0)
+    this.#taker = new SnapshotTaker(context, this, policy, newest)
   }
 
   get wakeAt(): number {
@@ -221,6 +221,11 @@ export class CoreDriver
       }
       this.onSnapshotFailed(error)
     })
+  }
+
+  /** A snapshot could not be read for a peer. */
+  snapshotUnreadable(id: string): void {
+    if (this.#taker.unreadable(id)) this.orderSnapshot()
   }
 
   /** No input reaches the core from now on, and nothing leaves it. */
@@ -371,7 +376,7 @@ export class CoreDriver
     this.drive({ type: 'snapshotTaken', snapshot, compactTo })
     this.#discardIgnored(snapshot)
     // The core ignores one that is overtaken, or of a state that is being replaced.
-    if (this.#taker.lastIndex !== snapshot.index) return
+    if (this.#taker.lastId !== snapshot.id) return
     this.#owner.onSnapshot({ index: snapshot.index, cause: 'taken' })
   }
 

@@ -177,6 +177,7 @@ class RunningHost implements Host {
         replica?.snapshotRequested(from, snapshot, offset)
         return replica?.log
       },
+      ({ group, id: snapshot }) => this.#replicas.get(group)?.snapshotUnreadable(snapshot),
     )
     this.#context = {
       id,

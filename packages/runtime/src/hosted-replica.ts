@@ -102,6 +102,8 @@ export interface HostedReplica extends Replica {
   readonly full: boolean
   /** A peer requests a chunk of a snapshot; throws `SNAPSHOT_UNAVAILABLE` for one that is not to be sent. */
   snapshotRequested(from: NodeId, id: string, offset: number): void
+  /** Its log could not read a snapshot that a peer has requested. */
+  snapshotUnreadable(id: string): void
   /** Handles a message from a member's host. */
   receive(from: NodeId, message: unknown): void
   /** A connection to a host was made or lost. */

@@ -91,11 +91,12 @@ export interface SnapshotServer {
   close(): Promise<void>
 }
 
-/** Makes the server of a host; `logOf` finds the log that answers a request. */
+/** Makes the server of a host; `logOf` finds the log that answers a request, and `onUnreadable` gets one that it cannot. */
 export function createSnapshotServer(
   clock: Clock,
   limits: Limits,
   logOf: (from: NodeId, request: ChunkRequest) => LogStorage | undefined,
+  onUnreadable: (request: ChunkRequest) => void = ignore,
 ): SnapshotServer {
   // Chunks are requested in order: an open reader for each transfer saves a seek for each chunk.
   const readers = new Map<string, OpenReader>()
@@ -153,7 +154,10 @@ export function createSnapshotServer(
         rest: new Uint8Array(0),
         idle: false,
       }
-      const chunk = await fill(reader, bytes)
+      const chunk = await fill(reader, bytes).catch((error: unknown) => {
+        onUnreadable({ group, id, offset, bytes })
+        throw error
+      })
       reader.offset += chunk.length
       if (chunk.length < bytes) await reader.iterator.return?.()
       else {

@@ -18,6 +18,8 @@ import { ignore } from './waiting.ts'
 
 /** The pause after a first snapshot that failed. */
 const RETRY_MS = 5_000
+/** The least time between two replacements of an unreadable snapshot: the disk may damage each one. */
+const REPLACE_MS = 30_000
 
 /** What a taker needs of its replica. */
 export interface SnapshotTakerContext {
@@ -25,6 +27,8 @@ export interface SnapshotTakerContext {
   readonly log: LogStorage
   /** What is captured. */
   readonly stateMachine: StateMachine
+  /** The last index that the state machine contains. */
+  readonly appliedIndex: LogIndex
   /** Runs a job between two commands, when the core has the current applied index. */
   between(job: () => void): void
   /** The position of the state; called in such a job. */
@@ -87,29 +91,34 @@ export class SnapshotTaker {
   #bytesSince = 0
   /** The index of the group's snapshot. One that the core has ignored, as during a refill, can be taken again. */
   #lastIndex: LogIndex
+  #lastId: string | undefined
+  /** Whether the group's snapshot is to be replaced, even at the same index. */
+  #isUnreadable = false
+  #replaceAt = -Infinity
   /** Whether the first one is due, whatever its size. */
   #isFirstDue: boolean
   #taking: Taking | undefined
   #retry: Timer | undefined
   #closed = false
 
-  /** For a replica whose newest snapshot is at `newest`. */
+  /** For a replica whose log names the snapshot `newest`. */
   constructor(
     host: SnapshotTakerHost,
     context: SnapshotTakerContext,
     policy: SnapshotPolicy,
-    newest: LogIndex,
+    newest: SnapshotMeta | undefined,
   ) {
     this.#host = host
     this.#context = context
     this.#policy = policy
-    this.#lastIndex = newest
-    this.#isFirstDue = policy.initial === true && newest === 0
+    this.#lastIndex = newest?.index ?? 0
+    this.#lastId = newest?.id
+    this.#isFirstDue = policy.initial === true && this.#lastIndex === 0
   }
 
-  /** The index of the group's snapshot. */
-  get lastIndex(): LogIndex {
-    return this.#lastIndex
+  /** The id of the group's snapshot. */
+  get lastId(): string | undefined {
+    return this.#lastId
   }
 
   /** Entries have been applied: takes a snapshot if the policy requires it. */
@@ -124,8 +133,27 @@ export class SnapshotTaker {
   }
 
   /** The core has made a snapshot the group's. */
-  recorded({ index }: SnapshotMeta): void {
+  recorded({ index, id }: SnapshotMeta): void {
     this.#lastIndex = index
+    this.#lastId = id
+    this.#isUnreadable = false
+  }
+
+  /**
+   * A snapshot could not be read for a peer; returns whether to take it again now. A core orders a later one where
+   * there can be one, but the next commit may depend on that peer.
+   */
+  unreadable(id: string): boolean {
+    const now = this.#host.clock.now()
+    if (id !== this.#lastId || !this.#hasSameState() || now < this.#replaceAt) return false
+    this.#replaceAt = now + REPLACE_MS
+    this.#isUnreadable = true
+    return true
+  }
+
+  /** Not by the core's position, which is also the snapshot's if the state machine is ahead of a damaged log. */
+  #hasSameState(): boolean {
+    return this.#context.appliedIndex === this.#lastIndex
   }
 
   /** Repeated by time until there is one: an idle group applies no further entry, and a busy one too many. */
@@ -226,7 +254,9 @@ export class SnapshotTaker {
         try {
           this.#check(signal)
           const position = this.#context.position()
-          if (position.index <= this.#lastIndex) return resolve(undefined)
+          const isAgain =
+            this.#isUnreadable && this.#hasSameState() && position.index === this.#lastIndex
+          if (position.index <= this.#lastIndex && !isAgain) return resolve(undefined)
           const chunks = this.#context.stateMachine.snapshot()
           this.#entriesSince = 0
           this.#bytesSince = 0

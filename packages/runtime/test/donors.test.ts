@@ -180,3 +180,48 @@ it.each([
   }
   expect(steps).toBe(expected)
 })
+
+/** A donor whose snapshot cannot be read, and a peer that requests it again and again. */
+async function unreadable() {
+  const { member, clock } = world()
+  const [a, b] = [await member('a'), await member('b')]
+  b.commit('x')
+  await Promise.all([b.replica.takeSnapshot(), clock.settle()])
+  const { snapshot } = b.inputs('snapshotTaken')[0]!
+  b.replica.log.readSnapshot = () => ({
+    [Symbol.asyncIterator]: () => ({
+      next: () => Promise.reject(new QuorateError('STORAGE_CORRUPT', 'chunk 0 is damaged')),
+    }),
+  })
+  const request = async (seconds: number, id = snapshot.id): Promise<number> => {
+    for (let passed = 0; passed < seconds; passed++) {
+      a.emit({ fetchSnapshot: { snapshot: { ...snapshot, id }, from: ['b'] } })
+      await clock.advance(1_000)
+    }
+    return b.inputs('snapshotTaken').length - 1
+  }
+  return { b, clock, snapshot, request }
+}
+
+it('takes an unreadable snapshot again, at most once in 30 s', async () => {
+  const { request } = await unreadable()
+  expect(await request(2, 'of-another-host')).toBe(0)
+  expect(await request(29)).toBe(1)
+  expect(await request(10)).toBe(2)
+})
+
+it('takes no later state for an unreadable snapshot', async () => {
+  const { b, clock, snapshot } = await unreadable()
+  // As the core of a damaged log answers.
+  const position = b.core.appliedPosition()
+  b.core.appliedPosition = () => position
+  const writer = b.replica.log.snapshotWriter.bind(b.replica.log)
+  b.replica.log.snapshotWriter = () => Promise.reject(new QuorateError('STORAGE_FAILED', 'not now'))
+  b.replica.snapshotUnreadable(snapshot.id)
+  await clock.settle()
+  b.replica.log.snapshotWriter = writer
+  b.commit('y')
+  b.emit({ takeSnapshot: true })
+  await clock.settle()
+  expect(b.inputs('snapshotTaken')).toHaveLength(1)
+})

@@ -29,6 +29,7 @@ it('writes one chunk of all snapshots of a host in a turn, after the first of ea
       {
         log: { snapshotWriter: () => Promise.resolve(writer) } as unknown as LogStorage,
         stateMachine: { ...listMachine(), snapshot: () => CHUNKS },
+        appliedIndex: 1,
         between: (job) => job(),
         position: () => ({ index: 1 }) as SnapshotPosition,
         exclusive: (job) => job(),
@@ -36,7 +37,7 @@ it('writes one chunk of all snapshots of a host in a turn, after the first of ea
         onSnapshotFailed: () => {},
       },
       {},
-      0,
+      undefined,
     )
     return taker.take()
   }

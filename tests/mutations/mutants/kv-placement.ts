@@ -416,7 +416,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-placement-founds-by-new-options',
     file: 'packages/runtime/src/snapshot-taker.ts',
-    find: 'policy.initial === true && newest === 0',
+    find: 'policy.initial === true && this.#lastIndex === 0',
     replace: 'false',
     breaks:
       'The ranges and hosts of a store are those it was founded with, whatever its options are now.',

@@ -489,8 +489,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-refill-spreads',
     file: `${src}/follower/snapshot.ts`,
-    find: 'index > r.applied || index <= newest || r.refilling',
-    replace: 'index > r.applied || index <= newest',
+    find: 'index > r.applied || index < newest || r.refilling',
+    replace: 'index > r.applied || index < newest',
     breaks: 'The snapshot of a state that is not to be trusted is given to no peer.',
     killedBy: [scenarios],
   },

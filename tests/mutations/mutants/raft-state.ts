@@ -115,8 +115,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-state-snapshot-beyond-applied',
     file: `${src}/follower/snapshot.ts`,
-    find: 'if (epoch === undefined || index > r.applied || index <= newest || refilling(r)) {',
-    replace: 'if (epoch === undefined || index <= newest || refilling(r)) {',
+    find: 'if (epoch === undefined || index > r.applied || index < newest || refilling(r)) {',
+    replace: 'if (epoch === undefined || index < newest || refilling(r)) {',
     breaks: 'A snapshot stands for what is applied.',
     killedBy: [
       {
@@ -167,7 +167,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-state-older-snapshot-replaces',
     file: `${src}/follower/snapshot.ts`,
-    find: 'if (epoch === undefined || index > r.applied || index <= newest || refilling(r)) {',
+    find: 'if (epoch === undefined || index > r.applied || index < newest || refilling(r)) {',
     replace: 'if (epoch === undefined || index > r.applied || refilling(r)) {',
     breaks: 'A snapshot never replaces a newer one.',
     killedBy: [
@@ -283,8 +283,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-state-refill-own-snapshot',
     file: `${src}/follower/snapshot.ts`,
-    find: 'index <= newest || refilling(r)) {',
-    replace: 'index <= newest) {',
+    find: 'index < newest || refilling(r)) {',
+    replace: 'index < newest) {',
     breaks: 'A state that is to be replaced makes no snapshot.',
     killedBy: [
       {

@@ -1,4 +1,5 @@
-// What `takeSnapshot()` reports of a snapshot that its core has ignored, or that was begun before the call.
+// What `takeSnapshot()` reports of a snapshot that its core has ignored, or that was begun before the call;
+// and the replacement of an unreadable one.
 import type { Mutant } from '../src/mutant.ts'
 
 const file = 'packages/runtime/test/snapshots.test.ts'
@@ -35,9 +36,55 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'taken-snapshots-ignored-one-emitted',
     file: 'packages/runtime/src/core-driver.ts',
-    find: 'if (this.#taker.lastIndex !== snapshot.index) return',
+    find: 'if (this.#taker.lastId !== snapshot.id) return',
     replace: '',
     breaks: 'No event reports a snapshot that the core has ignored.',
     killedBy: [{ file: 'packages/runtime/test/driver.test.ts', name: 'again at the same index' }],
+  },
+  {
+    id: 'taken-snapshots-unreadable-one-stays',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: 'if (this.#taker.unreadable(id)) this.orderSnapshot()',
+    replace: 'void id',
+    breaks: 'An unreadable snapshot at the commit index does not stop writes.',
+    killedBy: [
+      { file: 'tests/integration/test/unreadable-snapshot.test.ts', name: 'with the same bytes' },
+    ],
+  },
+  {
+    id: 'taken-snapshots-raft-ignores-replacement',
+    file: 'packages/raft/src/follower/snapshot.ts',
+    find: 'index < newest',
+    replace: 'index <= newest',
+    breaks: 'A snapshot at the same index replaces an unreadable one.',
+    killedBy: [
+      { file: 'tests/integration/test/unreadable-snapshot.test.ts', name: 'with other bytes' },
+    ],
+  },
+  {
+    id: 'taken-snapshots-paxos-ignores-replacement',
+    file: 'packages/paxos/src/follower/snapshot.ts',
+    find: 'index < newest',
+    replace: 'index <= newest',
+    breaks: 'A snapshot at the same index replaces an unreadable one.',
+    killedBy: [
+      { file: 'tests/integration/test/unreadable-snapshot.test.ts', name: 'with other bytes' },
+    ],
+  },
+  {
+    id: 'taken-snapshots-replaced-without-pause',
+    file: 'packages/runtime/src/snapshot-taker.ts',
+    find: 'this.#replaceAt = now + REPLACE_MS',
+    replace: 'this.#replaceAt = now',
+    breaks: 'A disk that damages each snapshot does not get one for each request.',
+    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'at most once in 30 s' }],
+  },
+  {
+    id: 'taken-snapshots-replaced-by-later-state',
+    file: 'packages/runtime/src/snapshot-taker.ts',
+    find: 'this.#isUnreadable && this.#hasSameState() &&',
+    replace: 'this.#isUnreadable &&',
+    breaks: 'A snapshot contains no entry after its index.',
+    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'takes no later state' }],
   },
 ]

@@ -100,8 +100,9 @@ export function snapshotFetchFailed(r: PaxosState, { id, index }: SnapshotMeta):
 export function snapshotTaken(r: PaxosState, taken: SnapshotMeta, compactTo: number): void {
   const { index } = taken
   const epoch = r.log.epoch(index)
+  // One at the same index replaces a snapshot that the driver cannot read.
   const newest = r.snapshot?.index ?? 0
-  if (epoch === undefined || index > r.applied || index <= newest || r.refilling) {
+  if (epoch === undefined || index > r.applied || index < newest || r.refilling) {
     r.mark('paxos/snapshot/useless')
     return
   }

@@ -125,9 +125,10 @@ export function snapshotFetchFailed(r: RaftState, snapshot: SnapshotMeta): void 
 export function snapshotTaken(r: RaftState, taken: SnapshotMeta, compactTo: LogIndex): void {
   const { index } = taken
   const epoch = r.log.epoch(index)
+  // One at the same index replaces a snapshot that the driver cannot read.
   const newest = r.snapshot?.index ?? 0
   // A snapshot of a state that is being replaced is useless.
-  if (epoch === undefined || index > r.applied || index <= newest || refilling(r)) {
+  if (epoch === undefined || index > r.applied || index < newest || refilling(r)) {
     r.mark('raft/snapshot/useless')
     return
   }
