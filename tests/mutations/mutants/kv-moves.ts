@@ -192,4 +192,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/founding.test.ts', name: 'not managed refuses' },
     ],
   },
+  {
+    id: 'kv-moves-survivor-refused',
+    file: 'packages/kv/src/store/create-kv.ts',
+    find: 'membership?.version === 1',
+    replace: 'membership !== undefined',
+    breaks: 'A host starts after the recovery from a lost majority has left a shard one voter.',
+    killedBy: [{ file: 'packages/kv/test/placement/founding.test.ts', name: 'the only voter' }],
+  },
 ]

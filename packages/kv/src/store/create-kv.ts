@@ -247,7 +247,9 @@ async function startAll(
 /** Refuses a partitioner whose new owners of a shard would be a majority: they would found it again, without its keys. */
 function checkOwners(store: Store): void {
   for (const [shard, { owners }] of shardsOf(store.partitioner).entries()) {
-    const voters = store.replica(shard)?.replica.consensus().membership.voters.length ?? 0
+    const membership = store.replica(shard)?.replica.consensus().membership
+    // Only the first members are from the partitioner: the recovery from a lost majority leaves one voter.
+    const voters = membership?.version === 1 ? membership.voters.length : 0
     if (voters === 0 || voters * 2 >= owners.length) continue
     const message =
       `the partitioner places shard ${shard} on ${owners.length} hosts, but it is stored on ${voters}: ` +

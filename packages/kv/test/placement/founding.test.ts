@@ -99,3 +99,24 @@ test('a store that is not managed refuses so many more replicas that empty ones 
   const read = await Promise.all(keys.map(async (key) => (await kv.get(key))?.text()))
   expect(read).toEqual(keys)
 })
+
+test('a host starts with a shard of which it was made the only voter, and without one that another has kept', async () => {
+  await using cluster = await testCluster({ shards: 2 })
+  const keys = [...Array(8).keys()].map(String)
+  await Promise.all(keys.map((key) => cluster.kv('a').put(key, key)))
+  // The members after the recovery from a lost majority, in which each shard has another survivor.
+  for (const [shard, survivor] of ['a', 'b'].entries()) {
+    const leader = cluster.kv(await cluster.leader(shard)).replica(shard)
+    await leader?.transferLeadership(survivor)
+    await cluster.kv(survivor).replica(shard)?.readBarrier('quorum')
+    await cluster
+      .kv(survivor)
+      .replica(shard)
+      ?.changeMembership({ voters: [survivor] })
+  }
+  await Promise.all([cluster.kill('a'), cluster.kill('c')])
+  await cluster.loseGroup('a', 'kv-1')
+  const { kv } = await cluster.start('a')
+  const own = keys.find((key) => kv.shardOf(key) === 0) as string
+  expect((await kv.get(own))?.text()).toBe(own)
+})
