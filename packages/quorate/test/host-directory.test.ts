@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Timer } from '@quorate/core'
-import { QuorateError, silentLogger } from '@quorate/core'
+import { QuorateError, encodeUtf8, silentLogger } from '@quorate/core'
 import type { CallHandler, Host, HostEvents } from '@quorate/runtime'
 import type { HostDirectory } from '../src/server/host-directory.ts'
 import { hostDirectory, placedHosts } from '../src/server/host-directory.ts'
@@ -65,6 +65,11 @@ class Network {
     })
     this.directories.set(id, directory)
     return directory
+  }
+
+  /** Adds a host that only answers. */
+  serve(id: string, handler: CallHandler): void {
+    this.#handlers.set(id, handler)
   }
 
   /** Lets all timers run once; returns how many there were. */
@@ -127,6 +132,19 @@ it('keeps no entry of a host whose address the transport refuses', async () => {
   const a = await network.start('a', path, ['a'])
   await expect(a.join({ ...joining, peer: 'wss://d:1' })).rejects.toThrow('wss://d:1')
   expect(network.known()).toEqual({ a: 'a' })
+})
+
+it('passes the entries after one with a refused address to the transport', async () => {
+  const a = await network.start('a', path, ['a', 'b'])
+  // A released host keeps the entry of a request that it has refused.
+  const table = [
+    { id: 'd', peer: 'wss://d:1', stamp: 1 },
+    { id: 'e', peer: 'ws://e:1', stamp: 2 },
+  ]
+  network.serve('b', () => encodeUtf8(JSON.stringify(table)))
+  await a.join({ ...joining, id: 'f' })
+  await a.close()
+  expect(network.namedAnew).toEqual(['f', 'f', 'd', 'e'])
 })
 
 it('a host that was busy when another one joined hears of it later', async () => {

@@ -1,5 +1,5 @@
 // A store in one call: alone and as one of three hosts, with other parts, and at later starts.
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import type { AddressInfo } from 'node:net'
 import { once } from 'node:events'
@@ -16,6 +16,7 @@ import { fsStorage } from '@quorate/storage-fs'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { webSocketDialer, webSocketListener } from '@quorate/transport-ws'
+import type { HostFile } from '../src/cluster/host-table.ts'
 import type { Store, StoreOptions } from '../src/index.ts'
 import { openStore } from '../src/index.ts'
 import { freePorts } from './free-port.ts'
@@ -105,6 +106,18 @@ describe('openStore', () => {
     await expectRefusal({ data }, `${record} is damaged: remove it`, 'STORAGE_CORRUPT')
     await rm(record)
     await open({ data })
+  })
+
+  it('opens where its record has an address that the transport refuses', async () => {
+    const [a, b] = await freePorts(2)
+    const data = await directory()
+    const options = { data, id: 'a', peers: { a: `ws://127.0.0.1:${a}` }, shards: 1 }
+    await (await open(options)).close()
+    const record = join(data, 'a.hosts.json')
+    const file = JSON.parse(await readFile(record, 'utf8')) as HostFile
+    const hosts = [...file.hosts, { id: 'b', peer: `wss://127.0.0.1:${b}`, stamp: 1 }]
+    await writeFile(record, JSON.stringify({ ...file, hosts }))
+    expect((await open(options)).status).toBe('open')
   })
 
   it('opens what a program has made from the parts, with as many shards', async () => {

@@ -143,4 +143,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A request to join with an address that the transport refuses leaves no entry.',
     killedBy: [{ file: 'packages/quorate/test/host-directory.test.ts', name: 'transport refuses' }],
   },
+  {
+    id: 'quorate-refused-address-ends-merge',
+    file: 'packages/quorate/src/server/host-directory.ts',
+    find: 'else setRecordedPeer(host, id, this.#route(entry))',
+    replace: 'else host.setPeer(id, this.#route(entry))',
+    breaks: 'A received address that the transport refuses holds back no other entry.',
+    killedBy: [{ file: 'packages/quorate/test/host-directory.test.ts', name: 'a refused address' }],
+  },
+  {
+    id: 'quorate-refused-address-ends-start',
+    file: 'packages/quorate/src/store/plan.ts',
+    find: "!peer.startsWith('wss:')",
+    replace: 'true',
+    breaks: 'A store opens although its record has an address that the transport refuses.',
+    killedBy: [{ file: 'packages/quorate/test/open-store.test.ts', name: 'record has an address' }],
+  },
 ]

@@ -1,7 +1,7 @@
 // The members of the cluster, on one host: admits new ones, reports them to the other hosts, and
 // passes their addresses to the transport.
 import type { NodeId, Timer } from '@quorate/core'
-import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { KvAdmin } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from '../cluster/host-table.ts'
@@ -76,6 +76,20 @@ export async function placedHosts(admin: Pick<KvAdmin, 'placement'>): Promise<re
   return Object.keys((await admin.placement({ timeoutMs: MAP_TIMEOUT_MS })).hosts)
 }
 
+/**
+ * Passes an address of the table to the transport. Another host may have recorded one that it refuses, for example
+ * before the cluster had certificates: that peer is not dialed, but it can connect.
+ */
+export function setRecordedPeer(host: Host, id: NodeId, address: string): void {
+  try {
+    host.setPeer(id, address)
+  } catch (error) {
+    if (!isQuorateError(error, 'INVALID_OPTIONS')) throw error
+    host.logger.warn({ peer: id, error }, 'the address of a host cannot be used: it is not dialed')
+    host.setPeer(id, '')
+  }
+}
+
 /** Starts a host's directory; resolves once its state is stored. */
 export async function hostDirectory(context: DirectoryContext): Promise<HostDirectory> {
   if (context.path !== undefined) await writeHostFile(context.path, context.file)
@@ -131,7 +145,7 @@ class Directory implements HostDirectory {
     // A new entry reaches all hosts: each would otherwise refuse the disk that follows that of a failed first start.
     if (isNew || known?.peer !== peer) {
       const entry = { id, peer, stamp: Math.max(Date.now(), (known?.stamp ?? 0) + 1) }
-      // Throws for an address that the transport cannot use: with that in its table a host would not start again.
+      // Throws for an address that the transport cannot use, before the table has it.
       host.setPeer(id, this.#route(entry))
       this.#merge([entry])
     } else if (request.fresh) {
@@ -213,7 +227,8 @@ class Directory implements HostDirectory {
         if (gone === true) host.logger.warn({}, 'this host has left the cluster: stop it')
         continue
       }
-      host.setPeer(id, gone === true ? undefined : this.#route(entry))
+      if (gone === true) host.setPeer(id, undefined)
+      else setRecordedPeer(host, id, this.#route(entry))
       const fields = { peer: id, address: peer }
       host.logger.info(fields, gone === true ? 'a host has left' : 'a host belongs to the cluster')
     }

@@ -12,7 +12,7 @@ import { joinPlacement } from '../cluster/join.ts'
 import { warnOfOpenHosts } from '../server/access.ts'
 import { boundTo } from '../server/address.ts'
 import type { HostDirectory } from '../server/host-directory.ts'
-import { hostDirectory, placedHosts } from '../server/host-directory.ts'
+import { hostDirectory, placedHosts, setRecordedPeer } from '../server/host-directory.ts'
 import { recoveryFileOf } from '../users/sign-in.ts'
 import { checkStoreOptions, idOf } from './checks.ts'
 import { servePort } from './clients.ts'
@@ -61,7 +61,7 @@ export async function openStore(options: StoreOptions): Promise<Store> {
     if (peers !== undefined && secret === undefined && transport === undefined) {
       warnOfOpenHosts(kv.access, host.logger)
     }
-    const directory = file && options.peers && (await admitHosts(host, kv, file, path))
+    const directory = file && peers && (await admitHosts(host, kv, file, path, peers))
     if (directory !== undefined) open.push(directory)
     const { server, clientAddress } = await serveClients(options, host.cluster, kv, directory, open)
     if (options.join !== undefined) await takePart(host, kv, layout?.isKnown === true)
@@ -84,8 +84,14 @@ function admitHosts(
   kv: Kv,
   file: HostFile,
   path: string | undefined,
+  peers: Readonly<Record<string, string>>,
 ): Promise<HostDirectory> {
-  for (const { id, peer } of presentHosts(file.hosts)) if (id !== host.id) host.setPeer(id, peer)
+  for (const { id, peer } of presentHosts(file.hosts)) {
+    if (id === host.id) continue
+    // A wrong address in the options is an error of this start.
+    if (peers[id] === peer) host.setPeer(id, peer)
+    else setRecordedPeer(host, id, peer)
+  }
   return hostDirectory({
     host,
     file,

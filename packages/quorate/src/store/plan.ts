@@ -91,7 +91,8 @@ function transportOf(options: StoreOptions, layout: Layout | undefined): Transpo
   const own = peers?.[id]
   if (own === undefined) return memoryNetwork().transport()
   const listen = { ...boundTo(own), path: new URL(own).pathname }
-  const known = presentHosts(layout?.hosts ?? [])
+  // This transport has no certificates: a host that is recorded with them is added later, without its address.
+  const known = presentHosts(layout?.hosts ?? []).filter(({ peer }) => !peer.startsWith('wss:'))
   const addresses = {
     ...peers,
     ...Object.fromEntries(known.map((entry) => [entry.id, entry.peer])),
