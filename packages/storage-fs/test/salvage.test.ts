@@ -10,8 +10,8 @@ import { segmentReader, walkFrames } from '../src/format/segment.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import type { SalvageReport } from '../src/repair/salvage.ts'
 import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from './fs/crash-run.ts'
-import { entry, segmentCount, settled, snapshotAt } from './fs/samples.ts'
-import { contentOf, flip, overwrite, positionOf, store, storeWith } from './fs/stores.ts'
+import { entry, failure, segmentCount, settled, snapshotAt } from './fs/samples.ts'
+import { callsOf, contentOf, flip, overwrite, positionOf, store, storeWith } from './fs/stores.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const random = createRandom(23)
@@ -416,5 +416,27 @@ describe('a store that has lost frames without a trace', () => {
     const { groups } = salvageStoreOn(fs, DIRECTORY, { dryRun: false })
     expect((await reopened(fs)).get('g')?.state.hardState).toEqual(Uint8Array.of(2))
     expect(groups).toMatchObject([{ lastIndex: 4, uncertain: true }])
+  })
+
+  it('gives no entry up for lack of memory, whichever read fails', async () => {
+    const closed = await (await storeWith(3)).closed()
+    const counted = closed.afterCrash([])
+    const reads = callsOf(counted, 'read')
+    salvageStoreOn(counted, DIRECTORY, { dryRun: false })
+    for (const failed of reads.keys()) {
+      const fs = closed.afterCrash([])
+      let made = 0
+      fs.hook = ({ name }) => {
+        if (name === 'read' && made++ === failed) throw failure('ENOMEM')
+      }
+      try {
+        salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+      } catch (error) {
+        expect(error).toMatchObject({ code: 'ENOMEM' })
+        salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+      }
+      fs.hook = undefined
+      expect((await reopened(fs)).get('g')?.state).toMatchObject({ lastIndex: 3, faulty: [] })
+    }
   })
 })

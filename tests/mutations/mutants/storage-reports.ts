@@ -131,4 +131,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'with the batch after' },
     ],
   },
+  {
+    id: 'storage-reports-salvage-without-memory',
+    file: `${src}/log/entry-reader.ts`,
+    find: 'mayFail && lacksResources(error)',
+    replace: 'false',
+    breaks: 'A salvage records no sound entry as lost for lack of memory.',
+    killedBy: [{ file: `${tests}/salvage.test.ts`, name: 'for lack of memory' }],
+  },
 ]
