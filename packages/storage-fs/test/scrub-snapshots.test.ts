@@ -107,6 +107,20 @@ async function started(fs: CrashFs): Promise<string> {
   return `${snapshot?.index} and ${length} entries from ${firstIndex}`
 }
 
+/** Damages the end of a snapshot, and lets the scrubber begin to read it. */
+async function damageWhileOpen(
+  fs: CrashFs,
+  clock: SteppedClock,
+  meta: SnapshotMeta,
+): Promise<void> {
+  const path = fileOf(fs, meta)
+  let isOpen = false
+  flip(fs, meta, 290_000)
+  fs.hook = (call) => void (isOpen ||= call.name === 'open' && call.path === path)
+  for (let steps = 0; steps < 1_000; steps++) if (!isOpen) await clock.pass(100)
+  expect(isOpen).toBe(true)
+}
+
 const errors = (watch: Watch) => watch.lines.filter(({ level }) => level === 'error')
 
 describe('verifyStore', () => {
@@ -194,18 +208,36 @@ describe('the scrubber', () => {
     ['after', 10_000],
   ])('does not judge a rewritten snapshot by its old file, with the batch %s', async (_, ms) => {
     const { fs, clock, storage, log, newer, seq } = await inUse()
-    const path = fileOf(fs, newer)
-    let isOpen = false
-    flip(fs, newer, 290_000)
-    fs.hook = (call) => void (isOpen ||= call.path === path)
-    for (let steps = 0; steps < 1_000; steps++) if (!isOpen) await clock.pass(100)
-    expect([isOpen, storage.damagedSnapshots]).toEqual([true, []])
+    await damageWhileOpen(fs, clock, newer)
+    expect(storage.damagedSnapshots).toEqual([])
     const again = await snapshotAt(log, 20)
     await clock.pass(ms)
     await log.write({ seq, append: [], snapshot: again })
     await clock.pass(10_000)
     expect(storage.damagedSnapshots).toEqual([])
     expect(await started(fs.afterCrash(fs.effects))).toBe('20 and 20 entries from 21')
+    await storage.close()
+  })
+
+  it('reports a snapshot whose rewrite has failed', async () => {
+    const { fs, clock, storage, log, newer } = await inUse()
+    flip(fs, newer, 5000)
+    failing(fs, 'rename', 'ENOSPC', /\.part$/)
+    await expect(snapshotAt(log, 20)).rejects.toMatchObject({ code: 'NO_SPACE' })
+    await clock.pass(ROUND_MS)
+    expect(storage.damagedSnapshots).toMatchObject([{ damaged: newer.id }])
+    await storage.close()
+  })
+
+  it('judges a rewritten snapshot that gets no batch by its new file', async () => {
+    const { fs, clock, storage, log, newer } = await inUse()
+    await damageWhileOpen(fs, clock, newer)
+    log.discardSnapshot?.((await snapshotAt(log, 20)).id)
+    await clock.pass(10_000)
+    expect(storage.damagedSnapshots).toEqual([])
+    flip(fs, newer, 5000)
+    await clock.pass(ROUND_MS)
+    expect(storage.damagedSnapshots).toMatchObject([{ damaged: newer.id }])
     await storage.close()
   })
 

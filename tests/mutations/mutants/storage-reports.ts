@@ -139,4 +139,25 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvage records no sound entry as lost for lack of memory.',
     killedBy: [{ file: `${tests}/salvage.test.ts`, name: 'for lack of memory' }],
   },
+  {
+    id: 'storage-reports-failed-rewrite-hides-damage',
+    file: 'packages/storage-fs/src/snapshots/snapshot-writer.ts',
+    find: 'this.#home.failed(meta)',
+    replace: 'void meta',
+    breaks: 'Damage is reported after a rewrite that has failed.',
+    killedBy: [
+      {
+        file: 'packages/storage-fs/test/scrub-snapshots.test.ts',
+        name: 'whose rewrite has failed',
+      },
+    ],
+  },
+  {
+    id: 'storage-reports-ignored-rewrite-judged-by-old-file',
+    file: 'packages/storage-fs/src/log/fs-log.ts',
+    find: 'image.snapshot = { ...image.snapshot }',
+    replace: 'return',
+    breaks: 'A rewritten snapshot without a batch is not set aside for its old file.',
+    killedBy: [{ file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'gets no batch' }],
+  },
 ]

@@ -334,8 +334,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-upkeep-discards-previous',
     file: `${src}/log/fs-log.ts`,
-    find: '[image.snapshot, image.previous, ...pending]',
-    replace: '[image.snapshot, ...pending]',
+    find: 'else if (image.previous?.id === id)',
+    replace: 'else if (image.previous !== undefined && image.snapshot === undefined)',
     breaks: 'A snapshot that a batch has named is not discarded.',
     killedBy: test('snapshot-files', 'discards only'),
   },

@@ -32,6 +32,8 @@ export interface SnapshotHome {
   readonly release: () => void
   /** A snapshot is about to get its final name; a batch that names it may follow. */
   readonly finishing: (meta: SnapshotMeta) => void
+  /** That has failed: no batch follows. */
+  readonly failed: (meta: SnapshotMeta) => void
 }
 
 /** The position of a snapshot, with its description if it comes from another host. */
@@ -135,11 +137,15 @@ export class FsSnapshotWriter implements SnapshotWriter {
       await place(this.#home, () => writeFooter(this.#file, meta))
       const path = snapshotPath(directory, owner.group, meta.id)
       this.#home.finishing(meta)
-      await pipe.background([
+      const named = pipe.background([
         { op: 'sync', file: this.#file },
         { op: 'rename', from: this.#path, to: path },
         { op: 'syncDir', path: `${directory}/${SNAPSHOT_DIRECTORY}` },
       ])
+      await named.catch((error: unknown) => {
+        this.#home.failed(meta)
+        throw error
+      })
       this.#file.close()
     } catch (error) {
       discard(fs, this.#path, this.#file)
