@@ -38,9 +38,9 @@ const entry = (index: number): Entry => ({
   payload: new Uint8Array(200).fill(index),
 })
 
-async function snapshotAt(log: LogStorage, index: number): Promise<SnapshotMeta> {
+async function snapshotAt(log: LogStorage, index: number, byte = index): Promise<SnapshotMeta> {
   const writer = await log.snapshotWriter({ index, epoch: 1, membership: MEMBERSHIP })
-  await writer.write(new Uint8Array(SNAPSHOT_BYTES).fill(index))
+  await writer.write(new Uint8Array(SNAPSHOT_BYTES).fill(byte))
   return writer.finish()
 }
 
@@ -238,6 +238,19 @@ describe('the scrubber', () => {
     flip(fs, newer, 5000)
     await clock.pass(ROUND_MS)
     expect(storage.damagedSnapshots).toMatchObject([{ damaged: newer.id }])
+    await storage.close()
+  })
+
+  it('does not take a snapshot for its own fallback', async () => {
+    const { fs, clock, storage, log, newer, seq } = await inUse()
+    const other = await snapshotAt(log, 20, 1)
+    await log.write({ seq, append: [], snapshot: other })
+    flip(fs, other, 5000)
+    await clock.pass(ROUND_MS)
+    await damageWhileOpen(fs, clock, newer)
+    await log.write({ seq: seq + 1, append: [], snapshot: await snapshotAt(log, 20) })
+    await clock.pass(10_000)
+    expect(await started(fs.afterCrash(fs.effects))).toBe('20 and 20 entries from 21')
     await storage.close()
   })
 

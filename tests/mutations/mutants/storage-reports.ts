@@ -160,4 +160,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A rewritten snapshot without a batch is not set aside for its old file.',
     killedBy: [{ file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'gets no batch' }],
   },
+  {
+    id: 'storage-reports-own-fallback',
+    file: 'packages/storage-fs/src/groups/group-image.ts',
+    find: 'if (meta.id === this.previous?.id) this.previous = undefined',
+    replace: '',
+    breaks: 'The only snapshot of a group is never set aside.',
+    killedBy: [
+      { file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'its own fallback' },
+    ],
+  },
 ]

@@ -162,6 +162,8 @@ export class GroupImage {
   /** Replaces the snapshot; the one before is kept. */
   setSnapshot(meta: SnapshotMeta): void {
     if (meta.id !== this.snapshot?.id && !this.snapshotLost) this.previous = this.snapshot
+    // One file cannot be its own fallback.
+    if (meta.id === this.previous?.id) this.previous = undefined
     this.snapshot = meta
     this.snapshotLost = false
     this.damaged.delete('snapshot')

@@ -56,6 +56,7 @@ export function viewAfter(view: LogView, batch: WriteBatch): LogView {
       'a snapshot is not older than the one it replaces',
     )
     if (named.id !== snapshot?.id && !snapshotLost) previous = snapshot
+    if (named.id === previous?.id) previous = undefined
     snapshot = named
     snapshotLost = false
   }
