@@ -5,7 +5,7 @@ import { expect, it } from 'vitest'
 import { verifyStoreOn } from '../src/repair/inspect.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import { DIRECTORY } from './fs/crash-run.ts'
-import { ALGORITHM, entry, opened, segmentCount } from './fs/samples.ts'
+import { ALGORITHM, entry, opened, segmentCount, settled } from './fs/samples.ts'
 
 const FIRST = `${DIRECTORY}/log/0000000001.seg`
 const VOTE = Uint8Array.of(1)
@@ -14,6 +14,8 @@ const VOTE = Uint8Array.of(1)
 async function withoutFirst(drop: 'never' | 'in the first' | 'in the second'): Promise<CrashFs> {
   const fs = crashFs()
   const storage = await opened(fs)
+  // Until the next segment is ready, the end of this one takes no entries.
+  await settled()
   const quiet = storage.group('quiet', ALGORITHM)
   await quiet.write({ seq: 1, append: [entry(1, 11_000)], hardState: VOTE })
   await quiet.close()

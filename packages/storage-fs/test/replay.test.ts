@@ -4,7 +4,7 @@ import { expect, it } from 'vitest'
 import { RECORD_HEADER_BYTES, TYPE_COPY, TYPE_ENTRY } from '../src/format/layout.ts'
 import { GroupImage } from '../src/groups/group-image.ts'
 import { Groups, applyRecord } from '../src/recovery/replay.ts'
-import { ALGORITHM, entry, opened, snapshotAt } from './fs/samples.ts'
+import { ALGORITHM, entry, opened, settled, snapshotAt } from './fs/samples.ts'
 
 it('ignores a damaged copy of an entry that the log no longer has', () => {
   const groups = new Groups()
@@ -42,6 +42,8 @@ it('finds entries of a salvaged log whose first segment, with the state of their
 it('installs a snapshot that ends before the first entry of the oldest segment', async () => {
   const fs = crashFs()
   const storage = await opened(fs)
+  // Until the next segment is ready, the end of this one takes no entries.
+  await settled()
   const log = storage.group('g', ALGORITHM)
   await log.write({ seq: 1, append: [1, 2, 3, 4].map((index) => entry(index, 2900)) })
   // The second segment begins with an entry that a new leader replaces.
@@ -51,6 +53,7 @@ it('installs a snapshot that ends before the first entry of the oldest segment',
   await log.write({ seq: 5, append: [entry(5, 8)] })
   // The change to the third segment removes the first one, and puts the state of the group after these records.
   const other = storage.group('other', ALGORITHM)
+  await settled()
   await other.write({ seq: 1, append: [entry(1, 7000)] })
   await other.write({ seq: 2, append: [entry(2, 7000)] })
   await storage.close()

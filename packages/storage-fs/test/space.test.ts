@@ -29,6 +29,15 @@ async function opened(fs: CrashFs, options: FsStorageOptions = {}, watch = new W
   return { storage, clock, watch, log: storage.group('g', ALGORITHM) }
 }
 
+/** Ends a loop that would never let the test's time limit run. */
+function failEndlessSegments(fs: CrashFs): void {
+  let made = 0
+  fs.hook = ({ name }) => {
+    if (name === 'open' && ++made > 9) throw new Error('it makes segments without end')
+    return undefined
+  }
+}
+
 /** Lets everything that waits for nothing but its turn happen. */
 async function settled(): Promise<void> {
   for (let turn = 0; turn < 50; turn++) await Promise.resolve()
@@ -390,15 +399,29 @@ describe('a disk that is full', () => {
       const { storage, log } = await opened(fs, { ballastBytes: 0 })
       await log.write({ seq: 1, append: [entry(1)] })
       fs.freeBytes = 2 * SEGMENT
-      let made = 0
-      fs.hook = ({ name }) => {
-        if (name === 'open' && ++made > 9) throw new Error('it makes segments without end')
-        return undefined
-      }
+      failEndlessSegments(fs)
       expect(await codeOf(log.write({ seq: 2, append: [entry(2, bytes)] }))).toBe('written')
       await storage.close()
     },
   )
+
+  it('takes an entry with the segment that was begun for it, also behind moved records', async () => {
+    const fs = crashFs()
+    const { storage, log } = await opened(fs, { ballastBytes: 0 })
+    await log.write({ seq: 1, append: [entry(1, 600)] })
+    const gone = storage.group('gone', ALGORITHM)
+    await gone.write({ seq: 1, append: [entry(1, 8_000)] })
+    await gone.close()
+    await storage.drop('gone')
+    await settled()
+    fs.freeBytes = 0
+    failEndlessSegments(fs)
+    // Behind the moved entry, this one fits only with the room that is kept for a compaction.
+    await log.write({ seq: 2, append: [entry(2, 9_700)] })
+    const segments = fs.readdir(`${DIRECTORY}/log`).filter((name) => name.endsWith('.seg'))
+    expect(segments).toEqual(['0000000002.seg'])
+    await storage.close()
+  })
 
   it.each([1500, 10])(
     'has room again after a group with entries of %s bytes is gone',

@@ -237,6 +237,9 @@ describe('certificates that cannot be used, as a file has them that is being wri
       const b = await host('b', { tls: of['b']!, peers: { a: '' } })
       const a = await host('a', { tls: of['a']!, ...how })
       expect(() => a.transport.reload({ tls: half() })).toThrow(refused)
+      // Both files are whole, but only one has been replaced yet.
+      const mixed = { ...of['a']!, key: of['b']!.key! }
+      expect(() => a.transport.reload({ tls: mixed })).toThrow(refused)
       a.transport.setPeer('b', b.url)
       await b.inbox.until('a reachable')
     },

@@ -17,6 +17,13 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/paxos/src/follower/election-timer.ts',
     find: 'return r.hostsToWake.length > 0',
     replace: 'return false',
+    also: [
+      {
+        file: 'packages/paxos/src/follower/election-timer.ts',
+        find: ' || wakesHosts(r)',
+        replace: '',
+      },
+    ],
     breaks: 'A replica without members repeats its wake.',
     killedBy: [
       {

@@ -301,7 +301,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isKept && !this.#isAdvanced',
     replace: 'isKept',
     breaks: 'A large entry is written where the disk has room for its segment and for no other.',
-    killedBy: [{ file: `${tests}/space.test.ts`, name: 'with the last segment' }],
+    killedBy: [{ file: `${tests}/space.test.ts`, name: 'also behind moved records' }],
   },
   {
     id: 'storage-faults-always-locked',
