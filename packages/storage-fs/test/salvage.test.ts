@@ -423,6 +423,7 @@ describe('a store that has lost frames without a trace', () => {
     const counted = closed.afterCrash([])
     const reads = callsOf(counted, 'read')
     salvageStoreOn(counted, DIRECTORY, { dryRun: false })
+    const codes = new Set<string>()
     for (const failed of reads.keys()) {
       const fs = closed.afterCrash([])
       let made = 0
@@ -432,11 +433,12 @@ describe('a store that has lost frames without a trace', () => {
       try {
         salvageStoreOn(fs, DIRECTORY, { dryRun: false })
       } catch (error) {
-        expect(error).toMatchObject({ code: 'ENOMEM' })
+        codes.add((error as { code: string }).code)
         salvageStoreOn(fs, DIRECTORY, { dryRun: false })
       }
       fs.hook = undefined
       expect((await reopened(fs)).get('g')?.state).toMatchObject({ lastIndex: 3, faulty: [] })
     }
+    expect([...codes]).toEqual(['ENOMEM'])
   })
 })

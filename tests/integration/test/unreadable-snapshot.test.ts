@@ -10,7 +10,6 @@ import { describe, expect, test } from 'vitest'
 import { listMachine } from '../../../packages/runtime/test/fixtures/list-machine.ts'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
 import { createWires } from '../../../packages/runtime/test/fixtures/wires.ts'
-import { watch } from '../../../packages/runtime/test/fixtures/world.ts'
 
 const FOLDER = '/data/snapshots'
 const timing = { electionTimeoutMs: 3_000, heartbeatIntervalMs: 1_000 }
@@ -47,7 +46,11 @@ describe.each<[string, ConsensusFactory]>([
       return { id, fs, machine, replica }
     }
     const write = async (replica: Replica, text: string, ms: number): Promise<string> => {
-      const written = watch(replica.propose(encodeUtf8(text), { timeoutMs: ms }))
+      const written = { state: 'pending' }
+      replica.propose(encodeUtf8(text), { timeoutMs: ms }).then(
+        () => (written.state = 'done'),
+        (error: Error) => (written.state = error.message),
+      )
       for (let left = ms; left >= 0 && written.state === 'pending'; left -= 1_000)
         await clock.advance(1_000)
       return written.state
