@@ -70,7 +70,7 @@ export const raftLesson: Lesson = {
       ],
       code: {
         file: 'packages/raft/src/leader/commit.ts',
-        text: `  const index = committable(r.membership, r.options, r.matchOf)
+        text: `  const index = committable(r.membership, r.options, r.matchOf, storedAt)
   if (index <= r.commitIndex) return
   // Entries of earlier terms on a quorum can still be replaced (Raft, figure 8): only one of this
   // term commits them, together with itself.
