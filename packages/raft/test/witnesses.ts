@@ -157,6 +157,8 @@ export const witnesses: Readonly<Record<string, Scenario>> = {
     liveWithoutEntries()
     const reads = [group.read('w'), group.read('w', { maxStalenessMs: 5_000 })]
     liveWithoutEntries()
+    // Its log names no members yet, so it cannot tell which state would answer.
+    expect(reads.map((read) => group.calls.get(read).state)).toEqual(['open', 'open'])
     live(group, 2_000)
     // Unless it is refused, a read waits for the snapshot.
     const restoredAt = group.replica('w').durable.snapshot?.index ?? Number.POSITIVE_INFINITY
