@@ -81,14 +81,15 @@ export async function* askInTurn(
   readsMap: boolean,
   ask: (address: string, timeoutMs: number) => Promise<HostAnswer>,
 ): AsyncGenerator<{ readonly address: string; readonly answer: HostAnswer | Error }> {
-  const turns = addresses.map((address) => ({ address, timeoutMs: TIMEOUT_MS }))
-  for (const { address, timeoutMs } of turns) {
-    const answer = await ask(address, timeoutMs).catch((error: unknown) => error as Error)
-    const isLate = answer instanceof Error && answer.name === 'AbortError'
-    if (isLate && readsMap && timeoutMs === TIMEOUT_MS)
-      turns.push({ address, timeoutMs: MAP_TIMEOUT_MS })
+  const attempt = (address: string, timeoutMs: number): Promise<HostAnswer | Error> =>
+    ask(address, timeoutMs).catch((error: unknown) => error as Error)
+  const slow: string[] = []
+  for (const address of addresses) {
+    const answer = await attempt(address, TIMEOUT_MS)
+    if (readsMap && answer instanceof Error && answer.name === 'AbortError') slow.push(address)
     yield { address, answer }
   }
+  for (const address of slow) yield { address, answer: await attempt(address, MAP_TIMEOUT_MS) }
 }
 
 function jsonOf(text: string): unknown {
