@@ -9,6 +9,7 @@ import type {
   GroupAlgorithm,
   GroupId,
   LogStorage,
+  SnapshotMeta,
   SnapshotWriter,
   WriteBatch,
 } from '@quorate/core'
@@ -48,6 +49,8 @@ export class MemoryLog implements LogStorage {
   readonly #visible: LogImage
   /** The finished snapshots that no batch has named. */
   readonly #unnamed = new Set<string>()
+  /** Snapshots whose batch is pending or may follow, each as often as it was finished. */
+  #awaited: SnapshotMeta[] = []
   #loaded = false
   #closed = false
   #writer: SnapshotWriter | undefined
@@ -123,13 +126,15 @@ export class MemoryLog implements LogStorage {
     const group = this.#diskGroup()
     const previous = group.image.snapshot
     group.image.apply(batch)
-    if (batch.snapshot === undefined || batch.snapshot.id === previous?.id) return
+    const { snapshot } = batch
+    if (snapshot === undefined) return
+    const own = this.#awaited.findIndex(({ id }) => id === snapshot.id)
+    this.#awaited = this.#awaited.filter(({ index }, at) => at !== own && index >= snapshot.index)
+    if (snapshot.id === previous?.id) return
     // Two are kept: the one in force and the one that it replaced. The batch of one that is not older may follow.
+    const kept = [snapshot, previous, ...this.#awaited].map((meta) => meta?.id)
     const snapshots = this.#home.disk.snapshotsOf(this.id)
-    for (const [id, { meta }] of snapshots) {
-      if (meta.index >= batch.snapshot.index) continue
-      if (id !== previous?.id) snapshots.delete(id)
-    }
+    for (const id of snapshots.keys()) if (!kept.includes(id)) snapshots.delete(id)
   }
 
   #diskGroup(): DiskGroup {
@@ -164,7 +169,10 @@ export class MemoryLog implements LogStorage {
           this.#home.admit({ type: 'snapshot-write', group: this.id }, bytes)
         },
         alive: () => this.#home.alive(),
-        added: (id) => void this.#unnamed.add(id),
+        finished: (meta, isNew) => {
+          this.#awaited.push(meta)
+          if (isNew) this.#unnamed.add(meta.id)
+        },
         release: () => void (this.#writer = undefined),
       },
       target,
@@ -193,6 +201,7 @@ export class MemoryLog implements LogStorage {
 
   discardSnapshot(id: string): void {
     if (this.#closed || !this.#home.alive() || !this.#unnamed.delete(id)) return
+    this.#awaited = this.#awaited.filter((meta) => meta.id !== id)
     this.#home.disk.snapshotsOf(this.id).delete(id)
   }
 

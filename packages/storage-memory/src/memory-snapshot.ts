@@ -18,8 +18,8 @@ export interface SnapshotSink {
   readonly admit: (bytes: number) => void
   /** Whether the storage still owns the disk. */
   readonly alive: () => boolean
-  /** The disk has a snapshot that it did not have before. */
-  readonly added: (id: string) => void
+  /** A snapshot is durable; `isNew`: the disk did not have it before. */
+  readonly finished: (meta: SnapshotMeta, isNew: boolean) => void
   /** Lets the next writer of the group begin. */
   readonly release: () => void
 }
@@ -64,7 +64,7 @@ export class MemorySnapshotWriter implements SnapshotWriter {
       const { disk, group } = this.#sink
       const chunks = this.#chunks
       await this.#sink.submit(() => {
-        if (!disk.snapshotsOf(group).has(meta.id)) this.#sink.added(meta.id)
+        this.#sink.finished(meta, !disk.snapshotsOf(group).has(meta.id))
         disk.snapshotsOf(group).set(meta.id, { meta, chunks })
       })
       return meta

@@ -261,6 +261,25 @@ describe('the disk', () => {
     await log.write({ seq: 2, append: [], snapshot: newer })
   })
 
+  it('keeps two of the snapshots that replace each other at one index', async () => {
+    const { log, disk } = await opened({ capacityBytes: 350 })
+    for (let seq = 1; seq <= 5; seq++) {
+      await log.write({ seq, append: [], snapshot: await snapshotAt(log, 1, 100 + seq) })
+    }
+    expect(disk.usedBytes).toBe(104 + 105)
+  })
+
+  it('keeps a snapshot that was finished twice until its second batch', async () => {
+    const { log } = await opened()
+    const snapshots: SnapshotMeta[] = []
+    for (const bytes of [1, 2, 3, 1]) snapshots.push(await snapshotAt(log, 1, bytes))
+    await Promise.all(
+      snapshots.map((snapshot, at) => log.write({ seq: at + 1, append: [], snapshot })),
+    )
+    const found = await Promise.all(snapshots.map(({ id }) => firstChunk(log, id)))
+    expect(found).toEqual(['ok', 'SNAPSHOT_UNAVAILABLE', 'ok', 'ok'])
+  })
+
   it.each([
     ['Uint8Array', Uint8Array.of(1)],
     ['Buffer', Buffer.of(1)],
