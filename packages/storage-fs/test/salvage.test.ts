@@ -439,6 +439,6 @@ describe('a store that has lost frames without a trace', () => {
       fs.hook = undefined
       expect((await reopened(fs)).get('g')?.state).toMatchObject({ lastIndex: 3, faulty: [] })
     }
-    expect([...codes]).toEqual(['ENOMEM'])
+    expect([...codes]).toEqual(['ENOMEM', 'STORAGE_FAILED'])
   })
 })

@@ -150,10 +150,27 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-salvage-without-memory',
     file: `${src}/log/entry-reader.ts`,
-    find: 'mayFail && lacksResources(error)',
-    replace: 'false',
+    find: '!lacksResources(cause)',
+    replace: 'lacksResources(cause) || cause !== undefined',
     breaks: 'A salvage records no sound entry as lost for lack of memory.',
     killedBy: [{ file: `${tests}/salvage.test.ts`, name: 'for lack of memory' }],
+  },
+  {
+    id: 'storage-reports-collection-without-memory',
+    file: `${src}/log/entry-reader.ts`,
+    find: "return 'later'",
+    replace: "return 'faulty'",
+    breaks: 'A collection records no sound entry as lost for lack of memory.',
+    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'delays a collection' }],
+  },
+  {
+    id: 'storage-reports-scrubber-without-memory',
+    file: `${src}/scrub/scrub-segment.ts`,
+    find: 'tryEntry((at) => journal.locate(at), image, index)',
+    replace:
+      "if (tryEntry((at) => journal.locate(at), image, index) === 'later') table.markFaulty(index)",
+    breaks: 'The scrubber marks no sound entry for lack of memory.',
+    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'that the scrubber examines' }],
   },
   {
     id: 'storage-reports-failed-rewrite-hides-damage',

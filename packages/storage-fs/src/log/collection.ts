@@ -2,7 +2,7 @@
 // of groups whose newest record is in it, and their live entries. Always the oldest first, so that
 // a group's records never remain after the record that drops it.
 import { entryKindByte } from '@quorate/core'
-import { readEntries } from './entry-reader.ts'
+import { tryEntry } from './entry-reader.ts'
 import type { Locate } from './entry-reader.ts'
 import type { RecordDraft } from '../format/frame.ts'
 import { frameBytes } from '../format/frame.ts'
@@ -126,9 +126,10 @@ function stateRecord(image: GroupImage): RecordDraft {
 
 /** An entry's copy; `undefined` where it cannot be read, and must stay where it is. */
 function entryRecord(image: GroupImage, index: number, locate: Locate): RecordDraft | undefined {
-  const { number: group, table, epochs, first } = image
-  const [entry] = table.isFaulty(index) ? [] : readEntries(locate, image, index, index, 0)
-  if (entry !== undefined) {
+  const { number: group, epochs, first } = image
+  const entry = tryEntry(locate, image, index)
+  if (entry === 'later') return undefined
+  if (entry !== 'faulty') {
     const { epoch, kind, payload } = entry
     return { type: TYPE_COPY, kind: entryKindByte(kind), flags: 0, group, index, epoch, payload }
   }

@@ -325,7 +325,7 @@ function writeGroup(writer: LogWriter, image: GroupImage, locate: Locate): numbe
   let records: RecordDraft[] = []
   let bytes = 0
   for (let index = table.first; index <= table.last; index++) {
-    const [entry] = table.isFaulty(index) ? [] : readEntries(locate, image, index, index, 0, true)
+    const [entry] = table.isFaulty(index) ? [] : readEntries(locate, image, index, index, 0)
     // Reading marks as faulty what cannot be read any more.
     if (entry === undefined) continue
     const kind = entryKindByte(entry.kind)

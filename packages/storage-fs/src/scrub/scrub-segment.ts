@@ -2,7 +2,7 @@
 // descriptor it can finish if the segment is removed meanwhile.
 import type { Clock } from '@quorate/core'
 import { systemCode } from '@quorate/core'
-import { readEntries } from '../log/entry-reader.ts'
+import { tryEntry } from '../log/entry-reader.ts'
 import { payloadIsSound, readFrameHeader, readRecords, segmentSeed } from '../format/frame.ts'
 import type { FsFile } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
@@ -129,7 +129,7 @@ export class SegmentScrub implements Scrub {
     for (let index = table.first; index <= table.last && !stopped(); index++) {
       const position = table.position(index)
       if (position < start || position >= stop) continue
-      readEntries((at) => journal.locate(at), image, index, index, 0)
+      tryEntry((at) => journal.locate(at), image, index)
       if (++looked % ENTRIES_PER_TURN === 0)
         await new Promise<void>((resolve) => clock.defer(resolve))
       // The log may have been compacted meanwhile.

@@ -1,0 +1,60 @@
+// A read that fails for lack of memory says nothing about the disk: no entry is faulty because of it.
+import { describe, expect, it } from 'vitest'
+import { ALGORITHM, snapshotAt, workOn } from './fs/samples.ts'
+import { FRAME_BYTES, Store, damage, failing, failingAt, storeWith } from './fs/stores.ts'
+
+const ALL = { first: 1, last: 3, bytesMax: 1e9 }
+
+describe('a lack of memory', () => {
+  it('fails a read, which can be repeated', async () => {
+    const { fs, log, storage } = await storeWith(3)
+    failing(fs, 'read', 'ENOMEM')
+    await expect(log.read(ALL)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+    fs.hook = undefined
+    expect(await log.read(ALL)).toHaveLength(3)
+    await storage.close()
+  })
+
+  it('fails a load, and the group can be opened again', async () => {
+    const { fs, log, storage } = await storeWith(3, { onDamage: 'repair' })
+    await log.close()
+    failing(fs, 'read', 'ENOMEM')
+    const failed = storage.group('g', ALGORITHM)
+    await expect(failed.load()).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+    await failed.close()
+    fs.hook = undefined
+    expect((await storage.group('g', ALGORITHM).load()).tail).toHaveLength(3)
+    await storage.close()
+  })
+
+  it('delays a collection, and the fallback keeps its entries', async () => {
+    const one = await storeWith(3)
+    const { fs, log, storage } = one
+    await one.write({ snapshot: await snapshotAt(log, 1), compactTo: 1 })
+    const newer = await snapshotAt(log, 3)
+    await one.write({ snapshot: newer, compactTo: 3 })
+    failing(fs, 'read', 'ENOMEM')
+    await workOn(storage.group('busy', ALGORITHM), 60)
+    fs.hook = undefined
+    await workOn(storage.group('later', ALGORITHM), 60)
+    expect(fs.readdir('/data/log')).not.toContain('0000000001.seg')
+    const closed = await one.closed()
+    closed.unlink(`/data/snapshots/1.${newer.id}.snap`)
+    const again = await new Store({}, closed).open()
+    expect((await again.log.load()).tail).toMatchObject([{ index: 2 }, { index: 3 }])
+    await again.storage.close()
+  })
+
+  it('leaves an entry sound that the scrubber examines after damage to another', async () => {
+    const one = new Store({ scrubBytesPerSecond: 65_536 })
+    const open = one.fs.open.bind(one.fs)
+    failingAt(one.fs, 4096 + 3.5 * FRAME_BYTES, 'ENOMEM')
+    await one.open()
+    one.fs.open = open
+    await one.append(1, 20)
+    damage(one.fs, 'entry', 2)
+    await one.clock.pass(20_000)
+    expect(one.storage.faults).toEqual([{ group: 'g', first: 2, last: 2 }])
+    await one.storage.close()
+  })
+})
