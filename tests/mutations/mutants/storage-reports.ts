@@ -196,8 +196,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-own-fallback',
     file: 'packages/storage-fs/src/groups/group-image.ts',
-    find: 'if (meta.id === this.previous?.id) this.previous = undefined',
-    replace: '',
+    find: 'kept?.id === next.id ? undefined : kept',
+    replace: 'kept',
     breaks: 'The only snapshot of a group is never set aside.',
     killedBy: [
       { file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'its own fallback' },

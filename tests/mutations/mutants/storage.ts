@@ -402,8 +402,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-damaged-snapshot-as-spare',
     file: `${src}/groups/group-image.ts`,
-    find: 'if (meta.id !== this.snapshot?.id && !this.snapshotLost) this.previous = this.snapshot',
-    replace: 'if (meta.id !== this.snapshot?.id) this.previous = this.snapshot',
+    find: 'snapshotLost || next.id === snapshot?.id',
+    replace: '(snapshotLost && false) || next.id === snapshot?.id',
     breaks: 'A snapshot that is known to be damaged never becomes the one in reserve.',
     killedBy: [`${tests}/scrub-snapshots.test.ts`],
   },

@@ -11,6 +11,16 @@ const MEMBERSHIP = entryKindByte('membership')
 /** A part of a group that was found damaged and has not been replaced since. */
 export type DamagedPart = 'state' | 'hardState' | 'snapshot'
 
+/** The fallback once `next` is in force: the snapshot that it replaces, unless that is lost or the same file. */
+export function fallbackAfter(
+  { snapshot, snapshotLost, previous }: Pick<GroupState, 'snapshot' | 'snapshotLost' | 'previous'>,
+  next: SnapshotMeta,
+): SnapshotMeta | undefined {
+  const kept = snapshotLost || next.id === snapshot?.id ? previous : snapshot
+  // One file cannot be its own fallback.
+  return kept?.id === next.id ? undefined : kept
+}
+
 /** The durable state of one incarnation of a group. */
 export class GroupImage {
   /** Names this incarnation in the log; never given again. */
@@ -161,9 +171,7 @@ export class GroupImage {
 
   /** Replaces the snapshot; the one before is kept. */
   setSnapshot(meta: SnapshotMeta): void {
-    if (meta.id !== this.snapshot?.id && !this.snapshotLost) this.previous = this.snapshot
-    // One file cannot be its own fallback.
-    if (meta.id === this.previous?.id) this.previous = undefined
+    this.previous = fallbackAfter(this, meta)
     this.snapshot = meta
     this.snapshotLost = false
     this.damaged.delete('snapshot')

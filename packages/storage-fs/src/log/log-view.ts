@@ -4,6 +4,7 @@ import type { Entry, LogIndex, SnapshotMeta, WriteBatch } from '@quorate/core'
 import { assert, encode, entryKindByte, snapshotMetaCodec } from '@quorate/core'
 import type { RecordDraft } from '../format/frame.ts'
 import type { GroupImage } from '../groups/group-image.ts'
+import { fallbackAfter } from '../groups/group-image.ts'
 import {
   TYPE_COMPACT,
   TYPE_ENTRY,
@@ -21,7 +22,7 @@ export interface LogView {
   readonly retained: LogIndex
   readonly last: LogIndex
   readonly snapshot: SnapshotMeta | undefined
-  /** Whether the previous snapshot is known to be damaged. */
+  /** Whether that one is known to be damaged. */
   readonly snapshotLost: boolean
   readonly previous: SnapshotMeta | undefined
 }
@@ -55,8 +56,7 @@ export function viewAfter(view: LogView, batch: WriteBatch): LogView {
       named.index >= (snapshot?.index ?? 0),
       'a snapshot is not older than the one it replaces',
     )
-    if (named.id !== snapshot?.id && !snapshotLost) previous = snapshot
-    if (named.id === previous?.id) previous = undefined
+    previous = fallbackAfter(view, named)
     snapshot = named
     snapshotLost = false
   }
