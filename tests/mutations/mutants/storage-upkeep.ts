@@ -396,6 +396,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: test('unclean-starts', 'a start that ended while'),
   },
   {
+    id: 'storage-upkeep-room-partly-restored',
+    file: `${src}/log/segment-chain.ts`,
+    find: 'if (this.#size >= enough) return',
+    replace: 'if (this.#size >= Math.min(least, enough)) return',
+    breaks: 'A start completes the room for a compaction that an earlier one has restored in part.',
+    killedBy: test('unclean-starts', 'only a part of its room'),
+  },
+  {
     id: 'storage-upkeep-unfinished-spare-counted',
     file: `${src}/log/spare-segments.ts`,
     find: 'return this.#isReady',

@@ -104,11 +104,15 @@ export class SegmentChain {
     this.#size = this.current.file.size()
   }
 
-  /** Gives room for votes and compactions back to a segment that an interrupted `clearRest` has left without any. */
+  /** Gives room for votes and compactions back to a segment that an interrupted `clearRest` has left too short. */
   restoreRoom(): void {
+    const { segmentBytes } = this.#context
     const least = this.#end.offset + 2 * FRAME_HEADER_BYTES
-    if (this.#size >= least) return
-    extend(this.current, least + 2 * keptBytes(this.#context.segmentBytes))
+    const wanted = least + 2 * keptBytes(segmentBytes)
+    // One of the full size is only used up, and does not grow with each start.
+    const enough = Math.max(least, Math.min(wanted, segmentBytes))
+    if (this.#size >= enough) return
+    extend(this.current, wanted)
     this.#size = this.current.file.size()
   }
 
