@@ -127,4 +127,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A key expires during a renewal, and the signal of its lease is not aborted.',
     killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'is suspended' }],
   },
+  {
+    id: 'kv-lifetimes-lease-drops-key-of-failed-put',
+    file: 'packages/kv/src/locks/lease.ts',
+    find: 'first.hasFailedPut === true || ',
+    replace: '',
+    breaks: 'A key expires after a failed put, and the signal of its lease is not aborted.',
+    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'was applied and fails' }],
+  },
+  {
+    id: 'kv-lifetimes-lease-drops-key-of-put-in-flight',
+    file: 'packages/kv/src/locks/lease.ts',
+    find: ' || [...this.#writes.values()].includes(raw)',
+    replace: '',
+    breaks: 'A renewal takes a put in flight for the write of another caller, and drops the key.',
+    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'was applied and fails' }],
+  },
 ]

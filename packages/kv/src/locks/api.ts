@@ -76,7 +76,8 @@ export interface Lease extends AsyncDisposable {
   readonly size: number
   /**
    * Sets a value that is kept as long as the lease. Errors as for a put, and `CLOSED` once the lease has ended.
-   * Repeat a put that failed: the key may have left the lease, and then expires without an abort of `signal`.
+   * Repeat a put that failed: if it was applied, the key is not renewed. Where the lease had the key before, it ends
+   * before that expires.
    */
   put(key: Key, value: KvValue, options?: CallOptions): Promise<WriteResult>
   /** Removes a key of the lease; resolves with whether it still was one. */

@@ -42,13 +42,16 @@ interface Leased {
   renewal?: Promise<unknown>
   /** Whether this lease has deleted the key. */
   isDeleted?: boolean
+  /** Whether another put of this lease has failed that may have been applied, or may still be. */
+  hasFailedPut?: boolean
 }
 
 export class KeptKeys implements Lease {
   readonly #context: LeaseContext
   readonly #ttlMs: number
   readonly #keys = new Map<RawKey, Leased>()
-  readonly #writes = new Set<Promise<unknown>>()
+  /** The puts in flight, with their keys. */
+  readonly #writes = new Map<Promise<unknown>, RawKey>()
   readonly #lost = new AbortController()
   readonly #onClosed = (): void => this.#lose('the store was closed')
   /** No key was last written before it: a put need not look at all of them. */
@@ -91,7 +94,7 @@ export class KeptKeys implements Lease {
       ...options,
       ttlMs: this.#ttlMs,
     })
-    this.#writes.add(writing)
+    this.#writes.set(writing, raw)
     try {
       const result = await writing
       const { version } = result
@@ -106,6 +109,10 @@ export class KeptKeys implements Lease {
         this.#watchExpiry()
       }
       return result
+    } catch (error) {
+      const kept = this.#keys.get(raw)
+      if (kept !== undefined && isUncertain(error)) kept.hasFailedPut = true
+      throw error
     } finally {
       this.#writes.delete(writing)
     }
@@ -131,7 +138,7 @@ export class KeptKeys implements Lease {
 
   async #release(): Promise<void> {
     this.#end()
-    await Promise.allSettled(this.#writes)
+    await Promise.allSettled(this.#writes.keys())
     // What cannot be removed expires.
     await this.#writeAll('delete', { timeoutMs: this.#ttlMs }).catch(() => {})
     this.#keys.clear()
@@ -278,6 +285,10 @@ export class KeptKeys implements Lease {
       // The key may have expired instead: no timer runs for the time in which the machine was suspended.
       this.#check()
       const raw = rawKey(first.key)
+      // A put of this lease without an answer looks like the write of another caller. The key stays without a
+      // renewal, so the lease ends before it expires, unless a put is answered by then.
+      const mayBeOwn = first.hasFailedPut === true || [...this.#writes.values()].includes(raw)
+      if (type === 'touch' && mayBeOwn) return
       // Unless it was written again by this owner.
       if (this.#keys.get(raw) === first) this.#keys.delete(raw)
       return

@@ -4,6 +4,7 @@ import { QuorateError, createRandom, decodeUtf8, encodeUtf8, randomSeed } from '
 import type { CallOptions } from '@quorate/core'
 import { expect, it } from 'vitest'
 import type { StepTransaction } from '../../src/kv-store.ts'
+import type { Lease } from '../../src/locks/api.ts'
 import { KeptKeys } from '../../src/locks/lease.ts'
 import type { LeaseContext } from '../../src/locks/lease.ts'
 import type { TransactionBody } from '../../src/machine/command.ts'
@@ -316,6 +317,54 @@ it('is lost if a key expires while the machine is suspended during its renewal',
   await lease.put('k', 'v')
   await shards.pass(TTL_MS / 2)
   expect([shards.held().size, lease.signal.aborted]).toEqual([0, true])
+})
+
+/** A lease with the key `k`, and a put of it without an answer, which fails after `failsMs`. */
+async function afterFailedPut(shards: Shards, isApplied: boolean, failsMs: number): Promise<Lease> {
+  const { store, clock } = shards
+  const put = (async (key: Uint8Array, value: Uint8Array, options: CallOptions) => {
+    if (decodeUtf8(value) !== 'unanswered') return store.put(key, value, options)
+    if (isApplied) await store.put(key, value, options)
+    await new Promise<void>((resolve) => clock.setTimer(failsMs, resolve))
+    throw new QuorateError('OUTCOME_UNKNOWN', 'no answer')
+  }) as typeof store.put
+  const transact = store.transact.bind(store) as typeof store.transact
+  const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+  await lease.put('k', 'v')
+  const failure = lease.put('k', 'unanswered').catch((error: unknown) => error)
+  await shards.pass(failsMs + 2 * STEP_MS)
+  expect(await failure).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  return lease
+}
+
+it.each([0, TTL_MS / 2])(
+  'ends before a key expires whose put was applied and fails after %i ms',
+  async (failsMs) => {
+    const shards = new Shards()
+    const { signal } = await afterFailedPut(shards, true, failsMs)
+    while (!signal.aborted) {
+      expect(shards.held()).toEqual(new Map([['k', 'unanswered']]))
+      await shards.pass(STEP_MS)
+    }
+  },
+)
+
+it('goes on after a failed put that was not applied', async () => {
+  const shards = new Shards()
+  const lease = await afterFailedPut(shards, false, 0)
+  await shards.pass(2 * TTL_MS)
+  expect([lease.signal.aborted, shards.held().get('k')]).toEqual([false, 'v'])
+})
+
+it.each(['put', 'delete'])('goes on after a failed put that a %s follows', async (call) => {
+  const shards = new Shards()
+  const lease = await afterFailedPut(shards, true, TTL_MS / 2)
+  await (call === 'put' ? lease.put('k', 'again') : lease.delete('k'))
+  await shards.pass(2 * TTL_MS)
+  expect(shards.held().get('k')).toBe(call === 'put' ? 'again' : undefined)
+  await shards.store.put('k', 'foreign')
+  await shards.pass(2 * TTL_MS)
+  expect([lease.signal.aborted, lease.size]).toEqual([false, 0])
 })
 
 it('renews its keys in a store with a low limit on commands', async () => {
