@@ -53,6 +53,21 @@ describe('nothing is left', () => {
     await again.close()
   })
 
+  test('of a replica that has stopped during a start that fails', async () => {
+    const defect = defective('a', 'kv-0')
+    const createReplica = host.createReplica.bind(host)
+    const failed = new Promise((resolve) => host.on('replicaFailed', resolve))
+    host.createReplica = async (own) => {
+      if (own.group !== 'kv-0') return failed.then(() => Promise.reject(new Error('no room')))
+      const replica = await createReplica(own)
+      defect.break()
+      return replica
+    }
+    await expect(createKv({ ...options, consensus: defect.consensus })).rejects.toThrow('no room')
+    host.createReplica = createReplica
+    await (await createKv(options)).close()
+  })
+
   test('of a store whose name is taken, and the first goes on', async () => {
     const kv = await createKv(options)
     await expect(createKv(options)).rejects.toMatchObject({ code: 'CONFLICT' })

@@ -480,4 +480,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The drain of a host that is leaving does not add it again.',
     killedBy: [{ file: 'packages/kv/test/placement/orders.test.ts', name: 'while it leaves' }],
   },
+  {
+    id: 'kv-placement-stopped-outlives-start',
+    file: 'packages/kv/src/store/create-kv.ts',
+    find: '[...store.replicas(), ...store.stopped()]',
+    replace: 'store.replicas()',
+    breaks: 'A store can be started again after a failed start in which a replica has stopped.',
+    killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'during a start' }],
+  },
 ]

@@ -181,7 +181,7 @@ export async function createKv(options: KvOptions): Promise<Kv> {
       await startAll(store, options, shards.startReplica)
     } else managed = await managedPlacement(store, options, options.managed, starting, shards)
   } catch (error) {
-    const replicas = store.replicas()
+    const replicas = [...store.replicas(), ...store.stopped()]
     store.close()
     await Promise.allSettled(replicas.map((replica) => replica.close()))
     await shards.close()
