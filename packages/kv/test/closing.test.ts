@@ -91,6 +91,16 @@ describe('nothing is left', () => {
     expect(clock.pending).toBe(0)
   })
 
+  test('of a managed store whose last step of the start fails', async () => {
+    const managed = { ...options, managed: {} }
+    refusedMetric = 'kv_moves_pending'
+    await expect(createKv(managed)).rejects.toThrow(refusedMetric)
+    refusedMetric = undefined
+    await (await createKv(managed)).close()
+    await host.close()
+    expect(clock.pending).toBe(0)
+  })
+
   test('of a client, also of one that could not connect', async () => {
     const kv = await createKv(options)
     const server = await serveKv({ kv, listener: network.listener('it') })

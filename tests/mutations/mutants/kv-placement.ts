@@ -488,4 +488,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A store can be started again after a failed start in which a replica has stopped.',
     killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'during a start' }],
   },
+  {
+    id: 'kv-placement-map-outlives-start',
+    file: 'packages/kv/src/placement/managed.ts',
+    find: '    look()\n  } catch (error) {\n    await reconciler.close()\n    await held?.replica.close()\n    throw error\n  }\n',
+    replace:
+      '  } catch (error) {\n    await reconciler.close()\n    await held?.replica.close()\n    throw error\n  }\n  look()\n',
+    breaks: 'A managed store whose start fails leaves no replica of the map and no timer.',
+    killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'last step of the start' }],
+  },
 ]

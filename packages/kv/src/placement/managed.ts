@@ -141,12 +141,12 @@ export async function managedPlacement(
   warnOfFullGroups(store, Math.max(partitioner.replicas, mapHosts.length))
   try {
     await reconciler.start()
+    look()
   } catch (error) {
     await reconciler.close()
     await held?.replica.close()
     throw error
   }
-  look()
   return {
     mapRoute: reconciler.mapRoute,
     reader: reconciler.reader,
