@@ -77,4 +77,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A merge that is repeated with its key does not merge a further range.',
     killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'met another one' }],
   },
+  {
+    id: 'kv-ranges-merge-outcome-before-map',
+    file: 'packages/kv/src/placement/admin.ts',
+    find: '    const now = await this.placement(options)\n    // Asked second: the placement may show the result of an earlier attempt with this key.\n    if (await this.#wasDone(options)) return\n    const { shard: before',
+    replace:
+      '    if (await this.#wasDone(options)) return\n    const now = await this.placement(options)\n    const { shard: before',
+    breaks: 'A repeated merge does not fail because its first attempt has made the last range.',
+    killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'ends meanwhile' }],
+  },
 ]

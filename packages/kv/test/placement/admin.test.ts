@@ -51,6 +51,8 @@ class Administered {
   readonly admin: KvAdmin
   readonly sent: { request: AdminRequest; shard: number; options: CallOptions }[] = []
   fails: ErrorCode | undefined
+  /** Called before each request is carried out. */
+  before: ((request: AdminRequest) => void) | undefined
 
   constructor(placement = placed(...RANGES)) {
     this.machine = shardMapMachine(placement)
@@ -63,6 +65,7 @@ class Administered {
       const request = decodeAdmin(payload)
       this.sent.push({ request, shard, options })
       if (this.fails !== undefined) throw new QuorateError(this.fails, 'it fails')
+      this.before?.(request)
       if (request.op === 'change')
         return apply(this.machine, encodeChange(request.command, request.operation))
       if (request.op === 'outcome') return encodeAnswerJson(this.machine.outcome(request.operation))
@@ -190,6 +193,19 @@ describe('a call of an administration', () => {
     expect(merged.shards[0]?.range).toEqual({ start: '', end: '70' })
     expect(await merge()).toBe(first)
     expect(machine.placement).toBe(merged)
+  })
+
+  test('resolves a repeated merge of the last range whose first attempt ends meanwhile', async () => {
+    const administered = new Administered()
+    const { admin, machine } = administered
+    administered.before = ({ op }) => {
+      if (op !== 'placement') return
+      apply(machine, encodeChange({ type: 'merge', shard: 2, epoch: 1 }, 'mine'))
+      apply(machine, encodeChange({ type: 'handed', shard: 2, handover: index }))
+    }
+    await expect(admin.merge('g', { operation: 'mine' })).resolves.toBeUndefined()
+    expect(machine.placement.shards[1]?.range).toEqual({ start: '67' })
+    await expect(admin.merge('g', { operation: 'other' })).rejects.toThrow('the last range')
   })
 
   test('knows no ranges in a store of hash slots, and no shard that is not there', async () => {
