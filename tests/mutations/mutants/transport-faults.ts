@@ -156,7 +156,7 @@ export const mutants: readonly Mutant[] = [
     id: 'transport-faults-connected-storage-forgotten',
     file: `${ws}/transport.ts`,
     find: 'if (url === undefined || link?.channel === undefined) this.#memories',
-    replace: 'this.#memories',
+    replace: 'if (true) this.#memories',
     breaks:
       'A host that loses its disk is refused, also if its address was set while it was connected.',
     killedBy: [
