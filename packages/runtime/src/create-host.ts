@@ -26,6 +26,8 @@ import {
   membershipOf,
   noMetrics,
   noTracer,
+  offAbort,
+  onAbort,
   QuorateError as Failure,
   randomSeed,
   rejectUnknownOptions,
@@ -137,6 +139,8 @@ class RunningHost implements Host {
   #opened = 0
   #status: Lifecycle = 'opening'
   #draining: Promise<void> | undefined
+  /** All calls share one drain, and the signal of any of them ends it. */
+  readonly #drainEnd = new AbortController()
   #closing: Promise<void> | undefined
   /** Whether frames are still handled: also while the host transfers leadership. */
   #listening = true
@@ -354,11 +358,15 @@ class RunningHost implements Host {
     return healthOf(this.#status, draining, spaceLow, this.#replicas.values())
   }
 
-  drain(options: AbortOptions = {}): Promise<void> {
+  drain({ signal }: AbortOptions = {}): Promise<void> {
+    const end = (): void => this.#drainEnd.abort()
+    if (signal?.aborted) end()
     this.#draining ??= Promise.all(
-      [...this.#replicas.values()].map((replica) => replica.drain(options)),
+      [...this.#replicas.values()].map((replica) => replica.drain(this.#drainEnd)),
     ).then(() => undefined)
-    return this.#draining
+    if (signal === undefined || signal.aborted) return this.#draining
+    onAbort(signal, end)
+    return this.#draining.finally(() => offAbort(signal, end))
   }
 
   close(options: AbortOptions = {}): Promise<void> {
@@ -447,7 +455,7 @@ class RunningHost implements Host {
       this.#checkOpen()
     }
     this.#replicas.set(group, replica)
-    if (this.#draining !== undefined) replica.drain().catch(ignore)
+    if (this.#draining !== undefined) replica.drain(this.#drainEnd).catch(ignore)
     return replica
   }
 

@@ -200,8 +200,8 @@ export interface Host extends Closeable, EventSource<HostEvents> {
   /**
    * Prepares to close: refuses new proposals where it leads (`PROPOSAL_DROPPED`), completes pending
    * ones, and transfers leadership to members that can lead. Resolves after at most
-   * `drainTimeoutMs`, or once `signal` is aborted; never rejects. The host continues as a follower,
-   * also in groups that it opens later, and cannot return to service; `close` includes this.
+   * `drainTimeoutMs`, or once the `signal` of any call is aborted; never rejects. The host continues as a
+   * follower, also in groups that it opens later, and cannot return to service; `close` includes this.
    */
   drain(options?: AbortOptions): Promise<void>
   /** Whether there is a connection to a peer; `true` for the host itself. */

@@ -12,6 +12,7 @@ import type { ScriptedCore } from './fixtures/scripted-core.ts'
 import { entry, scriptedConsensus } from './fixtures/scripted-core.ts'
 import { scriptedStorage } from './fixtures/scripted-storage.ts'
 import { createWires } from './fixtures/wires.ts'
+import { watch } from './fixtures/world.ts'
 
 /** Hosts a and b with a group that a leads; b would lead where asked. */
 async function pair(wrap: (storage: HostStorage) => HostStorage = (storage) => storage) {
@@ -141,6 +142,23 @@ describe('a host that leaves', () => {
     await closing
     expect(first.clock.timers + second.clock.timers).toBe(0)
   })
+
+  it.each(['before', 'during'])(
+    'ends an earlier drain if close is aborted %s the call',
+    async (when) => {
+      const { clock, wires, a } = await pair()
+      wires.lose = () => true
+      const drained = watch(a.host.drain())
+      await clock.settle()
+      const stop = new AbortController()
+      if (when === 'before') stop.abort()
+      const closed = watch(a.host.close({ signal: stop.signal }))
+      await clock.settle()
+      stop.abort()
+      await clock.settle()
+      expect([closed.state, drained.state, clock.timers]).toEqual(['done', 'done', 0])
+    },
+  )
 
   it('transfers leadership where only a replica is closed, too', async () => {
     const { clock, a, transfers } = await pair()

@@ -37,4 +37,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A group is dropped only after its replica has released the log.',
     killedBy: [{ file: 'packages/runtime/test/late-ends.test.ts', name: 'dropped after that end' }],
   },
+  {
+    id: 'runtime-restarts-later-signal-ignored',
+    file: 'packages/runtime/src/create-host.ts',
+    find: 'this.#drainEnd.abort()',
+    replace: 'void (this.#draining ?? this.#drainEnd.abort())',
+    breaks: 'An aborted close does not wait for an earlier drain.',
+    killedBy: [{ file: 'packages/runtime/test/closing.test.ts', name: 'ends an earlier drain' }],
+  },
 ]
