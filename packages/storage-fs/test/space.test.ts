@@ -9,7 +9,7 @@ import type { FsStorage } from '../src/fs-storage.ts'
 import type { FsStorageOptions } from '../src/options.ts'
 import { DIRECTORY, HandClock, contextWith, storageOver } from './fs/crash-run.ts'
 import { snapshotAt } from './fs/samples.ts'
-import { Store, callsOf, damage, store, storeWith, underQuota } from './fs/stores.ts'
+import { Store, damage, store, storeWith, underQuota } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -194,9 +194,10 @@ describe('a disk that is nearly full', () => {
     async (_, append, free) => {
       const { fs, storage, clock } = await nearlyFull(await behindQuietGroup(append), free)
       await clock.pass(30_000)
-      const attempts = callsOf(fs, 'open')
+      const calls = new Set<string>()
+      fs.hook = ({ name }) => void calls.add(name)
       await clock.pass(5000)
-      expect([storage.spaceLow, attempts]).toEqual([true, []])
+      expect([storage.spaceLow, [...calls]]).toEqual([true, ['statfs']])
       expect(fs.freeBytes).toBeGreaterThanOrEqual(free - SEGMENT)
       fs.freeBytes = 4 * SEGMENT
       await clock.pass(30_000)

@@ -79,7 +79,7 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/log/reclaimer.ts`,
     find: 'freeBytes + log.segmentBytes',
     replace: 'Math.min(0, freeBytes)',
-    breaks: 'A full disk is not filled again each second.',
+    breaks: 'A step that found no room is not repeated each second.',
     killedBy: test('space', 'once there is room'),
   },
   {
