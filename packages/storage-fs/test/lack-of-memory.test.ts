@@ -1,9 +1,10 @@
 // A read that fails for lack of memory says nothing about the disk: no entry is faulty because of it.
 import { describe, expect, it } from 'vitest'
-import { ALGORITHM, snapshotAt, workOn } from './fs/samples.ts'
-import { FRAME_BYTES, Store, damage, failing, failingAt, storeWith } from './fs/stores.ts'
+import { ALGORITHM, entry, snapshotAt, workOn } from './fs/samples.ts'
+import { FRAME_BYTES, Store, damage, failing, failingAt, store, storeWith } from './fs/stores.ts'
 
 const ALL = { first: 1, last: 3, bytesMax: 1e9 }
+const SEGMENT = 16_384
 
 describe('a lack of memory', () => {
   it('fails a read, which can be repeated', async () => {
@@ -44,6 +45,31 @@ describe('a lack of memory', () => {
     expect((await again.log.load()).tail).toMatchObject([{ index: 2 }, { index: 3 }])
     await again.storage.close()
   })
+
+  it.each([0, 3])(
+    'only delays the collection below the low-water mark, with %d segments free',
+    async (segments) => {
+      const before = await store()
+      await before.storage.group('quiet', ALGORITHM).write({ seq: 1, append: [entry(1)] })
+      await before.append(1, 120)
+      await before.write({ snapshot: await snapshotAt(before.log, 120), compactTo: 120 })
+      const fs = await before.closed()
+      fs.freeBytes = segments * SEGMENT
+      const one = new Store({ lowWaterBytes: 6 * SEGMENT }, fs)
+      // After the recovery, and before the first collection.
+      one.adapt = (pipe) => {
+        failing(fs, 'read', 'ENOMEM')
+        return pipe
+      }
+      const { storage, clock } = await one.open()
+      await clock.pass(5000)
+      expect(storage.spaceLow).toBe(true)
+      fs.hook = undefined
+      await clock.pass(30_000)
+      expect(storage.spaceLow).toBe(false)
+      await storage.close()
+    },
+  )
 
   it('leaves an entry sound that the scrubber examines after damage to another', async () => {
     const one = new Store({ scrubBytesPerSecond: 65_536 })

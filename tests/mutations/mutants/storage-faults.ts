@@ -73,8 +73,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-hidden-damage-stays',
     file: `${src}/log/collection.ts`,
-    find: '  if (index >= first) return undefined\n',
-    replace: '  if (index >= first || index > 0) return undefined\n',
+    find: "  if (index >= first) return 'unreadable'\n",
+    replace: "  if (index >= first || index > 0) return 'unreadable'\n",
     breaks: 'Damage to what only an older snapshot needs does not hold back segments for good.',
     killedBy: [quiet],
   },

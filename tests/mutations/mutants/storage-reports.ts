@@ -164,6 +164,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'delays a collection' }],
   },
   {
+    id: 'storage-reports-collection-given-up',
+    file: `${src}/log/collection.ts`,
+    find: "if (entry === 'later') return entry",
+    replace: "if (entry === 'later') return 'unreadable'",
+    breaks: 'A collection below the low-water mark continues after a lack of memory.',
+    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'below the low-water mark' }],
+  },
+  {
     id: 'storage-reports-scrubber-without-memory',
     file: `${src}/scrub/scrub-segment.ts`,
     find: 'tryEntry((at) => journal.locate(at), image, index)',

@@ -63,13 +63,16 @@ export function planCollection(
   return pays ? { moves } : undefined
 }
 
+/** Why an entry stays where it is: it is damaged, or can be read only `later`. */
+type Obstacle = 'unreadable' | 'later'
+
 /** Part of some moves, as frames to write. */
 export interface DraftedMoves {
   readonly frames: readonly (readonly RecordDraft[])[]
   /** The size of the frames. */
   readonly bytes: number
-  /** Whether `all` is in the frames, `more` is left, or what comes next is `unreadable`. */
-  readonly rest: 'all' | 'more' | 'unreadable'
+  /** Whether `all` is in the frames, `more` is left, or what comes next must stay. */
+  readonly rest: 'all' | 'more' | Obstacle
 }
 
 /**
@@ -90,7 +93,7 @@ export function draftMoves(
   for (const move of moves) {
     let frameSize = Number.POSITIVE_INFINITY
     for (const piece of piecesOf(move, locate)) {
-      if (piece === undefined) return { frames, bytes, rest: 'unreadable' }
+      if (typeof piece === 'string') return { frames, bytes, rest: piece }
       const isNewFrame = frameSize > FRAME_PAYLOAD_BYTES
       const added = frameBytes(piece) - (isNewFrame ? 0 : FRAME_HEADER_BYTES)
       const isForced = oneAtLeast && bytes === 0
@@ -104,15 +107,15 @@ export function draftMoves(
   return { frames, bytes, rest: 'all' }
 }
 
-/** The state with the first entry, and the others one by one; `undefined` for one that must stay. */
+/** The state with the first entry, and the others one by one, up to one that must stay. */
 function* piecesOf(
   { image, entries }: Move,
   locate: Locate,
-): Generator<readonly RecordDraft[] | undefined> {
+): Generator<readonly RecordDraft[] | Obstacle> {
   let piece = [stateRecord(image)]
   for (const index of entries) {
     const record = entryRecord(image, index, locate)
-    if (record === undefined) return yield undefined
+    if (typeof record === 'string') return yield record
     yield [...piece, record]
     piece = []
   }
@@ -124,17 +127,17 @@ function stateRecord(image: GroupImage): RecordDraft {
   return { type: TYPE_STATE, kind: 0, flags: 0, group: image.number, index: 0, epoch: 0, payload }
 }
 
-/** An entry's copy; `undefined` where it cannot be read, and must stay where it is. */
-function entryRecord(image: GroupImage, index: number, locate: Locate): RecordDraft | undefined {
+/** An entry's copy, or why it must stay where it is. */
+function entryRecord(image: GroupImage, index: number, locate: Locate): RecordDraft | Obstacle {
   const { number: group, epochs, first } = image
   const entry = tryEntry(locate, image, index)
-  if (entry === 'later') return undefined
+  if (entry === 'later') return entry
   if (entry !== 'faulty') {
     const { epoch, kind, payload } = entry
     return { type: TYPE_COPY, kind: entryKindByte(kind), flags: 0, group, index, epoch, payload }
   }
   // What only an older snapshot needs is nothing that peers replace: it would hold its segment for good.
-  if (index >= first) return undefined
+  if (index >= first) return 'unreadable'
   const epoch = epochs.at(index)
   return { type: TYPE_LOST, kind: 0, flags: 0, group, index, epoch, payload: encodeLost(index) }
 }

@@ -68,6 +68,7 @@ export async function collect(log: QuietLog, waiting: number): Promise<Collected
     const isLast = await log.isLast()
     const bytesMax = isLast ? log.size() - log.offset() - waiting - 2 * FRAME_HEADER_BYTES : room
     const drafted = draftMoves(plan.moves, locate, bytesMax, isFresh && round === 0)
+    if (drafted.rest === 'later') return 'more'
     if (isLast && drafted.rest !== 'all') return 'full'
     if (!(await move(log, drafted, waiting))) return 'full'
     if (drafted.rest === 'unreadable') return 'done'
