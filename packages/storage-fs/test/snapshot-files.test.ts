@@ -1,6 +1,6 @@
 // The files of snapshots: on a full disk the reserve is there for all of one, no attempt leaves a file open,
 // and what will never be resumed or read does not stay for good.
-import type { LogStorage } from '@quorate/core'
+import type { LogStorage, SnapshotMeta } from '@quorate/core'
 import { crc32c } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
@@ -229,6 +229,17 @@ it('keeps the file of a snapshot whose batch follows that of another one at the 
   const again = await opened(fs)
   expect((await again.group('g', ALGORITHM).load()).snapshot).toEqual(other)
   await again.close()
+})
+
+it('keeps the file of a snapshot that a pending batch names a second time', async () => {
+  const one = await store()
+  const snapshots: SnapshotMeta[] = []
+  for (const bytes of [1, 2, 3, 1]) snapshots.push(await snapshotAt(one.log, 5, bytes))
+  await Promise.all(snapshots.map((snapshot) => one.write({ snapshot, compactTo: 5 })))
+  const again = await store({}, await one.closed())
+  expect(again.storage.fallbacks).toEqual([])
+  expect((await again.log.load()).snapshot).toEqual(snapshots[0])
+  await again.storage.close()
 })
 
 it.each([true, false])(

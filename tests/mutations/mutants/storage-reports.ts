@@ -46,6 +46,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'keeps a finished' }],
   },
   {
+    id: 'storage-reports-named-again-deleted',
+    file: `${src}/log/fs-log.ts`,
+    find: '[...this.#finished, ...named]',
+    replace: '[...this.#finished, ...named.slice(0, 0)]',
+    breaks: 'The file of a snapshot stays while a pending batch names it.',
+    killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'names a second time' }],
+  },
+  {
     id: 'storage-reports-same-index-kept',
     file: 'packages/storage-memory/src/memory-log.ts',
     find: 'at !== own && ',
