@@ -168,7 +168,7 @@ export class MemoryLog implements LogStorage {
           this.#assertOpen()
           this.#home.admit({ type: 'snapshot-write', group: this.id }, bytes)
         },
-        alive: () => this.#home.alive(),
+        alive: () => !this.#closed && this.#home.alive(),
         finished: (meta, isNew) => {
           this.#awaited.push(meta)
           if (isNew) this.#unnamed.add(meta.id)

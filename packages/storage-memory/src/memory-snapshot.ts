@@ -16,7 +16,7 @@ export interface SnapshotSink {
   readonly submit: (change: () => void) => Promise<void>
   /** Throws where these bytes cannot be stored. */
   readonly admit: (bytes: number) => void
-  /** Whether the storage still owns the disk. */
+  /** Whether its log is open, and the storage still owns the disk. */
   readonly alive: () => boolean
   /** A snapshot is durable; `isNew`: the disk did not have it before. */
   readonly finished: (meta: SnapshotMeta, isNew: boolean) => void

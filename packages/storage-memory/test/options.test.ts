@@ -316,6 +316,17 @@ describe('the disk', () => {
     expect(await offsetAfter(({ storage }) => storage.drop('g'))).toBe(0)
   })
 
+  it('gets no part from a writer that is closed after its group was dropped', async () => {
+    const { storage, log } = await opened()
+    const target = { ...POSITION, id: 'x' }
+    const late = await log.snapshotWriter(target)
+    await late.write(new Uint8Array(3))
+    await log.close()
+    await storage.drop('g')
+    await late.close({ keep: true })
+    expect((await storage.group('g', ALGORITHM).snapshotWriter(target)).offset).toBe(0)
+  })
+
   it('has damage only within the log, until that is compacted or truncated', async () => {
     const { storage, log, disk } = await opened()
     const entries = [1, 2, 3, 4, 5].map((at) => ({ ...entry(at), kind: 'membership' as const }))

@@ -70,6 +70,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'finished twice' }],
   },
   {
+    id: 'storage-reports-part-after-drop',
+    file: 'packages/storage-memory/src/memory-log.ts',
+    find: '!this.#closed && this.#home.alive()',
+    replace: 'this.#home.alive()',
+    breaks: 'A group gets no part of a snapshot from a dropped one of the same id.',
+    killedBy: [{ file: 'packages/storage-memory/test/options.test.ts', name: 'gets no part' }],
+  },
+  {
     id: 'storage-reports-capacity-without-pending',
     file: 'packages/storage-memory/src/memory-storage.ts',
     find: 'bytes += log.pendingBytes',
