@@ -203,6 +203,59 @@ export const connectivity: Readonly<Record<string, Scenario>> = {
     expect(recovery(group, 6)).toBeLessThan(5)
   },
 
+  'a leader waits 150 election timeouts for a zone that it hears and does not reach'(context) {
+    const options = { ...twoZones, electionTimeoutMs: 60, heartbeatIntervalMs: 20 }
+    const group = groupOf(context, three, options)
+    elect(group, 'a')
+    group.cut('a', 'c')
+    group.propose('a', encodeUtf8('x'))
+    live(group, 149 * 60)
+    const { commitIndex, lastIndex } = group.replica('a').running.status()
+    expect([group.leader(), commitIndex]).toEqual(['a', lastIndex - 1])
+    live(group, 3 * 60)
+    expect(group.leader()).toBe('b')
+    expect(group.replica('b').running.status().commitIndex).toBeGreaterThan(lastIndex)
+  },
+
+  'a transfer on request ends the wait for a zone that the leader does not reach'(context) {
+    const group = groupOf(context, three, twoZones)
+    elect(group, 'a')
+    group.cut('a', 'c')
+    group.propose('a', encodeUtf8('x'))
+    live(group, 3_000)
+    group.transfer('a', 'b')
+    expect(recovery(group, 2)).toBeLessThan(1)
+  },
+
+  'a leader stays where only a witness or a voter of priority 0 links it to a zone'(context) {
+    const options = { ...twoZones, electionTimeoutMs: 60, heartbeatIntervalMs: 20 }
+    for (const group of [
+      groupOf(context, { ...three, witnesses: ['b'] }, options),
+      groupOf(context, three, options, { own: { b: { priority: 0 } } }),
+    ]) {
+      elect(group, 'a')
+      // `c` reaches a quorum and both zones.
+      star(group, 'b')
+      const call = group.propose('a', encodeUtf8('x'))
+      live(group, 1_200)
+      expect([group.leader(), group.calls.get(call).state]).toEqual(['a', 'open'])
+      group.heal()
+      live(group, 120)
+      expect(group.calls.get(call).state).toBe('done')
+    }
+  },
+
+  'without check-quorum a leader that has lost its quorum may stay'(context) {
+    const options = { checkQuorum: false, electionTimeoutMs: 60, heartbeatIntervalMs: 20 }
+    const group = groupOf(context, three, options)
+    elect(group, 'a')
+    group.cut('b', 'a')
+    group.cut('c', 'a')
+    const call = group.propose('a', encodeUtf8('x'))
+    live(group, 1_200)
+    expect([group.leader(), group.calls.get(call).state]).toEqual(['a', 'open'])
+  },
+
   'a leader stays while a zone is down, and its followers stop probing once it is back'(context) {
     const group = groupOf(context, three, { ...twoZones, hibernateAfterMs: 0 })
     elect(group, 'a')

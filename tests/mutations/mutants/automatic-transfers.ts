@@ -63,6 +63,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: killer('after 160 election timeouts'),
   },
   {
+    id: 'automatic-transfers-one-way-cut-for-ever',
+    file,
+    find: 'SLOW_TIMEOUTS = 150',
+    replace: 'SLOW_TIMEOUTS = 150_000',
+    breaks: 'A leader that hears a needed zone and does not reach it transfers leadership.',
+    killedBy: killer('waits 150 election timeouts'),
+  },
+  {
     id: 'automatic-transfers-pause-without-commits',
     file: 'packages/raft/src/leader/tick.ts',
     find: 'transfer.improve(r, undefined,',
