@@ -7,8 +7,9 @@ import { afterEach, beforeEach, expect, it } from 'vitest'
 import type { Timer } from '@quorate/core'
 import { QuorateError, encodeUtf8, silentLogger } from '@quorate/core'
 import type { CallHandler, Host, HostEvents } from '@quorate/runtime'
+import { webSockets } from '@quorate/transport-ws'
 import type { HostDirectory } from '../src/server/host-directory.ts'
-import { hostDirectory, placedHosts } from '../src/server/host-directory.ts'
+import { hostDirectory, placedHosts, setRecordedPeer } from '../src/server/host-directory.ts'
 
 type OnPeer = (event: HostEvents['peer']) => void
 
@@ -145,6 +146,22 @@ it('passes the entries after one with a refused address to the transport', async
   await a.join({ ...joining, id: 'f' })
   await a.close()
   expect(network.namedAnew).toEqual(['f', 'f', 'd', 'e'])
+})
+
+it.each([
+  ['with TLS if it is older than the certificates', {}, 'ws://b:1', 'wss://b:1'],
+  ['as it is if the transport takes it', undefined, 'ws://b:1', 'ws://b:1'],
+  ['never without the TLS that it names', undefined, 'wss://b:1', ''],
+])('a recorded address is dialed %s', (_, tls, recorded, dialed) => {
+  // It is not started, and only checks addresses.
+  const transport = webSockets({ tls })
+  const accepted: string[] = []
+  const setPeer = (peer: string, address: string): void => {
+    transport.setPeer(peer, address)
+    accepted.push(address)
+  }
+  setRecordedPeer({ logger: silentLogger, setPeer } as unknown as Host, 'b', recorded)
+  expect(accepted).toEqual([dialed])
 })
 
 it('a host that was busy when another one joined hears of it later', async () => {

@@ -159,4 +159,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A store opens although its record has an address that the transport refuses.',
     killedBy: [{ file: 'packages/quorate/test/open-store.test.ts', name: 'record has an address' }],
   },
+  {
+    id: 'quorate-address-before-certificates-not-dialed',
+    file: 'packages/quorate/src/server/host-directory.ts',
+    find: "address.startsWith('ws:')",
+    replace: 'false',
+    breaks: 'A host that was recorded before the cluster had certificates is dialed with TLS.',
+    killedBy: [
+      { file: 'packages/quorate/test/host-directory.test.ts', name: 'older than the certificates' },
+    ],
+  },
 ]

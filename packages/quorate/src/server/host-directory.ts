@@ -77,14 +77,15 @@ export async function placedHosts(admin: Pick<KvAdmin, 'placement'>): Promise<re
 }
 
 /**
- * Passes an address of the table to the transport. Another host may have recorded one that it refuses, for example
- * before the cluster had certificates: that peer is not dialed, but it can connect.
+ * Passes an address of the table to the transport. One from before the cluster had certificates is dialed with TLS.
+ * After any other refusal the peer is not dialed, but it can connect.
  */
 export function setRecordedPeer(host: Host, id: NodeId, address: string): void {
   try {
     host.setPeer(id, address)
   } catch (error) {
     if (!isQuorateError(error, 'INVALID_OPTIONS')) throw error
+    if (address.startsWith('ws:')) return setRecordedPeer(host, id, address.replace('ws:', 'wss:'))
     host.logger.warn({ peer: id, error }, 'the address of a host cannot be used: it is not dialed')
     host.setPeer(id, '')
   }
