@@ -130,7 +130,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-lease-drops-key-of-failed-put',
     file: 'packages/kv/src/locks/lease.ts',
-    find: 'first.hasFailedPut === true || ',
+    find: '...(leased.failedValues ?? []), ',
     replace: '',
     breaks: 'A key expires after a failed put, and the signal of its lease is not aborted.',
     killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'was applied and fails' }],
@@ -138,9 +138,17 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-lease-drops-key-of-put-in-flight',
     file: 'packages/kv/src/locks/lease.ts',
-    find: ' || [...this.#writes.values()].includes(raw)',
+    find: ', ...inFlight.map(({ value }) => value)',
     replace: '',
     breaks: 'A renewal takes a put in flight for the write of another caller, and drops the key.',
     killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'was applied and fails' }],
+  },
+  {
+    id: 'kv-lifetimes-lease-ends-at-foreign-write',
+    file: 'packages/kv/src/locks/lease.ts',
+    find: 'held !== undefined && unanswered().some((value) => equalBytes(value, held))',
+    replace: 'held !== undefined',
+    breaks: 'After a failed put, the write of another caller to that key ends the whole lease.',
+    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'and a foreign' }],
   },
 ]

@@ -1,6 +1,6 @@
 // Keys that live as long as their owner: a lease gives them a lifetime and renews it, those of each shard
 // together. The rule over shards is that of one key: without renewals each is gone after the lifetime.
-import { QuorateError, isQuorateError, offAbort, onAbort } from '@quorate/core'
+import { QuorateError, equalBytes, isQuorateError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, Key, ShardId, Timer } from '@quorate/core'
 import { keyBytes, rawKey, valueBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
@@ -42,16 +42,16 @@ interface Leased {
   renewal?: Promise<unknown>
   /** Whether this lease has deleted the key. */
   isDeleted?: boolean
-  /** Whether another put of this lease has failed that may have been applied, or may still be. */
-  hasFailedPut?: boolean
+  /** The values of other puts of this lease that have failed, and may have been applied or may still be. */
+  failedValues?: Uint8Array[]
 }
 
 export class KeptKeys implements Lease {
   readonly #context: LeaseContext
   readonly #ttlMs: number
   readonly #keys = new Map<RawKey, Leased>()
-  /** The puts in flight, with their keys. */
-  readonly #writes = new Map<Promise<unknown>, RawKey>()
+  /** The puts in flight, with their keys and values. */
+  readonly #writes = new Map<Promise<unknown>, Pick<Leased, 'key' | 'value'>>()
   readonly #lost = new AbortController()
   readonly #onClosed = (): void => this.#lose('the store was closed')
   /** No key was last written before it: a put need not look at all of them. */
@@ -94,7 +94,7 @@ export class KeptKeys implements Lease {
       ...options,
       ttlMs: this.#ttlMs,
     })
-    this.#writes.set(writing, raw)
+    this.#writes.set(writing, leased)
     try {
       const result = await writing
       const { version } = result
@@ -111,7 +111,7 @@ export class KeptKeys implements Lease {
       return result
     } catch (error) {
       const kept = this.#keys.get(raw)
-      if (kept !== undefined && isUncertain(error)) kept.hasFailedPut = true
+      if (kept !== undefined && isUncertain(error)) (kept.failedValues ??= []).push(leased.value)
       throw error
     } finally {
       this.#writes.delete(writing)
@@ -282,13 +282,12 @@ export class KeptKeys implements Lease {
       if (compared !== undefined && (first.isUncertain || first.version !== compared.version)) {
         return this.#write(group, type, options)
       }
+      const mayBeOwn = type === 'touch' && (await this.#hasUnansweredValue(first, options))
       // The key may have expired instead: no timer runs for the time in which the machine was suspended.
       this.#check()
       const raw = rawKey(first.key)
-      // A put of this lease without an answer looks like the write of another caller. The key stays without a
-      // renewal, so the lease ends before it expires, unless a put is answered by then.
-      const mayBeOwn = first.hasFailedPut === true || [...this.#writes.values()].includes(raw)
-      if (type === 'touch' && mayBeOwn) return
+      // The key stays without a renewal, so the lease ends before it expires, unless a put is answered by then.
+      if (mayBeOwn) return
       // Unless it was written again by this owner.
       if (this.#keys.get(raw) === first) this.#keys.delete(raw)
       return
@@ -298,6 +297,19 @@ export class KeptKeys implements Lease {
       this.#write(group.slice(0, middle), type, options),
       this.#write(group.slice(middle), type, options),
     ])
+  }
+
+  /** Whether a key has the value of a put of this lease without an answer: its version looks like that of another caller. */
+  async #hasUnansweredValue(leased: Leased, options: CallOptions): Promise<boolean> {
+    const { key } = leased
+    const unanswered = (): readonly Uint8Array[] => {
+      const inFlight = [...this.#writes.values()].filter((put) => equalBytes(put.key, key))
+      return [...(leased.failedValues ?? []), ...inFlight.map(({ value }) => value)]
+    }
+    if (unanswered().length === 0) return false
+    const { results } = await this.#context.store.transact({ do: [{ type: 'get', key }] }, options)
+    const held = results[0]?.type === 'get' ? results[0].entry?.value : undefined
+    return held !== undefined && unanswered().some((value) => equalBytes(value, held))
   }
 
   /**

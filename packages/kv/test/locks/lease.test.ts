@@ -356,6 +356,16 @@ it('goes on after a failed put that was not applied', async () => {
   expect([lease.signal.aborted, shards.held().get('k')]).toEqual([false, 'v'])
 })
 
+it.each(['put', 'delete'])('goes on after a failed put and a foreign %s', async (call) => {
+  const shards = new Shards()
+  const lease = await afterFailedPut(shards, false, 0)
+  await lease.put('other', 'v')
+  await shards.pass(2 * TTL_MS)
+  await (call === 'put' ? shards.store.put('k', 'foreign') : shards.store.delete('k'))
+  await shards.pass(2 * TTL_MS)
+  expect([lease.signal.aborted, lease.size, shards.held().get('other')]).toEqual([false, 1, 'v'])
+})
+
 it.each(['put', 'delete'])('goes on after a failed put that a %s follows', async (call) => {
   const shards = new Shards()
   const lease = await afterFailedPut(shards, true, TTL_MS / 2)
