@@ -187,4 +187,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A user can write to a new range through a host whose map does not have it yet.',
     killedBy: [{ file: 'packages/kv/test/access/session-owners.test.ts', name: 'new range' }],
   },
+  {
+    id: 'kv-users-check-before-pending-entry',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'if (appliedIndex < lastIndex) await',
+    replace: 'if (appliedIndex > lastIndex) await',
+    breaks: 'A change of hosts or users is checked against a proposal that has timed out.',
+    killedBy: [{ file: 'packages/kv/test/access/arrivals.test.ts', name: 'has timed out' }],
+  },
+  {
+    id: 'kv-users-check-of-earlier-epoch',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'consensus().epoch === epoch',
+    replace: 'consensus().epoch >= epoch',
+    breaks: 'The first user is not proposed after a check that another leader has outdated.',
+    killedBy: [{ file: 'packages/kv/test/access/arrivals.test.ts', name: 'at another leader' }],
+  },
 ]

@@ -30,6 +30,8 @@ const CONFIRM_EVERY_MS = 5_000
 const PROMISE_MS = 30_000
 /** Most times that a change is worked out anew because of others. */
 const ATTEMPTS_MAX = 16
+/** Changes nothing, in every release: the id of a move is an index of the log. */
+const NO_CHANGE: ShardMapChange = { type: 'cancel', shard: 0, move: 0 }
 
 /** What users are kept with. */
 export interface UserKeeperContext {
@@ -48,6 +50,14 @@ export interface UserKeeperContext {
   held(): { readonly replica: Replica; readonly machine: ShardMapMachine } | undefined
   /** The same; throws `NOT_LEADER` without one. */
   map(): { readonly replica: Replica; readonly machine: ShardMapMachine }
+}
+
+/** The state that a change of hosts or users is checked against. */
+interface SettledMap {
+  readonly replica: Replica
+  readonly machine: ShardMapMachine
+  /** To be called right before the proposal; throws `UNAVAILABLE` if another leader may have changed the map. */
+  checkEpoch(): void
 }
 
 /** Keeps the users of a store on one host. */
@@ -254,16 +264,17 @@ export class UserKeeper {
     return this.#inTurn(timeoutMs, async (leftMs) => {
       // In turn too: what follows depends on whether the host is in the map.
       if (command.state === 'gone') return propose(leftMs, command)
-      // A new leader may not have applied the first user yet.
-      const { machine } = await this.#current(leftMs)
+      const { machine, checkEpoch } = await this.#settled(leftMs)
       const isThere = machine.placement.hosts[command.id] !== undefined
       if (command.state === 'draining') {
+        checkEpoch()
         // Decided here, since replicas of all releases must apply a command alike. Its idempotency key is recorded.
         return propose(leftMs, isThere ? command : { ...command, state: 'gone' })
       }
       // A cordon adds a host too, and replicas can be moved to it. One of the map may be down.
       const joins = command.state === 'active' || !isThere
       if (joins && machine.users.users.length > 0) await this.#askPromise(command.id)
+      checkEpoch()
       return propose(leftMs, command)
     })
   }
@@ -290,13 +301,29 @@ export class UserKeeper {
     return map
   }
 
+  /**
+   * This host's replica of the map, once it has applied its whole log. A read barrier covers only what is committed,
+   * and the proposal of an earlier turn may have timed out before that.
+   */
+  async #settled(timeoutMs: number): Promise<SettledMap> {
+    const { epoch } = this.#context.map().replica.consensus()
+    const { replica, machine } = await this.#current(timeoutMs)
+    const { lastIndex, appliedIndex } = replica.consensus()
+    if (appliedIndex < lastIndex) await replica.propose(encodeChange(NO_CHANGE), { timeoutMs })
+    const checkEpoch = (): void => {
+      if (this.#context.map().replica.consensus().epoch === epoch) return
+      throw new QuorateError('UNAVAILABLE', 'the map has had an election meanwhile: try again')
+    }
+    return { replica, machine, checkEpoch }
+  }
+
   /** Carries out a change; returns the version of the users that has it. */
   async #change(
     { change, operation }: UserRequest & { readonly op: 'user-change' },
     timeoutMs: number,
   ): Promise<number> {
     for (let attempt = 1; attempt <= ATTEMPTS_MAX; attempt++) {
-      const { replica, machine } = await this.#current(timeoutMs)
+      const { replica, machine, checkEpoch } = await this.#settled(timeoutMs)
       const { version: base, users, orders } = machine.users
       if (orders.includes(operation)) return base
       const records: UserRecords = changeUsers(new Map(users), change, this.#context.store.timeMs())
@@ -304,6 +331,7 @@ export class UserKeeper {
         const hosts = Object.keys(machine.placement.hosts)
         await Promise.all(hosts.map((host) => this.#askPromise(host, base)))
       }
+      checkEpoch()
       const command = { type: 'users', base, records, order: operation } as const
       const result = decodeChangeResult(await replica.propose(encodeChange(command), { timeoutMs }))
       if (result.ok) return base + 1

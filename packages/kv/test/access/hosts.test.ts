@@ -21,7 +21,7 @@ import { storeOf } from '../../src/store/create-kv.ts'
 import type { ClusterOptions, TestCluster } from '../support/cluster.ts'
 import { put, read } from '../support/machine.ts'
 import { eventually } from '../support/eventually.ts'
-import { MANAGED, ROOT, clusterForUsers, root } from '../support/users.ts'
+import { MANAGED, ROOT, clusterForUsers, consensus, root } from '../support/users.ts'
 
 let cluster: TestCluster
 async function open(options: ClusterOptions = {}): Promise<void> {
@@ -232,7 +232,7 @@ describe('a host that has promised to check its clients', () => {
     const keeper = new UserKeeper({
       store: storeOf(cluster.kv('a')),
       mark: { isThere: false },
-      map: () => ({ replica: { readBarrier }, machine }),
+      map: () => ({ replica: { consensus, readBarrier }, machine }),
       ask: () => Promise.reject(new QuorateError('MALFORMED', 'it cannot be read')),
     } as unknown as UserKeeperContext)
     const joining = { type: 'host', id: 'd', state: 'active' } as const
@@ -255,7 +255,7 @@ describe('a host that has promised to check its clients', () => {
       store: storeOf(cluster.kv('a')),
       mark: { isThere: false },
       placement: () => machine.placement,
-      map: () => ({ replica: { propose, readBarrier }, machine }),
+      map: () => ({ replica: { consensus, propose, readBarrier }, machine }),
       async ask(host: string) {
         if (host === 'd') throw new QuorateError('MALFORMED', 'it cannot be read')
         await promised

@@ -18,7 +18,7 @@ import { storeOf } from '../../src/store/create-kv.ts'
 import type { Store } from '../../src/store/store.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 import { pass } from '../support/turns.ts'
-import { ROOT, root } from '../support/users.ts'
+import { ROOT, consensus, root } from '../support/users.ts'
 
 const clock = systemClock()
 const newAccess = (): Access => new Access({ clock, logger: silentLogger, timeMs: () => 0 })
@@ -116,7 +116,7 @@ test('a host that learns late of the removal of all users keeps its promise for 
     store: { host, timeMs: () => 0 },
     mark: { isThere: false },
     placement: () => machine.placement,
-    map: () => ({ replica: { propose, readBarrier: () => Promise.resolve() }, machine }),
+    map: () => ({ replica: { consensus, propose, readBarrier: () => Promise.resolve() }, machine }),
     ask: (_host: string, request: UserRequest) => lagging.answer(request, 1),
   } as unknown as UserKeeperContext)
   const change = async (wanted: KvUserChange): Promise<ShardMap> => {

@@ -21,7 +21,7 @@ import type { Store } from '../../src/store/store.ts'
 import { Log } from '../support/machine.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { pass, tracked, turn } from '../support/turns.ts'
-import { ROOT } from '../support/users.ts'
+import { ROOT, consensus } from '../support/users.ts'
 
 const voters = ['a', 'b', 'c']
 const mapOf = (version: number, shard: Partial<ShardPlacement> = {}): ShardMap => ({
@@ -416,7 +416,7 @@ describe('the keeper of users', () => {
       mark: { isThere: false, make: async () => {} },
       placement: () => machine.placement,
       held: () => undefined,
-      map: () => ({ replica: { readBarrier: async () => {}, propose }, machine }),
+      map: () => ({ replica: { consensus, readBarrier: async () => {}, propose }, machine }),
       fetch: async () => {},
       askLeader: () => (hooks.reads++, Promise.reject(new Error('no quorum'))),
       ask: async (id: string, { version }: { version: number }) => {

@@ -1,4 +1,5 @@
 // A cluster whose first user tests add, and that user.
+import type { ConsensusStatus } from '@quorate/core'
 import type { KvCaller, KvUserChange } from '../../src/index.ts'
 import { testCluster } from './cluster.ts'
 import type { ClusterOptions, TestCluster } from './cluster.ts'
@@ -20,4 +21,9 @@ export const MANAGED = { intervalMs: 30, balanceLeaders: false, replaceAfterMs: 
 /** Starts a cluster that can have users. */
 export function clusterForUsers(options: ClusterOptions = {}): Promise<TestCluster> {
   return testCluster({ ...options, kv: { managed: MANAGED, ...options.kv } })
+}
+
+/** The status of a stand-in for the map's replica, which applies each proposal at once. */
+export function consensus(): Pick<ConsensusStatus, 'epoch' | 'lastIndex' | 'appliedIndex'> {
+  return { epoch: 1, lastIndex: 0, appliedIndex: 0 }
 }
