@@ -6,9 +6,10 @@ import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { KvAdmin } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { encodeQuery } from '../../src/machine/query.ts'
+import { decodeResult } from '../../src/machine/result.ts'
 import { fingerprint } from '../../src/routing/fingerprint.ts'
 import { readReply, readRequest, writeRequest } from '../../src/routing/wire.ts'
-import type { KvReply } from '../../src/routing/wire.ts'
+import type { KvReply, KvRequest } from '../../src/routing/wire.ts'
 import { testCluster } from '../support/cluster.ts'
 import type { TestCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
@@ -85,6 +86,10 @@ test('a late copy of the step that gave them away gives them to no shard again',
   const from = cluster.hosts.get(leader === 'a' ? 'b' : 'a')?.host
   const reply = await from?.call(leader, 'kv-kv', late)
   expect(readReply(reply as Uint8Array)).toMatchObject({ ok: false })
+  // A leader that has not applied the merge yet lets it into the log.
+  const { payload } = readRequest(late.subarray(4)) as KvRequest & { readonly kind: 'command' }
+  const result = await cluster.hosts.get(leader)?.host.replica('kv-0')?.propose(payload)
+  expect(decodeResult(result as Uint8Array)).toMatchObject({ ok: false })
   expect((await kv.get('z'))?.text()).toBe('v')
 })
 
