@@ -11,6 +11,8 @@ import { memoryNetwork } from '@quorate/transport-memory'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { connect, createKv, serveKv } from '../src/index.ts'
 import type { KvOptions } from '../src/index.ts'
+import { HostMark } from '../src/placement/host-mark.ts'
+import { storeOf } from '../src/store/create-kv.ts'
 import { countingClock } from './support/counting-clock.ts'
 import type { CountingClock } from './support/counting-clock.ts'
 import { defective } from './support/defective.ts'
@@ -99,6 +101,20 @@ describe('nothing is left', () => {
     await (await createKv(managed)).close()
     await host.close()
     expect(clock.pending).toBe(0)
+  })
+
+  test('of a managed store whose record of having left the map does not open', async () => {
+    const managed = { ...options, managed: {} }
+    const kv = await createKv(managed)
+    // As after a crash between the record and the removal of the map.
+    await new HostMark(storeOf(kv), raft(), 'left').make(await kv.admin.placement())
+    await kv.close()
+    const createReplica = host.createReplica.bind(host)
+    host.createReplica = (own) =>
+      own.group.startsWith('kv-left-') ? Promise.reject(new Error('no room')) : createReplica(own)
+    await expect(createKv(managed)).rejects.toThrow('no room')
+    host.createReplica = createReplica
+    await (await createKv(managed)).close()
   })
 
   test('of a client, also of one that could not connect', async () => {

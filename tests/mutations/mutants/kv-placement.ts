@@ -497,4 +497,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A managed store whose start fails leaves no replica of the map and no timer.',
     killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'last step of the start' }],
   },
+  {
+    id: 'kv-placement-map-opens-before-record',
+    file: 'packages/kv/src/placement/managed.ts',
+    find: '  const known = (hasLeft ?',
+    replace:
+      '  if (hasLeft) await left.known().catch(() => startMap(undefined))\n  const known = (hasLeft ?',
+    breaks: 'A start that fails at the record of having left the map leaves no replica of the map.',
+    killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'having left the map' }],
+  },
 ]

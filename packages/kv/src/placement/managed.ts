@@ -108,11 +108,11 @@ export async function managedPlacement(
   const beganAlone = isFounder && mapHosts.length === 1 && !hasLeft
   const rejoins = hasLost || rejoin === true
   if (isRepaired && beganAlone && !rejoins && !host.stores(group)) throw mapDropped(store)
+  // Without that record it asks its peers for the hosts of the map.
+  const known = (hasLeft ? await left.known() : undefined) ?? { map: mapHosts, hosts: [] }
   if (host.stores(group) || (isFounder && !hasLeft)) {
     held = await startMap(founds ? mapHosts : undefined)
   }
-  // Without that record it asks its peers for the hosts of the map.
-  const known = (hasLeft ? await left.known() : undefined) ?? { map: mapHosts, hosts: [] }
   // A log without entries is not enough: this host may have learned the map from others, and have dropped
   // replicas since.
   const state = held?.replica.consensus()
