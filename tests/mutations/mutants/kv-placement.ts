@@ -506,4 +506,28 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start that fails at the record of having left the map leaves no replica of the map.',
     killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'having left the map' }],
   },
+  {
+    id: 'kv-placement-move-outruns-cancel',
+    file: `${placement}/rebalancer.ts`,
+    find: 'this.#cancelled.set(shard, move.id)',
+    replace: 'this.#cancelled.delete(shard)',
+    breaks: 'A cancellation that is committed late deletes no replica of a voter.',
+    killedBy: [{ file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'of a shard' }],
+  },
+  {
+    id: 'kv-placement-map-move-outruns-cancel',
+    file: `${placement}/map-rebalancer.ts`,
+    find: 'context.cancelled.set(THE_MAP, move.id)',
+    replace: 'context.cancelled.delete(THE_MAP)',
+    breaks: 'A cancellation that is committed late leaves the members of the map as they were.',
+    killedBy: [{ file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'of the map' }],
+  },
+  {
+    id: 'kv-placement-lost-cancel-repeated',
+    file: `${placement}/rebalancer.ts`,
+    find: 'isOpen && this.#cancelled',
+    replace: '(isOpen || !isBlocked) && this.#cancelled',
+    breaks: 'A move whose voters have changed since a lost cancellation is completed.',
+    killedBy: [{ file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'another leader' }],
+  },
 ]

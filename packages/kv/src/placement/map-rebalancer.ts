@@ -1,6 +1,6 @@
 // Replaces hosts of the map's group, on its leader: the new host joins as a learner, catches up,
 // replaces the old one, and the map records it.
-import type { NodeId, Replica } from '@quorate/core'
+import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { THE_MAP } from './admin.ts'
 import type { Reconciler } from './reconciler.ts'
 import { planMap } from './map-group.ts'
@@ -32,6 +32,8 @@ export interface MapRebalancerContext {
   reachable(id: NodeId): boolean
   /** Possible successors of the leader. */
   readonly successors: Successors
+  /** The last move of each group whose cancellation was proposed; it may still take effect. */
+  readonly cancelled: Map<ShardId, number>
   change(command: ShardMapChange): Promise<void>
 }
 
@@ -64,11 +66,13 @@ async function step(
   const missing = move.to.filter((id) => !voters.includes(id))
   const back = move.dead !== undefined && voters.includes(move.dead) && reachable(move.dead)
   const isLost = (id: NodeId): boolean => dead.has(id) || context.stopped?.has(id) === true
-  if (missing.length > 0 && (back || missing.some(isLost))) {
+  const isCancelled = context.cancelled.get(THE_MAP) === move.id
+  if (missing.length > 0 && (isCancelled || back || missing.some(isLost))) {
     const kept = learners.filter((id) => !missing.includes(id))
     if (kept.length < learners.length) {
       await replica.changeMembership({ voters, learners: kept }, options)
     }
+    context.cancelled.set(THE_MAP, move.id)
     return change({ type: 'map-cancel', move: move.id })
   }
   for (const id of missing) await reconciler.ask(id, { op: 'prepare-map' }, STEP_TIMEOUT_MS)

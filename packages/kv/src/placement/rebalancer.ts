@@ -103,6 +103,11 @@ export class Rebalancer {
   readonly #transferFailures = new Map<ShardId, number>()
   /** The last range transfer of each source shard that was reported to exceed a limit. */
   readonly #tooLarge = new Map<ShardId, number | undefined>()
+  /**
+   * The last move of each group, also of {@link THE_MAP}, whose cancellation was proposed. The map answers reads while that
+   * waits in its log, as on a full disk, so the move must go no further: its new host would drop the replica of a voter.
+   */
+  readonly #cancelled = new Map<ShardId, number>()
   /** The shard at which the search for the next range transfer begins. */
   #nextTransfer = 0
 
@@ -235,6 +240,7 @@ export class Rebalancer {
           signal: this.#stop.signal,
           reachable: (id) => this.#reachable(id),
           successors: this.#successors,
+          cancelled: this.#cancelled,
           change: (command) => this.#change(command),
         },
         placement,
@@ -387,9 +393,13 @@ export class Rebalancer {
     const isLost = (id: NodeId): boolean => dead.has(id) || failed?.has(id) === true
     const missing = move.to.filter((id) => !voters.includes(id))
     const isBlocked = voters.length > move.to.length && lackMajority(move.to, isLost)
-    if (!(missing.length > 0 ? back || missing.some(isLost) : isBlocked)) return false
+    const hasCause = missing.length > 0 ? back || missing.some(isLost) : isBlocked
+    // Another leader of the map may have changed the voters since a cancellation that was lost.
+    const isOpen = missing.length > 0 || voters.length > move.to.length
+    if (!hasCause && !(isOpen && this.#cancelled.get(shard) === move.id)) return false
     const kept = learners.filter((id) => !move.to.includes(id))
     await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })
+    this.#cancelled.set(shard, move.id)
     await this.#change({ type: 'cancel', shard, move: move.id })
     return true
   }

@@ -20,6 +20,8 @@ export class StillHosts {
   readonly metrics = new Map<string, PrometheusMetrics>()
   /** The round trip between hosts; frames have no delay on hosts that were started while it was 0. */
   roundTripMs = 0
+  /** Hosts whose disk refuses writes for lack of space. */
+  readonly full = new Set<string>()
   readonly #ids: readonly string[]
 
   constructor(...ids: readonly string[]) {
@@ -41,7 +43,10 @@ export class StillHosts {
     const known = this.hosts.get(id)
     if (known !== undefined) return known
     const metrics = prometheusMetrics()
-    const parts = { storage: memoryStorage(), transport: this.#transport(), metrics }
+    const storage = memoryStorage({
+      fault: ({ type }) => (type === 'write' && this.full.has(id) ? 'NO_SPACE' : undefined),
+    })
+    const parts = { storage, transport: this.#transport(), metrics }
     const random = createRandom(1).fork(id)
     const host = await this.run(createHost({ id, clock: this.clock, random, ...parts }))
     for (const other of this.#ids) if (other !== id) host.setPeer(other, `memory:${other}`)
