@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
     find: 'CALL_MS * 2 ** failures',
     replace: 'CALL_MS',
     breaks: 'A range transfer ends on a line on which a page takes seconds.',
-    killedBy: ['packages/kv/test/placement/slow-lines.test.ts'],
+    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'a split ends' }],
   },
   {
     id: 'kv-ranges-not-retired-by-hand',

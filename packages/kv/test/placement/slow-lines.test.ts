@@ -18,7 +18,11 @@ import { ROOT } from '../support/users.ts'
 const BYTES_PER_MS = 250
 
 /** A host whose store sends one answer after the other over the line; `before` precedes each request. */
-function behindLine(host: Host, before: (request: Uint8Array) => Promise<void>): Host {
+function behindLine(
+  host: Host,
+  before: (request: Uint8Array) => Promise<void>,
+  bytesPerMs: number = BYTES_PER_MS,
+): Host {
   const { clock } = host
   let freeMs = 0
   const serve: Host['serve'] = (service, handler) => {
@@ -26,7 +30,7 @@ function behindLine(host: Host, before: (request: Uint8Array) => Promise<void>):
     return host.serve(service, async (request, from) => {
       await before(request)
       const answer = await handler(request, from)
-      freeMs = Math.max(freeMs, clock.now()) + Math.floor(answer.length / BYTES_PER_MS)
+      freeMs = Math.max(freeMs, clock.now()) + Math.floor(answer.length / bytesPerMs)
       await new Promise<void>((resolve) => clock.setTimer(freeMs - clock.now(), resolve))
       return answer
     })
@@ -45,16 +49,18 @@ test('a split ends although the longest value is written just before its source 
   expect(partitioner.owners(0)).toEqual(['a'])
   const managed = { mapHosts: ['b'], balanceLeaders: false, ranges: false } as const
   const value = new Uint8Array(kvLimits.valueBytesMax)
-  const host = behindLine(await still.host('a'), async (request) => {
+  const writeBeforeYield = async (request: Uint8Array): Promise<void> => {
     const asked = readRequest(request.subarray(4))
     if (asked.kind !== 'command' || decodeCommand(asked.payload).type !== 'yield') return
     await near.put('y', value)
-  })
+  }
+  // At half the rate, the value takes longer than the first attempt may.
+  const host = behindLine(await still.host('a'), writeBeforeYield, BYTES_PER_MS / 2)
   const far = await still.store('b', { partitioner, managed })
   const near = await still.store('a', { partitioner, managed, host })
   await still.run(near.put('z', 'v'))
   await still.run(far.admin.split('t'))
-  await pass(still.clock, 80_000, 100)
+  await pass(still.clock, 240_000, 200)
   const read = tracked(near.get('z'))
   await pass(still.clock, 1_000, 10)
   expect(read.value?.text()).toBe('v')
