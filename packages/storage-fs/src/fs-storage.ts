@@ -267,6 +267,8 @@ class DirectoryStorage implements FsStorage {
         segmentBytes: this.#options.segmentBytes,
         markerIdleMs: this.#options.markerIdleMs,
         ballast,
+        keepsReserve: this.#options.ballastBytes > 0,
+        expectsCompaction: () => [...this.#logs.values()].some((log) => log.expectsCompaction),
         events: {
           synced: (writes, bytes, syncMs) => meters.synced(writes, bytes, syncMs),
           rotated: () => meters.measureSpace(),
@@ -391,9 +393,8 @@ class DirectoryStorage implements FsStorage {
     records: JournalWrite['records'],
     apply: (position: number) => void,
   ): Promise<void> {
-    return new Promise((resolve, reject) => {
-      journal.submit({ records, apply, hardState: false, resolve, reject })
-    })
+    const write = { group: records[0]?.group, records, apply, hardState: false }
+    return new Promise((resolve, reject) => journal.submit({ ...write, resolve, reject }))
   }
 
   identity(): StorageIdentity {

@@ -21,7 +21,8 @@ export interface FsStorageOptions {
   readonly lowWaterBytes?: number | undefined
   /**
    * The size of a reserve file, which is deleted when the disk is full, so that the log can still
-   * be written and compacted; 0: none. Default: one segment.
+   * be written and compacted; 0: none, and the last segment is not kept for a compaction either.
+   * Default: one segment.
    */
   readonly ballastBytes?: number | undefined
   /**

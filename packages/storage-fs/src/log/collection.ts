@@ -23,6 +23,8 @@ import type { Segment } from '../format/segment.ts'
 const LIVE_SHARE_MAX = 0.25
 /** If more than this share of the whole log is dead, the oldest segment is removed in any case. */
 const DEAD_SHARE_MAX = 0.5
+/** How many of the oldest segments a full disk moves at most to gain one: writes wait meanwhile. */
+const URGENT_SEGMENTS_MAX = 8
 const FRAME_PAYLOAD_BYTES = 262_144
 /** The size of an entry besides its payload, in a separate frame. */
 const ENTRY_OVERHEAD_BYTES = FRAME_HEADER_BYTES + RECORD_HEADER_BYTES
@@ -33,12 +35,17 @@ export interface Move {
   readonly entries: readonly number[]
 }
 
-/** The moves after which the oldest segment can go; `undefined` where it should stay. */
+/**
+ * The moves after which the oldest segment can go; `undefined` where it should stay.
+ *
+ * @param isUrgent - whether the disk is full, so that a segment is worth more copying
+ */
 export function planCollection(
   groups: Groups,
   segments: readonly Segment[],
   end: number,
   segmentBytes: number,
+  isUrgent = false,
 ): { readonly moves: readonly Move[] } | undefined {
   const [oldest, next] = segments
   if (oldest === undefined || next === undefined) return undefined
@@ -60,11 +67,22 @@ export function planCollection(
   // One that was left early, by a crash or a full disk, costs little to empty and a file to keep.
   const isShort = used <= segmentBytes * LIVE_SHARE_MAX
   const pays = isShort || live <= used * LIVE_SHARE_MAX || total < all * (1 - DEAD_SHARE_MAX)
+  if (isUrgent && !pays && deadBytesAtStart(groups, segments) >= segmentBytes) return { moves }
   return pays ? { moves } : undefined
 }
 
 /** Why an entry stays where it is: it is damaged, or can be read only `later`. */
 type Obstacle = 'unreadable' | 'later'
+
+/** The bytes of the oldest finished segments that no entry needs. */
+function deadBytesAtStart(groups: Groups, segments: readonly Segment[]): number {
+  const starts = segments.slice(0, URGENT_SEGMENTS_MAX + 1).map(({ header }) => header.start)
+  const limit = Math.max(...starts)
+  let dead = limit - Math.min(...starts)
+  for (const { table } of groups.byNumber.values())
+    for (const index of table.before(limit)) dead -= table.size(index) + ENTRY_OVERHEAD_BYTES
+  return dead
+}
 
 /** Part of some moves, as frames to write. */
 export interface DraftedMoves {

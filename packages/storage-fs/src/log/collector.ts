@@ -32,6 +32,8 @@ export interface QuietLog {
   readonly segments: readonly Segment[]
   readonly segmentBytes: number
   readonly locate: Locate
+  /** Whether entries wait for the space, so that it is worth more copying. */
+  readonly isUrgent?: boolean
   /** The offset in the last segment at which the next frame goes. */
   offset(): number
   /** How many bytes that segment can hold. */
@@ -63,7 +65,7 @@ export async function collect(log: QuietLog, waiting: number): Promise<Collected
     const current = segments.at(-1)
     if (current === undefined) return 'done'
     const end = positionAt(current.header, log.offset())
-    const plan = planCollection(groups, segments, end, segmentBytes)
+    const plan = planCollection(groups, segments, end, segmentBytes, log.isUrgent)
     if (plan === undefined) return 'done'
     const isLast = await log.isLast()
     const bytesMax = isLast ? log.size() - log.offset() - waiting - 2 * FRAME_HEADER_BYTES : room

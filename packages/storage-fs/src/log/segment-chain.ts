@@ -211,6 +211,7 @@ export class SegmentChain {
     }
     this.#segments.shift()
     file.close()
+    this.#spares.expectRoom()
     return true
   }
 

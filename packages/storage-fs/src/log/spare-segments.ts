@@ -30,6 +30,10 @@ export class SpareSegments {
   /** Whether the disk had no room for the last one that was to be built. */
   #isMissing = false
   #isReady = false
+  /** Whether the file system reported no room for the one that is being built. */
+  #isDoubtful = false
+  /** Whether the last one had no room although the file system reports some, and no segment was removed since. */
+  #isOverQuota = false
 
   constructor(context: JournalContext, descriptors: DescriptorWait) {
     this.#descriptors = descriptors
@@ -43,6 +47,26 @@ export class SpareSegments {
   /** Whether the next one is complete: until then the disk may have no room for it. */
   get isReady(): boolean {
     return this.#isReady
+  }
+
+  /** Whether the disk had no room for the next one, or is not expected to have any. */
+  get mayBeMissing(): boolean {
+    return !this.#isReady && (this.#isMissing || this.#isDoubtful)
+  }
+
+  /**
+   * Waits for the next one, and builds it again if there is a sign of room: an attempt in vain fills the disk for a
+   * moment, and may fail a snapshot.
+   */
+  async retry(hasFailed: () => boolean): Promise<void> {
+    await this.#building
+    if (this.mayBeMissing && !this.#isOverQuota && !hasFailed() && this.#mayFit())
+      await (this.#building = this.#buildNext())
+  }
+
+  /** A segment was removed, which a quota does not show. */
+  expectRoom(): void {
+    this.#isOverQuota = false
   }
 
   /** Whether the disk still has no room for one, and there is no reserve to give up. */
@@ -72,7 +96,9 @@ export class SpareSegments {
   }
 
   async #buildNext(): Promise<Spare | QuorateError> {
+    this.#isDoubtful = !this.#mayFit()
     const spare = await this.#build(this.#bytes)
+    this.#isDoubtful = false
     this.#isReady = !(spare instanceof QuorateError)
     return spare
   }
@@ -111,6 +137,7 @@ export class SpareSegments {
     } catch (cause) {
       discard(this.#fs, path, file)
       this.#isMissing = isNoSpace(cause)
+      this.#isOverQuota = this.#isMissing && this.#mayFit()
       const code = this.#isMissing ? 'NO_SPACE' : 'STORAGE_FAILED'
       const reason = cause instanceof Error ? cause.message : String(cause)
       return new QuorateError(code, `no room for another segment of ${bytes} bytes: ${reason}`, {

@@ -1,0 +1,68 @@
+// Keeps the last segment that the disk has room for from entries while space is about to be freed. A group
+// writes in order, so its compaction gets there only together with the entries before it. See ADR 47.
+import { defined } from '@quorate/core'
+import { TYPE_COMPACT, TYPE_ENTRY, TYPE_SNAPSHOT } from '../format/layout.ts'
+import type { QuietLog } from './collector.ts'
+import type { JournalContext, JournalWrite } from './journal-context.ts'
+import { Reclaimer } from './reclaimer.ts'
+import type { SpareSegments } from './spare-segments.ts'
+
+/** What a collection gains before entries continue: one for them, and one to keep. */
+const FREED_SEGMENTS = 2
+
+/** Decides which entries may use the last segment. */
+export class Reserve {
+  readonly #context: JournalContext
+  readonly #spares: SpareSegments
+  readonly #log: QuietLog
+  readonly #reclaimer: Reclaimer
+  readonly #admitted = new WeakSet<JournalWrite>()
+
+  constructor(context: JournalContext, spares: SpareSegments, log: QuietLog) {
+    this.#context = context
+    this.#spares = spares
+    this.#log = log
+    this.#reclaimer = new Reclaimer({ ...log, isUrgent: true })
+  }
+
+  /** Something was removed from the log. */
+  expectGarbage(): void {
+    this.#reclaimer.expectGarbage()
+  }
+
+  /** Whether a write must wait for `free` and `decide`. */
+  stops(write: JournalWrite): boolean {
+    if (!this.#spares.mayBeMissing || !this.#context.keepsReserve) return false
+    if (this.#admitted.has(write)) return false
+    if (!write.records.some(({ type }) => type === TYPE_ENTRY)) return false
+    return this.#reclaimer.isDue(0) || this.#context.expectsCompaction()
+  }
+
+  /**
+   * Without a next segment, collects until the log is shorter or there is nothing to gain. A next segment does not end
+   * that: the moves still to come may need it. Nothing else may write the log meanwhile.
+   */
+  async free(hasFailed: () => boolean): Promise<void> {
+    await this.#spares.retry(hasFailed)
+    if (!this.#spares.mayBeMissing) return
+    const { segments } = this.#log
+    const enough = segments.length - FREED_SEGMENTS
+    while (segments.length > enough && !hasFailed() && this.#reclaimer.isDue(0))
+      await this.#reclaimer.step(0)
+    await this.#spares.retry(hasFailed)
+  }
+
+  /** Admits the first of the waiting writes, or returns those to refuse: all of its group. */
+  decide(queue: readonly JournalWrite[]): readonly JournalWrite[] {
+    const { group } = defined(queue[0], 'a write is in turn')
+    const writes = queue.filter((write) => write.group === group)
+    const isKept = this.#spares.mayBeMissing && this.#context.expectsCompaction()
+    const count = isKept ? writes.findLastIndex(compacts) + 1 : 1
+    for (const write of writes.slice(0, count)) this.#admitted.add(write)
+    return count === 0 ? writes : []
+  }
+}
+
+function compacts({ records }: JournalWrite): boolean {
+  return records.some(({ type }) => type === TYPE_COMPACT || type === TYPE_SNAPSHOT)
+}
