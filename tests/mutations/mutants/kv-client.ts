@@ -367,4 +367,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/client-addresses.test.ts', name: 'no address of a removed host' },
     ],
   },
+  {
+    id: 'kv-client-backup-abandons-state',
+    file: 'packages/kv/src/backup/shard-states.ts',
+    find: 'await release(router, held, options)',
+    replace: 'void release',
+    breaks: 'A backup leaves no state held that it does not read after a merge of ranges.',
+    killedBy: [{ file: 'packages/kv/test/backup/backup.test.ts', name: 'and split elsewhere' }],
+  },
 ]

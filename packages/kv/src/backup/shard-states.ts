@@ -13,6 +13,8 @@ import type { HeldState } from './captures.ts'
 
 const ATTEMPTS_MAX = 8
 
+type HeldShard = HeldState & { readonly shard: ShardId }
+
 /** What comes of reading the shards, in order. */
 type StatePart =
   /** A state begins; an earlier one without an end does not count. */
@@ -73,7 +75,10 @@ async function* stateOf(
       const at = starts.findLastIndex((one) => one <= from)
       replaced += starts.length - 1 - at
       starts.length = at + 1
-      if (starts[at] !== from) continue
+      if (starts[at] !== from) {
+        await release(router, held, options)
+        continue
+      }
     }
     const { shard, revision } = held
     yield { type: 'begin', shard, revision, replaced }
@@ -100,7 +105,7 @@ async function hold(
   locate: () => ShardId,
   wanted: RangeJson,
   options: CallOptions,
-): Promise<HeldState & { readonly shard: ShardId; readonly range: RangeJson }> {
+): Promise<HeldShard & { readonly range: RangeJson }> {
   return following(router, options, 'the backup', async (left) => {
     const shard = locate()
     const payload = encodeAdmin({ op: 'capture', shard, start: wanted.start })
@@ -121,19 +126,30 @@ async function hold(
   })
 }
 
+/** A host releases a state with the last page of any range, or else once it is idle. */
+async function release(router: Router, held: HeldShard, options: CallOptions): Promise<void> {
+  await pageOf(router, held, { start: '', end: '00' }, options).catch(() => {})
+}
+
+function pageOf(
+  router: Router,
+  { shard, capture, host }: HeldShard,
+  range: RangeJson,
+  options: CallOptions,
+): Promise<Uint8Array> {
+  // Only this host has it, even if another one leads now.
+  const route = { shard, epoch: 0, leader: host, members: [host] }
+  const payload = encodeAdmin({ op: 'captured', shard, capture, range })
+  return router.admin(route, payload, options, `the backup of shard ${shard}`)
+}
+
 async function* pagesOf(
   router: Router,
-  held: HeldState & { readonly shard: ShardId },
+  held: HeldShard,
   all: RangeJson,
   options: CallOptions,
 ): AsyncGenerator<Uint8Array> {
-  const { shard, capture, host } = held
-  // Only this host has it, even if another one leads now.
-  const page = (range: RangeJson): Promise<Uint8Array> => {
-    const route = { shard, epoch: 0, leader: host, members: [host] }
-    const payload = encodeAdmin({ op: 'captured', shard, capture, range })
-    return router.admin(route, payload, options, `the backup of shard ${shard}`)
-  }
+  const page = (range: RangeJson): Promise<Uint8Array> => pageOf(router, held, range, options)
   let next: Promise<Uint8Array> | undefined = page(all)
   while (next !== undefined) {
     const bytes: Uint8Array = await next

@@ -1,8 +1,10 @@
 // Backups: what comes back is what was there, whatever the store that it goes into, each shard as it was at
 // one moment; a damaged or interrupted one is refused before anything is written.
 import { gzipSync } from 'node:zlib'
+import { defined } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { describe, expect, it } from 'vitest'
+import { holdState } from '../../src/backup/captures.ts'
 import type { Kv } from '../../src/index.ts'
 import { kvLimits } from '../../src/index.ts'
 import { encodeAdmin } from '../../src/placement/admin.ts'
@@ -192,6 +194,10 @@ describe('a backup', () => {
     const keys = { a: 'new', b: 'old', g: 'new', z: 'new' }
     expect(await content(restored)).toEqual(keys)
     expect(progress.entries).toBe(4)
+    // The backup has left no state held: there is room for four.
+    const store = storeOf(kv)
+    const { machine } = defined(store.replica(kv.shardOf('z')), 'the only host has the shard')
+    for (let count = 0; count < 4; count++) holdState(machine, store.host, 0)
     await Promise.all([full.close(), empty.close()])
   })
 
