@@ -375,4 +375,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A backup leaves no state held that it does not read after a merge of ranges.',
     killedBy: [{ file: 'packages/kv/test/backup/backup.test.ts', name: 'and split elsewhere' }],
   },
+  {
+    id: 'kv-client-open-link-displaced',
+    file: 'packages/kv/src/client/connect.ts',
+    find: '(this.open.find((one) => one.host === host) ?? link)',
+    replace: 'link',
+    breaks: 'A client uses its open connection to a host that advertises another address.',
+    killedBy: [
+      { file: 'packages/kv/test/client/connect.test.ts', name: 'advertises another address' },
+    ],
+  },
 ]

@@ -368,6 +368,28 @@ describe('requests', () => {
     expect(queries.map(({ at }) => at)).toEqual(['a', 'b'])
   })
 
+  test('use the open connection to a host that advertises another address, until it is lost', async () => {
+    hosts.map = { ...hosts.map, addresses: new Map([...hosts.map.addresses, ['a', 'inner']]) }
+    hosts.does['inner'] = { host: 'a' }
+    const client = await hosts.connect({ addresses: ['b', 'a'] })
+    await settled()
+    const routeOfRead = async (): Promise<readonly string[]> => {
+      const read = client.get('k')
+      const request = await hosts.next()
+      request.reply(ABSENT)
+      await read
+      return [request.at, request.target]
+    }
+    expect([await routeOfRead(), client.hosts]).toEqual([
+      ['a', ''],
+      ['a', 'b'],
+    ])
+    hosts.does['a'] = new Error('down')
+    hosts.open.get('a')?.()
+    expect(await routeOfRead()).toEqual(['b', 'a'])
+    expect(await routeOfRead()).toEqual(['inner', ''])
+  })
+
   test('for any replica go to one that is connected', async () => {
     const client = await hosts.connect({ addresses: ['b'] })
     outcomeOf(client.get('k', { consistency: 'local' }))
