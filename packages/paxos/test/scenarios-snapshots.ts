@@ -79,7 +79,8 @@ export const snapshotScenarios: Readonly<Record<string, Scenario>> = {
   ) {
     const group = withoutLeader(context, ['a', 'b', 'c'])
     group.replica('b').running.avoidLeading?.(true)
-    wait(group, 12_000, ['b', 'c'])
+    // After the first campaign of c. After six of them b would no longer wait for others.
+    wait(group, 5_000, ['b', 'c'])
     expect(group.leader()).toBe('b')
   },
 
