@@ -578,4 +578,15 @@ describe('a transfer of leadership', () => {
     expect(r.times('takeOver', 'c')).toEqual(times)
     expect(r.times('takeOver', 'b')).toEqual([])
   })
+
+  test.each([
+    [false, [10_000, 20_000]],
+    [true, [10_000, 10_000, 10_000]],
+  ])('from priority 0 (leader to avoid: %s) is repeated after %j', (avoid, pauses) => {
+    const r = leader({ paxos: { priority: 0, hibernateAfterMs: 0 } })
+    r.core.avoidLeading?.(avoid)
+    r.until(31_000)
+    const times = r.times('takeOver')
+    expect(times.slice(1).map((time, n) => Math.round(time - times[n]!))).toEqual(pauses)
+  })
 })

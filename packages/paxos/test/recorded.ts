@@ -209,7 +209,7 @@ export class Recorded extends Bench {
     this.now = Math.max(at, Math.ceil(this.now))
     this.clear()
     const { voters, version: config } = this.status.membership
-    for (const id of voters.slice(1)) this.from(id, answerOf(asked.round, { config }))
+    for (const id of voters.slice(1)) this.from(id, answerOf(asked.round, { config, priority: 0 }))
   }
 }
 

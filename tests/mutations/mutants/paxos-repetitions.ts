@@ -79,4 +79,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read without a leader asks again at the tick that was requested for it.',
     killedBy: [{ file: 'packages/paxos/test/reads.test.ts', name: 'time is rounded' }],
   },
+  {
+    id: 'paxos-repetitions-priority-0-never-backs-off',
+    file: 'packages/paxos/src/leader/transfer.ts',
+    find: 'r.options.priority || 0.5',
+    replace: 'r.options.priority',
+    breaks: 'A leader of priority 0 repeats a failing transfer less and less often.',
+    killedBy: [{ file: 'packages/paxos/test/election.test.ts', name: 'from priority 0' }],
+  },
 ]

@@ -4,7 +4,7 @@
 import type { NodeId } from '@quorate/core'
 import type { Transfers } from '@quorate/core/algorithm'
 import { transfers } from '@quorate/core/algorithm'
-import { leaderPriority } from '../state/capability.ts'
+import { mayLead } from '../state/capability.ts'
 import type { Progress } from '../state/progress.ts'
 import { prepareQuorum } from '../state/quorums.ts'
 import type { PaxosState } from '../state/state.ts'
@@ -16,7 +16,9 @@ export const transfer: Transfers<PaxosState, Progress> = transfers({
   // A leader without a majority resigns anyway. With other quorums the target also waits for voters that can elect it.
   isComplete: (r, p) =>
     p.inStep && p.match >= r.log.lastIndex && (r.options.quorums === undefined || canElect(r)),
-  ownPriority: leaderPriority,
+  // At 0 a leader would not back off after failed transfers. One that is only configured so serves writes, which each
+  // attempt interrupts. Priorities are whole numbers, so the same voters rank above it.
+  ownPriority: (r) => (r.avoidsLeading || !mayLead(r) ? 0 : r.options.priority || 0.5),
   wake: wakeLeader,
   ask: (r, to) => r.out.send(to, { type: 'takeOver', config: r.config, ballot: r.promised }),
 })
