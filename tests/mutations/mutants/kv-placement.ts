@@ -530,4 +530,25 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move whose voters have changed since a lost cancellation is completed.',
     killedBy: [{ file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'another leader' }],
   },
+  {
+    id: 'kv-placement-cancel-of-earlier-epoch',
+    file: `${placement}/rebalancer.ts`,
+    find: "role === 'leader' && epoch === since",
+    replace: "role === 'leader' && epoch >= since",
+    breaks:
+      'A move is not cancelled after another leader of the map has made its new host a voter.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'elected again' },
+    ],
+  },
+  {
+    id: 'kv-placement-follower-continues-move',
+    file: `${placement}/rebalancer.ts`,
+    find: "if (role === 'leader' && epoch",
+    replace: "if (role !== 'leader' || epoch",
+    breaks: 'A former leader of the map changes no voters while its successor cancels the move.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'former leader' },
+    ],
+  },
 ]

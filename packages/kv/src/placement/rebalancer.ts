@@ -1,7 +1,16 @@
 // Plans and carries out moves, on the leader of the map's group. Each check depends only on the
 // current state, so the next leader can continue from any point.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
-import type { CallOptions, Counter, Gauge, NodeId, Replica, ShardId, Timer } from '@quorate/core'
+import type {
+  CallOptions,
+  Counter,
+  Epoch,
+  Gauge,
+  NodeId,
+  Replica,
+  ShardId,
+  Timer,
+} from '@quorate/core'
 import { renamedGauge } from '../gauges.ts'
 import type { Store } from '../store/store.ts'
 import type { AdminRequest, GroupView } from './admin.ts'
@@ -332,13 +341,15 @@ export class Rebalancer {
    * group, so a move ends only after a membership change: a quorum confirms also one to the same members.
    */
   async #step(shard: ShardId, move: ShardMove, dead: ReadonlySet<NodeId>): Promise<void> {
-    const { reconciler, options } = this.#context
+    const { reconciler, options, map } = this.#context
+    const { epoch } = map.replica.consensus()
     const group = await this.#group(shard)
     const { membership, behind } = group
     if (!group.settled || !(await this.#isStill(shard, move))) return
+    this.#checkLeads(epoch)
     const { voters, learners, version } = membership
     const missing = move.to.filter((id) => !voters.includes(id))
-    if (await this.#givenUp(shard, move, group, dead)) return
+    if (await this.#givenUp(shard, move, group, dead, epoch)) return
     await Promise.all(
       missing.map((id) => reconciler.ask(id, { op: 'prepare', shard }, STEP_TIMEOUT_MS)),
     )
@@ -378,6 +389,16 @@ export class Rebalancer {
   }
 
   /**
+   * Ends a step unless this host has led the map since the step began. A read barrier does not show that: it succeeds on a
+   * follower too, and another leader may have continued the move or proposed its cancellation.
+   */
+  #checkLeads(since: Epoch): void {
+    const { role, epoch } = this.#context.map.replica.consensus()
+    if (role === 'leader' && epoch === since) return
+    throw new QuorateError('NOT_LEADER', 'the map has had another leader meanwhile')
+  }
+
+  /**
    * Abandons a move before the replacement: a repair whose failed host has returned, any move
    * whose new host has failed, and one that only removes a voter and would leave no majority.
    */
@@ -386,6 +407,7 @@ export class Rebalancer {
     move: ShardMove,
     group: GroupView,
     dead: ReadonlySet<NodeId>,
+    epoch: Epoch,
   ): Promise<boolean> {
     const { voters, learners, version } = group.membership
     const back = move.dead !== undefined && voters.includes(move.dead) && this.#reachable(move.dead)
@@ -399,6 +421,8 @@ export class Rebalancer {
     if (!hasCause && !(isOpen && this.#cancelled.get(shard) === move.id)) return false
     const kept = learners.filter((id) => !move.to.includes(id))
     await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })
+    // The new host may be a voter by now, and would drop its replica.
+    this.#checkLeads(epoch)
     this.#cancelled.set(shard, move.id)
     await this.#change({ type: 'cancel', shard, move: move.id })
     return true
