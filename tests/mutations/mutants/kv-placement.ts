@@ -551,4 +551,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'former leader' },
     ],
   },
+  {
+    id: 'kv-placement-map-learner-of-earlier-epoch',
+    file: `${placement}/map-rebalancer.ts`,
+    find: 'replica.consensus().epoch !== epoch',
+    replace: 'replica.consensus().epoch < epoch',
+    breaks: 'The map gets no learner for a move that another leader has cancelled.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'no learner' },
+    ],
+  },
 ]

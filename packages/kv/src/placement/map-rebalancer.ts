@@ -58,7 +58,7 @@ async function step(
   dead: ReadonlySet<NodeId>,
 ): Promise<void> {
   const { replica, reconciler, change, lagEntriesMax, reachable, successors, signal } = context
-  const { membership, peers, commitIndex } = replica.consensus()
+  const { membership, peers, commitIndex, epoch } = replica.consensus()
   const { voters, learners, outgoing, version } = membership
   if (outgoing.length > 0) return
   const within = { timeoutMs: STEP_TIMEOUT_MS, signal }
@@ -76,6 +76,8 @@ async function step(
     return change({ type: 'map-cancel', move: move.id })
   }
   for (const id of missing) await reconciler.ask(id, { op: 'prepare-map' }, STEP_TIMEOUT_MS)
+  // Another leader may have cancelled the move meanwhile, without a change of the members.
+  if (replica.consensus().epoch !== epoch) return
   if (missing.some((id) => !learners.includes(id))) {
     const all = [...new Set([...learners, ...missing])]
     await replica.changeMembership({ voters, learners: all }, options)

@@ -5,7 +5,9 @@ import { rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
+import { decodeAdmin } from '../../src/placement/admin.ts'
 import { encodeChange } from '../../src/placement/shard-map-machine.ts'
+import { storeOf } from '../../src/store/create-kv.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 import { pass } from '../support/turns.ts'
 
@@ -115,4 +117,30 @@ test('a former leader continues no move that its successor is cancelling', async
   const { shards } = await still.run(kv.admin.placement())
   expect(shards[0]).toEqual(expect.not.objectContaining({ move: expect.anything() }))
   expect(shard.consensus().membership.voters).toEqual(shards[0]?.voters)
+})
+
+test('the map gets no learner for a move that another leader has cancelled', async () => {
+  await start(['b'])
+  const map = replicaOf('a', 'kv-map')
+  const store = storeOf(kv)
+  const ask = store.ask.bind(store)
+  const replies = new Gate()
+  store.ask = async (host, request) => {
+    const reply = await ask(host, request)
+    const isHeld = request.kind === 'admin' && decodeAdmin(request.payload).op === 'prepare-map'
+    if (isHeld) await replies.pass()
+    return reply
+  }
+  await still.run(map.propose(encodeChange({ type: 'map-plan', to: ['a', 'c'], reason: 'a test' })))
+  await until(() => replies.waiting > 0)
+  // d does not reach c, and gives the move up.
+  still.network.cut('c')
+  await lead('d')
+  await wait(2_000)
+  await lead('a')
+  await still.run(kv.admin.placement())
+  replies.open()
+  await wait(1_000)
+  expect((await still.run(kv.admin.placement())).map).toEqual({ hosts: ['a', 'd'] })
+  expect(map.consensus().membership.learners).toEqual([])
 })
