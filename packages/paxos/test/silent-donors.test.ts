@@ -215,7 +215,8 @@ test.each([
   expect(statusOf(group, id).membership.version).toBe(3)
 })
 
-test('an empty voter wakes its group after a snapshot from before it joined', () => {
+/** A hibernating group whose empty voter f has just fetched a snapshot from before it joined. */
+function withOldSnapshot(): Group {
   const group = started(3_000)
   group.snapshot('a')
   group.join('f')
@@ -226,10 +227,21 @@ test('an empty voter wakes its group after a snapshot from before it joined', ()
   group.step('f', { type: 'peerReachable', peer: 'a' })
   pass(group, group.ids, { held: ['wake'] })
   group.fetchSnapshot('f')
+  return group
+}
+
+test('an empty voter wakes its group after a snapshot from before it joined', () => {
+  const group = withOldSnapshot()
   loseAll(group)
   expect(statusOf(group, 'f').membership.version).toBe(1)
   live(group, 5_000)
   expect(statusOf(group, 'f').membership.version).toBe(3)
+})
+
+test('an empty voter fetches the rest at once after a snapshot from before it joined', () => {
+  const group = withOldSnapshot()
+  pass(group, group.ids, { held: ['wake'] })
+  expect(statusOf(group, 'f').membership.voters).toContain('f')
 })
 
 test('an empty voter that was removed and added again wakes its group', () => {

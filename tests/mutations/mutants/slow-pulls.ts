@@ -154,7 +154,7 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/paxos/src/arrivals.ts',
     find: 'seekGroup(r, fetch.donor)',
     replace: 'stopPull(r)',
-    breaks: 'An empty voter wakes its group, also with a snapshot that does not name it.',
+    breaks: 'An empty voter goes on at once after a snapshot that does not name it.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'before it joined' }],
   },
   {
