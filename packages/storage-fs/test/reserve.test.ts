@@ -3,7 +3,7 @@
 import { isQuorateError } from '@quorate/core'
 import type { LogStorage, SnapshotWriter, WriteBatch } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
-import { ALGORITHM, entry, snapshotAt } from './fs/samples.ts'
+import { ALGORITHM, entry, failure, snapshotAt } from './fs/samples.ts'
 import { Store, callsOf, failing, store, underQuota } from './fs/stores.ts'
 
 const SEGMENT = 16_384
@@ -127,6 +127,25 @@ describe('the last segment', () => {
     const entries = 24 + (await fill(host.log, 41)) - 1
     expect(entries).toBeGreaterThan((await capacity(limit)) - 12)
     await expectIdleGroup(host, 24)
+  })
+
+  it('takes entries while a lack of memory delays the collection', async () => {
+    const host = await withIdleGroup(3)
+    await host.append(1, 72)
+    const snapshot = await snapshotAt(host.log, 72)
+    const refused = await fill(host.log, 73)
+    let reads = 0
+    // The limit ends a loop that would never let the test's time limit run.
+    host.fs.hook = ({ name }) => {
+      if (name === 'read' && ++reads < 100) throw failure('ENOMEM')
+    }
+    await host.log.write({ seq: refused, append: [], snapshot, compactTo: 72 })
+    await host.log.write(appending(refused, refused + 1))
+    expect(reads).toBeLessThan(100)
+    host.fs.hook = undefined
+    await host.log.write(appending(refused + 1, refused + 2))
+    expect(host.fs.readdir('/data/log')).not.toContain('0000000001.seg')
+    await expectIdleGroup(host, 3)
   })
 
   it('takes votes, and no entries after a compaction or of another group', async () => {

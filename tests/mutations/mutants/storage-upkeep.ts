@@ -451,4 +451,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A full disk collects a log of which less than half is dead.',
     killedBy: test('reserve', 'less than half of the log'),
   },
+  {
+    id: 'storage-upkeep-reserve-without-memory',
+    file: `${src}/log/reserve.ts`,
+    find: "=== 'later') break",
+    replace: "=== 'later') continue",
+    breaks: 'A collection that lacks memory is not repeated without a pause.',
+    killedBy: test('reserve', 'a lack of memory'),
+  },
 ]

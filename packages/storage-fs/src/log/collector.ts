@@ -17,9 +17,9 @@ const KEPT_BYTES_MAX = 65_536
 
 /**
  * How a collection ended: `done` for now, or with `more` to do; `cramped` where its next part does not fit the segment,
- * and `full` where it does not fit the disk.
+ * `full` where it does not fit the disk, and `later` where there is no memory to read it.
  */
-export type Collected = 'done' | 'more' | 'cramped' | 'full'
+export type Collected = 'done' | 'more' | 'cramped' | 'full' | 'later'
 
 /** How much of a segment of this size is kept, on a full disk, for what gives space back. */
 export function keptBytes(size: number): number {
@@ -70,7 +70,7 @@ export async function collect(log: QuietLog, waiting: number): Promise<Collected
     const isLast = await log.isLast()
     const bytesMax = isLast ? log.size() - log.offset() - waiting - 2 * FRAME_HEADER_BYTES : room
     const drafted = draftMoves(plan.moves, locate, bytesMax, isFresh && round === 0)
-    if (drafted.rest === 'later') return 'more'
+    if (drafted.rest === 'later') return 'later'
     if (isLast && drafted.rest !== 'all') return 'full'
     if (!(await move(log, drafted, waiting))) return 'full'
     if (drafted.rest === 'unreadable') return 'done'

@@ -30,7 +30,7 @@ export class Reclaimer {
   }
 
   /** Takes a step while nothing else writes the log; changes the segment where that is necessary. */
-  async step(freeBytes: number): Promise<void> {
+  async step(freeBytes: number): Promise<Collected> {
     const log = this.#log
     const attempt = (): Promise<Collected> => collect(log, keptBytes(log.size()))
     let collected = await attempt()
@@ -38,6 +38,8 @@ export class Reclaimer {
     if (collected === 'cramped' && (await log.makeRoom(log.size() - log.offset())))
       collected = await attempt()
     if (collected === 'done') this.#until = 0
-    else this.#freeBytesMin = collected === 'more' ? 0 : freeBytes + log.segmentBytes
+    else if (collected === 'more' || collected === 'later') this.#freeBytesMin = 0
+    else this.#freeBytesMin = freeBytes + log.segmentBytes
+    return collected
   }
 }

@@ -47,8 +47,10 @@ export class Reserve {
     if (!this.#spares.mayBeMissing) return
     const { segments } = this.#log
     const enough = segments.length - FREED_SEGMENTS
-    while (segments.length > enough && !hasFailed() && this.#reclaimer.isDue(0))
-      await this.#reclaimer.step(0)
+    while (segments.length > enough && !hasFailed() && this.#reclaimer.isDue(0)) {
+      // Only the next write tries again: this loop would not let the process free any memory.
+      if ((await this.#reclaimer.step(0)) === 'later') break
+    }
     await this.#spares.retry(hasFailed)
   }
 
