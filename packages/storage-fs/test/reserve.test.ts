@@ -200,6 +200,15 @@ describe('the last segment', () => {
     expect(await outcomes(host.log, [appending(refused)])).toEqual(['written'])
   })
 
+  it('takes entries during the snapshot within a minute after a quota was raised', async () => {
+    const host = await withIdleGroup(0, 'quota')
+    await begin(host.log, 1)
+    const refused = await fill(host.log)
+    host.fs.freeBytes = SEGMENT
+    await host.clock.pass(60_000)
+    expect(await outcomes(host.log, [appending(refused)])).toEqual(['written'])
+  })
+
   it('is not kept for a lack of file descriptors, nor for a wrong report of free space', async () => {
     const host = await store(OPTIONS)
     await begin(host.log, 1)

@@ -459,4 +459,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A collection that lacks memory is not repeated without a pause.',
     killedBy: test('reserve', 'a lack of memory'),
   },
+  {
+    id: 'storage-upkeep-reserve-quota-for-good',
+    file: `${src}/log/spare-segments.ts`,
+    find: 'const QUOTA_RETRY_MS = 30_000',
+    replace: 'const QUOTA_RETRY_MS = Number.POSITIVE_INFINITY',
+    breaks: 'A quota that is raised during a snapshot ends the refusal of entries.',
+    killedBy: test('reserve', 'a quota was raised'),
+  },
 ]

@@ -1,5 +1,6 @@
 // Keeps one segment ready, filled with zeros and durable, so that a change of segments costs
 // a rename, and so that a full disk shows before a write depends on it.
+import type { Clock } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
 import type { Ballast } from './ballast.ts'
@@ -9,6 +10,9 @@ import { isNoSpace } from '../files/fs.ts'
 import { LOG_DIRECTORY } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
 import { discard } from '../format/segment-files.ts'
+
+/** How long a quota counts as full: only an attempt shows that it was raised. */
+const QUOTA_RETRY_MS = 30_000
 
 /** A file of zeros that waits to become a segment. */
 export interface Spare {
@@ -20,6 +24,7 @@ export interface Spare {
 /** Builds spare segments in the background. */
 export class SpareSegments {
   readonly #fs: Fs
+  readonly #clock: Clock
   readonly #pipe: LogPipe
   readonly #directory: string
   readonly #bytes: number
@@ -32,12 +37,13 @@ export class SpareSegments {
   #isReady = false
   /** Whether the file system reported no room for the one that is being built. */
   #isDoubtful = false
-  /** Whether the last one had no room although the file system reports some, and no segment was removed since. */
-  #isOverQuota = false
+  /** Until when the room that the file system reports is no sign of any, because the last one had none. */
+  #overQuotaUntil = Number.NEGATIVE_INFINITY
 
   constructor(context: JournalContext, descriptors: DescriptorWait) {
     this.#descriptors = descriptors
     this.#fs = context.fs
+    this.#clock = context.clock
     this.#pipe = context.pipe
     this.#directory = `${context.directory}/${LOG_DIRECTORY}`
     this.#bytes = context.segmentBytes
@@ -60,13 +66,14 @@ export class SpareSegments {
    */
   async retry(hasFailed: () => boolean): Promise<void> {
     await this.#building
-    if (this.mayBeMissing && !this.#isOverQuota && !hasFailed() && this.#mayFit())
+    const isOverQuota = this.#clock.now() < this.#overQuotaUntil
+    if (this.mayBeMissing && !isOverQuota && !hasFailed() && this.#mayFit())
       await (this.#building = this.#buildNext())
   }
 
   /** A segment was removed, which a quota does not show. */
   expectRoom(): void {
-    this.#isOverQuota = false
+    this.#overQuotaUntil = Number.NEGATIVE_INFINITY
   }
 
   /** Whether the disk still has no room for one, and there is no reserve to give up. */
@@ -137,7 +144,8 @@ export class SpareSegments {
     } catch (cause) {
       discard(this.#fs, path, file)
       this.#isMissing = isNoSpace(cause)
-      this.#isOverQuota = this.#isMissing && this.#mayFit()
+      const isOverQuota = this.#isMissing && this.#mayFit()
+      this.#overQuotaUntil = this.#clock.now() + (isOverQuota ? QUOTA_RETRY_MS : 0)
       const code = this.#isMissing ? 'NO_SPACE' : 'STORAGE_FAILED'
       const reason = cause instanceof Error ? cause.message : String(cause)
       return new QuorateError(code, `no room for another segment of ${bytes} bytes: ${reason}`, {
