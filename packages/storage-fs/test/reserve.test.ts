@@ -1,7 +1,8 @@
 // A disk that entries fill while a snapshot is written: its last segment is left for the compaction and the
 // collection that free it, and for entries again when there is neither.
-import { isQuorateError } from '@quorate/core'
+import { createRandom, isQuorateError } from '@quorate/core'
 import type { LogStorage, SnapshotWriter, WriteBatch } from '@quorate/core'
+import type { CrashFs } from '@quorate/sim'
 import { describe, expect, it } from 'vitest'
 import { ALGORITHM, entry, failure, snapshotAt } from './fs/samples.ts'
 import { Store, callsOf, failing, store, underQuota } from './fs/stores.ts'
@@ -127,6 +128,31 @@ describe('the last segment', () => {
     const entries = 24 + (await fill(host.log, 41)) - 1
     expect(entries).toBeGreaterThan((await capacity(limit)) - 12)
     await expectIdleGroup(host, 24)
+  })
+
+  it('loses nothing where the power fails while the log is collected into it', async () => {
+    const host = await withIdleGroup(3)
+    await host.append(1, 72)
+    const snapshot = await snapshotAt(host.log, 72)
+    const refused = await fill(host.log, 73)
+    await host.log.write({ seq: refused, append: [], snapshot, compactTo: 72 })
+    const random = createRandom(1)
+    const states: CrashFs[] = []
+    host.fs.hook = ({ name }) => {
+      if (!/sync/i.test(name)) return
+      const survived = host.fs.effects.filter(() => random.below(2) === 0)
+      states.push(host.fs.afterCrash(survived, random))
+    }
+    const next = entry(refused, 100)
+    await host.log.write({ seq: refused + 1, append: [next] })
+    expect(host.fs.readdir('/data/log')).not.toContain('0000000001.seg')
+    const kept = Array.from({ length: refused - 73 }, (_, at) => entry(73 + at))
+    for (const state of states) {
+      const { storage, log } = await store({}, state)
+      expect([kept, [...kept, next]]).toContainEqual((await log.load()).tail)
+      const { tail } = await storage.group('idle', ALGORITHM).load()
+      expect(tail).toEqual([entry(1), entry(2), entry(3)])
+    }
   })
 
   it('takes entries while a lack of memory delays the collection', async () => {
