@@ -111,10 +111,15 @@ describe('records', () => {
 })
 
 describe('the outbox', () => {
-  const setUp = (frameBytesMax: number) => {
+  const setUp = (frameBytesMax: number, sendQueueBytesMax: number = 1_000_000) => {
     const clock = manualClock()
     const sent: { to: string; frame: Uint8Array; lane: Lane | undefined }[] = []
-    const limits = resolveLimits({ commandBytesMax: 10, messageBytesMax: 10, frameBytesMax })
+    const limits = resolveLimits({
+      commandBytesMax: 10,
+      messageBytesMax: 10,
+      frameBytesMax,
+      sendQueueBytesMax,
+    })
     const transport = {
       send(to: string, frame: Uint8Array, lane?: Lane) {
         sent.push({ to, frame, lane })
@@ -147,6 +152,14 @@ describe('the outbox', () => {
     expect(sent.map(({ to, lane }) => `${to} ${lane}`)).toEqual(['b fast', 'c fast', 'b bulk'])
     await clock.settle()
     expect(sent).toHaveLength(3)
+  })
+
+  it('gathers no more in a frame than half of the send queue', async () => {
+    const { clock, sent, put, bodies } = setUp(50_000, 10_000)
+    for (let at = 0; at < 40; at++) put('b', 'x'.repeat(700))
+    await clock.settle()
+    expect(bodies()).toHaveLength(40)
+    expect(Math.max(...sent.map(({ frame }) => frame.length))).toBeLessThanOrEqual(5_000)
   })
 
   it('starts a new frame rather than exceed one, and loses nothing', async () => {

@@ -32,8 +32,8 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/runtime/src/outbox.ts',
     find: 'limits.sendQueueBytesMax / 2',
     replace: 'Infinity',
-    breaks: 'A follower never catches up where the messages of one turn exceed the send queue.',
-    killedBy: [{ file, name: 'under paxos a follower catches up where' }],
+    breaks: 'The messages of one turn leave in frames that a transport has room for.',
+    killedBy: [{ file: 'packages/runtime/test/frames.test.ts', name: 'half of the send queue' }],
   },
   {
     id: 'host-limits-large-frame-never-sent',
