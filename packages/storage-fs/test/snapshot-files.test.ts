@@ -221,10 +221,8 @@ it('keeps the file of a snapshot whose batch follows that of another one at the 
   const storage = await opened(fs)
   const log = storage.group('g', ALGORITHM)
   const [one, other] = [await snapshotAt(log, 5, 1), await snapshotAt(log, 5, 2)]
-  await Promise.all([
-    log.write({ seq: 1, append: [], snapshot: one, compactTo: 5 }),
-    log.write({ seq: 2, append: [], snapshot: other, compactTo: 5 }),
-  ])
+  await log.write({ seq: 1, append: [], snapshot: one, compactTo: 5 })
+  await log.write({ seq: 2, append: [], snapshot: other, compactTo: 5 })
   await storage.close()
   const again = await opened(fs)
   expect((await again.group('g', ALGORITHM).load()).snapshot).toEqual(other)
