@@ -543,7 +543,8 @@ export const faultScenarios: Readonly<Record<string, Scenario>> = {
       }
     }
     expect(statusOf(group, 'd').membership.voters).toEqual(['a', 'b', 'c'])
-    live(group, 10_000)
+    // Sooner than the election timeout after which it would repeat its `wake`.
+    live(group, 800)
     expect(group.replica('d').appliedIndex).toBe(group.history.length)
   },
 
