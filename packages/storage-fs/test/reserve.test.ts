@@ -1,11 +1,11 @@
 // A disk that entries fill while a snapshot is written: its last segment is left for the compaction and the
 // collection that free it, and for entries again when there is neither.
-import { createRandom, isQuorateError } from '@quorate/core'
+import { createRandom } from '@quorate/core'
 import type { LogStorage, SnapshotWriter, WriteBatch } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { describe, expect, it } from 'vitest'
 import { ALGORITHM, entry, failure, snapshotAt } from './fs/samples.ts'
-import { Store, callsOf, failing, store, underQuota } from './fs/stores.ts'
+import { Store, callsOf, codeOf, failing, store, underQuota } from './fs/stores.ts'
 
 const SEGMENT = 16_384
 /** The defaults, for segments of this size. */
@@ -13,8 +13,7 @@ const OPTIONS = { ballastBytes: SEGMENT, lowWaterBytes: 4 * SEGMENT }
 
 /** Writes batches without a pause, as a replica does with those that wait for room. */
 function outcomes(log: LogStorage, batches: readonly WriteBatch[]): Promise<string[]> {
-  const codeOf = (error: unknown): string => (isQuorateError(error) ? error.code : String(error))
-  return Promise.all(batches.map((batch) => log.write(batch).then(() => 'written', codeOf)))
+  return Promise.all(batches.map((batch) => codeOf(log.write(batch))))
 }
 
 const appending = (index: number, seq = index): WriteBatch => ({ seq, append: [entry(index)] })
@@ -226,12 +225,14 @@ describe('the last segment', () => {
     expect(await outcomes(host.log, [appending(refused)])).toEqual(['written'])
   })
 
-  it('takes entries during the snapshot within a minute after a quota was raised', async () => {
+  it('takes entries during the snapshot 30 s after a quota was last found full', async () => {
     const host = await withIdleGroup(0, 'quota')
     await begin(host.log, 1)
     const refused = await fill(host.log)
     host.fs.freeBytes = SEGMENT
-    await host.clock.pass(60_000)
+    await host.clock.pass(29_000)
+    expect(await outcomes(host.log, [appending(refused)])).toEqual(['NO_SPACE'])
+    await host.clock.pass(1000)
     expect(await outcomes(host.log, [appending(refused)])).toEqual(['written'])
   })
 

@@ -1,6 +1,6 @@
 // A disk that fills up: proposals are refused early, the reserve keeps the log changeable, and what
 // was refused is nowhere, whatever happens next.
-import { createRandom, isQuorateError } from '@quorate/core'
+import { createRandom } from '@quorate/core'
 import type { Entry, LogStorage } from '@quorate/core'
 import { describe, expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
@@ -9,7 +9,7 @@ import type { FsStorage } from '../src/fs-storage.ts'
 import type { FsStorageOptions } from '../src/options.ts'
 import { DIRECTORY, HandClock, contextWith, storageOver } from './fs/crash-run.ts'
 import { snapshotAt } from './fs/samples.ts'
-import { Store, damage, store, storeWith, underQuota } from './fs/stores.ts'
+import { Store, codeOf, damage, store, storeWith, underQuota } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -41,13 +41,6 @@ function failEndlessSegments(fs: CrashFs): void {
 /** Lets everything that waits for nothing but its turn happen. */
 async function settled(): Promise<void> {
   for (let turn = 0; turn < 50; turn++) await Promise.resolve()
-}
-
-async function codeOf(write: Promise<void>): Promise<string> {
-  return write.then(
-    () => 'written',
-    (error: unknown) => (isQuorateError(error) ? error.code : String(error)),
-  )
 }
 
 /** Writes until a batch is refused; returns its index. */

@@ -30,8 +30,8 @@ export class Reserve {
     this.#reclaimer.expectGarbage()
   }
 
-  /** Whether a write must wait for `free` and `decide`. */
-  stops(write: JournalWrite): boolean {
+  /** Whether a write must wait for `free` and then `decide`. */
+  mustWait(write: JournalWrite): boolean {
     if (!this.#spares.mayBeMissing || !this.#context.keepsReserve) return false
     if (this.#admitted.has(write)) return false
     if (!write.records.some(({ type }) => type === TYPE_ENTRY)) return false

@@ -1,5 +1,5 @@
 // A storage whose time, disk and reports a test controls, and ways to read and damage its files.
-import { createRandom } from '@quorate/core'
+import { createRandom, isQuorateError } from '@quorate/core'
 import type { LogFields, LogStorage } from '@quorate/core'
 import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
@@ -182,4 +182,12 @@ export function damage(fs: CrashFs, type: string, index = 0): number {
   const position = positionOf(fs, type, index)
   flip(fs, position + 32)
   return position
+}
+
+/** The code of the error with which a write fails, or `written`. */
+export function codeOf(write: Promise<void>): Promise<string> {
+  return write.then(
+    () => 'written',
+    (error: unknown) => (isQuorateError(error) ? error.code : String(error)),
+  )
 }
