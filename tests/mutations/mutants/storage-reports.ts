@@ -227,4 +227,21 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'its own fallback' },
     ],
   },
+  {
+    id: 'storage-reports-lost-copy-with-early-epoch',
+    file: `${src}/repair/salvage.ts`,
+    find: 'Math.max(epochs.at(index), epochs.at(index + 1))',
+    replace: 'epochs.at(index)',
+    breaks: 'A lost entry has no earlier epoch than its own.',
+    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'of the next entry' }],
+  },
+  {
+    id: 'storage-reports-lost-copy-before-snapshot-epoch',
+    file: `${src}/repair/salvage.ts`,
+    find: 'if (index + 1 === table.first || table.isFaulty(index))',
+    replace:
+      'if ((index + 1 === table.first || table.isFaulty(index)) && epochs.at(index) > epoch)',
+    breaks: 'A lost entry at the index of a snapshot has its epoch.',
+    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'of the snapshot' }],
+  },
 ]

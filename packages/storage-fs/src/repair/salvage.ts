@@ -113,11 +113,17 @@ function findSnapshots(
   }
 }
 
-/** A lost entry has the epoch of a later one. A snapshot at its index has the true one, and the log may begin there. */
+/**
+ * Gives a lost entry the epoch of a snapshot at its index, or else at least that of the next entry. The log may begin
+ * after it, and with too early an epoch it would match an entry that it has replaced.
+ */
 function restoreEpochs({ snapshot, previous, table, epochs }: GroupImage): void {
-  for (const { index, epoch } of [previous, snapshot].filter((meta) => meta !== undefined)) {
-    const isUnread = index + 1 === table.first || table.isFaulty(index)
-    if (isUnread && epochs.at(index) > epoch) epochs.put(index, epoch)
+  const snapshots = [previous, snapshot].filter((meta) => meta !== undefined)
+  for (const { index, epoch } of snapshots)
+    if (index + 1 === table.first || table.isFaulty(index)) epochs.put(index, epoch)
+  for (const index of table.missing().toReversed()) {
+    if (index === table.last || snapshots.some((meta) => meta.index === index)) continue
+    epochs.put(index, Math.max(epochs.at(index), epochs.at(index + 1)))
   }
 }
 
