@@ -244,4 +244,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A lost entry at the index of a snapshot has its epoch.',
     killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'of the snapshot' }],
   },
+  {
+    id: 'storage-reports-segment-beyond-its-limit',
+    file: `${src}/log/segment-chain.ts`,
+    find: 'keptBytes(segmentBytes), SEGMENT_BYTES_MAX)',
+    replace: 'keptBytes(segmentBytes), 2 * SEGMENT_BYTES_MAX)',
+    breaks: 'A start reads all that was written to a segment.',
+    killedBy: [{ file: `${tests}/segment-chain.test.ts`, name: 'restores no room' }],
+  },
 ]

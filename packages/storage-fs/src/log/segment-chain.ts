@@ -12,6 +12,7 @@ import {
   FORMAT_VERSION,
   FRAME_HEADER_BYTES,
   LOG_DIRECTORY,
+  SEGMENT_BYTES_MAX,
   SEGMENT_HEADER_BYTES,
   segmentName,
 } from '../format/layout.ts'
@@ -108,7 +109,7 @@ export class SegmentChain {
   restoreRoom(): void {
     const { segmentBytes } = this.#context
     const least = this.#end.offset + 2 * FRAME_HEADER_BYTES
-    const wanted = least + 2 * keptBytes(segmentBytes)
+    const wanted = Math.min(least + 2 * keptBytes(segmentBytes), SEGMENT_BYTES_MAX)
     // One of the full size is only used up, and does not grow with each start.
     const enough = Math.max(least, Math.min(wanted, segmentBytes))
     if (this.#size >= enough) return
