@@ -241,6 +241,20 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
+  it('reports a rewritten snapshot that gets no batch only once it is damaged again', async () => {
+    const { fs, clock, storage, log, newer } = await inUse()
+    for (let round = 0; round < 2; round++) {
+      flip(fs, newer, 5000)
+      await clock.pass(ROUND_MS)
+      expect(storage.damagedSnapshots).toMatchObject([{ damaged: newer.id }])
+      log.discardSnapshot?.(newer.id)
+      expect(storage.damagedSnapshots).toHaveLength(1)
+      log.discardSnapshot?.((await snapshotAt(log, 20)).id)
+      expect(storage.damagedSnapshots).toEqual([])
+    }
+    await storage.close()
+  })
+
   it('does not take a snapshot for its own fallback', async () => {
     const { fs, clock, storage, log, newer, seq } = await inUse()
     const other = await snapshotAt(log, 20, 1)

@@ -252,4 +252,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start reads all that was written to a segment.',
     killedBy: [{ file: `${tests}/segment-chain.test.ts`, name: 'restores no room' }],
   },
+  {
+    id: 'storage-reports-rewritten-snapshot-stays-damaged',
+    file: `${src}/log/fs-log.ts`,
+    find: 'this.#home.snapshotRewritten(image)',
+    replace: 'void image',
+    breaks: 'A snapshot whose file is sound again is not reported as damaged.',
+    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'only once it is damaged again' }],
+  },
+  {
+    id: 'storage-reports-rewritten-snapshot-not-scrubbed',
+    file: `${src}/scrub/scrubber.ts`,
+    find: 'if (image.snapshot !== undefined) yield',
+    replace: 'if (image.snapshot !== undefined && !image.snapshotLost) yield',
+    breaks: 'A snapshot that was lost and is rewritten is read again.',
+    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'only once it is damaged again' }],
+  },
 ]

@@ -135,7 +135,7 @@ export class Scrubber {
   *#eachSnapshot(): Generator<KeptSnapshot, undefined> {
     for (const image of this.#context.journal.groups.byNumber.values()) {
       if (image.previous !== undefined) yield { image, meta: image.previous }
-      if (image.snapshot !== undefined && !image.snapshotLost) yield { image, meta: image.snapshot }
+      if (image.snapshot !== undefined) yield { image, meta: image.snapshot }
     }
   }
 

@@ -53,6 +53,8 @@ export class LostSnapshots {
     const fields = { group: identity.id, damaged: id, reason }
     const known = this.#damaged.get(image)
     const isNewest = id === image.snapshot?.id
+    // Its file has been set aside. One that is recorded as lost may also have been rewritten since.
+    if (isNewest && known !== undefined && image.snapshotLost) return
     if (!isNewest && known === undefined) {
       meters.damaged(
         fields,
@@ -102,7 +104,7 @@ export class LostSnapshots {
     }
   }
 
-  /** A group has another snapshot, or is gone. */
+  /** A group has another snapshot or a new file of it, or is gone. */
   replaced(image: GroupImage): void {
     if (this.#damaged.delete(image)) this.#context.meters.setFaultySnapshots(this.#damaged.size)
   }
