@@ -453,6 +453,7 @@ class DirectoryStorage implements FsStorage {
           this.#assertOpen()
           fs.unlink(snapshotPath(this.directory, number, id))
         }),
+      snapshotDamaged: (image, meta, reason) => this.#lostSnapshots?.found(image, meta, reason),
       snapshotRewritten: (image) => this.#lostSnapshots?.replaced(image),
       snapshotReplaced: (image, finished, transfer) => {
         const { number, snapshot, previous } = image

@@ -142,6 +142,38 @@ describe('verifyStore', () => {
   })
 })
 
+describe('a snapshot that a read has found damaged', () => {
+  async function unreadable() {
+    const use = await inUse()
+    flip(use.fs, use.newer, 5000)
+    const chunks = use.log.readSnapshot(use.newer.id)[Symbol.asyncIterator]()
+    await expect(chunks.next()).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+    return use
+  }
+
+  it.each([20, 30])('does not become the fallback of another at index %s', async (index) => {
+    const { fs, storage, log, seq } = await unreadable()
+    const next = await snapshotAt(log, index, 1)
+    await log.write({ seq, append: [], snapshot: next, compactTo: index })
+    expect(storage.damagedSnapshots).toEqual([])
+    const state = fs.afterCrash(fs.effects)
+    flip(state, next, 5000)
+    expect(await started(state)).toBe('10 and 30 entries from 11')
+    await storage.close()
+  })
+
+  it('is a fallback again once it is rewritten', async () => {
+    const { fs, storage, log, seq } = await unreadable()
+    await log.write({ seq, append: [], snapshot: await snapshotAt(log, 20) })
+    const next = await snapshotAt(log, 30)
+    await log.write({ seq: seq + 1, append: [], snapshot: next, compactTo: 30 })
+    const state = fs.afterCrash(fs.effects)
+    flip(state, next, 5000)
+    expect(await started(state)).toBe('20 and 20 entries from 21')
+    await storage.close()
+  })
+})
+
 describe('the scrubber', () => {
   it('reads snapshots again and again, at the same pace as the log', async () => {
     const { clock, watch, storage, log, fs } = await inUse()

@@ -268,4 +268,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot that was lost and is rewritten is read again.',
     killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'only once it is damaged again' }],
   },
+  {
+    id: 'storage-reports-unreadable-snapshot-as-fallback',
+    file: `${src}/snapshots/snapshot-reader.ts`,
+    find: 'damaged?.(cause.message)',
+    replace: 'void damaged',
+    breaks: 'A snapshot that a read has found damaged does not replace a sound fallback.',
+    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'does not become the fallback' }],
+  },
+  {
+    id: 'storage-reports-rewritten-snapshot-judged-by-old-read',
+    file: `${src}/log/fs-log.ts`,
+    find: 'damage.meta === image.snapshot',
+    replace: 'damage.meta.id === image.snapshot?.id',
+    breaks: 'A rewritten snapshot is not set aside for a read of its old file.',
+    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'is a fallback again' }],
+  },
 ]

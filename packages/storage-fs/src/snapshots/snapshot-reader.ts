@@ -15,6 +15,8 @@ export interface SnapshotSource {
   /** Undefined where the group holds nothing. */
   readonly owner: SnapshotFileOwner | undefined
   readonly assertOpen: () => void
+  /** A checksum of the file is wrong. */
+  readonly damaged: (reason: string) => void
 }
 
 /** Whether a finished snapshot of that id may be there: a process without a free descriptor cannot look. */
@@ -37,7 +39,7 @@ export async function* readSnapshotChunks(
   options: AbortOptions & { readonly offset?: number | undefined },
 ): AsyncGenerator<Uint8Array> {
   source.assertOpen()
-  const open = reading(() => openById(source, id))
+  const open = reading(() => openById(source, id), source.damaged)
   try {
     const offset = options.offset ?? 0
     const { sizeBytes } = open.meta
@@ -45,7 +47,7 @@ export async function* readSnapshotChunks(
       source.assertOpen()
       if (options.signal?.aborted === true)
         throw abortError(options.signal, 'the read of a snapshot')
-      const chunk = reading(() => open.chunk(at))
+      const chunk = reading(() => open.chunk(at), source.damaged)
       const skip = Math.max(0, offset - at * CHUNK_BYTES)
       if (skip < chunk.length) yield chunk.subarray(skip)
     }
@@ -65,10 +67,11 @@ function openById({ fs, directory, owner }: SnapshotSource, id: string): OpenSna
 }
 
 /** Gives an error of the system a code. Only this read has failed, not the storage. */
-function reading<T>(read: () => T): T {
+function reading<T>(read: () => T, damaged?: SnapshotSource['damaged']): T {
   try {
     return read()
   } catch (cause) {
+    if (isQuorateError(cause, 'STORAGE_CORRUPT')) damaged?.(cause.message)
     if (isQuorateError(cause) || systemCode(cause) === '') throw cause
     const message = `a snapshot could not be read: ${(cause as Error).message}; check the disk`
     throw new QuorateError('STORAGE_FAILED', message, { cause })
