@@ -130,10 +130,18 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-lease-drops-key-of-failed-put',
     file: 'packages/kv/src/locks/lease.ts',
-    find: '...(leased.failedValues ?? []), ',
-    replace: '',
+    find: 'return [...failed, ',
+    replace: 'return [',
     breaks: 'A key expires after a failed put, and the signal of its lease is not aborted.',
     killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'was applied and fails' }],
+  },
+  {
+    id: 'kv-lifetimes-lease-forgets-failed-put',
+    file: 'packages/kv/src/locks/lease.ts',
+    find: 'const { version } = result',
+    replace: 'const { version } = result; this.#failedValues.delete(raw)',
+    breaks: 'A key expires after a late failed put, and the signal of its lease is not aborted.',
+    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'after its repetition' }],
   },
   {
     id: 'kv-lifetimes-lease-drops-key-of-put-in-flight',

@@ -42,8 +42,6 @@ interface Leased {
   renewal?: Promise<unknown>
   /** Whether this lease has deleted the key. */
   isDeleted?: boolean
-  /** The values of other puts of this lease that have failed, and may have been applied or may still be. */
-  failedValues?: Uint8Array[]
 }
 
 export class KeptKeys implements Lease {
@@ -52,6 +50,8 @@ export class KeptKeys implements Lease {
   readonly #keys = new Map<RawKey, Leased>()
   /** The puts in flight, with their keys and values. */
   readonly #writes = new Map<Promise<unknown>, Pick<Leased, 'key' | 'value'>>()
+  /** The values of failed puts that may have been applied or may still be, also after a later put of their key. */
+  readonly #failedValues = new Map<RawKey, readonly Uint8Array[]>()
   readonly #lost = new AbortController()
   readonly #onClosed = (): void => this.#lose('the store was closed')
   /** No key was last written before it: a put need not look at all of them. */
@@ -110,8 +110,10 @@ export class KeptKeys implements Lease {
       }
       return result
     } catch (error) {
-      const kept = this.#keys.get(raw)
-      if (kept !== undefined && isUncertain(error)) (kept.failedValues ??= []).push(leased.value)
+      const failed = this.#failedValues.get(raw) ?? []
+      if (isUncertain(error) && !failed.some((one) => equalBytes(one, leased.value))) {
+        this.#failedValues.set(raw, [...failed, leased.value])
+      }
       throw error
     } finally {
       this.#writes.delete(writing)
@@ -121,10 +123,10 @@ export class KeptKeys implements Lease {
   async delete(key: Key, options: CallOptions = {}): Promise<boolean> {
     const raw = rawKey(keyBytes(key))
     const leased = this.#keys.get(raw)
-    if (leased === undefined) return false
-    await this.#write([leased], 'delete', options)
+    if (leased !== undefined) await this.#write([leased], 'delete', options)
     if (this.#keys.get(raw) === leased) this.#keys.delete(raw)
-    return leased.isDeleted === true
+    if (!this.#keys.has(raw)) this.#failedValues.delete(raw)
+    return leased?.isDeleted === true
   }
 
   release(): Promise<void> {
@@ -142,6 +144,7 @@ export class KeptKeys implements Lease {
     // What cannot be removed expires.
     await this.#writeAll('delete', { timeoutMs: this.#ttlMs }).catch(() => {})
     this.#keys.clear()
+    this.#failedValues.clear()
   }
 
   /** How long all keys are certainly there. */
@@ -304,7 +307,8 @@ export class KeptKeys implements Lease {
     const { key } = leased
     const unanswered = (): readonly Uint8Array[] => {
       const inFlight = [...this.#writes.values()].filter((put) => equalBytes(put.key, key))
-      return [...(leased.failedValues ?? []), ...inFlight.map(({ value }) => value)]
+      const failed = this.#failedValues.get(rawKey(key)) ?? []
+      return [...failed, ...inFlight.map(({ value }) => value)]
     }
     if (unanswered().length === 0) return false
     const { results } = await this.#context.store.transact({ do: [{ type: 'get', key }] }, options)

@@ -319,8 +319,13 @@ it('is lost if a key expires while the machine is suspended during its renewal',
   expect([shards.held().size, lease.signal.aborted]).toEqual([0, true])
 })
 
-/** A lease with the key `k`, and a put of it without an answer, which fails after `failsMs`. */
-async function afterFailedPut(shards: Shards, isApplied: boolean, failsMs: number): Promise<Lease> {
+/** A lease with the key `k`, and a put of `failed` without an answer, which fails after `failsMs`. */
+async function afterFailedPut(
+  shards: Shards,
+  isApplied: boolean,
+  failsMs: number,
+  failed = 'k',
+): Promise<Lease> {
   const { store, clock } = shards
   const put = (async (key: Uint8Array, value: Uint8Array, options: CallOptions) => {
     if (decodeUtf8(value) !== 'unanswered') return store.put(key, value, options)
@@ -331,7 +336,7 @@ async function afterFailedPut(shards: Shards, isApplied: boolean, failsMs: numbe
   const transact = store.transact.bind(store) as typeof store.transact
   const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
   await lease.put('k', 'v')
-  const failure = lease.put('k', 'unanswered').catch((error: unknown) => error)
+  const failure = lease.put(failed, 'unanswered').catch((error: unknown) => error)
   await shards.pass(failsMs + 2 * STEP_MS)
   expect(await failure).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
   return lease
@@ -373,6 +378,32 @@ it.each(['put', 'delete'])('goes on after a failed put that a %s follows', async
   await shards.pass(2 * TTL_MS)
   expect(shards.held().get('k')).toBe(call === 'put' ? 'again' : undefined)
   await shards.store.put('k', 'foreign')
+  await shards.pass(2 * TTL_MS)
+  expect([lease.signal.aborted, lease.size]).toEqual([false, 0])
+})
+
+// A shard refuses a late command only once all older ones of its session have ended.
+it.each(['k', 'new'])(
+  'ends before the key %s expires whose failed put is applied after its repetition',
+  async (key) => {
+    const shards = new Shards()
+    const lease = await afterFailedPut(shards, false, 0, key)
+    await lease.put(key, 'again')
+    await shards.pass(TTL_MS)
+    await shards.store.put(key, 'unanswered', { ttlMs: TTL_MS })
+    while (!lease.signal.aborted) {
+      expect(shards.held().get(key)).toBe('unanswered')
+      await shards.pass(STEP_MS)
+    }
+  },
+)
+
+it('forgets the failed puts of a key that it deletes', async () => {
+  const shards = new Shards()
+  const lease = await afterFailedPut(shards, false, 0)
+  await lease.delete('k')
+  await lease.put('k', 'again')
+  await shards.store.put('k', 'unanswered')
   await shards.pass(2 * TTL_MS)
   expect([lease.signal.aborted, lease.size]).toEqual([false, 0])
 })
