@@ -362,7 +362,9 @@ class RunningHost implements Host {
     const end = (): void => this.#drainEnd.abort()
     if (signal?.aborted) end()
     this.#draining ??= Promise.all(
-      [...this.#replicas.values()].map((replica) => replica.drain(this.#drainEnd)),
+      [...this.#replicas.values()].map((replica) =>
+        replica.drain({ signal: this.#drainEnd.signal }),
+      ),
     ).then(() => undefined)
     if (signal === undefined || signal.aborted) return this.#draining
     onAbort(signal, end)
@@ -455,7 +457,7 @@ class RunningHost implements Host {
       this.#checkOpen()
     }
     this.#replicas.set(group, replica)
-    if (this.#draining !== undefined) replica.drain(this.#drainEnd).catch(ignore)
+    if (this.#draining !== undefined) replica.drain({ signal: this.#drainEnd.signal }).catch(ignore)
     return replica
   }
 

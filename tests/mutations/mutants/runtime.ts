@@ -431,7 +431,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-later-replica-not-drained',
     file: 'packages/runtime/src/create-host.ts',
-    find: 'if (this.#draining !== undefined) replica.drain(this.#drainEnd).catch(ignore)',
+    find: 'if (this.#draining !== undefined) replica.drain({ signal: this.#drainEnd.signal }).catch(ignore)',
     replace: '',
     breaks: 'A drained host follows also in groups that it opens later.',
     killedBy: [
