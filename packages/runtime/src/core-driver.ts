@@ -247,7 +247,8 @@ export class CoreDriver
       this.#taker.close(),
       this.checkpointer?.close(),
     ])
-    await this.log.close()
+    // A snapshot that its callers have cancelled may still be read and written.
+    await this.exclusive(() => this.log.close())
   }
 
   #perform(effects: Effects): void {

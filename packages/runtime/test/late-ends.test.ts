@@ -7,7 +7,7 @@ import { createSnapshotServer } from '../src/snapshot-exchange.ts'
 import { manualClock } from './fixtures/manual-clock.ts'
 import { recordedMetrics } from './fixtures/meters.ts'
 import { entry } from './fixtures/scripted-core.ts'
-import { world } from './fixtures/world.ts'
+import { watch, world } from './fixtures/world.ts'
 
 test('a chunk that is read while its host closes leaves no timer and no reader', async () => {
   const clock = manualClock()
@@ -71,4 +71,21 @@ test('a step whose command throws starts no transfer and reports no leadership',
   })
   await clock.settle()
   expect([events, metrics.value('quorate_replicas_leading')]).toEqual([['failed'], 0])
+})
+
+test('a close waits for a snapshot that its caller has cancelled', async () => {
+  const { replica, machine, commit, clock } = await world().member('a', { drainTimeoutMs: 0 })
+  const steps: string[] = []
+  machine.snapshot = async function* () {
+    await new Promise<void>((resolve) => clock.setTimer(100, resolve))
+    steps.push('read')
+    yield encodeUtf8('x')
+  }
+  commit('x')
+  const stop = new AbortController()
+  watch(replica.takeSnapshot({ signal: stop.signal }))
+  await clock.settle()
+  stop.abort()
+  await Promise.all([replica.close().then(() => steps.push('closed')), clock.advance(100)])
+  expect(steps).toEqual(['read', 'closed'])
 })

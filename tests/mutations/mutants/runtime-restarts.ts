@@ -45,4 +45,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An aborted close does not wait for an earlier drain.',
     killedBy: [{ file: 'packages/runtime/test/closing.test.ts', name: 'ends an earlier drain' }],
   },
+  {
+    id: 'runtime-restarts-cancelled-snapshot-outlives-close',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: 'await this.exclusive(() => this.log.close())',
+    replace: 'await this.log.close()',
+    breaks: 'State machine and log are idle once a replica is closed.',
+    killedBy: [
+      { file: 'packages/runtime/test/late-ends.test.ts', name: 'its caller has cancelled' },
+    ],
+  },
 ]
