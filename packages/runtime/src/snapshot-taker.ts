@@ -82,6 +82,11 @@ export function beingRestored(): QuorateError {
   })
 }
 
+/** Lets the state machine release what it has captured: a generator runs its `finally` only once it has begun. */
+async function abandon({ chunks }: Captured): Promise<void> {
+  for await (const _ of chunks) return
+}
+
 /** Takes the snapshots of one replica. */
 export class SnapshotTaker {
   readonly #host: SnapshotTakerHost
@@ -224,7 +229,12 @@ export class SnapshotTaker {
     const started = this.#host.clock.now()
     const captured = await this.#capture(signal)
     if (captured === undefined) return this.#lastIndex
-    const writer = await this.#context.log.snapshotWriter(captured.position)
+    const writer = await this.#context.log
+      .snapshotWriter(captured.position)
+      .catch(async (error: unknown) => {
+        await abandon(captured).catch(ignore)
+        throw error
+      })
     try {
       for await (const chunk of inTurns(this.#host.clock, captured.chunks)) {
         this.#check(signal)

@@ -1,6 +1,6 @@
 // What ends late or twice leaves nothing behind, and takes nothing of its successor.
 import type { LogStorage } from '@quorate/core'
-import { ByteWriter, defaultLimits, encodeUtf8 } from '@quorate/core'
+import { ByteWriter, defaultLimits, encodeUtf8, QuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { wrapCommand } from '../src/envelope.ts'
 import { createSnapshotServer } from '../src/snapshot-exchange.ts'
@@ -88,4 +88,24 @@ test('a close waits for a snapshot that its caller has cancelled', async () => {
   stop.abort()
   await Promise.all([replica.close().then(() => steps.push('closed')), clock.advance(100)])
   expect(steps).toEqual(['read', 'closed'])
+})
+
+test('a snapshot whose writer cannot be opened releases the captured state', async () => {
+  const { replica, machine, commit, clock } = await world().member('a')
+  let captures = 0
+  machine.snapshot = () => {
+    captures++
+    return (function* () {
+      try {
+        yield encodeUtf8('x')
+      } finally {
+        captures--
+      }
+    })()
+  }
+  replica.log.snapshotWriter = () => Promise.reject(new QuorateError('NO_SPACE', 'full'))
+  commit('x')
+  const taken = watch(replica.takeSnapshot())
+  await clock.settle()
+  expect([taken.state, captures]).toEqual(['NO_SPACE', 0])
 })

@@ -55,4 +55,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/runtime/test/late-ends.test.ts', name: 'its caller has cancelled' },
     ],
   },
+  {
+    id: 'runtime-restarts-unwritten-snapshot-not-ended',
+    file: 'packages/runtime/src/snapshot-taker.ts',
+    find: 'await abandon(captured).catch(ignore)',
+    replace: '',
+    breaks: 'The iteration of a snapshot is ended also if its writer cannot be opened.',
+    killedBy: [
+      { file: 'packages/runtime/test/late-ends.test.ts', name: 'releases the captured state' },
+    ],
+  },
 ]
