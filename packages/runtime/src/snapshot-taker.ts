@@ -72,7 +72,7 @@ export function compactionIndex(
   index: LogIndex,
 ): LogIndex {
   // Without the first entry a new replica needs the snapshot, instead of the state from its own options.
-  return Math.max(initial ? 1 : 0, index - keepEntries)
+  return Math.max(initial ? 1 : 0, index - Math.ceil(keepEntries))
 }
 
 /** The error of a snapshot that cannot cover what is applied. */

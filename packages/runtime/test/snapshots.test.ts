@@ -181,6 +181,10 @@ describe('the policy', () => {
     expect(compactionIndex({ keepEntries: 0 }, 10)).toBe(10)
   })
 
+  it('keeps whole entries', () => {
+    expect(compactionIndex({ keepEntries: 2.5 }, 10)).toBe(7)
+  })
+
   it('takes none before it is due, unless the core asks for one', async () => {
     const a = await alone()
     await write(a, 2)

@@ -65,4 +65,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/runtime/test/late-ends.test.ts', name: 'releases the captured state' },
     ],
   },
+  {
+    id: 'runtime-restarts-fraction-of-an-entry-kept',
+    file: 'packages/runtime/src/snapshot-taker.ts',
+    find: 'Math.ceil(keepEntries)',
+    replace: 'keepEntries',
+    breaks: 'A log is compacted to the index of an entry.',
+    killedBy: [{ file: 'packages/runtime/test/snapshots.test.ts', name: 'keeps whole entries' }],
+  },
 ]
