@@ -1,7 +1,7 @@
 // Builds the state of a replica from the stored log and hard state. They are checked against each
 // other, since running with an impossible state is worse than not starting.
 import type { ConsensusInit, LogIndex } from '@quorate/core'
-import { QuorateError, decode, isVoter, membershipCodec } from '@quorate/core'
+import { QuorateError, decode, isVoter, membersOf, membershipCodec } from '@quorate/core'
 import type { ReplicaLog } from '@quorate/core/algorithm'
 import { configHistory, replicaLog } from '@quorate/core/algorithm'
 import { actLater } from './follower/election-timer.ts'
@@ -157,6 +157,10 @@ function checkMembers(r: PaxosState, fresh: boolean): void {
 function start(r: PaxosState, fresh: boolean): void {
   // Removed, and the members of the next configuration may not know about it yet.
   r.watching = r.config > 0 && !r.amnesiac && !isVoter(r.membership, r.id)
+  // It began empty and no leader has answered it: its group may hibernate, and no connection need be new.
+  if (r.amnesiacUpTo === NO_CONFIGURATION) {
+    r.hostsToWake = membersOf(r.membership).filter((id) => id !== r.id)
+  }
   r.reluctance = r.random.fraction()
   actLater(r)
   if (r.relearn !== undefined) r.actAt = r.now

@@ -182,6 +182,16 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'reported a leader' }],
   },
   {
+    id: 'slow-pulls-restart-ends-wakes',
+    file: 'packages/paxos/src/recover.ts',
+    find: 'if (r.amnesiacUpTo === NO_CONFIGURATION) {',
+    replace: 'if (false) {',
+    breaks: 'An empty voter wakes its group, also after a restart with an old membership.',
+    killedBy: [
+      { file: 'packages/paxos/test/silent-donors.test.ts', name: 'restarts with members' },
+    ],
+  },
+  {
     id: 'slow-pulls-repaired-without-timer',
     file: 'packages/paxos/src/follower/election-timer.ts',
     find: "(r.role === 'follower' && r.isVoter)",

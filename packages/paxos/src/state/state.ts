@@ -236,7 +236,7 @@ export class PaxosState {
   /** The last one that could not be fetched. */
   failedFetch: FailedFetch = { id: '', index: 0, times: 0 }
   pulling: Pulling | undefined
-  /** The connected hosts that a damaged or empty replica asks to wake its group, the next one first. */
+  /** The hosts that a damaged or empty replica asks to wake its group, the next one first. */
   hostsToWake: readonly NodeId[] = []
   refill: PendingRefill | undefined
   /** Old entries being read for others, by the read. */
