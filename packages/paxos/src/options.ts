@@ -29,8 +29,8 @@ export interface PaxosOptions {
   readonly clockDriftMax?: number | undefined
   /**
    * The leadership priority of this replica, 0 to 100. Leadership moves to a voter of higher
-   * priority once its log is complete; 0 prepares only after five election timeouts without a leader.
-   * Default 1.
+   * priority once its log is complete; 0 prepares only after five election timeouts without a leader,
+   * and then without that wait until it follows another. Default 1.
    */
   readonly priority?: number | undefined
   /**

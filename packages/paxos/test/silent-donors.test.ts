@@ -6,7 +6,7 @@ import { paxos } from '../src/index.ts'
 import { accept, entriesOf, pulled } from './edge-bench.ts'
 import type { Group } from './group.ts'
 import { live, loseAll, pass, statusOf } from './group.ts'
-import { Recorded, answerOf, b1, beat, follower } from './recorded.ts'
+import { Recorded, answerOf, b1, beat, follower, leader } from './recorded.ts'
 
 /** A group that `a` leads. All members have stored that its first entry is decided. */
 function started(hibernateAfterMs: number = 0): Group {
@@ -368,4 +368,11 @@ test('an empty voter that restarts with members that do not include it wakes its
   expect(statusOf(group, 'f').membership.version).toBe(1)
   live(group, 2_000)
   expect(statusOf(group, 'f').membership.version).toBe(3)
+})
+
+test('a leader of priority 0 that is preempted in vain asks again without five timeouts', () => {
+  const r = leader({ paxos: { priority: 0, hibernateAfterMs: 0 } })
+  r.from('b', { type: 'nack', config: 1, ballot: 2 * r.status.epoch })
+  r.until(200)
+  expect(r.receivers('ask')).toContain('b')
 })

@@ -87,4 +87,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader of priority 0 repeats a failing transfer less and less often.',
     killedBy: [{ file: 'packages/paxos/test/election.test.ts', name: 'from priority 0' }],
   },
+  {
+    id: 'paxos-repetitions-priority-0-waits-again',
+    file: 'packages/paxos/src/leader/lead.ts',
+    find: '  r.leaderSince = r.now\n',
+    replace: '  r.leaderSince = r.now\n  r.timeouts = 0\n',
+    breaks: 'A leader of priority 0 campaigns again at once after a failed transfer.',
+    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'preempted in vain' }],
+  },
 ]

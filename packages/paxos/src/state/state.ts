@@ -151,7 +151,10 @@ export class PaxosState {
   /** The round with which it began to ask, when it last lost its leader. */
   firstAskRound = 0
   readonly answers: Map<NodeId, Answer> = new Map()
-  /** Since its last leader: the election timeouts with a priority of 0, and the promises while it avoids leading. */
+  /**
+   * Since it last followed a leader: the election timeouts with a priority of 0, and the promises while it avoids leading.
+   * Its own leadership does not reset it: each failed transfer would stop the group for five election timeouts.
+   */
   timeouts = 0
   /** How many rounds it has left to a neighbour of higher priority. */
   patience = 0
