@@ -197,7 +197,8 @@ export class WriteOnceRegister<T> {
 
   /**
    * Writes, unless something was written before; returns what the register holds, or `undefined`
-   * where no majority answered. Then it may or may not have `value`, and a later call shows it.
+   * where no majority answered, or acceptors had promised a larger ballot. Then it may or may not have
+   * `value`, and a later call shows it.
    *
    * A read is a write as well: a value that only a minority accepted could otherwise appear after a
    * read that found none.
