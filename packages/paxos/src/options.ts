@@ -129,7 +129,8 @@ function checkNumbers(options: ResolvedOptions): void {
 
 function checkQuorums(quorums: PaxosQuorums | undefined): void {
   if (quorums === undefined) return
-  const { prepare, accept } = quorums
+  // Options from JSON may be null.
+  const { prepare, accept } = { ...quorums }
   const whole = (n: unknown): boolean =>
     Number.isInteger(n) && (n as number) >= 1 && (n as number) <= 31
   if (whole(prepare) && whole(accept) && Object.keys(quorums).length === 2) return

@@ -45,6 +45,7 @@ test.each<[string, PaxosOptions]>([
   ['a priority over 100', { priority: 101 }],
   ['a flag that is none', { quorumReads: 1 as unknown as boolean }],
   ['a quorum of zero', { quorums: { prepare: 0, accept: 3 } }],
+  ['quorums of null', { quorums: null as never }],
   ['half of the quorums', { quorums: { prepare: 3 } as never }],
 ])('refuses %s', (_what, options) => {
   expect(codeOf(() => paxos(options))).toBe('INVALID_OPTIONS')

@@ -95,4 +95,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader of priority 0 campaigns again at once after a failed transfer.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'preempted in vain' }],
   },
+  {
+    id: 'paxos-repetitions-null-quorums',
+    file: 'packages/paxos/src/options.ts',
+    find: '= { ...quorums }',
+    replace: '= quorums',
+    breaks: 'Quorums that are no object are refused with a code.',
+    killedBy: [{ file: 'packages/paxos/test/options.test.ts', name: 'quorums of null' }],
+  },
 ]
