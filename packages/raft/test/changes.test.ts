@@ -373,6 +373,34 @@ describe('a transfer of leadership', () => {
       }
     })
 
+    test.each([
+      [false, [10, 20, 40]],
+      [true, [10, 10, 10]],
+    ])('from priority 0 (leader to avoid: %s) is repeated after %j timeouts', (avoids, pauses) => {
+      const options = { priority: 0, electionTimeoutMs: 300, hibernateAfterMs: 0 }
+      const a = new Driven({ options })
+      a.from('b', { type: 'timeoutNow', term: 0 })
+      a.sync()
+      a.from('b', {
+        type: 'voteReply',
+        term: 1,
+        pre: false,
+        granted: true,
+        candidate: 'a',
+        voter: 'b',
+      })
+      a.answering = ['b', 'c']
+      a.core.avoidLeading?.(avoids)
+      a.runTo(600)
+      expect(asked(a)).toEqual(['b'])
+      for (const timeouts of pauses) {
+        a.runTo(a.now + timeouts * 300 - 1)
+        expect(asked(a)).toEqual([])
+        a.runTo(a.now + 1)
+        expect(asked(a)).toEqual(['b'])
+      }
+    })
+
     test.each<[string, (a: Driven) => unknown, string[]]>([
       ['is ready', () => {}, ['b']],
       ['has the same priority', (a) => (a.reports = { b: { priority: 3 } }), []],

@@ -114,4 +114,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/steady-writes.test.ts', name: 'took over on request' },
     ],
   },
+  {
+    id: 'automatic-transfers-raft-priority-0-never-backs-off',
+    file: 'packages/raft/src/leader/transfer.ts',
+    find: 'r.options.priority || 0.5',
+    replace: 'r.options.priority',
+    breaks: 'A leader of priority 0 repeats a failing transfer less and less often.',
+    killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'from priority 0' }],
+  },
 ]

@@ -3,7 +3,7 @@
 import type { LogIndex } from '@quorate/core'
 import type { Transfers } from '@quorate/core/algorithm'
 import { transfers } from '@quorate/core/algorithm'
-import { leaderPriority } from '../follower/election-timer.ts'
+import { promotable } from '../follower/election-timer.ts'
 import type { Progress } from '../state/progress.ts'
 import type { RaftState } from '../state/state.ts'
 import { wakeLeader } from './rounds.ts'
@@ -13,7 +13,9 @@ export const transfer: Transfers<RaftState, Progress> = transfers({
   canLead: (r, p) =>
     r.membership.voters.includes(p.id) && !r.membership.witnesses.includes(p.id) && !p.amnesiac,
   isComplete: (r, p) => p.match >= r.log.lastIndex,
-  ownPriority: leaderPriority,
+  // At 0 a leader would not back off after failed transfers. One that is only configured so serves writes, which each
+  // attempt interrupts. Priorities are whole numbers, so the same voters rank above it.
+  ownPriority: (r) => (r.avoidsLeading || !promotable(r) ? 0 : r.options.priority || 0.5),
   wake: wakeLeader,
   ask: (r, to) => r.out.send(to, { type: 'timeoutNow', term: r.term }),
   // The next leader may reach too few zones as well. In a fixed order, two such voters would alternate for ever.
