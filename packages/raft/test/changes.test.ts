@@ -90,6 +90,36 @@ describe('a change of members', () => {
     }
   })
 
+  describe('while a needed zone is down', () => {
+    function withoutZone(): Driven {
+      const options = { zones: { a: 'x', b: 'x', c: 'y', l: 'y' }, commitZones: 2 }
+      const a = leader({ members: withLearner, options })
+      a.answering = ['b', 'l']
+      a.runTo(2_000)
+      return a
+    }
+
+    test.each<MembershipTarget>([
+      { voters: ['a', 'b', 'd'] },
+      { voters: ['a', 'b', 'c', 'd'] },
+      { voters: ['a', 'b', 'l'] },
+      abc,
+    ])('to %j is dropped, and does not block the removal of that zone', (target) => {
+      const a = withoutZone()
+      expect([a.change(target).outcome, written(a)]).toEqual(['PROPOSAL_DROPPED', []])
+      const removal = a.change({ voters: ['a', 'b'] })
+      a.settle()
+      expect(removal.outcome).toBe('done')
+    })
+
+    test.each([withLearner, { voters: ['a', 'b', 'c', 'l'] }])('to %j is done', (target) => {
+      const a = withoutZone()
+      const change = a.change(target)
+      a.settle()
+      expect(change.outcome).toBe('done')
+    })
+  })
+
   test.each([0, 2])('conflicts with version %d, also where it would change nothing', (version) => {
     const a = leader()
     expect(a.change(withLearner, version).outcome).toBe('CONFLICT')

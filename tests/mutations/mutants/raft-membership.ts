@@ -190,4 +190,12 @@ export const mutants: readonly Mutant[] = [
       'A leader with a stalled disk is replaced while a needed zone has only a voter that lost its disk.',
     killedBy: [{ file: `${tests}/returning.test.ts`, name: 'stalled disk' }],
   },
+  {
+    id: 'raft-membership-change-needs-silent-zone',
+    file: 'packages/raft/src/leader/membership.ts',
+    find: 'if (needsSilentZone(r, wished))',
+    replace: 'if (needsSilentZone(r, r.membership))',
+    breaks: 'A change that needs a lost zone does not block the removal of that zone.',
+    killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'the removal of that zone' }],
+  },
 ]

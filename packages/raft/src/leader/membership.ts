@@ -1,7 +1,14 @@
 // Changes of membership by joint consensus (Ongaro, section 4.3). A membership is in force once it
 // is appended; the next steps follow here when it is committed.
 import type { CallId, LogIndex, Membership, MembershipTarget, NodeId } from '@quorate/core'
-import { isMember, isQuorateError, membershipOf, membersOf, sameMembers } from '@quorate/core'
+import {
+  isMember,
+  isQuorateError,
+  isVoter,
+  membershipOf,
+  membersOf,
+  sameMembers,
+} from '@quorate/core'
 import { catchUpIndex, membershipPayload } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import { Progress } from '../state/progress.ts'
@@ -33,6 +40,10 @@ export function changeMembership(
     return
   }
   wakeLeader(r)
+  if (needsSilentZone(r, wished)) {
+    r.out.reject(id, 'PROPOSAL_DROPPED', 'the change needs a zone that does not answer', r.leader)
+    return
+  }
   r.change = { id, target: wished, stage: 'change', deadline: 0, lag: 0, round: 0 }
   if (sameMembers(wished, r.membership)) {
     r.change.stage = 'confirm'
@@ -93,6 +104,23 @@ function wishedMembers(r: RaftState, target: MembershipTarget): Membership | str
   if (demoted !== undefined)
     return `voter "${demoted}" keeps state: remove it before it becomes a witness`
   return wished
+}
+
+/**
+ * Whether a change begins with an entry that the present voters must commit, while too few of their zones answer. That
+ * entry would block all other changes, also the removal of the lost zone.
+ */
+function needsSilentZone(r: RaftState, wished: Membership): boolean {
+  const { membership, options } = r
+  const since = r.now - options.electionTimeoutMs
+  const answers = (id: NodeId): number => ((r.progress.get(id)?.heardAt ?? r.now) > since ? 1 : 0)
+  if (sameMembers(wished, membership) || committable(membership, options, () => 1, answers) > 0) {
+    return false
+  }
+  // Only the removal or promotion of one member is committed by the target alone.
+  const ids = new Set([...membership.voters, ...wished.voters])
+  const moved = [...ids].filter((id) => wished.voters.includes(id) !== isVoter(membership, id))
+  return options.commitSlack > 0 || moved.length !== 1 || !isMember(membership, moved[0] as NodeId)
 }
 
 function newVoters(r: RaftState): readonly NodeId[] {
