@@ -2,10 +2,13 @@
 // keys may have been in another range when they were seen.
 import { createRandom, encodeUtf8 } from '@quorate/core'
 import { expect, test } from 'vitest'
+import { shardMachine } from '../src/machine/shard-machine.ts'
 import { createRouter } from '../src/routing/router.ts'
 import { routeTable } from '../src/routing/routes.ts'
+import { okReply } from '../src/routing/wire.ts'
 import type { KvRequest } from '../src/routing/wire.ts'
 import { ManualClock } from './support/manual-clock.ts'
+import { TwoShards } from './support/served-shards.ts'
 
 test.each([
   [1, 'local'],
@@ -27,3 +30,26 @@ test.each([
   expect(sent).toMatchObject([{ kind: 'query', level: { mode, revisionMin: 0 } }])
   router.close()
 })
+
+test.each([false, true])(
+  'a scan sees a write to a range that was split off from one whose route is old, reverse: %s',
+  async (reverse) => {
+    const store = await new TwoShards(true).fill('a')
+    // The nearest replica of the first shard, and with it the route, are from before the split.
+    const behind = shardMachine({ shard: 0 })
+    behind.apply(
+      store.shards[0]?.log.payloads.map((payload, at) => ({ index: at + 1, payload })) ?? [],
+    )
+    store.router.routes.route(0).range = { start: '', end: undefined }
+    store.instead = (request, shard) =>
+      request.kind === 'query' && shard === 0
+        ? okReply(1, behind.query(request.payload))
+        : undefined
+
+    await store.kv.put('x', 'x')
+    const keys: string[] = []
+    for await (const entry of store.kv.scan({ consistency: 'session', reverse }))
+      keys.push(entry.keyText())
+    expect(keys).toEqual(reverse ? ['x', 'a'] : ['a', 'x'])
+  },
+)

@@ -86,4 +86,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A repeated merge does not fail because its first attempt has made the last range.',
     killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'ends meanwhile' }],
   },
+  {
+    id: 'kv-ranges-scan-past-the-next-route',
+    file: 'packages/kv/src/store/ranged-scan.ts',
+    find: 'earlier(route.range?.end, next?.range?.start)',
+    replace: 'route.range?.end',
+    breaks: 'A scan of a session sees its own writes to a range that was split off.',
+    killedBy: [{ file: 'packages/kv/test/session-reads.test.ts', name: 'whose route is old' }],
+  },
 ]

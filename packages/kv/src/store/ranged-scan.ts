@@ -2,6 +2,7 @@
 // in the requested range. Ranges that are split or merged meanwhile are found again by their keys.
 import type { CallOptions, ShardId } from '@quorate/core'
 import { rawBound, rawKeyBytes } from '../key.ts'
+import type { RawKey } from '../key.ts'
 import type { FoundEntry, RangeQuery } from '../machine/query.ts'
 import { KeysInTransitError } from '../routing/routed-call.ts'
 import type { Router } from '../routing/router.ts'
@@ -65,13 +66,21 @@ interface Part {
 
 /** The range that the scan is in when it ascends. */
 function firstOf(router: Router, range: RangeQuery): Part {
-  const route = router.routes.locate(rawBound(range.start))
-  const end = route?.range?.end
+  const start = rawBound(range.start)
+  const route = router.routes.locate(start)
   if (route === undefined) throw new KeysInTransitError()
+  // Routes overlap while one of them is old. Each key is read where it is written: in the range that begins last.
+  const next = router.routes.sorted.find(({ range: one }) => (one?.start ?? '') > start)
+  const end = earlier(route.range?.end, next?.range?.start)
   if (end === undefined || (range.end.length > 0 && rawBound(range.end) <= end)) {
     return { route, part: range, last: true }
   }
   return { route, part: { ...range, end: rawKeyBytes(end) }, last: false }
+}
+
+/** The earlier of two ends; `undefined` is none. */
+function earlier(a: RawKey | undefined, b: RawKey | undefined): RawKey | undefined {
+  return a === undefined || (b !== undefined && b < a) ? b : a
 }
 
 /** The range that the scan is in when it descends. */
