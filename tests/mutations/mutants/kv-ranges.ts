@@ -94,4 +94,34 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A scan of a session sees its own writes to a range that was split off.',
     killedBy: [{ file: 'packages/kv/test/session-reads.test.ts', name: 'whose route is old' }],
   },
+  {
+    id: 'kv-ranges-lifetimes-not-shifted',
+    file: 'packages/kv/src/placement/range-transfer.ts',
+    find: 'shifted(entry, shiftMs)',
+    replace: 'shifted(entry, 0)',
+    breaks: 'Keys keep their lifetimes in a shard with another log time.',
+    killedBy: [
+      { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'stays the same' },
+    ],
+  },
+  {
+    id: 'kv-ranges-delay-shifts-lifetimes',
+    file: 'packages/kv/src/placement/time-shift.ts',
+    find: ' || targetMs <= afterMs + APART_MS',
+    replace: '',
+    breaks: 'Slow answers change no lifetime of a transferred key.',
+    killedBy: [
+      { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'slow answers' },
+    ],
+  },
+  {
+    id: 'kv-ranges-given-keys-wait-for-a-tick',
+    file: 'packages/kv/src/placement/time-shift.ts',
+    find: 'if (!isGiven) throw error',
+    replace: 'if (isGiven || !isGiven) throw error',
+    breaks: 'Keys that no shard serves do not wait for room on the disk of their source.',
+    killedBy: [
+      { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'cannot commit' },
+    ],
+  },
 ]

@@ -53,6 +53,11 @@ export type RangeTransferCommand = { readonly handover: number } & (
   | { readonly type: 'keep'; readonly next: number }
 )
 
+/** What a range transfer proposes; a `tick` brings the log time of a shard up to date. */
+export type TransferStep = (RangeTransferCommand | { readonly type: 'tick' }) & {
+  readonly epoch?: number | undefined
+}
+
 /** Appends what follows the header. */
 export function writeRangeTransfer(writer: ByteWriter, command: RangeTransferCommand): void {
   writer.varint(command.handover)

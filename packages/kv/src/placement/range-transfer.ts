@@ -13,6 +13,7 @@ import { epochAfterKeep } from './range-changes.ts'
 import type { ShardHandover, ShardPlacement } from './shard-map.ts'
 import type { ShardMapChange } from './shard-map-machine.ts'
 import type { StalledSplits } from './stalled-splits.ts'
+import { isMortal, shifted, timeShiftMs } from './time-shift.ts'
 
 const CALL_MS = 5_000
 const CALL: CallOptions = { timeoutMs: CALL_MS }
@@ -114,6 +115,9 @@ class RangeTransfer {
   #piece = 0
   /** Whether the giver serves the keys no more. */
   #isGiven = false
+  #toEpoch = 0
+  /** How far the receiver's time is ahead of the giver's; measured for the first key with a lifetime. */
+  #shiftMs: number | undefined
 
   constructor(
     context: RangeTransferContext,
@@ -136,7 +140,9 @@ class RangeTransfer {
     // Both shards of a split are asked at once, since other transfers wait while neither answers.
     const asked = receiver.range === undefined && this.#info(this.#from).catch(() => undefined)
     try {
-      const { received } = (await this.#info(to)).ownership
+      const target = await this.#info(to)
+      const { received } = target.ownership
+      this.#toEpoch = target.epoch
       stalled.forget(to)
       if (received === id) return 'handed'
     } catch (error) {
@@ -230,11 +236,19 @@ class RangeTransfer {
     while (start !== undefined) {
       const page = await this.#page(this.#from, start, end, false)
       const chosen = page.entries.filter(({ key }) => wanted.has(rawKey(key)))
-      await this.#send(chosen)
+      await this.#send(await this.#inTargetTime(chosen))
       const shown: SentEntry | undefined = page.entries.at(-1)
       start = page.more && shown !== undefined ? afterKey(shown.key) : undefined
     }
     return removed.length + wanted.size
+  }
+
+  async #inTargetTime(entries: readonly SentEntry[]): Promise<readonly SentEntry[]> {
+    if (!entries.some(isMortal)) return entries
+    const { to } = this.#transfer
+    const ends = { from: this.#from, to, toEpoch: this.#toEpoch, isGiven: this.#isGiven }
+    const shiftMs = (this.#shiftMs ??= await timeShiftMs(this.#context.router, ends, this.#copying))
+    return entries.map((entry) => shifted(entry, shiftMs))
   }
 
   async #send(entries: readonly SentEntry[]): Promise<void> {

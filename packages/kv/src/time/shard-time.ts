@@ -6,7 +6,7 @@ import type { Clock } from '@quorate/core'
 /** Log time that is ahead runs so much slower, and is met by the clocks in the end. */
 const PACE = 0.999
 /** Hosts differ by up to so much in the time of the majority: log time that is less far ahead waits for it. */
-const APART_MS = 1_000
+export const APART_MS = 1_000
 /** By how much the rate of this host's clock may be wrong. */
 const DRIFT_MAX = 0.1
 

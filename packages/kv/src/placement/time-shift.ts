@@ -1,0 +1,65 @@
+// A key ends at a log time, and that of one shard can be far ahead of another's after a clock was wrong. Keys that
+// are transferred between such shards keep what is left of their lifetimes.
+import type { CallOptions, ShardId } from '@quorate/core'
+import type { SentEntry } from '../machine/range-transfer-command.ts'
+import type { Router } from '../routing/router.ts'
+import { APART_MS } from '../time/shard-time.ts'
+
+/** The two shards of a transfer. */
+export interface TransferEnds {
+  readonly from: ShardId
+  readonly to: ShardId
+  /** The epoch of the target, which refuses later ones while it receives. */
+  readonly toEpoch: number
+  /** Whether the source serves the keys no more. */
+  readonly isGiven: boolean
+}
+
+/**
+ * How far the time of the target is ahead of that of the source, in milliseconds. It is read between two readings of the
+ * source, so a delay is never taken for a difference, and ends no key early.
+ */
+export async function timeShiftMs(
+  router: Router,
+  { from, to, toEpoch, isGiven }: TransferEnds,
+  options: CallOptions,
+): Promise<number> {
+  // The log time of a shard without writes is old.
+  const tick = (shard: ShardId, epoch?: number): Promise<unknown> =>
+    router.propose({ type: 'tick', epoch }, router.routes.route(shard), options)
+  const logTime = async (shard: ShardId): Promise<number> =>
+    (await router.query(shard, { type: 'info' }, options, 'the time of a shard')).timeMs
+  const sourceTime = async (): Promise<number | undefined> => {
+    try {
+      await tick(from)
+    } catch (error) {
+      if (!isGiven) throw error
+      // Keys that no shard serves do not wait for a source that answers and cannot commit, as on a full disk.
+      await logTime(from)
+      return undefined
+    }
+    return logTime(from)
+  }
+  const beforeMs = await sourceTime()
+  if (beforeMs === undefined) return 0
+  await tick(to, toEpoch)
+  const targetMs = await logTime(to)
+  const shiftMs = targetMs - beforeMs
+  if (Math.abs(shiftMs) <= APART_MS) return 0
+  if (shiftMs < 0) return shiftMs
+  const afterMs = await sourceTime()
+  return afterMs === undefined || targetMs <= afterMs + APART_MS ? 0 : shiftMs
+}
+
+/** Whether an entry has a lifetime. */
+export function isMortal({ stored }: SentEntry): boolean {
+  return stored !== undefined && stored.expiresMs > 0
+}
+
+/** An entry with its end in the time of the target. */
+export function shifted(entry: SentEntry, shiftMs: number): SentEntry {
+  const { key, stored } = entry
+  if (stored === undefined || stored.expiresMs === 0) return entry
+  const expiresMs = Math.min(Math.max(1, stored.expiresMs + shiftMs), Number.MAX_SAFE_INTEGER)
+  return { key, stored: { ...stored, expiresMs } }
+}
