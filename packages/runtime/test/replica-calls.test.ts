@@ -376,6 +376,16 @@ describe('events', () => {
     expect(a.metrics.value('quorate_replicas_leading')).toBe(0)
   })
 
+  it('report a membership that replaces another of the same version', async () => {
+    const a = await world().member('a')
+    const seen: unknown[] = []
+    a.replica.on('membership', ({ learners }) => seen.push(...learners))
+    for (const learner of ['x', 'y', 'y']) {
+      a.become({ membership: membershipOf({ voters: ['a', 'b'], learners: [learner] }, 2) })
+    }
+    expect(seen).toEqual(['x', 'y'])
+  })
+
   it('of connections reach a core for its current members, or for all hosts while it has none', async () => {
     const a = await world().member('a')
     const tell = async (peer: string, state: 'reachable' | 'unreachable') => {

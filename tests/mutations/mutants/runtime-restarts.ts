@@ -73,4 +73,17 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A log is compacted to the index of an entry.',
     killedBy: [{ file: 'packages/runtime/test/snapshots.test.ts', name: 'keeps whole entries' }],
   },
+  {
+    id: 'runtime-restarts-membership-compared-by-version',
+    file: 'packages/runtime/src/replica.ts',
+    find: ' || !sameMembers(this.#membership, membership)',
+    replace: '',
+    breaks: 'Each change of the membership in force is an event.',
+    killedBy: [
+      {
+        file: 'packages/runtime/test/replica-calls.test.ts',
+        name: 'replaces another of the same version',
+      },
+    ],
+  },
 ]
