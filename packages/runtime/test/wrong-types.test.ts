@@ -39,3 +39,10 @@ test('a call without a service leaves no part of a record in its frame', async (
   await clock.settle()
   expect(calls.map(({ state }) => state)).toEqual(['done', 'TypeError', 'done'])
 })
+
+test('a read of an unknown mode is confirmed by a quorum', async () => {
+  const { clock, replica, inputs } = await world().member('a')
+  watch(replica.readBarrier('linearizable' as never))
+  await clock.settle()
+  expect(inputs('read')).toMatchObject([{ mode: 'quorum' }])
+})

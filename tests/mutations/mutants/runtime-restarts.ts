@@ -86,4 +86,14 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'runtime-restarts-unknown-read-mode-by-lease',
+    file: 'packages/runtime/src/replica.ts',
+    find: "isKnown ? mode : 'quorum'",
+    replace: 'mode',
+    breaks: 'A read depends on clocks only if its caller has asked for that.',
+    killedBy: [
+      { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a read of an unknown mode' },
+    ],
+  },
 ]
