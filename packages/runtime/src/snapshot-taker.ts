@@ -60,17 +60,22 @@ interface Captured {
   readonly chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
 }
 
+/** A value of a policy. With `NaN`, as from a variable that is not set, the log would grow for ever. */
+function numberOr(given: number | undefined, fallback: number): number {
+  return given === undefined || Number.isNaN(Number(given)) ? fallback : given
+}
+
 /** Whether a policy requires a snapshot after this much was applied. */
 export function isSnapshotDue(policy: SnapshotPolicy, entries: number, bytes: number): boolean {
-  const { everyBytes = 67_108_864, everyEntries = 100_000 } = policy
+  const everyBytes = numberOr(policy.everyBytes, 67_108_864)
+  const everyEntries = numberOr(policy.everyEntries, 100_000)
   return entries >= everyEntries || bytes >= everyBytes
 }
 
 /** The last entry that a policy drops after a snapshot at `index`. */
-export function compactionIndex(
-  { keepEntries = 1_000, initial = false }: SnapshotPolicy,
-  index: LogIndex,
-): LogIndex {
+export function compactionIndex(policy: SnapshotPolicy, index: LogIndex): LogIndex {
+  const { initial = false } = policy
+  const keepEntries = numberOr(policy.keepEntries, 1_000)
   // Without the first entry a new replica needs the snapshot, instead of the state from its own options.
   return Math.max(initial ? 1 : 0, index - Math.ceil(keepEntries))
 }

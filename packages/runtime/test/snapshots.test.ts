@@ -185,6 +185,12 @@ describe('the policy', () => {
     expect(compactionIndex({ keepEntries: 2.5 }, 10)).toBe(7)
   })
 
+  it('uses the default for what is not a number', () => {
+    expect(compactionIndex({ keepEntries: NaN }, 1_010)).toBe(10)
+    expect(isSnapshotDue({ everyEntries: NaN }, 100_000, 0)).toBe(true)
+    expect(isSnapshotDue({ everyBytes: NaN }, 1, 67_108_864)).toBe(true)
+  })
+
   it('takes none before it is due, unless the core asks for one', async () => {
     const a = await alone()
     await write(a, 2)

@@ -96,4 +96,17 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a read of an unknown mode' },
     ],
   },
+  {
+    id: 'runtime-restarts-policy-without-a-number',
+    file: 'packages/runtime/src/snapshot-taker.ts',
+    find: ' || Number.isNaN(Number(given))',
+    replace: '',
+    breaks: 'A log is compacted also if a value of its policy is not a number.',
+    killedBy: [
+      {
+        file: 'packages/runtime/test/snapshots.test.ts',
+        name: 'uses the default for what is not a number',
+      },
+    ],
+  },
 ]
