@@ -109,3 +109,15 @@ test('a snapshot whose writer cannot be opened releases the captured state', asy
   await clock.settle()
   expect([taken.state, captures]).toEqual(['NO_SPACE', 0])
 })
+
+test('a transfer ends with a host that closes while its target is asked', async () => {
+  const { member, start, clock, wires } = world()
+  const a = await member('a', { drainTimeoutMs: 0 })
+  await start('b')
+  wires.lose = () => true
+  const transfer = watch(a.replica.transferLeadership('b'))
+  await clock.settle()
+  await a.host.close()
+  await clock.settle()
+  expect([transfer.state, clock.timers]).toEqual(['CLOSED', 0])
+})

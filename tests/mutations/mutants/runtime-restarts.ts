@@ -109,4 +109,14 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'runtime-restarts-transfer-begun-after-close',
+    file: 'packages/runtime/src/replica.ts',
+    find: 'this.#checkOpen()\n    const passedMs',
+    replace: 'const passedMs',
+    breaks: 'A close ends all calls and leaves no timer.',
+    killedBy: [
+      { file: 'packages/runtime/test/late-ends.test.ts', name: 'closes while its target is asked' },
+    ],
+  },
 ]
