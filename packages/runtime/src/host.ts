@@ -169,7 +169,7 @@ export interface Host extends Closeable, EventSource<HostEvents> {
   readonly metrics: Metrics
   /**
    * Starts a replica of a group on this host and recovers it from storage; it takes part as soon as
-   * the promise resolves, with all entries applied that it knew to be committed.
+   * the promise resolves. It may then still be applying its log, so a `local` read can see an earlier state.
    *
    * @throws QuorateError `CONFLICT` where the host already has one of that group,
    * `INVALID_OPTIONS`, also for `members` on a host that rejoins, `STORAGE_ALGORITHM_MISMATCH`,
