@@ -511,7 +511,7 @@ export const mutants: readonly Mutant[] = [
     file: `${placement}/rebalancer.ts`,
     find: 'this.#cancelled.set(shard, move.id)',
     replace: 'this.#cancelled.delete(shard)',
-    breaks: 'A cancellation that is committed late deletes no replica of a voter.',
+    breaks: 'A move gets no learner while its cancellation waits.',
     killedBy: [{ file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'of a shard' }],
   },
   {
@@ -546,7 +546,7 @@ export const mutants: readonly Mutant[] = [
     file: `${placement}/rebalancer.ts`,
     find: "if (role === 'leader' && epoch",
     replace: "if (role !== 'leader' || epoch",
-    breaks: 'A former leader of the map changes no voters while its successor cancels the move.',
+    breaks: 'A former leader of the map changes no members while its successor cancels the move.',
     killedBy: [
       { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'former leader' },
     ],
@@ -559,6 +559,16 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The map gets no learner for a move that another leader has cancelled.',
     killedBy: [
       { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'no learner' },
+    ],
+  },
+  {
+    id: 'kv-placement-cancel-revived',
+    file: `${placement}/rebalancer.ts`,
+    find: 'await replica.propose(encodeChange(NO_CHANGE), this.#options())',
+    replace: "await replica.readBarrier('quorum', this.#options())",
+    breaks: 'A move changes the voters only when no cancellation of it can be decided any more.',
+    killedBy: [
+      { file: 'tests/integration/test/revived-cancellation.test.ts', name: 'deletes no voter' },
     ],
   },
 ]

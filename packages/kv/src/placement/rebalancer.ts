@@ -17,7 +17,7 @@ import type { AdminRequest, GroupView } from './admin.ts'
 import { THE_MAP, encodeAdmin } from './admin.ts'
 import type { Reconciler } from './reconciler.ts'
 import { lackMajority, nextMoves, planLeaders } from './planner.ts'
-import { decodeChangeResult, encodeChange } from './shard-map-machine.ts'
+import { NO_CHANGE, decodeChangeResult, encodeChange } from './shard-map-machine.ts'
 import { Failures } from './failures.ts'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import { isBusy } from './range-changes.ts'
@@ -114,7 +114,7 @@ export class Rebalancer {
   readonly #tooLarge = new Map<ShardId, number | undefined>()
   /**
    * The last move of each group, also of {@link THE_MAP}, whose cancellation was proposed. The map answers reads while that
-   * waits in its log, as on a full disk, so the move must go no further: its new host would drop the replica of a voter.
+   * waits in its log, as on a full disk, so the move goes no further: its new host would drop what it has copied.
    */
   readonly #cancelled = new Map<ShardId, number>()
   /** The shard at which the search for the next range transfer begins. */
@@ -369,6 +369,7 @@ export class Rebalancer {
       const stays = this.#successors.next(shard, move, voters)
       if (stays !== undefined) return this.#transfer(shard, stays)
     }
+    if (!(await this.#isUncancelled(shard, move))) return
     await this.#onShard(shard, { op: 'membership', shard, voters: move.to, learners: [], version })
     const held = this.#context.map.machine.placement.shards[shard]
     // A newer leader of the map may have completed the move: a later version of the shard does not
@@ -385,6 +386,16 @@ export class Rebalancer {
   async #isStill(shard: ShardId, move: ShardMove): Promise<boolean> {
     const { replica, machine } = this.#context.map
     await replica.readBarrier('quorum', this.#options())
+    return machine.placement.shards[shard]?.move?.id === move.id
+  }
+
+  /**
+   * Whether a move is still current once the map has committed a new entry, which decides every cancellation proposed so far.
+   * A read barrier does not: with Paxos, a later leader can still adopt an entry that only an earlier one has.
+   */
+  async #isUncancelled(shard: ShardId, move: ShardMove): Promise<boolean> {
+    const { replica, machine } = this.#context.map
+    await replica.propose(encodeChange(NO_CHANGE), this.#options())
     return machine.placement.shards[shard]?.move?.id === move.id
   }
 

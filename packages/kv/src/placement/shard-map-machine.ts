@@ -29,6 +29,9 @@ export type ShardMapChange =
   | MapChange
   | UsersCommand
 
+/** Changes nothing, in every release: the id of a move is an index of the log. */
+export const NO_CHANGE: ShardMapChange = { type: 'cancel', shard: 0, move: 0 }
+
 /** New records of users; only leaders of releases that know it propose it. */
 export interface UsersCommand {
   readonly type: 'users'

@@ -13,7 +13,7 @@ import { encodeAnswerJson } from './admin.ts'
 import type { AdminRequest } from './admin.ts'
 import type { HostMark } from './host-mark.ts'
 import type { ShardMap } from './shard-map.ts'
-import { decodeChangeResult, encodeChange } from './shard-map-machine.ts'
+import { NO_CHANGE, decodeChangeResult, encodeChange } from './shard-map-machine.ts'
 import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
 
 /** Short attempts, which soon leave a frozen leader. */
@@ -30,8 +30,6 @@ const CONFIRM_EVERY_MS = 5_000
 const PROMISE_MS = 30_000
 /** Most times that a change is worked out anew because of others. */
 const ATTEMPTS_MAX = 16
-/** Changes nothing, in every release: the id of a move is an index of the log. */
-const NO_CHANGE: ShardMapChange = { type: 'cancel', shard: 0, move: 0 }
 
 /** What users are kept with. */
 export interface UserKeeperContext {

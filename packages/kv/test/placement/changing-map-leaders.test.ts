@@ -119,6 +119,26 @@ test('a former leader continues no move that its successor is cancelling', async
   expect(shard.consensus().membership.voters).toEqual(shards[0]?.voters)
 })
 
+test('a former leader begins no copy', async () => {
+  await start(['b'])
+  const [former, next] = [replicaOf('a', 'kv-map'), replicaOf('d', 'kv-map')]
+  const reads = new Gate()
+  const readBarrier = former.readBarrier.bind(former)
+  former.readBarrier = (mode, options) => reads.pass().then(() => readBarrier(mode, options))
+  await until(() => reads.waiting > 0)
+  await lead('d')
+  await lose('c', 'd')
+  const plan = { type: 'plan', shard: 0, epoch: 1, to: ['c'], reason: 'a test' } as const
+  await still.run(next.propose(encodeChange(plan)))
+  const proposals = new Gate()
+  const propose = next.propose.bind(next)
+  next.propose = (command, options) => proposals.pass().then(() => propose(command, options))
+  await until(() => proposals.waiting > 0)
+  reads.open()
+  await wait(1_500)
+  expect(replicaOf('b', 'kv-0').consensus().membership.learners).toEqual([])
+})
+
 test('the map gets no learner for a move that another leader has cancelled', async () => {
   await start(['b'])
   const map = replicaOf('a', 'kv-map')

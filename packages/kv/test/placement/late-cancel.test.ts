@@ -42,6 +42,7 @@ async function returnMeanwhile(): Promise<void> {
 test('a move of a shard goes no further while its cancellation waits', async () => {
   await still.run(kv.admin.move(0, 'b', 'c'))
   await returnMeanwhile()
+  expect(replicaOf('b', 'kv-0').consensus().membership.learners).toEqual([])
   await still.run(kv.put('k', 'v'))
   still.full.clear()
   await wait(3_000)
@@ -75,6 +76,6 @@ test('a move is completed where another leader has changed the voters after a lo
   await wait(1_000)
   await still.run(shard.changeMembership({ voters: ['c'], learners: [] }))
   Object.assign(map, { propose, consensus })
-  await wait(3_000)
+  await wait(5_000)
   expect((await still.run(kv.admin.placement())).shards[0]).toMatchObject({ voters: ['c'] })
 })

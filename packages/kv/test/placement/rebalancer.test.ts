@@ -163,16 +163,15 @@ class World {
       }),
       readBarrier: async (_: string, options: { signal: AbortSignal }) => this.onBarrier(options),
       propose: async (payload: Uint8Array) => {
-        const {
-          type,
-          shard,
-          to = [],
-        } = JSON.parse(new TextDecoder().decode(payload)) as {
+        const change = JSON.parse(new TextDecoder().decode(payload)) as {
           type: string
           shard?: number
           to?: string[]
+          move?: number
         }
-        this.#steps.push(`${shard ?? 'map'}: ${type} ${to.toSorted().join('')}`.trim())
+        const { type, shard = 'map', to = [], move } = change
+        // There is no move 0: its cancellation changes nothing.
+        if (move !== 0) this.#steps.push(`${shard}: ${type} ${to.toSorted().join('')}`.trim())
         return this.#apply(payload)
       },
       changeMembership: async (
