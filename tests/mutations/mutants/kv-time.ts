@@ -271,4 +271,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A shard takes writes while keys expire all the time.',
     killedBy: [{ file: expiry, name: 'commands go on while more keys expire' }],
   },
+  {
+    id: 'kv-time-remaining-lifetime-by-the-majority',
+    file: 'packages/kv/src/store/shard-replicas.ts',
+    find: 'store.replica(shard)?.nowMs ?? 0',
+    replace: 'store.timeMs()',
+    breaks: 'A remaining lifetime counts down in a shard whose log time is ahead.',
+    killedBy: [{ file: 'packages/kv/test/time/remaining-lifetimes.test.ts', name: 'counts down' }],
+  },
 ]

@@ -114,7 +114,7 @@ export class ShardReplicas {
     // A range that was not there at first begins with nothing, and gets its keys from another.
     const founded = isSplitOff ? undefined : this.#first[shard]?.range
     const range = store.routes.ranged ? (founded ?? 'none') : undefined
-    const now = (): number => store.timeMs()
+    const now = (): number => store.replica(shard)?.nowMs ?? 0
     const { history } = this.#options
     const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX
     const savesHistory = (): boolean => isLong && store.allHave('histories')
