@@ -107,8 +107,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-delay-shifts-lifetimes',
     file: 'packages/kv/src/placement/time-shift.ts',
-    find: ' || targetMs <= afterMs + APART_MS',
-    replace: '',
+    find: 'targetMs <= afterMs + APART_MS',
+    replace: 'afterMs < 0',
     breaks: 'Slow answers change no lifetime of a transferred key.',
     killedBy: [
       { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'slow answers' },
@@ -122,6 +122,16 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Keys that no shard serves do not wait for room on the disk of their source.',
     killedBy: [
       { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'cannot commit' },
+    ],
+  },
+  {
+    id: 'kv-ranges-full-source-shifts-nothing',
+    file: 'packages/kv/src/placement/time-shift.ts',
+    find: 'if (Math.abs(shiftMs) <= APART_MS) return 0',
+    replace: 'if (!canCommit || Math.abs(shiftMs) <= APART_MS) return 0',
+    breaks: 'Keys from a full disk keep their lifetimes in a shard with another log time.',
+    killedBy: [
+      { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'refuses a tick' },
     ],
   },
 ]

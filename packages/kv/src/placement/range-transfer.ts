@@ -38,6 +38,8 @@ const PASSES_MAX = 5
 export interface RangeTransferContext {
   /** Sends requests to shards. */
   readonly router: Router
+  /** The median time of all hosts; 0 until it is known. */
+  timeMs(): number
   /** Most bytes of one command. */
   readonly commandBytesMax: number
   /**
@@ -247,7 +249,7 @@ class RangeTransfer {
     if (!entries.some(isMortal)) return entries
     const { to } = this.#transfer
     const ends = { from: this.#from, to, toEpoch: this.#toEpoch, isGiven: this.#isGiven }
-    const shiftMs = (this.#shiftMs ??= await timeShiftMs(this.#context.router, ends, this.#copying))
+    const shiftMs = (this.#shiftMs ??= await timeShiftMs(this.#context, ends, this.#copying))
     return entries.map((entry) => shifted(entry, shiftMs))
   }
 

@@ -266,6 +266,7 @@ export class Rebalancer {
     const { store } = this.#context
     const context = {
       router: store.router,
+      timeMs: () => store.timeMs(),
       commandBytesMax: store.commandBytesMax,
       limitRate: async (bytes: number, isUrgent: boolean) => {
         if (isUrgent) this.#limiter.owe(bytes)

@@ -5,6 +5,13 @@ import type { SentEntry } from '../machine/range-transfer-command.ts'
 import type { Router } from '../routing/router.ts'
 import { APART_MS } from '../time/shard-time.ts'
 
+/** What times are read with. */
+export interface TimeShiftContext {
+  readonly router: Router
+  /** The median time of all hosts; 0 until it is known. */
+  timeMs(): number
+}
+
 /** The two shards of a transfer. */
 export interface TransferEnds {
   readonly from: ShardId
@@ -17,10 +24,10 @@ export interface TransferEnds {
 
 /**
  * How far the time of the target is ahead of that of the source, in milliseconds. It is read between two readings of the
- * source, so a delay is never taken for a difference, and ends no key early.
+ * source, so a delay is never taken for a difference.
  */
 export async function timeShiftMs(
-  router: Router,
+  { router, timeMs }: TimeShiftContext,
   { from, to, toEpoch, isGiven }: TransferEnds,
   options: CallOptions,
 ): Promise<number> {
@@ -29,26 +36,27 @@ export async function timeShiftMs(
     router.propose({ type: 'tick', epoch }, router.routes.route(shard), options)
   const logTime = async (shard: ShardId): Promise<number> =>
     (await router.query(shard, { type: 'info' }, options, 'the time of a shard')).timeMs
-  const sourceTime = async (): Promise<number | undefined> => {
+  let canCommit = true
+  const sourceTime = async (): Promise<number> => {
     try {
-      await tick(from)
+      if (canCommit) await tick(from)
     } catch (error) {
       if (!isGiven) throw error
       // Keys that no shard serves do not wait for a source that answers and cannot commit, as on a full disk.
-      await logTime(from)
-      return undefined
+      canCommit = false
     }
-    return logTime(from)
+    const logMs = await logTime(from)
+    // A tick would have had at least this time, and too early a time only lets keys stay longer.
+    return canCommit ? logMs : Math.max(logMs, timeMs())
   }
   const beforeMs = await sourceTime()
-  if (beforeMs === undefined) return 0
   await tick(to, toEpoch)
   const targetMs = await logTime(to)
   const shiftMs = targetMs - beforeMs
   if (Math.abs(shiftMs) <= APART_MS) return 0
   if (shiftMs < 0) return shiftMs
   const afterMs = await sourceTime()
-  return afterMs === undefined || targetMs <= afterMs + APART_MS ? 0 : shiftMs
+  return targetMs <= afterMs + APART_MS ? 0 : shiftMs
 }
 
 /** Whether an entry has a lifetime. */

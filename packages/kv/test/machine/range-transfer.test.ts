@@ -197,6 +197,7 @@ async function toTheEnd(
 ): Promise<number> {
   const context: RangeTransferContext = {
     router: world.router(),
+    timeMs: () => world.timeMs,
     commandBytesMax: 1_047_552,
     limitRate: () => Promise.resolve(),
     refusesOutdated: () => Promise.resolve(true),

@@ -80,6 +80,7 @@ class Split {
     } as unknown as Router
     const context: RangeTransferContext = {
       router,
+      timeMs: () => nowMs,
       commandBytesMax: 1_000,
       limitRate: async () => {},
       refusesOutdated: async () => true,

@@ -42,19 +42,20 @@ test.each([
   },
 )
 
-/** The shift from shard 0 to shard 1, which have the same time; each commit takes a minute. */
-function measured(isGiven: boolean, fullShard?: number): Promise<number> {
+/** The shift from shard 0 to shard 1, whose times are ahead by so much; each commit takes a minute. */
+function measured(isGiven: boolean, fullShard?: number, aheadMs = [0, 0]): Promise<number> {
   let nowMs = HOUR_MS
-  const logMs = [0, 0]
+  const logMs = aheadMs.map((ms) => ms && nowMs + ms)
   const router = {
     routes: { route: (shard: number) => shard },
     async propose(_: unknown, shard: number) {
       if (shard === fullShard) throw new Error('the disk is full')
-      logMs[shard] = nowMs += MINUTE_MS
+      nowMs += MINUTE_MS
+      logMs[shard] = nowMs + (aheadMs[shard] as number)
     },
     query: async (shard: number) => ({ timeMs: logMs[shard] }),
   } as unknown as Router
-  return timeShiftMs(router, { from: 0, to: 1, toEpoch: 1, isGiven }, {})
+  return timeShiftMs({ router, timeMs: () => nowMs }, { from: 0, to: 1, toEpoch: 1, isGiven }, {})
 }
 
 test('slow answers are not taken for a difference of log times', async () => {
@@ -65,3 +66,13 @@ test('a source that cannot commit holds up only keys that it still serves', asyn
   await expect(measured(false, 0)).rejects.toThrow('the disk is full')
   expect(await measured(true, 0)).toBe(0)
 })
+
+test.each([
+  ['target', [0, HOUR_MS], HOUR_MS],
+  ['source', [HOUR_MS, 0], -HOUR_MS],
+])(
+  'keys of a source that refuses a tick are shifted if the %s is ahead',
+  async (_, aheadMs, shiftMs) => {
+    expect(await measured(true, 0, aheadMs)).toBe(shiftMs + MINUTE_MS)
+  },
+)
