@@ -183,8 +183,9 @@ describe('after a lost majority', () => {
     }
     const { batch, ...plan } = planQuorumLoss('a', state, 3)
     const after = membershipOf({ voters: ['a'] }, 8)
-    const position = { lastIndex: 3, lastTerm: 2, commitIndex: 1, undecided: 2 }
+    const position = { lastIndex: 3, lastTerm: 2, commitIndex: 3, undecided: 0 }
     expect(plan).toEqual({ survivor: 'a', before: joint, after, ...position })
+    expect(planQuorumLoss('a', state)).toMatchObject({ commitIndex: 1, undecided: 2 })
     const initial = membershipOf(abc)
     expect(batch).toEqual({
       seq: 1,

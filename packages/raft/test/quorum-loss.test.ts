@@ -176,3 +176,14 @@ test('a survivor with entries of three terms keeps them, and leads in a later te
   expect(entries.slice(0, before.length)).toEqual(before)
   expect(entries[before.length]?.epoch).toBeGreaterThan(lastTerm)
 })
+
+test('entries in a snapshot or in the files of a state machine are not undecided', () => {
+  const group = groupOf({ tracer: noTracer }, five)
+  elect(group, 'a')
+  put(group, 'a', 'x')
+  group.snapshot('c')
+  put(group, 'a', 'y')
+  const state = stateOf(group, 'c')
+  expect(planQuorumLoss('c', state)).toMatchObject({ commitIndex: 2, undecided: 1 })
+  expect(planQuorumLoss('c', state, 3)).toMatchObject({ commitIndex: 3, undecided: 0 })
+})

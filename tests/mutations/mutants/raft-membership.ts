@@ -198,4 +198,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A change that needs a lost zone does not block the removal of that zone.',
     killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'the removal of that zone' }],
   },
+  {
+    id: 'raft-membership-snapshot-undecided',
+    file: `${src}/quorum-loss.ts`,
+    find: 'Math.max(hard.commit, state.snapshot?.index ?? 0, appliedIndex)',
+    replace: 'hard.commit',
+    breaks: 'The plan for a lost majority counts applied entries as committed.',
+    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'are not undecided' }],
+  },
 ]
