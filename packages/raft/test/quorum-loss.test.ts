@@ -187,3 +187,33 @@ test('entries in a snapshot or in the files of a state machine are not undecided
   expect(planQuorumLoss('c', state)).toMatchObject({ commitIndex: 2, undecided: 1 })
   expect(planQuorumLoss('c', state, 3)).toMatchObject({ commitIndex: 3, undecided: 0 })
 })
+
+test('damage before its snapshot does not rule out the survivor with the best log', () => {
+  const group = groupOf({ tracer: noTracer }, five)
+  elect(group, 'a')
+  group.partition(['a', 'b', 'c'], ['d', 'e'])
+  put(group, 'a', 'x')
+  group.snapshot('c', 2)
+  put(group, 'a', 'y')
+  for (const id of group.ids) group.crash(id)
+  group.damage('c', 2)
+  const damaged = (last: number): DurableState => stateOf(group, 'c', [{ first: 2, last }])
+  const best = (state: DurableState): NodeId =>
+    bestSurvivor(new Map([['d', stateOf(group, 'd')]]).set('c', state))
+  expect([best(damaged(2)), best(damaged(3))]).toEqual(['c', 'd'])
+  expect(() => planQuorumLoss('c', damaged(3))).toThrow('is damaged')
+  // The storage may not know the term of an unreadable last entry.
+  const unknown = { ...damaged(2), lastIndex: 2, epochs: [{ from: 0, epoch: 0 }] }
+  expect(best(unknown)).toBe('c')
+  const { batch } = planQuorumLoss('c', damaged(2))
+  const replica = group.replica('c')
+  const entries = [...replica.durable.entries, ...batch.append]
+  replica.durable = { ...replica.durable, hardState: batch.hardState, entries }
+  group.heal()
+  group.restart('c')
+  live(group, 2_500)
+  group.join('f')
+  group.changeMembership('c', { voters: ['c', 'f'] })
+  live(group, 500)
+  put(group, 'c', 'z')
+})

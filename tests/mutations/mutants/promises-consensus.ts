@@ -21,7 +21,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-consensus-raft-damaged-survivor',
     file: 'packages/raft/src/quorum-loss.ts',
-    find: 'if (state.faulty.length > 0 || !canCarry(id, state)) continue',
+    find: 'if (isDamaged(state) || !canCarry(id, state)) continue',
     replace: 'if (!canCarry(id, state)) continue',
     breaks:
       '`bestSurvivor` chooses a replica with a damaged log, from which no group can be recovered.',

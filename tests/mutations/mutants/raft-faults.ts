@@ -261,8 +261,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-survivor-without-state',
     file: `${src}/quorum-loss.ts`,
-    find: 'if (state.faulty.length > 0 || !canCarry(id, state)) continue',
-    replace: 'if (state.faulty.length > 0) continue',
+    find: 'if (isDamaged(state) || !canCarry(id, state)) continue',
+    replace: 'if (isDamaged(state)) continue',
     breaks: 'The survivor of a lost majority is one that can carry the group.',
     killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'of equal logs one is chosen' }],
   },

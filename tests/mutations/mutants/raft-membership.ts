@@ -206,4 +206,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The plan for a lost majority counts applied entries as committed.',
     killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'are not undecided' }],
   },
+  {
+    id: 'raft-membership-survivor-damaged-before-snapshot',
+    file: `${src}/quorum-loss.ts`,
+    find: 'last > (snapshot?.index ?? 0)',
+    replace: 'last > 0',
+    breaks: 'Damage before its snapshot does not rule out a survivor.',
+    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'damage before its snapshot' }],
+  },
 ]
