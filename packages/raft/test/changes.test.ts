@@ -1,10 +1,11 @@
 // Changes of members and of the leader: what is refused with which code, the entries of a change, and
 // when a call is given up.
 import type { Membership, MembershipTarget } from '@quorate/core'
-import { decode, membershipCodec, membershipOf } from '@quorate/core'
+import { decode, membershipCodec, membershipOf, noTracer } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import type { Call, Setup } from './driven.ts'
 import { abc, Driven, follower, heartbeat, leader, vote } from './driven.ts'
+import { elect, groupOf, live, put } from './scenarios.ts'
 
 const withLearner = { ...abc, learners: ['l'] }
 
@@ -88,6 +89,22 @@ describe('a change of members', () => {
     for (const a of [young, leaving]) {
       expect([a.change(withLearner).outcome, written(a)]).toEqual(['PROPOSAL_DROPPED', []])
     }
+  })
+
+  test('with commitSlack removes the leader only once the others can elect a successor', () => {
+    const members = { voters: ['a', 'b', 'c', 'd'] }
+    const commitQuorum = (voters: number): number => Math.floor(voters / 2)
+    const group = groupOf({ tracer: noTracer }, members, { commitSlack: 1 }, { commitQuorum })
+    group.crash('d')
+    elect(group, 'a')
+    const change = group.changeMembership('a', { voters: ['b', 'c', 'd'] })
+    live(group, 200)
+    expect(group.leader()).toBe('a')
+    put(group, 'a', 'x')
+    group.restart('d')
+    live(group, 300)
+    expect(group.calls.get(change).state).toBe('done')
+    expect(['b', 'c', 'd']).toContain(group.leader())
   })
 
   describe('while a needed zone is down', () => {

@@ -214,4 +214,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Damage before its snapshot does not rule out a survivor.',
     killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'damage before its snapshot' }],
   },
+  {
+    id: 'raft-membership-leaves-without-election-quorum',
+    file: `${src}/leader/membership.ts`,
+    find: '(elects || target.voters.includes(r.id))',
+    replace: 'true',
+    breaks: 'A leader does not leave voters that cannot elect a successor.',
+    killedBy: [{ file: `${tests}/changes.test.ts`, name: 'elect a successor' }],
+  },
 ]

@@ -12,7 +12,7 @@ import {
 import { catchUpIndex, membershipPayload } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import { Progress } from '../state/progress.ts'
-import { committable } from '../state/quorums.ts'
+import { committable, electionOutcome } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import type { VoteRequest } from '../wire/messages.ts'
 import { appendOwn, broadcastAppend, sendRequest } from './replication.ts'
@@ -150,7 +150,11 @@ function awaited(r: RaftState): readonly NodeId[] {
     const p = r.progress.get(id)
     return p !== undefined && (p.amnesiac || p.answeredAt <= since)
   }
-  const canLead = target.voters.some((id) => !isMissing(id) && !target.witnesses.includes(id))
+  // With `commitSlack`, the voters that commit may be too few to elect a successor.
+  const elects = electionOutcome(target, r.options, (id) => !isMissing(id)) === 'won'
+  const canLead =
+    (elects || target.voters.includes(r.id)) &&
+    target.voters.some((id) => !isMissing(id) && !target.witnesses.includes(id))
   if (canLead && committable(target, r.options, (id) => (isMissing(id) ? 0 : 1)) > 0) return behind
   return target.voters.filter((id) => isMissing(id) || behind.includes(id))
 }
