@@ -3,10 +3,12 @@
 import { createRandom, encodeUtf8 } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { shardMachine } from '../src/machine/shard-machine.ts'
+import type { ShardMachine } from '../src/machine/shard-machine.ts'
 import { createRouter } from '../src/routing/router.ts'
 import { routeTable } from '../src/routing/routes.ts'
 import { okReply } from '../src/routing/wire.ts'
 import type { KvRequest } from '../src/routing/wire.ts'
+import { refusal } from './support/asked-router.ts'
 import { ManualClock } from './support/manual-clock.ts'
 import { TwoShards } from './support/served-shards.ts'
 
@@ -53,3 +55,48 @@ test.each([false, true])(
     expect(keys).toEqual(reverse ? ['x', 'a'] : ['a', 'x'])
   },
 )
+
+test('a get sees a write to a range that was split off and merged back behind an old route', async () => {
+  const store = new TwoShards(true)
+  const { routes } = store.router
+  routes.route(0).range = { start: '', end: undefined }
+  await store.fill('a')
+  await store.kv.put('x', 'x')
+  routes.learn(1, 2, undefined)
+  // The nearest replica of the first shard is from before the split; its leader is not.
+  const behind = shardMachine({ shard: 0 })
+  const merged = store.shards[1]?.log.machine as ShardMachine
+  store.instead = (request) => {
+    if (request.kind !== 'query') return refusal('UNAVAILABLE')
+    if (request.level.mode === 'local') return okReply(1, behind.query(request.payload))
+    return request.epoch < 3 ? refusal('EPOCH_MISMATCH') : okReply(1, merged.query(request.payload))
+  }
+
+  const entry = store.kv.get('x', { consistency: 'session' })
+  routes.learn(0, 3, { start: '', end: undefined })
+  await store.pass(100)
+  expect((await entry)?.text()).toBe('x')
+})
+
+test('a range whose keys have changed their route is read as local again once its leader has answered', async () => {
+  const store = await new TwoShards(true).fill('a', 'x')
+  const modeOf = async (key: string, consistency: 'session' | 'local'): Promise<unknown> => {
+    await store.kv.get(key, { consistency })
+    const request = store.requests.at(-1)
+    return request?.kind === 'query' && request.level.mode
+  }
+  const change = (end: string): void => {
+    const shards = [{ epoch: 1, leader: 'a', members: ['a'], range: { start: '', end } }]
+    const other = { ...store.router.routes.route(1) }
+    store.router.routes.install({ version: 1, shards: [...shards, other], addresses: new Map() })
+  }
+
+  change('g')
+  expect(await modeOf('x', 'session')).toBe('local')
+  await modeOf('a', 'local')
+  expect(await modeOf('a', 'session')).toBe('follower')
+  expect(await modeOf('a', 'session')).toBe('local')
+  change('f')
+  await store.kv.put('a', 'b')
+  expect(await modeOf('a', 'session')).toBe('local')
+})

@@ -134,4 +134,24 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'refuses a tick' },
     ],
   },
+  {
+    id: 'kv-ranges-overlapped-route-trusted',
+    file: 'packages/kv/src/routing/routes.ts',
+    find: 'overlaps(other.range, before))',
+    replace: 'overlaps(other.range, before) && other === route)',
+    breaks: 'A session sees its own writes to a range that was split off and merged back.',
+    killedBy: [
+      { file: 'packages/kv/test/session-reads.test.ts', name: 'merged back behind an old route' },
+    ],
+  },
+  {
+    id: 'kv-ranges-any-read-confirms-a-route',
+    file: 'packages/kv/src/routing/router.ts',
+    find: "if (level.mode === 'quorum' || level.mode === 'follower') confirm()",
+    replace: 'confirm()',
+    breaks: 'Only the leader of a shard confirms a route for reads of a session.',
+    killedBy: [
+      { file: 'packages/kv/test/session-reads.test.ts', name: 'once its leader has answered' },
+    ],
+  },
 ]
