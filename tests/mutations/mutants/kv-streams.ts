@@ -54,4 +54,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A restore repeats a batch whose session has expired.',
     killedBy: [{ file: streams, name: 'after SESSION_EXPIRED' }],
   },
+  {
+    id: 'kv-streams-restore-writes-after-rejection',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: '    await writes.settled()\n',
+    replace: '',
+    breaks: 'A restore that has rejected sends no more batches.',
+    killedBy: [{ file: streams, name: 'rejects only when no batch' }],
+  },
 ]

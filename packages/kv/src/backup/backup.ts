@@ -154,9 +154,14 @@ export async function restoreInto(
     onProgress?.(done)
   })
   let state = -1
-  for await (const block of readBlocks(source())) {
-    if (block.type === 'begin') state++
-    else if (block.type === 'entries' && whole.has(state)) await writes.add(await entriesOf(block))
+  try {
+    for await (const block of readBlocks(source())) {
+      if (block.type === 'begin') state++
+      if (block.type === 'entries' && whole.has(state)) await writes.add(await entriesOf(block))
+    }
+  } catch (error) {
+    await writes.settled()
+    throw error
   }
   await writes.end()
   return done
@@ -210,6 +215,11 @@ class Writes {
     if (this.#batch.length > 0) await this.#send()
     await Promise.all(this.#underWay)
     this.#check()
+  }
+
+  /** Resolves once no batch is under way, whatever their outcomes. */
+  async settled(): Promise<void> {
+    await Promise.all(this.#underWay)
   }
 
   #check(): void {

@@ -184,6 +184,19 @@ describe('a restore', () => {
     expect([outcome, target.batches.length]).toEqual([end ?? 1, attempts])
   })
 
+  test('rejects only when no batch is under way', async () => {
+    const target = new Target()
+    let underWay = 0
+    target.onBatch = async () => {
+      if (target.batches.length === 1) throw new Error('no room')
+      underWay++
+      await turn()
+      underWay--
+    }
+    await expect(target.restore(await backupOf(100), {}, 2)).rejects.toThrow('no room')
+    expect([target.batches.length > 1, underWay]).toEqual([true, 0])
+  })
+
   test('stops writing after a failure', async () => {
     const target = new Target()
     target.onBatch = () => Promise.reject(new Error('no room'))
