@@ -62,4 +62,22 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A restore that has rejected sends no more batches.',
     killedBy: [{ file: streams, name: 'rejects only when no batch' }],
   },
+  {
+    id: 'kv-streams-restore-shares-sessions',
+    file: 'packages/kv/src/store/operations.ts',
+    find: '{ ...this.#context, isApart: true }',
+    replace: '{ ...this.#context }',
+    breaks: 'A late batch of a restore overwrites no later write, also behind an older call.',
+    killedBy: [
+      { file: 'packages/kv/test/backup/late-batches.test.ts', name: 'overwrites no later write' },
+    ],
+  },
+  {
+    id: 'kv-streams-restore-repeats-at-once',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: '        await Promise.allSettled(this.#attempts)\n',
+    replace: '',
+    breaks: 'The repetition of a batch raises the floor of its session past the failed attempt.',
+    killedBy: [{ file: streams, name: 'repeats a batch only after' }],
+  },
 ]

@@ -185,6 +185,8 @@ class Writes {
   readonly #bytesMax: number
   readonly #onWritten: (entries: readonly BackupEntry[]) => void
   readonly #underWay = new Set<Promise<void>>()
+  /** The current attempts of the batches under way. */
+  readonly #attempts = new Set<Promise<unknown>>()
   #batch: BackupEntry[] = []
   #bytes = 0
   #failure: { readonly error: unknown } | undefined
@@ -244,12 +246,17 @@ class Writes {
     })
     // Written a second time, the same keys hold the same values.
     for (let attempt = 1; ; attempt++) {
+      const sent = this.#store.batch(ops, this.#options)
+      this.#attempts.add(sent)
       try {
-        await this.#store.batch(ops, this.#options)
+        await sent.finally(() => this.#attempts.delete(sent))
         return this.#onWritten(entries)
       } catch (error) {
         const again = isQuorateError(error) && (error.retryable || isUncertain(error))
         if (!again || attempt === 3) throw error
+        // The failed attempt may still arrive. Its shard refuses it once the floor of the session has passed it:
+        // with the repetition, if no older command of the session is without an answer by then.
+        await Promise.allSettled(this.#attempts)
       }
     }
   }

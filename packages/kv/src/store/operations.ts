@@ -95,6 +95,8 @@ export interface OperationsContext {
   readonly valueBytesMax?: number | undefined
   /** Most writes of a batch that go to a shard together, unless the batch is atomic. Default: all. */
   readonly partOpsMax?: number | undefined
+  /** Whether batches go into other sessions than ordinary calls. */
+  readonly isApart?: boolean | undefined
 }
 
 const TRANSACTION: OptionNames<StepTransaction> = { if: true, do: true, else: true }
@@ -283,7 +285,7 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
       const { revision: version, results: done } = await this.#context.router.transact(
         shard,
         body,
-        options,
+        this.#context.isApart === true ? { ...options, isApart: true } : options,
         'batch',
       )
       for (const [at, member] of part.entries()) {
@@ -393,7 +395,8 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
   async restore(source: BackupSource, options: RestoreOptions = {}): Promise<BackupProgress> {
     checkCallOptions('restore', options, RESTORE)
     const { commandBytesMax } = this.#context
-    return restoreInto(new Operations(this.#context, plainValues), source, options, commandBytesMax)
+    const store = new Operations({ ...this.#context, isApart: true }, plainValues)
+    return restoreInto(store, source, options, commandBytesMax)
   }
 
   async status(options: CallOptions = {}): Promise<KvStatus> {

@@ -184,6 +184,19 @@ describe('a restore', () => {
     expect([outcome, target.batches.length]).toEqual([end ?? 1, attempts])
   })
 
+  test('repeats a batch only after the attempts that were under way with it', async () => {
+    const target = new Target()
+    const events: string[] = []
+    target.onBatch = async () => {
+      const attempt = target.batches.length
+      if (attempt === 2) throw new QuorateError('OUTCOME_UNKNOWN', 'no answer')
+      if (attempt === 1) await turn()
+      events.push(attempt === 1 ? 'older' : 'repetition')
+    }
+    await target.restore(await backupOf(2), {}, 2)
+    expect(events).toEqual(['older', 'repetition'])
+  })
+
   test('rejects only when no batch is under way', async () => {
     const target = new Target()
     let underWay = 0
