@@ -1,9 +1,12 @@
-// The epoch of an entry whose only record, a copy, is lost. A leader compares the one before its first entry with the
+// The epoch of an entry that has lost its record or its copy. A leader compares the one before its first entry with the
 // logs of others: with too early an epoch, an entry that was replaced would match.
+import type { Entry } from '@quorate/core'
+import type { CrashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
-import { MEMBERSHIP, entry } from './fs/samples.ts'
-import { flip, positionOf, store } from './fs/stores.ts'
+import { ALGORITHM, MEMBERSHIP, entry, workOn } from './fs/samples.ts'
+import type { Store } from './fs/stores.ts'
+import { failing, flip, positionOf, store } from './fs/stores.ts'
 
 /** A payload after which a salvage begins another frame. */
 const FRAME_END_BYTES = 262_144
@@ -27,6 +30,42 @@ it.each([
   salvageStoreOn(fs, '/data', { dryRun: false })
   flip(fs, positionOf(fs, 'copy', 3))
   salvageStoreOn(fs, '/data', { dryRun: false })
+  const { log, storage } = await store({}, fs)
+  expect(await log.load()).toMatchObject({
+    firstIndex: 4,
+    faulty: [],
+    epochs: [{ from: 3, epoch: 2 }],
+  })
+  await storage.close()
+})
+
+function at(index: number, epoch: number, bytes = 8): Entry {
+  return { ...entry(index, bytes), epoch }
+}
+
+/** Closes a store after a last entry. The others have been moved before, from a segment that is still there. */
+async function movedBefore(host: Store, last: Entry): Promise<CrashFs> {
+  failing(host.fs, 'unlink', 'EPERM', /\.seg$/)
+  await workOn(host.storage.group('busy', ALGORITHM), 45)
+  await host.write({ append: [last] })
+  return host.closed()
+}
+
+it('gives an entry that was replaced in a lost frame the epoch of its copy', async () => {
+  const host = await store()
+  await host.write({ append: [at(1, 1), at(2, 1), at(3, 1)] })
+  await host.write({ truncateFrom: 3, append: [at(3, 2), at(4, 2)] })
+  for (const [index, epoch, compactTo] of [
+    [1, 1, 1],
+    [4, 2, 3],
+  ] as const) {
+    const writer = await host.log.snapshotWriter({ index, epoch, membership: MEMBERSHIP })
+    await host.write({ snapshot: await writer.finish(), compactTo })
+  }
+  const fs = await movedBefore(host, at(5, 2))
+  flip(fs, positionOf(fs, 'truncate', 3))
+  const { groups } = salvageStoreOn(fs, '/data', { dryRun: false })
+  expect(groups[0]).toMatchObject({ id: 'g', uncertain: false })
   const { log, storage } = await store({}, fs)
   expect(await log.load()).toMatchObject({
     firstIndex: 4,

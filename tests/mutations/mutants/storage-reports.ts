@@ -284,4 +284,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A rewritten snapshot is not set aside for a read of its old file.',
     killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'is a fallback again' }],
   },
+  {
+    id: 'storage-reports-replaced-entry-with-old-epoch',
+    file: `${src}/repair/salvage-scan.ts`,
+    find: 'image.forgetBefore(this.#lostUntil)',
+    replace: 'image.forgetBefore(0)',
+    breaks:
+      'A salvaged entry has the epoch of its copy, not that of the entry which it has replaced.',
+    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'the epoch of its copy' }],
+  },
 ]

@@ -135,6 +135,13 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/repair/salvage-scan.ts`,
     find: 'if (!isKept && index >= image.table.first',
     replace: 'if (!isKept && !sound && index >= image.table.first',
+    also: [
+      {
+        file: `${src}/repair/salvage-scan.ts`,
+        find: 'this.#forgetReplaced(image, index, epoch)',
+        replace: 'if (!sound) this.#forgetReplaced(image, index, epoch)',
+      },
+    ],
     breaks: 'A salvage keeps no entry of which a later copy has another epoch.',
     killedBy: test('salvage-snapshots', 'was moved since'),
   },

@@ -155,6 +155,16 @@ export class GroupImage {
     }
   }
 
+  /** Makes holes of the entries that lie before a position. */
+  forgetBefore(position: number): void {
+    const { table } = this
+    for (const index of table.before(position)) {
+      this.#forget(index, index)
+      table.place(index, -1, 0, 0)
+    }
+    this.#membership = this.#membership.filter((index) => !table.isMissing(index))
+  }
+
   /** Sets the position of the record about an unreadable entry. */
   moveLost(index: LogIndex, position: number): void {
     this.entryBytes -= this.table.size(index)

@@ -214,12 +214,22 @@ export class SalvageScan {
       if (!image.append(index, epoch, kind, payloadBytes, position)) return
       if (!sound) image.table.markFaulty(index)
     } else if (type === TYPE_COPY) {
-      // A copy of another epoch shows that the entry was replaced in what is lost.
+      this.#forgetReplaced(image, index, epoch)
       const isKept = image.place(index, epoch, kind, payloadBytes, position) && sound
       if (!isKept && index >= image.table.first && index <= image.last)
         image.table.markFaulty(index)
     } else if (!sound) this.#loseRecord(record, position)
     else this.#applySmall(image, doubt, bytes, record, position)
+  }
+
+  /**
+   * A copy of another epoch shows that entries were replaced in what is lost. A collection moves them in order, so
+   * the sound ones before it have copies too, and none that lies before the loss is reliable.
+   */
+  #forgetReplaced(image: GroupImage, index: LogIndex, epoch: number): void {
+    const { table, epochs } = image
+    if (index < table.first || index > table.last || epochs.at(index) === epoch) return
+    if (!table.isMissing(index)) image.forgetBefore(this.#lostUntil)
   }
 
   #applySmall(
