@@ -51,9 +51,9 @@ async function movedBefore(host: Store, last: Entry): Promise<CrashFs> {
   return host.closed()
 }
 
-it('gives an entry that was replaced in a lost frame the epoch of its copy', async () => {
+it.each([3, 4])('gives a replaced entry the epoch of its copy, in a log of %i', async (last) => {
   const host = await store()
-  await host.write({ append: [at(1, 1), at(2, 1), at(3, 1)] })
+  await host.write({ append: [1, 2, 3, 4].slice(0, last).map((index) => at(index, 1)) })
   await host.write({ truncateFrom: 3, append: [at(3, 2), at(4, 2)] })
   for (const [index, epoch, compactTo] of [
     [1, 1, 1],
@@ -73,4 +73,22 @@ it('gives an entry that was replaced in a lost frame the epoch of its copy', asy
     epochs: [{ from: 3, epoch: 2 }],
   })
   await storage.close()
+})
+
+it.each([
+  ['no replaced entry', 2, [{ first: 1, last: 2 }]],
+  ['the entries of the same epoch', 1, []],
+])('keeps %s before a copy, where their own copies are lost', async (_, epoch, faulty) => {
+  const host = await store()
+  await host.write({ append: [at(1, 1), at(2, 1, epoch > 1 ? 8 : 4000)] })
+  // These are too large to be moved together.
+  const append = [at(2, epoch, 4000), at(3, epoch, 4000)].filter(
+    ({ index }) => index > 2 || epoch > 1,
+  )
+  await host.write({ truncateFrom: append[0]!.index, append })
+  const fs = await movedBefore(host, at(4, epoch))
+  const lost = [positionOf(fs, 'entry', 3), positionOf(fs, 'copy', 2)]
+  for (const position of lost) flip(fs, position)
+  const { groups } = salvageStoreOn(fs, '/data', { dryRun: true })
+  expect(groups[0]).toMatchObject({ id: 'g', lastIndex: 4, faulty, uncertain: false })
 })

@@ -293,4 +293,12 @@ export const mutants: readonly Mutant[] = [
       'A salvaged entry has the epoch of its copy, not that of the entry which it has replaced.',
     killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'the epoch of its copy' }],
   },
+  {
+    id: 'storage-reports-replaced-entry-before-copy',
+    file: `${src}/repair/salvage-scan.ts`,
+    find: 'image.forgetBefore(loss.position)',
+    replace: 'image.forgetBefore(0)',
+    breaks: 'A salvage keeps no replaced entry whose copy is lost too.',
+    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'no replaced entry' }],
+  },
 ]

@@ -92,6 +92,8 @@ export class SalvageScan {
   readonly #isGuessed: boolean
   /** By group, the least position that its last readable hard state can have. */
   readonly #hardStateFrom = new Map<number, number>()
+  /** By group, its last index at the first loss since its last entry, and where that loss ends. */
+  readonly #atLoss = new Map<number, { readonly last: LogIndex; readonly position: number }>()
 
   constructor(segments: readonly FoundSegment[], meta: MetaSlot | undefined) {
     this.#meta = meta
@@ -187,8 +189,10 @@ export class SalvageScan {
   #lose(from: number, to: number): void {
     this.lost.push({ position: from, bytes: Math.max(0, to - from) })
     this.#lostUntil = Math.max(this.#lostUntil, to)
-    for (const number of this.groups.byNumber.keys())
+    for (const { number, last } of this.groups.byNumber.values()) {
       this.#doubts.set(number, { entries: true, hardState: true })
+      if (!this.#atLoss.has(number)) this.#atLoss.set(number, { last, position: to })
+    }
   }
 
   #doubt(number: number): Doubt {
@@ -211,6 +215,7 @@ export class SalvageScan {
     if (type === TYPE_ENTRY) {
       if (doubt.entries || index !== image.last + 1) this.#reconcile(image, index, epoch)
       doubt.entries = false
+      this.#atLoss.delete(record.group)
       if (!image.append(index, epoch, kind, payloadBytes, position)) return
       if (!sound) image.table.markFaulty(index)
     } else if (type === TYPE_COPY) {
@@ -223,13 +228,17 @@ export class SalvageScan {
   }
 
   /**
-   * A copy of another epoch shows that entries were replaced in what is lost. A collection moves them in order, so
-   * the sound ones before it have copies too, and none that lies before the loss is reliable.
+   * After a copy of another epoch than the log had at its index, or at its end, entries may have been replaced in what
+   * is lost. A collection moves them in order, so the sound ones have copies too: none before the loss is reliable.
    */
   #forgetReplaced(image: GroupImage, index: LogIndex, epoch: number): void {
-    const { table, epochs } = image
+    const { table, epochs, number } = image
     if (index < table.first || index > table.last || epochs.at(index) === epoch) return
-    if (!table.isMissing(index)) image.forgetBefore(this.#lostUntil)
+    if (!table.isMissing(index)) return image.forgetBefore(this.#lostUntil)
+    const loss = this.#atLoss.get(number)
+    if (loss === undefined || index <= loss.last) return
+    image.forgetBefore(loss.position)
+    this.#atLoss.delete(number)
   }
 
   #applySmall(
