@@ -1,48 +1,24 @@
 // A leader of Paxos answers reads before a quorum has accepted its log. An entry that only an earlier leader has can
 // therefore still be decided, such as the cancellation of a move, which makes the new host delete its replica.
-import type { ConsensusFactory, NodeId, Replica } from '@quorate/core'
+import type { NodeId, Replica } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
-import { paxos } from '@quorate/paxos'
 import { rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import { StillHosts } from '../../../packages/kv/test/support/still-hosts.ts'
 import { pass } from '../../../packages/kv/test/support/turns.ts'
+import { lossyPaxos } from './lossy-paxos.ts'
+import type { Losses } from './lossy-paxos.ts'
 
 const ids = ['a', 'b', 'c', 'd', 'e']
 const mapHosts = ['a', 'd', 'e']
 const partitioner = rangeTable({ members: ids, splits: [], replicas: 1 }).place('k', ['b'])
 const managed = { mapHosts, intervalMs: 200, replaceAfterMs: 600, ranges: false } as const
 
-/** Which messages of the map's group are lost. */
-interface Losses {
-  /** All from and to this host. */
-  host?: NodeId | undefined
-  /** All with entries. */
-  entries: boolean
-}
-
-function lossyPaxos(losses: Losses): ConsensusFactory {
-  const factory: ConsensusFactory = paxos({ electionTimeoutMs: 300, heartbeatIntervalMs: 100 })
-  const create: ConsensusFactory['create'] = (init) => {
-    const core = factory.create(init)
-    if (init.group !== 'kv-map') return core
-    const step = core.step.bind(core)
-    core.step = (input, now) => {
-      if (input.type !== 'receive') return step(input, now)
-      const hasEntries = (input.message as { readonly type: string }).type === 'accept'
-      const isCut = input.from === losses.host || core.id === losses.host
-      return step(isCut || (hasEntries && losses.entries) ? { type: 'tick' } : input, now)
-    }
-    return core
-  }
-  return { ...factory, create }
-}
-
 test('a cancellation that a later leader of the map decides deletes no voter', async () => {
   const still = new StillHosts(...ids)
   const losses: Losses = { entries: false }
-  const options = { partitioner, managed, consensus: lossyPaxos(losses) }
+  const options = { partitioner, managed, consensus: lossyPaxos('kv-map', losses) }
   const stores = new Map<NodeId, Kv>()
   for (const id of ids) stores.set(id, await still.store(id, options))
   const kv = stores.get('b') as Kv

@@ -279,4 +279,36 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A remaining lifetime counts down in a shard whose log time is ahead.',
     killedBy: [{ file: 'packages/kv/test/time/remaining-lifetimes.test.ts', name: 'counts down' }],
   },
+  {
+    id: 'kv-time-renewal-in-another-log-ignored',
+    file: 'packages/kv/src/store/pending-commands.ts',
+    find: 'if (!this.#hasReplacedLogs()) return true',
+    replace: 'this.#hasReplacedLogs()',
+    breaks:
+      'A key that a fresh read has found absent does not come back by a renewal that a later leader adopts.',
+    killedBy: [
+      { file: 'tests/integration/test/revived-renewal.test.ts', name: 'brings back no key' },
+    ],
+  },
+  {
+    id: 'kv-time-new-leader-needs-a-commit',
+    file: 'packages/kv/src/store/pending-commands.ts',
+    find: 'matchIndex >= this.#inheritedIndex',
+    replace: 'matchIndex > this.#inheritedIndex',
+    breaks:
+      'Expired keys can be read at a new leader that commits nothing, if every member has its log.',
+    killedBy: [
+      { file: 'tests/integration/test/revived-renewal.test.ts', name: 'once all have its log' },
+    ],
+  },
+  {
+    id: 'kv-time-new-leader-needs-every-member',
+    file: 'packages/kv/src/store/pending-commands.ts',
+    find: 'commitIndex > this.#inheritedCommitIndex',
+    replace: 'commitIndex < this.#inheritedCommitIndex',
+    breaks: 'Expired keys can be read while a member is down and nothing is committed any more.',
+    killedBy: [
+      { file: 'tests/integration/test/revived-renewal.test.ts', name: 'without the old one' },
+    ],
+  },
 ]

@@ -32,6 +32,8 @@ export class PendingCommands {
   #firstEndMs = Number.POSITIVE_INFINITY
   /** Up to here the log may have commands of earlier leaders. */
   #inheritedIndex: LogIndex = 0
+  /** The commit index at the last change of leader. */
+  #inheritedCommitIndex: LogIndex = 0
 
   constructor(replica: Pick<Replica, 'consensus' | 'readBarrier'>, machine: Machine) {
     this.#replica = replica
@@ -103,7 +105,9 @@ export class PendingCommands {
   leadershipChanged(): void {
     for (const command of this.#unknown.keys()) this.#ends.delete(command)
     this.#unknown.clear()
-    this.#inheritedIndex = this.#replica.consensus().lastIndex
+    const { lastIndex, commitIndex } = this.#replica.consensus()
+    this.#inheritedIndex = lastIndex
+    this.#inheritedCommitIndex = commitIndex
   }
 
   /**
@@ -123,6 +127,7 @@ export class PendingCommands {
   #mayFindDue(query: Uint8Array, timeMs: number): boolean {
     const { role, appliedIndex } = this.#replica.consensus()
     if (role !== 'leader' || appliedIndex < this.#inheritedIndex) return true
+    if (!this.#hasReplacedLogs()) return true
     this.applied()
     const commands = [...this.#open, ...this.#unknown.keys()]
     const isAsked = askedBy(query)
@@ -131,6 +136,16 @@ export class PendingCommands {
         (key) => isAsked(key) && this.#isDue(key, timeMs) && !this.#isDue(key, command.timeMs),
       ),
     )
+  }
+
+  /**
+   * Whether no later leader can adopt a command that only an earlier one has: this one has committed something, or every
+   * member has its log. A read barrier does not show that.
+   */
+  #hasReplacedLogs(): boolean {
+    const { commitIndex, peers } = this.#replica.consensus()
+    if (commitIndex > this.#inheritedCommitIndex) return true
+    return peers.every(({ matchIndex }) => matchIndex >= this.#inheritedIndex)
   }
 
   #isDue(key: Uint8Array, timeMs: number): boolean {

@@ -31,6 +31,8 @@ export class ServedShard {
     epoch: 1,
     appliedIndex: 0,
     lastIndex: 0,
+    commitIndex: 0,
+    peers: [],
   }
   /** What the core was asked for, with the time that it was given. */
   readonly asked: string[] = []

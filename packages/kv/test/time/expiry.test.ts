@@ -110,6 +110,8 @@ class Leader {
       leader: 'a',
       epoch: 1,
       appliedIndex: this.#applied,
+      commitIndex: this.#applied,
+      peers: [],
       lastIndex: this.#payloads.length,
     })
     return {
