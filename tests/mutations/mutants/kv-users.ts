@@ -203,4 +203,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The first user is not proposed after a check that another leader has outdated.',
     killedBy: [{ file: 'packages/kv/test/access/arrivals.test.ts', name: 'at another leader' }],
   },
+  {
+    id: 'kv-users-promise-ended-by-a-read',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: "await askLeader({ op: 'change', command: NO_CHANGE }, READ)",
+    replace: "await askLeader({ op: 'placement' }, READ)",
+    breaks:
+      'A host keeps its promise to check its clients while the first user can still be committed.',
+    killedBy: [{ file: 'tests/integration/test/revived-first-user.test.ts', name: 'decided late' }],
+  },
 ]

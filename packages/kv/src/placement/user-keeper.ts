@@ -26,7 +26,7 @@ const PROMISE_TIMEOUT_MS = 5_000
 const SEEN_TIMEOUT_MS = 2_000
 /** A host asks a majority at least so often while there are users. */
 const CONFIRM_EVERY_MS = 5_000
-/** So long after a host has promised to check its clients, a majority without users means that none came. */
+/** So long after a host has promised to check its clients, the first user has been proposed or never will be. */
 const PROMISE_MS = 30_000
 /** Most times that a change is worked out anew because of others. */
 const ATTEMPTS_MAX = 16
@@ -71,6 +71,8 @@ export class UserKeeper {
   #firstPromisedMs: number | undefined
   /** The version of the users that the last promise for a first user was given after. */
   #promisedAfter = 0
+  /** Whether it finds out if that promise can end. */
+  #isWithdrawing = false
   /** A first user and hosts that join come one after the other: each host is asked to check its clients. */
   #arrivals: Promise<unknown> = Promise.resolve()
   /** The replica of the map that no earlier release opens any more. */
@@ -131,7 +133,28 @@ export class UserKeeper {
     // After a restart the record may be all that there is: of a first user that never came.
     else if (access.version === 0 && placement().users === undefined) {
       access.turnOff()
-      if (this.#promisedMs !== undefined && atMs - this.#promisedMs > PROMISE_MS) this.#forget()
+      if (this.#promisedMs === undefined || atMs - this.#promisedMs <= PROMISE_MS) return
+      this.#withdraw().catch((error: unknown) => {
+        store.host.logger.debug({ error }, 'a first user may still be committed')
+      })
+    }
+  }
+
+  /**
+   * Ends the promise if the map has no users after a new entry, which decides a first user that was proposed. A read
+   * alone does not: that entry may wait in the log of this leader, or of an earlier one.
+   */
+  async #withdraw(): Promise<void> {
+    if (this.#isWithdrawing) return
+    const { askLeader, fetch, placement } = this.#context
+    const promisedMs = this.#promisedMs
+    this.#isWithdrawing = true
+    try {
+      await askLeader({ op: 'change', command: NO_CHANGE }, READ)
+      await fetch(PROMISE_TIMEOUT_MS)
+      if (this.#promisedMs === promisedMs && placement().users === undefined) this.#forget()
+    } finally {
+      this.#isWithdrawing = false
     }
   }
 

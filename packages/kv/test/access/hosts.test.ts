@@ -205,6 +205,8 @@ describe('a host that has promised to check its clients', () => {
       store: { access, host: { clock, logger: silentLogger } },
       mark,
       placement: () => ({}),
+      askLeader: () => Promise.resolve(),
+      fetch: () => Promise.resolve(),
     } as unknown as UserKeeperContext)
     await keeper.answer({ op: 'users-seen', version: 0, after: 0 }, 1_000)
     expect([mark.isThere, keeper.isDue]).toEqual([true, true])
@@ -218,8 +220,8 @@ describe('a host that has promised to check its clients', () => {
     expect([isOnAt(RIGHTS_VALID_MS), isOnAt(RIGHTS_VALID_MS + 1)]).toEqual([false, true])
     keeper.confirmed({} as ShardMap, now + 1_000)
     expect(access.isOn).toBe(false)
-    await Promise.resolve()
-    expect([mark.isThere, keeper.isDue]).toEqual([false, false])
+    await eventually(() => !mark.isThere)
+    expect(keeper.isDue).toBe(false)
   })
 
   test('is asked before it joins at a new leader that has not applied the first user yet', async () => {
