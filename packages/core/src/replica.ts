@@ -47,11 +47,16 @@ export interface Replica extends Closeable, EventSource<ReplicaEvents> {
    *
    * @throws QuorateError `NOT_LEADER` (`details.leader` names the leader where one is known),
    * `PROPOSAL_DROPPED`, `LIMIT_EXCEEDED`, `NO_SPACE`: not applied, and never will be.
-   * `OUTCOME_UNKNOWN` after a timeout, an abort, a change of leader or a close: it may have been
+   * `OUTCOME_UNKNOWN` after a timeout, an abort, a change of leader or a close: it may have been,
+   * or may yet be
    */
   propose(command: Uint8Array, options?: ProposeOptions): Promise<Uint8Array>
   /**
    * Waits until a local read is as fresh as `mode` asks for, and resolves with the index applied.
+   *
+   * A barrier decides no proposal. One that ended with `OUTCOME_UNKNOWN` and that the read does not show can still be
+   * applied, also after a change of leader: a later leader may adopt an entry that only an earlier one has. An entry in
+   * the log of any replica is applied before a command that is proposed later and resolves, or never.
    *
    * @throws QuorateError `NOT_LEADER`, `NO_QUORUM`, `TIMEOUT`, `ABORTED`, `CLOSED`
    */
