@@ -571,4 +571,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/revived-cancellation.test.ts', name: 'deletes no voter' },
     ],
   },
+  {
+    id: 'kv-placement-cancelled-move-fences',
+    file: `${placement}/rebalancer.ts`,
+    find: 'const held = await this.#uncancelled(shard, move)',
+    replace: 'const held = map.machine.placement.shards[shard]',
+    breaks: 'A shard gets its next epoch only from a move that the map will complete.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'no new epoch' },
+    ],
+  },
 ]

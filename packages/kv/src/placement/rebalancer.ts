@@ -370,12 +370,11 @@ export class Rebalancer {
       const stays = this.#successors.next(shard, move, voters)
       if (stays !== undefined) return this.#transfer(shard, stays)
     }
-    if (!(await this.#isUncancelled(shard, move))) return
+    if ((await this.#uncancelled(shard, move)) === undefined) return
     await this.#onShard(shard, { op: 'membership', shard, voters: move.to, learners: [], version })
-    const held = this.#context.map.machine.placement.shards[shard]
-    // A newer leader of the map may have completed the move: a later version of the shard does not
-    // belong to it.
-    if (held?.move?.id !== move.id) return
+    // Another leader of the map may have completed the move, or cancelled a removal: the next epoch does not belong to it then.
+    const held = await this.#uncancelled(shard, move)
+    if (held === undefined) return
     await this.#onShard(shard, { op: 'fence', shard, epoch: held.epoch + 1 })
     await this.#change({ type: 'complete', shard, move: move.id })
   }
@@ -391,13 +390,14 @@ export class Rebalancer {
   }
 
   /**
-   * Whether a move is still current once the map has committed a new entry, which decides every cancellation proposed so far.
-   * A read barrier does not: with Paxos, a later leader can still adopt an entry that only an earlier one has.
+   * The shard, if its move is still current once the map has committed a new entry, which decides every cancellation proposed
+   * so far. A read barrier does not: with Paxos, a later leader can still adopt an entry that only an earlier one has.
    */
-  async #isUncancelled(shard: ShardId, move: ShardMove): Promise<boolean> {
+  async #uncancelled(shard: ShardId, move: ShardMove): Promise<ShardPlacement | undefined> {
     const { replica, machine } = this.#context.map
     await replica.propose(encodeChange(NO_CHANGE), this.#options())
-    return machine.placement.shards[shard]?.move?.id === move.id
+    const held = machine.placement.shards[shard]
+    return held?.move?.id === move.id ? held : undefined
   }
 
   /**

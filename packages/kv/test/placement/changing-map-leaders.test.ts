@@ -1,12 +1,13 @@
 // The map changes its leader while a step of a move waits for a reply. One leader gives the move up and the other continues
 // it, since each has its own record of which hosts have failed.
+import { decodeUtf8 } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
 import { decodeAdmin } from '../../src/placement/admin.ts'
-import { encodeChange } from '../../src/placement/shard-map-machine.ts'
+import { NO_CHANGE, encodeChange } from '../../src/placement/shard-map-machine.ts'
 import { storeOf } from '../../src/store/create-kv.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 import { pass } from '../support/turns.ts'
@@ -163,4 +164,39 @@ test('the map gets no learner for a move that another leader has cancelled', asy
   await wait(1_000)
   expect((await still.run(kv.admin.placement())).map).toEqual({ hosts: ['a', 'd'] })
   expect(map.consensus().membership.learners).toEqual([])
+})
+
+test('a removal that follows its cancellation gives the shard no new epoch', async () => {
+  await start(['b', 'c', 'e'])
+  const [former, next] = [replicaOf('a', 'kv-map'), replicaOf('d', 'kv-map')]
+  const shard = replicaOf('b', 'kv-0')
+  const { leader = 'b' } = shard.consensus()
+  if (leader !== 'b') await still.run(replicaOf(leader, 'kv-0').transferLeadership('b'))
+  const [removals, proposals] = [new Gate(), new Gate()]
+  const changeMembership = shard.changeMembership.bind(shard)
+  shard.changeMembership = async (target, options) => {
+    if (target.voters.length === 2) await removals.pass()
+    return changeMembership(target, options)
+  }
+  const plan = { type: 'plan', shard: 0, epoch: 1, to: ['b', 'c'], reason: 'a test' } as const
+  await still.run(former.propose(encodeChange(plan)))
+  await until(() => removals.waiting > 0)
+  // d commits nothing until a has the reply, and gives the move up meanwhile.
+  hostOf('d').reachable = (id) => id !== 'c'
+  const propose = next.propose.bind(next)
+  next.propose = async (command, options) => {
+    if (decodeUtf8(command) === JSON.stringify(NO_CHANGE)) throw new Error('not committed')
+    await proposals.pass()
+    return propose(command, options)
+  }
+  await lead('d')
+  await until(() => proposals.waiting > 0)
+  removals.open()
+  await wait(500)
+  proposals.open()
+  await wait(500)
+  expect(shard.consensus().membership.voters).toEqual(['b', 'c'])
+  const { shards } = await still.run(kv.admin.placement())
+  expect(shards[0]).toMatchObject({ epoch: 1, voters: ['b', 'c', 'e'] })
+  expect((await still.run(kv.status())).shards[0]?.epoch).toBe(1)
 })
