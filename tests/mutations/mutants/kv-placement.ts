@@ -581,4 +581,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'no new epoch' },
     ],
   },
+  {
+    id: 'kv-placement-orphan-before-opening',
+    file: `${placement}/reconciler.ts`,
+    find: 'else if (!this.#unopened.has(shard)) this.#clearing = false',
+    replace: 'else continue',
+    breaks: 'A stored replica that moves away during the start of its host is dropped.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'before it is opened' },
+    ],
+  },
 ]

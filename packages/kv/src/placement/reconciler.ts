@@ -505,12 +505,10 @@ export class Reconciler implements Administration {
         await this.#mapLane
       }
       for (const shard of confirmed.shards.keys()) {
-        const stays =
-          this.#has(shard) ||
-          this.#wants(shard, confirmed) ||
-          !store.host.stores(store.group(shard))
-        if (stays || this.#closed) continue
-        await this.#context.dropReplica(shard)
+        if (this.#closed || this.#has(shard) || !store.host.stores(store.group(shard))) continue
+        if (!this.#wants(shard, confirmed)) await this.#context.dropReplica(shard)
+        // It may move away before it is opened, and no pass drops it then.
+        else if (!this.#unopened.has(shard)) this.#clearing = false
       }
     } catch (error) {
       this.#clearing = false

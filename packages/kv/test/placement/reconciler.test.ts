@@ -168,6 +168,21 @@ describe('a host that follows the map', () => {
     expect(await host.poll()).toEqual(['drop'])
   })
 
+  test('drops a stored replica that moves away before it is opened', async () => {
+    let recorded = (): void => {}
+    const recording = new Promise<boolean>((resolve) => (recorded = () => resolve(true)))
+    const loss = { confirmed() {}, hasGrown: () => false, hasEnded: () => recording }
+    const host = new Follower('d', { isStored: true, loss } as unknown as ReconcilerContext)
+    host.confirmed = undefined
+    await host.start()
+    host.confirmed = mapOf(3, MOVED)
+    await host.poll()
+    host.confirmed = mapOf(5, { epoch: 3 })
+    await host.poll()
+    recorded()
+    expect(await host.poll(3)).toEqual(['drop'])
+  })
+
   test.each([
     ['its map is behind', 4],
     ['its disk refuses', 3],
