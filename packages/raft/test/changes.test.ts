@@ -107,6 +107,17 @@ describe('a change of members', () => {
     expect(['b', 'c', 'd']).toContain(group.leader())
   })
 
+  test('removes a lost zone while the only voter of another one waits to be readmitted', () => {
+    const options = { zones: { a: 'x', b: 'x', c: 'x', d: 'y', e: 'z' }, commitZones: 3 }
+    const a = leader({ members: { voters: ['a', 'b', 'c', 'd', 'e'] }, options })
+    a.answering = ['b', 'c', 'd']
+    a.reports = { d: { blank: 7 } }
+    a.runTo(2_000)
+    const removal = a.change({ voters: ['a', 'b', 'c', 'd'] })
+    a.runTo(2_500)
+    expect(removal.outcome).toBe('done')
+  })
+
   describe('while a needed zone is down', () => {
     function withoutZone(): Driven {
       const options = { zones: { a: 'x', b: 'x', c: 'y', l: 'y' }, commitZones: 2 }

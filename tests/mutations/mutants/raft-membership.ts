@@ -102,8 +102,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-membership-only-witnesses-answer',
     file: 'packages/raft/src/leader/membership.ts',
-    find: 'if (canLead && committable(',
-    replace: 'if (committable(',
+    find: 'if (canLead && commits)',
+    replace: 'if (commits)',
     breaks: 'A change waits while none of its voters that can lead answers.',
     killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'only witnesses answer' }],
   },
@@ -221,5 +221,13 @@ export const mutants: readonly Mutant[] = [
     replace: 'true',
     breaks: 'A leader does not leave voters that cannot elect a successor.',
     killedBy: [{ file: `${tests}/changes.test.ts`, name: 'elect a successor' }],
+  },
+  {
+    id: 'raft-membership-zone-waits-for-readmission',
+    file: `${src}/leader/membership.ts`,
+    find: '(isMissing(id) ? 0 : 1), stores)',
+    replace: '(isMissing(id) ? 0 : 1))',
+    breaks: 'A voter that lost its disk counts for its zone in a change of members.',
+    killedBy: [{ file: `${tests}/changes.test.ts`, name: 'waits to be readmitted' }],
   },
 ]

@@ -155,7 +155,10 @@ function awaited(r: RaftState): readonly NodeId[] {
   const canLead =
     (elects || target.voters.includes(r.id)) &&
     target.voters.some((id) => !isMissing(id) && !target.witnesses.includes(id))
-  if (canLead && committable(target, r.options, (id) => (isMissing(id) ? 0 : 1)) > 0) return behind
+  // A voter that lost its state counts for its zone at once.
+  const stores = (id: NodeId): number => ((r.progress.get(id)?.answeredAt ?? r.now) > since ? 1 : 0)
+  const commits = committable(target, r.options, (id) => (isMissing(id) ? 0 : 1), stores) > 0
+  if (canLead && commits) return behind
   return target.voters.filter((id) => isMissing(id) || behind.includes(id))
 }
 
