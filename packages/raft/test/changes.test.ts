@@ -513,3 +513,37 @@ test('a transfer to a witness is invalid also while a change of members is not c
   a.change({ ...members, learners: ['l'] })
   expect([a.transfer('c').outcome, a.propose(1)]).toEqual(['INVALID_ARGUMENT', {}])
 })
+
+describe('with commitSlack, a leader whose successor could not be elected', () => {
+  const five = { voters: ['a', 'b', 'c', 'd', 'e'] }
+  const options = { commitSlack: 1 }
+
+  test.each<[string, (a: Driven) => unknown]>([
+    ['on request', (a) => a.transfer('b')],
+    ['to a preferred voter', (a) => (a.reports = { b: { priority: 2 } })],
+    ['from a drained host', (a) => a.core.avoidLeading?.(true)],
+  ])('makes no transfer %s, and goes on with writes', (_name, cause) => {
+    const a = leader({ members: five, options })
+    a.answering = ['b', 'c']
+    a.runTo(2_000)
+    cause(a)
+    a.runTo(4_000)
+    expect([a.take('timeoutNow'), a.propose(1)]).toEqual([[], {}])
+  })
+
+  test.each<[string, Driven['reports'], string[], number]>([
+    ['answers', {}, ['b', 'c', 'd'], 1],
+    ['reaches only the successor', { b: { starved: ['d'] } }, ['b', 'c'], 1],
+    ['has lost its disk', { d: { blank: 7 } }, ['b', 'c', 'd'], 0],
+    ['went down while the group slept', {}, ['b', 'c'], 0],
+  ])('counts a fourth voter only if it can vote: it %s', (_name, reports, answering, asked) => {
+    const a = leader({ members: five, options })
+    a.runTo(15_000)
+    Object.assign(a, { reports, answering })
+    a.read('quorum')
+    a.settle()
+    a.transfer('b')
+    a.runTo(15_500)
+    expect(a.take('timeoutNow')).toHaveLength(asked)
+  })
+})

@@ -230,4 +230,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A voter that lost its disk counts for its zone in a change of members.',
     killedBy: [{ file: `${tests}/changes.test.ts`, name: 'waits to be readmitted' }],
   },
+  {
+    id: 'raft-membership-transfer-without-election-quorum',
+    file: `${src}/leader/transfer.ts`,
+    find: 'r.options.commitSlack === 0 || isElectable(r, p)',
+    replace: 'true',
+    breaks: 'A leader does not give way to a voter that cannot be elected.',
+    killedBy: [{ file: `${tests}/changes.test.ts`, name: 'makes no transfer' }],
+  },
 ]

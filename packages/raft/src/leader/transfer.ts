@@ -1,10 +1,11 @@
 // Leadership transfer in Raft (Ongaro, section 3.10): who can take over, and the message that lets it
 // campaign despite a live leader.
-import type { LogIndex } from '@quorate/core'
+import type { LogIndex, NodeId } from '@quorate/core'
 import type { Transfers } from '@quorate/core/algorithm'
 import { transfers } from '@quorate/core/algorithm'
 import { promotable } from '../follower/election-timer.ts'
 import type { Progress } from '../state/progress.ts'
+import { electionOutcome } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import { wakeLeader } from './rounds.ts'
 
@@ -12,7 +13,9 @@ import { wakeLeader } from './rounds.ts'
 export const transfer: Transfers<RaftState, Progress> = transfers({
   canLead: (r, p) =>
     r.membership.voters.includes(p.id) && !r.membership.witnesses.includes(p.id) && !p.amnesiac,
-  isComplete: (r, p) => p.match >= r.log.lastIndex,
+  // A leader without a majority steps down anyway. With slack the target also waits for voters that can elect it.
+  isComplete: (r, p) =>
+    p.match >= r.log.lastIndex && (r.options.commitSlack === 0 || isElectable(r, p)),
   // At 0 a leader would not back off after failed transfers. One that is only configured so serves writes, which each
   // attempt interrupts. Priorities are whole numbers, so the same voters rank above it.
   ownPriority: (r) => (r.avoidsLeading || !promotable(r) ? 0 : r.options.priority || 0.5),
@@ -21,6 +24,19 @@ export const transfer: Transfers<RaftState, Progress> = transfers({
   // The next leader may reach too few zones as well. In a fixed order, two such voters would alternate for ever.
   choose: (r, count) => (r.options.commitZones > 1 && count > 1 ? r.random.below(count) : 0),
 })
+
+/**
+ * Whether enough voters answer to elect a peer; those that only the peer reaches count too. Fewer may be enough to commit,
+ * and a transfer would leave them without a leader.
+ */
+function isElectable(r: RaftState, { starved }: Progress): boolean {
+  const since = r.now - r.options.electionTimeoutMs
+  const votes = (id: NodeId): boolean => {
+    const p = r.progress.get(id)
+    return p === undefined || (!p.amnesiac && (p.answeredAt > since || starved.includes(id)))
+  }
+  return electionOutcome(r.membership, r.options, votes) === 'won'
+}
 
 /**
  * Asks a successor to campaign at once: for a leader that is removed, or whose quorum only the
