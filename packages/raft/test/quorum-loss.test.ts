@@ -1,9 +1,10 @@
 // What is left of a group becomes the group: read first, then written, then grown again.
 import type { DurableState, Entry, MembershipTarget, NodeId } from '@quorate/core'
-import { isQuorateError, membershipOf, noTracer } from '@quorate/core'
+import { decode, encode, isQuorateError, membershipOf, noTracer } from '@quorate/core'
 import { membershipPayload } from '@quorate/core/algorithm'
 import { expect, test } from 'vitest'
 import { bestSurvivor, planQuorumLoss } from '../src/quorum-loss.ts'
+import { hardStateCodec } from '../src/state/hard-state.ts'
 import type { Group } from './scenarios.ts'
 import { elect, groupOf, live, put } from './scenarios.ts'
 
@@ -216,4 +217,40 @@ test('damage before its snapshot does not rule out the survivor with the best lo
   group.changeMembership('c', { voters: ['c', 'f'] })
   live(group, 500)
   put(group, 'c', 'z')
+})
+
+test('a voter whose removal is not committed carries the group, with the writes that only it has', () => {
+  const group = groupOf({ tracer: noTracer }, five)
+  elect(group, 'a')
+  group.partition(['a', 'b', 'c'], ['d', 'e'])
+  put(group, 'a', 'x')
+  for (const id of ['b', 'c']) group.crash(id)
+  group.heal()
+  for (const id of ['d', 'e']) group.crash(id)
+  group.changeMembership('a', { voters: ['b', 'c', 'd', 'e'] })
+  group.stabilize()
+  group.crash('a')
+  const left = new Map(['a', 'd', 'e'].map((id) => [id, stateOf(group, id)]))
+  expect(bestSurvivor(left)).toBe('a')
+  const { batch, before } = planQuorumLoss('a', stateOf(group, 'a'))
+  expect(before.voters).toEqual(['b', 'c', 'd', 'e'])
+  const replica = group.replica('a')
+  const entries = [...replica.durable.entries, ...batch.append]
+  replica.durable = { ...replica.durable, hardState: batch.hardState, entries }
+  group.restart('a')
+  live(group, 2_500)
+  put(group, 'a', 'y')
+})
+
+test('a voter that is being removed loses to an equal log, and is refused once that is committed', () => {
+  const group = groupOf({ tracer: noTracer }, five)
+  elect(group, 'b')
+  group.changeMembership('b', { voters: ['b', 'c', 'd', 'e'] })
+  group.stabilize()
+  const state = stateOf(group, 'a')
+  expect(planQuorumLoss('a', state).lastIndex).toBe(stateOf(group, 'c').lastIndex)
+  expect(bestSurvivor(new Map([['c', stateOf(group, 'c')]]).set('a', state))).toBe('c')
+  const hard = decode(hardStateCodec, state.hardState as Uint8Array)
+  const hardState = encode(hardStateCodec, { ...hard, commit: state.lastIndex })
+  expect(() => planQuorumLoss('a', { ...state, hardState })).toThrow('no voter')
 })

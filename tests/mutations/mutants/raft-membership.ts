@@ -238,4 +238,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader does not give way to a voter that cannot be elected.',
     killedBy: [{ file: `${tests}/changes.test.ts`, name: 'makes no transfer' }],
   },
+  {
+    id: 'raft-membership-survivor-that-is-leaving',
+    file: `${src}/quorum-loss.ts`,
+    find: '(isVoter(configs.last, id) || isLeaving)',
+    replace: 'isVoter(configs.last, id)',
+    breaks: 'A voter whose removal is not committed can be the survivor.',
+    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'removal is not committed' }],
+  },
+  {
+    id: 'raft-membership-leaving-survivor-wins-tie',
+    file: `${src}/quorum-loss.ts`,
+    find: 'rank(a) - rank(b)',
+    replace: '0',
+    breaks: 'Of equal logs, that of a voter which stays survives.',
+    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'loses to an equal log' }],
+  },
 ]
