@@ -154,4 +154,30 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/session-reads.test.ts', name: 'once its leader has answered' },
     ],
   },
+  {
+    id: 'kv-ranges-slow-target-shortens-lifetimes',
+    file: 'packages/kv/src/placement/time-shift.ts',
+    find: 'isTimeAgreed() ? timeMs() : beforeMs',
+    replace: 'isTimeAgreed() ? 0 : beforeMs',
+    breaks: 'A slow clock at the leader of the target ends no transferred key early.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/time/transferred-lifetimes.test.ts',
+        name: 'a slow clock at the leader',
+      },
+    ],
+  },
+  {
+    id: 'kv-ranges-few-clocks-shorten-lifetimes',
+    file: 'packages/kv/src/time/cluster-time.ts',
+    find: 'this.now() !== undefined && this.#isAgreed',
+    replace: 'this.now() !== undefined',
+    breaks: 'The time of a minority of the clocks ends no transferred key early.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/time/transferred-lifetimes.test.ts',
+        name: 'while no time is agreed',
+      },
+    ],
+  },
 ]

@@ -40,6 +40,8 @@ export interface RangeTransferContext {
   readonly router: Router
   /** The median time of all hosts; 0 until it is known. */
   timeMs(): number
+  /** Whether that time is based on a majority of the clocks. */
+  isTimeAgreed(): boolean
   /** Most bytes of one command. */
   readonly commandBytesMax: number
   /**

@@ -267,6 +267,7 @@ export class Rebalancer {
     const context = {
       router: store.router,
       timeMs: () => store.timeMs(),
+      isTimeAgreed: () => store.isTimeAgreed(),
       commandBytesMax: store.commandBytesMax,
       limitRate: async (bytes: number, isUrgent: boolean) => {
         if (isUrgent) this.#limiter.owe(bytes)

@@ -10,6 +10,8 @@ export interface TimeShiftContext {
   readonly router: Router
   /** The median time of all hosts; 0 until it is known. */
   timeMs(): number
+  /** Whether that time is based on a majority of the clocks. */
+  isTimeAgreed(): boolean
 }
 
 /** The two shards of a transfer. */
@@ -27,7 +29,7 @@ export interface TransferEnds {
  * source, so a delay is never taken for a difference.
  */
 export async function timeShiftMs(
-  { router, timeMs }: TimeShiftContext,
+  { router, timeMs, isTimeAgreed }: TimeShiftContext,
   { from, to, toEpoch, isGiven }: TransferEnds,
   options: CallOptions,
 ): Promise<number> {
@@ -51,7 +53,9 @@ export async function timeShiftMs(
   }
   const beforeMs = await sourceTime()
   await tick(to, toEpoch)
-  const targetMs = await logTime(to)
+  const stampedMs = await logTime(to)
+  // A time from a slow clock jumps ahead later. Without an agreed time, any that is behind the source may be one.
+  const targetMs = Math.max(stampedMs, isTimeAgreed() ? timeMs() : beforeMs)
   const shiftMs = targetMs - beforeMs
   if (Math.abs(shiftMs) <= APART_MS) return 0
   if (shiftMs < 0) return shiftMs

@@ -256,6 +256,11 @@ export class Store {
     return this.#time.now() ?? 0
   }
 
+  /** Whether that time is based on a majority of the clocks. */
+  isTimeAgreed(): boolean {
+    return this.#time.isAgreed
+  }
+
   /** What answers requests to this host's replicas. */
   served(): readonly ShardReplica[] {
     return [...this.#shards.values()]

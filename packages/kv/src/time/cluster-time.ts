@@ -104,6 +104,11 @@ export class ClusterTime {
     return Math.max(0, Math.floor(this.#context.host.clock.now() + (this.#offset as number)))
   }
 
+  /** Whether the time is that of a majority of the clocks; otherwise it may be that of a slow one. */
+  get isAgreed(): boolean {
+    return this.now() !== undefined && this.#isAgreed
+  }
+
   /** Calls `go` once the time is known, five seconds after a start at the latest, or once this is closed. */
   whenKnown(go: () => void): void {
     if (this.#isKnown || this.#closed) go()

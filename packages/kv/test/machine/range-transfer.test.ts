@@ -198,6 +198,7 @@ async function toTheEnd(
   const context: RangeTransferContext = {
     router: world.router(),
     timeMs: () => world.timeMs,
+    isTimeAgreed: () => true,
     commandBytesMax: 1_047_552,
     limitRate: () => Promise.resolve(),
     refusesOutdated: () => Promise.resolve(true),

@@ -81,6 +81,7 @@ class Split {
     const context: RangeTransferContext = {
       router,
       timeMs: () => nowMs,
+      isTimeAgreed: () => true,
       commandBytesMax: 1_000,
       limitRate: async () => {},
       refusesOutdated: async () => true,

@@ -1,4 +1,5 @@
 // Lifetimes of keys that go from one shard to another whose log time differs, since a clock was once ahead.
+import type { CallOptions } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { isBusy } from '../../src/placement/range-changes.ts'
@@ -6,6 +7,7 @@ import { timeShiftMs } from '../../src/placement/time-shift.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { testCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
+import { ManualClock } from '../support/manual-clock.ts'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -42,37 +44,77 @@ test.each([
   },
 )
 
-/** The shift from shard 0 to shard 1, whose times are ahead by so much; each commit takes a minute. */
-function measured(isGiven: boolean, fullShard?: number, aheadMs = [0, 0]): Promise<number> {
-  let nowMs = HOUR_MS
-  const logMs = aheadMs.map((ms) => ms && nowMs + ms)
+test('a split while no time is agreed and a clock is slow ends no key early', async () => {
+  const offsetsMs = new Map<string, number>()
+  const partitioner = rangeTable({ members: ['a', 'b'], splits: [], replicas: 2 })
+  await using cluster = await testCluster({
+    hosts: ['a', 'b'],
+    wallOffsetMs: (host) => offsetsMs.get(host) ?? 0,
+    kv: { partitioner, managed: { intervalMs: 10, ranges: false } },
+  })
+  const kv = cluster.kv('a')
+  await kv.put('x', '', { ttlMs: 30 * MINUTE_MS })
+  // Both ask again, and use the earlier clock.
+  offsetsMs.set('a', -HOUR_MS).set('b', 2_000)
+  await kv.admin.split('t')
+  await eventually(async () => !(await kv.admin.placement()).shards.some(isBusy))
+  offsetsMs.clear()
+  await kv.put('y', '')
+  expect(await kv.get('x')).toBeDefined()
+})
+
+interface Measuring {
+  readonly isGiven?: boolean
+  /** Whether the disks of shard 0 are full: that of its leader refuses, and others do not answer. */
+  readonly full?: 'leader' | 'followers'
+  /** How far the leaders of the shards stamp ahead of the majority's time. */
+  readonly aheadMs?: readonly [number, number]
+  /** How long the first commits take, after their time was stamped; others take no time. */
+  readonly delaysMs?: readonly number[]
+  readonly clock?: ManualClock
+}
+
+/** The shift from shard 0 to shard 1. */
+function measured(measuring: Measuring): Promise<number> {
+  const { isGiven = false, full, aheadMs = [0, 0], clock = new ManualClock() } = measuring
+  const delaysMs = [...(measuring.delaysMs ?? [])]
+  const timeMs = (): number => 2 * HOUR_MS + clock.time
+  const logMs = aheadMs.map((ms) => ms && timeMs() + ms)
   const router = {
+    clock,
     routes: { route: (shard: number) => shard },
-    async propose(_: unknown, shard: number) {
-      if (shard === fullShard) throw new Error('the disk is full')
-      nowMs += MINUTE_MS
-      logMs[shard] = nowMs + (aheadMs[shard] as number)
+    async propose(_: unknown, shard: 0 | 1, { timeoutMs = 0 }: CallOptions) {
+      if (shard === 0 && full === 'followers') clock.time += timeoutMs
+      if (shard === 0 && full !== undefined) throw new Error('the disk is full')
+      logMs[shard] = timeMs() + aheadMs[shard]
+      clock.time += delaysMs.shift() ?? 0
     },
     query: async (shard: number) => ({ timeMs: logMs[shard] }),
   } as unknown as Router
-  return timeShiftMs({ router, timeMs: () => nowMs }, { from: 0, to: 1, toEpoch: 1, isGiven }, {})
+  const context = { router, timeMs, isTimeAgreed: () => true }
+  return timeShiftMs(context, { from: 0, to: 1, toEpoch: 1, isGiven }, { timeoutMs: MINUTE_MS })
 }
 
 test('slow answers are not taken for a difference of log times', async () => {
-  expect(await measured(false)).toBe(0)
+  expect(await measured({ delaysMs: [MINUTE_MS, MINUTE_MS] })).toBe(0)
+})
+
+test('a slow clock at the leader of the target shortens no lifetime', async () => {
+  expect(await measured({ aheadMs: [0, -HOUR_MS] })).toBe(0)
+  expect(await measured({ aheadMs: [MINUTE_MS, -HOUR_MS] })).toBe(-MINUTE_MS)
 })
 
 test('a source that cannot commit holds up only keys that it still serves', async () => {
-  await expect(measured(false, 0)).rejects.toThrow('the disk is full')
-  expect(await measured(true, 0)).toBe(0)
+  await expect(measured({ full: 'leader' })).rejects.toThrow('the disk is full')
+  expect(await measured({ full: 'leader', isGiven: true })).toBe(0)
 })
 
 test.each([
   ['target', [0, HOUR_MS], HOUR_MS],
   ['source', [HOUR_MS, 0], -HOUR_MS],
-])(
+] as const)(
   'keys of a source that refuses a tick are shifted if the %s is ahead',
   async (_, aheadMs, shiftMs) => {
-    expect(await measured(true, 0, aheadMs)).toBe(shiftMs + MINUTE_MS)
+    expect(await measured({ full: 'leader', isGiven: true, aheadMs })).toBe(shiftMs)
   },
 )
