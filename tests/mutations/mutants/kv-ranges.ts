@@ -107,8 +107,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-delay-shifts-lifetimes',
     file: 'packages/kv/src/placement/time-shift.ts',
-    find: 'targetMs <= afterMs + APART_MS',
-    replace: 'afterMs < 0',
+    find: 'router.clock.now() - beganMs <= APART_MS',
+    replace: 'beganMs >= 0',
     breaks: 'Slow answers change no lifetime of a transferred key.',
     killedBy: [
       { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'slow answers' },
@@ -157,8 +157,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-slow-target-shortens-lifetimes',
     file: 'packages/kv/src/placement/time-shift.ts',
-    find: 'isTimeAgreed() ? timeMs() : beforeMs',
-    replace: 'isTimeAgreed() ? 0 : beforeMs',
+    find: 'isTimeAgreed() ? timeMs() : sourceMs',
+    replace: 'isTimeAgreed() ? 0 : sourceMs',
     breaks: 'A slow clock at the leader of the target ends no transferred key early.',
     killedBy: [
       {
@@ -178,6 +178,16 @@ export const mutants: readonly Mutant[] = [
         file: 'packages/kv/test/time/transferred-lifetimes.test.ts',
         name: 'while no time is agreed',
       },
+    ],
+  },
+  {
+    id: 'kv-ranges-slow-reading-shifts-nothing',
+    file: 'packages/kv/src/placement/time-shift.ts',
+    find: 'if (isExact || readings === READINGS_MAX) return shiftMs',
+    replace: 'return isExact ? shiftMs : 0',
+    breaks: 'Slow answers end no key early in a target that is ahead.',
+    killedBy: [
+      { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'slow answers hide' },
     ],
   },
 ]

@@ -5,6 +5,8 @@ import type { SentEntry } from '../machine/range-transfer-command.ts'
 import type { Router } from '../routing/router.ts'
 import { APART_MS } from '../time/shard-time.ts'
 
+const READINGS_MAX = 3
+
 /** What times are read with. */
 export interface TimeShiftContext {
   readonly router: Router
@@ -25,8 +27,8 @@ export interface TransferEnds {
 }
 
 /**
- * How far the time of the target is ahead of that of the source, in milliseconds. It is read between two readings of the
- * source, so a delay is never taken for a difference.
+ * How far the time of the target is ahead of that of the source, in milliseconds. The source is read first, so a delay
+ * only lets keys stay longer; a slow reading is repeated.
  */
 export async function timeShiftMs(
   { router, timeMs, isTimeAgreed }: TimeShiftContext,
@@ -51,16 +53,17 @@ export async function timeShiftMs(
     // A tick would have had at least this time, and too early a time only lets keys stay longer.
     return canCommit ? logMs : Math.max(logMs, timeMs())
   }
-  const beforeMs = await sourceTime()
-  await tick(to, toEpoch)
-  const stampedMs = await logTime(to)
-  // A time from a slow clock jumps ahead later. Without an agreed time, any that is behind the source may be one.
-  const targetMs = Math.max(stampedMs, isTimeAgreed() ? timeMs() : beforeMs)
-  const shiftMs = targetMs - beforeMs
-  if (Math.abs(shiftMs) <= APART_MS) return 0
-  if (shiftMs < 0) return shiftMs
-  const afterMs = await sourceTime()
-  return targetMs <= afterMs + APART_MS ? 0 : shiftMs
+  for (let readings = 1; ; readings++) {
+    const beganMs = router.clock.now()
+    const sourceMs = await sourceTime()
+    // A time from a slow clock jumps ahead later. Without an agreed time, any that is behind the source may be one.
+    const leastMs = isTimeAgreed() ? timeMs() : sourceMs
+    await tick(to, toEpoch)
+    const shiftMs = Math.max(await logTime(to), leastMs) - sourceMs
+    if (Math.abs(shiftMs) <= APART_MS) return 0
+    const isExact = router.clock.now() - beganMs <= APART_MS
+    if (isExact || readings === READINGS_MAX) return shiftMs
+  }
 }
 
 /** Whether an entry has a lifetime. */

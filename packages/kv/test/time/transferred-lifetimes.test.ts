@@ -99,6 +99,13 @@ test('slow answers are not taken for a difference of log times', async () => {
   expect(await measured({ delaysMs: [MINUTE_MS, MINUTE_MS] })).toBe(0)
 })
 
+test('slow answers hide no difference of log times', async () => {
+  const aheadMs = [0, 20_000] as const
+  expect(await measured({ aheadMs, delaysMs: [0, 30_000] })).toBe(20_000)
+  const delaysMs = Array.from({ length: 100 }, () => 30_000)
+  expect(await measured({ aheadMs, delaysMs })).toBe(50_000)
+})
+
 test('a slow clock at the leader of the target shortens no lifetime', async () => {
   expect(await measured({ aheadMs: [0, -HOUR_MS] })).toBe(0)
   expect(await measured({ aheadMs: [MINUTE_MS, -HOUR_MS] })).toBe(-MINUTE_MS)
