@@ -190,4 +190,17 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'slow answers hide' },
     ],
   },
+  {
+    id: 'kv-ranges-given-keys-wait-out-a-tick',
+    file: 'packages/kv/src/placement/time-shift.ts',
+    find: '{ ...options, timeoutMs: GIVEN_TICK_MS }',
+    replace: 'options',
+    breaks: 'Keys that no shard serves wait only a second for a source whose followers are full.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/time/transferred-lifetimes.test.ts',
+        name: 'wait a second for a tick',
+      },
+    ],
+  },
 ]

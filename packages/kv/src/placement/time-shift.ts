@@ -6,6 +6,8 @@ import type { Router } from '../routing/router.ts'
 import { APART_MS } from '../time/shard-time.ts'
 
 const READINGS_MAX = 3
+/** How long keys that no shard serves wait for a tick of their source. */
+const GIVEN_TICK_MS = 1_000
 
 /** What times are read with. */
 export interface TimeShiftContext {
@@ -36,14 +38,14 @@ export async function timeShiftMs(
   options: CallOptions,
 ): Promise<number> {
   // The log time of a shard without writes is old.
-  const tick = (shard: ShardId, epoch?: number): Promise<unknown> =>
-    router.propose({ type: 'tick', epoch }, router.routes.route(shard), options)
+  const tick = (shard: ShardId, within: CallOptions, epoch?: number): Promise<unknown> =>
+    router.propose({ type: 'tick', epoch }, router.routes.route(shard), within)
   const logTime = async (shard: ShardId): Promise<number> =>
     (await router.query(shard, { type: 'info' }, options, 'the time of a shard')).timeMs
   let canCommit = true
   const sourceTime = async (): Promise<number> => {
     try {
-      if (canCommit) await tick(from)
+      if (canCommit) await tick(from, isGiven ? { ...options, timeoutMs: GIVEN_TICK_MS } : options)
     } catch (error) {
       if (!isGiven) throw error
       // Keys that no shard serves do not wait for a source that answers and cannot commit, as on a full disk.
@@ -58,7 +60,7 @@ export async function timeShiftMs(
     const sourceMs = await sourceTime()
     // A time from a slow clock jumps ahead later. Without an agreed time, any that is behind the source may be one.
     const leastMs = isTimeAgreed() ? timeMs() : sourceMs
-    await tick(to, toEpoch)
+    await tick(to, options, toEpoch)
     const shiftMs = Math.max(await logTime(to), leastMs) - sourceMs
     if (Math.abs(shiftMs) <= APART_MS) return 0
     const isExact = router.clock.now() - beganMs <= APART_MS

@@ -125,3 +125,9 @@ test.each([
     expect(await measured({ full: 'leader', isGiven: true, aheadMs })).toBe(shiftMs)
   },
 )
+
+test('keys that no shard serves wait a second for a tick of their source', async () => {
+  const clock = new ManualClock()
+  expect(await measured({ full: 'followers', isGiven: true, clock })).toBe(0)
+  expect(clock.time).toBe(1_000)
+})
