@@ -203,4 +203,14 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'kv-ranges-shift-read-once',
+    file: 'packages/kv/src/placement/range-transfer.ts',
+    find: 'clock.now() + SHIFT_VALID_MS',
+    replace: 'Infinity',
+    breaks: 'Keys that are written late in a long transfer keep their lifetimes.',
+    killedBy: [
+      { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'late in a long copy' },
+    ],
+  },
 ]

@@ -33,6 +33,8 @@ const ENTRY_OVERHEAD_BYTES = 24
  */
 const CHANGES_LEFT_MAX = 64
 const PASSES_MAX = 5
+/** Log time that is ahead runs slower, so the difference between two shards changes by 100 ms in this time. */
+const SHIFT_VALID_MS = 100_000
 
 /** What a range transfer works with. */
 export interface RangeTransferContext {
@@ -120,8 +122,8 @@ class RangeTransfer {
   /** Whether the giver serves the keys no more. */
   #isGiven = false
   #toEpoch = 0
-  /** How far the receiver's time is ahead of the giver's; measured for the first key with a lifetime. */
-  #shiftMs: number | undefined
+  /** How far the receiver's time is ahead of the giver's, and until when that counts; read for keys with a lifetime. */
+  #shift = { ms: 0, untilMs: Number.NEGATIVE_INFINITY }
 
   constructor(
     context: RangeTransferContext,
@@ -249,9 +251,14 @@ class RangeTransfer {
 
   async #inTargetTime(entries: readonly SentEntry[]): Promise<readonly SentEntry[]> {
     if (!entries.some(isMortal)) return entries
-    const { to } = this.#transfer
-    const ends = { from: this.#from, to, toEpoch: this.#toEpoch, isGiven: this.#isGiven }
-    const shiftMs = (this.#shiftMs ??= await timeShiftMs(this.#context, ends, this.#copying))
+    const { clock } = this.#context.router
+    if (clock.now() >= this.#shift.untilMs) {
+      const { to } = this.#transfer
+      const ends = { from: this.#from, to, toEpoch: this.#toEpoch, isGiven: this.#isGiven }
+      const ms = await timeShiftMs(this.#context, ends, this.#copying)
+      this.#shift = { ms, untilMs: clock.now() + SHIFT_VALID_MS }
+    }
+    const shiftMs = this.#shift.ms
     return entries.map((entry) => shifted(entry, shiftMs))
   }
 

@@ -2,11 +2,22 @@
 import type { CallOptions } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
+import { encodeCommand, stampCommand } from '../../src/machine/command.ts'
+import type { KvCommand } from '../../src/machine/command.ts'
+import { decodeAnswer, encodeQuery } from '../../src/machine/query.ts'
+import type { KvQuery } from '../../src/machine/query.ts'
+import type { TransferStep } from '../../src/machine/range-transfer-command.ts'
+import { decodeResult } from '../../src/machine/result.ts'
+import { shardMachine } from '../../src/machine/shard-machine.ts'
 import { isBusy } from '../../src/placement/range-changes.ts'
+import { transferRange } from '../../src/placement/range-transfer.ts'
+import type { RangeTransferContext } from '../../src/placement/range-transfer.ts'
+import { StalledSplits } from '../../src/placement/stalled-splits.ts'
 import { timeShiftMs } from '../../src/placement/time-shift.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { testCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
+import { put } from '../support/machine.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
 const MINUTE_MS = 60_000
@@ -61,6 +72,55 @@ test('a split while no time is agreed and a clock is slow ends no key early', as
   offsetsMs.clear()
   await kv.put('y', '')
   expect(await kv.get('x')).toBeDefined()
+})
+
+test('a key that is written late in a long copy keeps its lifetime', async () => {
+  const clock = new ManualClock()
+  const timeMs = (): number => HOUR_MS + clock.time
+  // The source is ahead, and so runs slower.
+  const stamp = (shard: number): number =>
+    shard === 0 ? 2 * HOUR_MS + clock.time * 0.999 : timeMs()
+  const machines = [shardMachine({ shard: 0 }), shardMachine({ shard: 1, range: 'none' })] as const
+  let index = 0
+  const apply = (step: object, shard: 0 | 1): unknown => {
+    const payload = encodeCommand({ ...step, shard, epoch: 1, timeMs: 0 } as KvCommand)
+    stampCommand(payload, stamp(shard))
+    return decodeResult(machines[shard].apply([{ index: ++index, payload }])[0] as Uint8Array)
+  }
+  const write = (seq: number): unknown => {
+    const body = { comparisons: [], success: [put('x', '', 5_000)], failure: [] }
+    return apply({ type: 'transaction', session: 1, seq, floor: seq, ...body }, 0)
+  }
+  apply({ type: 'open' }, 0)
+  write(1)
+  const router = {
+    clock,
+    routes: { route: (shard: number) => shard },
+    async propose(step: TransferStep, shard: 0 | 1) {
+      // The copy has taken two hours, during which the session was in use.
+      for (let seq = 2; step.type === 'yield' && clock.time < 2 * HOUR_MS; seq++) {
+        clock.time += MINUTE_MS
+        write(seq)
+      }
+      return apply(step, shard)
+    },
+    query: async (shard: 0 | 1, query: KvQuery) =>
+      decodeAnswer(machines[shard].query(encodeQuery(query))),
+  }
+  const context = {
+    router,
+    timeMs,
+    isTimeAgreed: () => true,
+    commandBytesMax: 1_000,
+    limitRate: async () => {},
+    refusesOutdated: async () => true,
+    stalled: new StalledSplits(clock, 0),
+    change: async () => {},
+    isStopped: () => false,
+  } as unknown as RangeTransferContext
+  const shard = { epoch: 0, voters: ['a'] }
+  await transferRange(context, 0, { ...shard, handover: { id: 7, to: 1, start: '74' } }, shard)
+  expect(machines[1].nextExpiryMs - timeMs()).toBe(5_000)
 })
 
 interface Measuring {
