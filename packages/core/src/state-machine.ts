@@ -48,8 +48,8 @@ export interface StateMachine {
   /**
    * Replaces the state by what a snapshot of any replica holds. If it throws, the replica stops.
    *
-   * `Replica.query` waits while it is pending, unless {@link StateMachine.restoresAtomically} is set. A program that
-   * reads the state in another way can see a part of it.
+   * `Replica.query` waits while it is pending, unless {@link StateMachine.restoresAtomically} is set, and repeats a
+   * query that was pending when it began. A program that reads the state in another way can see a part of it.
    */
   restore(chunks: AsyncIterable<Uint8Array>): Promise<void>
 }

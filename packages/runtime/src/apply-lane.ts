@@ -58,6 +58,8 @@ export class ApplyLane {
   appliedIndex: LogIndex
   /** Whether the state machine may have only a part of a snapshot. */
   isRestoring: boolean = false
+  /** How many restores have begun. */
+  restores: number = 0
   /** Which entries are this replica's own; `undefined` while it has proposed none. */
   origin: Origin | undefined
   readonly #context: ApplyLaneContext
@@ -231,6 +233,7 @@ export class ApplyLane {
 
   #restore(snapshot: SnapshotMeta, bytes: AsyncIterable<Uint8Array>): Promise<void> {
     this.isRestoring = true
+    this.restores++
     return restoreState(this.#stateMachine, snapshot, bytes).then(
       () => {
         if (this.#stopped) return

@@ -142,6 +142,11 @@ export class CoreDriver
     return this.#apply.isRestoring && this.stateMachine.restoresAtomically !== true
   }
 
+  /** How many restores have begun that a query could see a part of. */
+  get restores(): number {
+    return this.stateMachine.restoresAtomically === true ? 0 : this.#apply.restores
+  }
+
   /** Entries of this origin are the replica's own: their results are reported. */
   recognise(origin: Origin): void {
     this.#apply.origin = origin

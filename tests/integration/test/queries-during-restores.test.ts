@@ -14,13 +14,25 @@ const RESTORE_MS = 5_000
 const voters = ['a', 'b', 'c']
 
 interface Restoring {
+  /** The answer to a query that began just before the restore. */
+  readonly earlier: Promise<string>
   advance(ms: number): Promise<void>
   /** The answer, or the code of the error. */
   ask(options: Parameters<Replica['query']>[1]): Promise<string>
 }
 
-/** A follower whose state machine has emptied itself for a restore, which takes a while and may then fail. */
-async function restoring(consensus: ConsensusFactory, fails = false): Promise<Restoring> {
+interface Behaviour {
+  /** Whether the restore fails at its end. */
+  readonly fails?: boolean
+  /** Queries read the state after a second; this is what they do if it is empty. */
+  readonly slow?: 'answers' | 'throws'
+}
+
+/** A follower whose state machine has emptied itself for a restore, which takes a while. */
+async function restoring(
+  consensus: ConsensusFactory,
+  { fails, slow }: Behaviour = {},
+): Promise<Restoring> {
   const clock = manualClock()
   const wires = createWires(clock)
   const replicas: Replica[] = []
@@ -35,6 +47,13 @@ async function restoring(consensus: ConsensusFactory, fails = false): Promise<Re
     const machine = listMachine()
     const stateMachine: StateMachine = {
       ...machine,
+      query(query) {
+        if (slow === undefined) return machine.query(query)
+        return new Promise<void>((resolve) => clock.setTimer(1_000, resolve)).then(() => {
+          if (slow === 'throws' && machine.list.length === 0) throw new Error('no such file')
+          return machine.query(query)
+        })
+      },
       async restore(chunks) {
         hasBegun = true
         machine.list.length = 0
@@ -51,16 +70,16 @@ async function restoring(consensus: ConsensusFactory, fails = false): Promise<Re
   const leads = (replica: Replica): boolean => replica.consensus().role === 'leader'
   const follower = replicas.find((replica) => !leads(replica)) as Replica
   await Promise.all([replicas.find(leads)?.propose(encodeUtf8('written')), clock.advance(500)])
+  const ask: Restoring['ask'] = (options) =>
+    follower
+      .query(new Uint8Array(0), options)
+      .then(decodeUtf8, ({ code }: { code: string }) => code)
+  const earlier = ask({ mode: 'quorum' })
+  await clock.advance(200)
   follower.refill().catch(() => {})
   await clock.advance(1_500)
   expect(hasBegun).toBe(true)
-  return {
-    advance: (ms) => clock.advance(ms),
-    ask: (options) =>
-      follower
-        .query(new Uint8Array(0), options)
-        .then(decodeUtf8, ({ code }: { code: string }) => code),
-  }
+  return { earlier, advance: (ms) => clock.advance(ms), ask }
 }
 
 describe.each<[string, ConsensusFactory]>([
@@ -75,6 +94,15 @@ describe.each<[string, ConsensusFactory]>([
     expect(await answers).toEqual(modes.map(() => expect.stringContaining('written')))
   })
 
+  test.each(['answers', 'throws'] as const)(
+    'is repeated if it began earlier and %s',
+    async (slow) => {
+      const { advance, earlier } = await restoring(consensus, { slow })
+      await advance(RESTORE_MS + 1_000)
+      expect(await earlier).toContain('written')
+    },
+  )
+
   test('ends with its deadline or its signal', async () => {
     const { advance, ask } = await restoring(consensus)
     const stop = new AbortController()
@@ -88,7 +116,7 @@ describe.each<[string, ConsensusFactory]>([
   })
 
   test('ends with the replica if the restore fails', async () => {
-    const { advance, ask } = await restoring(consensus, true)
+    const { advance, ask } = await restoring(consensus, { fails: true })
     const answer = ask({ mode: 'local' })
     await advance(RESTORE_MS)
     expect(await answer).toBe('STATE_MACHINE_FAILED')

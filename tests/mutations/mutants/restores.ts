@@ -17,4 +17,18 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Local reads of a store time out while the nearest replica is being restored.',
     killedBy: ['packages/kv/test/store/restoring.test.ts'],
   },
+  {
+    id: 'restores-earlier-query-sees-a-part',
+    file: 'packages/runtime/src/apply-lane.ts',
+    find: '    this.restores++\n',
+    replace: '',
+    breaks:
+      'An asynchronous query that a restore overtakes is answered from a part of the snapshot.',
+    killedBy: [
+      {
+        file: 'tests/integration/test/queries-during-restores.test.ts',
+        name: 'is repeated if it began earlier',
+      },
+    ],
+  },
 ]
