@@ -121,3 +121,11 @@ test('a transfer ends with a host that closes while its target is asked', async 
   await clock.settle()
   expect([transfer.state, clock.timers]).toEqual(['CLOSED', 0])
 })
+
+test('a query whose barrier has passed does not read a state machine that has thrown since', async () => {
+  const { replica, commit, clock } = await world().member('a')
+  const answer = watch(replica.query(new Uint8Array(0), { mode: 'local' }))
+  commit('x', 'throw')
+  await clock.settle()
+  expect(answer.state).toBe('STATE_MACHINE_FAILED')
+})

@@ -119,4 +119,17 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/runtime/test/late-ends.test.ts', name: 'closes while its target is asked' },
     ],
   },
+  {
+    id: 'runtime-restarts-query-after-a-failure',
+    file: 'packages/runtime/src/replica.ts',
+    find: '      if (this.failure !== undefined) throw this.failure\n',
+    replace: '',
+    breaks: 'A query is answered by a state machine that has thrown in the middle of a command.',
+    killedBy: [
+      {
+        file: 'packages/runtime/test/late-ends.test.ts',
+        name: 'a state machine that has thrown since',
+      },
+    ],
+  },
 ]
