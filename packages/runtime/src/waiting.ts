@@ -3,7 +3,12 @@ import type { AbortOptions, CallOptions, Clock, QuorateError, Timer } from '@quo
 import { offAbort, onAbort } from '@quorate/core'
 
 /** Deadline of a call without `timeoutMs`, in milliseconds. */
-export const DEFAULT_TIMEOUT_MS = 10_000
+const DEFAULT_TIMEOUT_MS = 10_000
+
+/** How long a call may take. `NaN`, as from a variable that is not set, stands for the default. */
+export function timeoutOf({ timeoutMs }: CallOptions): number {
+  return timeoutMs === undefined || Number.isNaN(timeoutMs) ? DEFAULT_TIMEOUT_MS : timeoutMs
+}
 
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */
 export function pause(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
@@ -85,10 +90,12 @@ export interface WaitEnds {
 /** Waits for an answer until the deadline or an abort; `begin` sends the request, in this turn. */
 export function answered<T>(
   clock: Clock,
-  { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions,
+  options: CallOptions,
   ends: WaitEnds,
   begin: (waiter: Waiter<T>) => void,
 ): Promise<T> {
+  const { signal } = options
+  const timeoutMs = timeoutOf(options)
   return new Promise((resolve, reject) => {
     let open = true
     const settle = (error?: QuorateError): boolean => {

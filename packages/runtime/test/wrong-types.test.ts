@@ -46,3 +46,27 @@ test('a read of an unknown mode is confirmed by a quorum', async () => {
   await clock.settle()
   expect(inputs('read')).toMatchObject([{ mode: 'quorum' }])
 })
+
+test('a timeout that is not a number stands for the default', async () => {
+  const { clock, member } = world()
+  const [a, b] = [await member('a'), await member('b')]
+  b.become({ role: 'follower', leader: 'a' })
+  const options = { timeoutMs: NaN }
+  const calls = [
+    a.replica.propose(encodeUtf8('x'), options),
+    b.replica.propose(encodeUtf8('x'), { ...options, forward: true }),
+    a.replica.query(encodeUtf8('x'), options),
+    a.replica.transferLeadership('b', options),
+  ].map(watch)
+  await clock.settle()
+  expect(calls.map(({ state }) => state)).toEqual(calls.map(() => 'pending'))
+  await clock.advance(9_900)
+  expect(calls.map(({ state }) => state)).toEqual(calls.map(() => 'pending'))
+  await clock.advance(200)
+  expect(calls.map(({ state }) => state)).toEqual([
+    'OUTCOME_UNKNOWN',
+    'OUTCOME_UNKNOWN',
+    'TIMEOUT',
+    'TIMEOUT',
+  ])
+})

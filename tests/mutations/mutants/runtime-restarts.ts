@@ -132,4 +132,14 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'runtime-restarts-timeout-without-a-number',
+    file: 'packages/runtime/src/waiting.ts',
+    find: ' || Number.isNaN(timeoutMs)',
+    replace: '',
+    breaks: 'A proposal with a timeout of NaN never expires.',
+    killedBy: [
+      { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a timeout that is not a number' },
+    ],
+  },
 ]
