@@ -2,6 +2,7 @@
 // keys may have been in another range when they were seen.
 import { createRandom, encodeUtf8 } from '@quorate/core'
 import { expect, test } from 'vitest'
+import { beginResult } from '../src/machine/result.ts'
 import { shardMachine } from '../src/machine/shard-machine.ts'
 import type { ShardMachine } from '../src/machine/shard-machine.ts'
 import { createRouter } from '../src/routing/router.ts'
@@ -9,6 +10,7 @@ import { routeTable } from '../src/routing/routes.ts'
 import { okReply } from '../src/routing/wire.ts'
 import type { KvRequest } from '../src/routing/wire.ts'
 import { refusal } from './support/asked-router.ts'
+import { Log, put } from './support/machine.ts'
 import { ManualClock } from './support/manual-clock.ts'
 import { TwoShards } from './support/served-shards.ts'
 
@@ -100,3 +102,41 @@ test('a range whose keys have changed their route is read as local again once it
   await store.kv.put('a', 'b')
   expect(await modeOf('a', 'session')).toBe('local')
 })
+
+test.each(['seen', 'missed'])(
+  'a get sees a write that was repeated until a merge, whose route has %s the split',
+  async (split) => {
+    const store = new TwoShards(true)
+    const { routes } = store.router
+    const all = { start: '', end: undefined }
+    routes.route(0).range = all
+    routes.route(1).range = undefined
+    await store.fill('a')
+    const [splitOff, merged] = [new Log(), new Log()]
+    splitOff.run(splitOff.open(), 1, [put('x', 'old')])
+    merged.run(merged.open(), 1, [put('x', 'new')])
+
+    store.instead = (request) =>
+      request.kind === 'query' ? okReply(1, splitOff.machine.query(request.payload)) : 'lost'
+    const written = store.kv.put('x', 'new')
+    if (split === 'seen') routes.learn(0, 2, { start: '', end: 'm' })
+    routes.learn(1, 2, { start: 'm', end: undefined })
+    await store.kv.get('x')
+
+    // The nearest replica of the second shard is from before the merge; its leader is not.
+    store.instead = (request, shard) => {
+      if (request.kind === 'command') return okReply(1, beginResult(2, true, 0).finish())
+      if (request.kind !== 'query') return refusal('UNAVAILABLE')
+      if (shard === 1 && request.level.mode !== 'local') return refusal('EPOCH_MISMATCH')
+      return okReply(1, (shard === 0 ? merged : splitOff).machine.query(request.payload))
+    }
+    routes.learn(0, 3, all)
+    await store.pass(3_000)
+    await written
+
+    const entry = store.kv.get('x', { consistency: 'session' })
+    routes.learn(1, 3, undefined)
+    await store.pass(100)
+    expect((await entry)?.text()).toBe('new')
+  },
+)

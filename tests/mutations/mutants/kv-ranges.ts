@@ -137,12 +137,28 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-overlapped-route-trusted',
     file: 'packages/kv/src/routing/routes.ts',
-    find: 'overlaps(other.range, before))',
-    replace: 'overlaps(other.range, before) && other === route)',
+    find: 'overlaps(other.range, before) || ',
+    replace: '',
     breaks: 'A session sees its own writes to a range that was split off and merged back.',
     killedBy: [
       { file: 'packages/kv/test/session-reads.test.ts', name: 'merged back behind an old route' },
     ],
+  },
+  {
+    id: 'kv-ranges-route-under-a-grown-one-trusted',
+    file: 'packages/kv/src/routing/routes.ts',
+    find: ' || overlaps(other.range, range)',
+    replace: '',
+    breaks: 'A session sees a write that was repeated until its range had got the key back.',
+    killedBy: [{ file: 'packages/kv/test/session-reads.test.ts', name: 'has seen the split' }],
+  },
+  {
+    id: 'kv-ranges-new-epoch-raises-no-doubt',
+    file: 'packages/kv/src/routing/routes.ts',
+    find: '    if (!isSame) this.#doubts.set(route.shard, change)',
+    replace: '    if (isSame) return\n    this.#doubts.set(route.shard, change)',
+    breaks: 'A session sees a repeated write also where its route has missed a split and a merge.',
+    killedBy: [{ file: 'packages/kv/test/session-reads.test.ts', name: 'has missed the split' }],
   },
   {
     id: 'kv-ranges-any-read-confirms-a-route',
