@@ -65,11 +65,22 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-streams-restore-shares-sessions',
     file: 'packages/kv/src/store/operations.ts',
-    find: '{ ...this.#context, isApart: true }',
+    find: '{ ...this.#context, sessions: new Map() }',
     replace: '{ ...this.#context }',
     breaks: 'A late batch of a restore overwrites no later write, also behind an older call.',
     killedBy: [
       { file: 'packages/kv/test/backup/late-batches.test.ts', name: 'overwrites no later write' },
+    ],
+  },
+  {
+    id: 'kv-streams-restores-share-sessions',
+    file: 'packages/kv/src/store/operations.ts',
+    find: 'sessions: new Map()',
+    replace:
+      'sessions: ((this as { shared?: Map<never, never> }).shared ??= new Map<never, never>())',
+    breaks: 'A late batch of a restore overwrites no later write, also behind another restore.',
+    killedBy: [
+      { file: 'packages/kv/test/backup/late-batches.test.ts', name: 'while another restore' },
     ],
   },
   {

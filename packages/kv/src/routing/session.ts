@@ -1,12 +1,12 @@
 // The caller's side of a session with one shard: it numbers commands, keeps within the window that
 // the shard allows, and reports which answers have arrived.
-import type { CallOptions, QuorateError } from '@quorate/core'
+import type { CallOptions, QuorateError, ShardId } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
 
 /** Options of a write in a session. */
 export interface SessionCallOptions extends CallOptions {
-  /** Whether it goes into a second session with its shard, whose floor ordinary calls cannot hold back. */
-  readonly isApart?: boolean | undefined
+  /** Sessions of the caller, whose floors other calls cannot hold back; the router adds missing ones. */
+  readonly sessions?: Map<ShardId, ShardSession> | undefined
 }
 
 /** A session that has been opened. */

@@ -36,6 +36,7 @@ import { kvLimits } from '../limits.ts'
 import type { Op, TransactionBody } from '../machine/command.ts'
 import type { FoundValue, OpResult } from '../machine/result.ts'
 import type { DoneResult, Router } from '../routing/router.ts'
+import type { SessionCallOptions } from '../routing/session.ts'
 import {
   BACKUP,
   BATCH,
@@ -95,8 +96,8 @@ export interface OperationsContext {
   readonly valueBytesMax?: number | undefined
   /** Most writes of a batch that go to a shard together, unless the batch is atomic. Default: all. */
   readonly partOpsMax?: number | undefined
-  /** Whether batches go into other sessions than ordinary calls. */
-  readonly isApart?: boolean | undefined
+  /** The sessions of batches. Default: those of the router. */
+  readonly sessions?: SessionCallOptions['sessions']
 }
 
 const TRANSACTION: OptionNames<StepTransaction> = { if: true, do: true, else: true }
@@ -281,11 +282,12 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
     results: (KvWriteResult | QuorateError)[],
     options: CallOptions,
   ): Promise<void> {
+    const { router, sessions } = this.#context
     try {
-      const { revision: version, results: done } = await this.#context.router.transact(
+      const { revision: version, results: done } = await router.transact(
         shard,
         body,
-        this.#context.isApart === true ? { ...options, isApart: true } : options,
+        sessions === undefined ? options : { ...options, sessions },
         'batch',
       )
       for (const [at, member] of part.entries()) {
@@ -395,7 +397,7 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
   async restore(source: BackupSource, options: RestoreOptions = {}): Promise<BackupProgress> {
     checkCallOptions('restore', options, RESTORE)
     const { commandBytesMax } = this.#context
-    const store = new Operations({ ...this.#context, isApart: true }, plainValues)
+    const store = new Operations({ ...this.#context, sessions: new Map() }, plainValues)
     return restoreInto(store, source, options, commandBytesMax)
   }
 

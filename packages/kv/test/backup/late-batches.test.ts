@@ -8,40 +8,51 @@ import { TwoShards } from '../support/served-shards.ts'
 
 const [A, B] = [0x61, 0x62]
 
-/** A backup with the key `a`. */
-async function* backup(): AsyncGenerator<Uint8Array> {
+/** A backup with one key. */
+async function* backup(key: number): AsyncGenerator<Uint8Array> {
   const writer = new BackupWriter()
   yield writer.start({ cluster: 'c', store: 's', shards: 1 })
   yield writer.numbers('begin', 0, 1)
-  yield await writer.entries(Uint8Array.of(1, A, 0, 0))
+  yield await writer.entries(Uint8Array.of(1, key, 0, 0))
   yield writer.numbers('end')
   yield writer.numbers('complete', 1, 1)
 }
 
-test('a late batch of a restore overwrites no later write while an older call has no answer', async () => {
-  const store = await new TwoShards().fill('c')
-  const kv = store.kv as KvStore & KvBackups
-  let delayed: string | undefined
-  const late = new Promise<KvRequest>((resolve) => {
+type Store = KvStore & KvBackups
+
+const OLDER: Readonly<Record<string, (kv: Store) => Promise<unknown>>> = {
+  'an older call': (kv) => kv.put('b', '', { timeoutMs: 600_000 }),
+  'another restore': (kv) => kv.restore(() => backup(B), { overwrite: true, timeoutMs: 600_000 }),
+}
+
+test.each(Object.entries(OLDER))(
+  'a late batch of a restore overwrites no later write while %s has no answer',
+  async (_, older) => {
+    const store = await new TwoShards().fill('c')
+    const kv = store.kv as Store
+    let delayed: string | undefined
+    let onLost = (_request: KvRequest): void => {}
+    const nextLost = (): Promise<KvRequest> => new Promise((resolve) => (onLost = resolve))
     store.instead = (request) => {
       const command = request.kind === 'command' ? decodeCommand(request.payload) : undefined
       if (command?.type !== 'transaction') return undefined
-      if (command.success[0]?.key[0] === B) return 'lost'
       const place = `${command.session}/${command.seq}`
-      delayed ??= place
-      resolve(request)
-      return place === delayed ? 'lost' : undefined
+      if (command.success[0]?.key[0] === A && (delayed ??= place) !== place) return undefined
+      onLost(request)
+      return 'lost'
     }
-  })
-  kv.put('b', '', { timeoutMs: 600_000 }).catch(() => {})
-  const restored = kv.restore(backup, { overwrite: true, timeoutMs: 1_000 })
-  const request = await late
-  await store.pass(1_100)
-  await restored
+    const sent = nextLost()
+    older(kv).catch(() => {})
+    await sent
+    const restored = kv.restore(() => backup(A), { overwrite: true, timeoutMs: 1_000 })
+    const late = await nextLost()
+    await store.pass(1_100)
+    await restored
 
-  await kv.put('a', 'later')
-  store.shards[0]?.ask(request)
-  await store.pass(10)
-  expect((await kv.get('a'))?.text()).toBe('later')
-  store.router.close()
-})
+    await kv.put('a', 'later')
+    store.shards[0]?.ask(late)
+    await store.pass(10)
+    expect((await kv.get('a'))?.text()).toBe('later')
+    store.router.close()
+  },
+)
