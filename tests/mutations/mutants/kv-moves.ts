@@ -200,4 +200,17 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host starts after the recovery from a lost majority has left a shard one voter.',
     killedBy: [{ file: 'packages/kv/test/placement/founding.test.ts', name: 'the only voter' }],
   },
+  {
+    id: 'kv-moves-uncommitted-members',
+    file: 'packages/kv/src/placement/group-requests.ts',
+    find: 'return commitIndex >= first.lastIndex',
+    replace: 'return commitIndex >= 0',
+    breaks: 'A move acts on no membership whose version can be used again.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/uncommitted-members.test.ts',
+        name: 'before its learner is committed',
+      },
+    ],
+  },
 ]

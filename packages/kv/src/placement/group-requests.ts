@@ -1,6 +1,6 @@
 // The answers of a host to requests about one shard's group, in a managed placement and without one.
 import { ByteWriter, QuorateError } from '@quorate/core'
-import type { NodeId } from '@quorate/core'
+import type { ConsensusStatus, NodeId, Replica } from '@quorate/core'
 import { heldPage, holdState } from '../backup/captures.ts'
 import { compareReplicas } from '../compare/comparison.ts'
 import { answerDigest } from '../compare/digest.ts'
@@ -10,6 +10,9 @@ import type { Store } from '../store/store.ts'
 import { encodeAnswerJson } from './admin.ts'
 import type { AdminRequest, GroupView } from './admin.ts'
 import { hostTable } from './shard-map-machine.ts'
+
+/** The status with which each leader has first reported its membership. */
+const firstReports = new WeakMap<Replica, ConsensusStatus>()
 
 /** Answers what concerns one shard's group; its leader must be here. */
 export async function answerForGroup(
@@ -42,7 +45,7 @@ export async function answerForGroup(
         if (matchIndex > 0) behind[id] = status.commitIndex - matchIndex
       }
       const { membership, leader } = status
-      const settled = membership.outgoing.length === 0
+      const settled = membership.outgoing.length === 0 && hasCommittedMembers(replica, status)
       const { epoch, bytes } = machine.info()
       const led = { leader: leader ?? replica.id, membership, settled, behind }
       const view: GroupView = { ...led, epoch, bytes }
@@ -77,4 +80,17 @@ export async function answerForGroup(
     default:
       throw new QuorateError('NOT_SUPPORTED', `a shard's leader does not know "${request.op}"`)
   }
+}
+
+/**
+ * Whether a leader has committed the log that it had when it first reported its membership. Until then the entry may be lost,
+ * and Raft gives its version to other members, which a delayed request would change.
+ */
+function hasCommittedMembers(replica: Replica, status: ConsensusStatus): boolean {
+  const { epoch, membership, commitIndex } = status
+  const known = firstReports.get(replica)
+  const isSame = known?.epoch === epoch && known.membership.version === membership.version
+  const first = isSame ? known : status
+  firstReports.set(replica, first)
+  return commitIndex >= first.lastIndex
 }

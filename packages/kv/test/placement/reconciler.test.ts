@@ -365,7 +365,9 @@ describe('the leader of a shard', () => {
         leader: 'a',
         membership,
         peers,
+        epoch: 1,
         commitIndex: 10,
+        lastIndex: 10,
         ...status,
       }),
       changeMembership: record,
@@ -381,6 +383,18 @@ describe('the leader of a shard', () => {
       log,
     }
   }
+
+  test('has settled members once the log of their first report is committed, also under load', async () => {
+    const status = { epoch: 1, commitIndex: 10, lastIndex: 12 }
+    const leader = leaderWith(status)
+    const viewAt = async (next: object): Promise<unknown> => {
+      Object.assign(status, next)
+      return parsed(await leader.ask({ op: 'group', shard: 0 }))
+    }
+    expect(await viewAt({})).toMatchObject({ settled: false })
+    expect(await viewAt({ commitIndex: 12, lastIndex: 20 })).toMatchObject({ settled: true })
+    expect(await viewAt({ epoch: 3 })).toMatchObject({ settled: false })
+  })
 
   test('says how far peers that have answered are behind, and whether its members are settled', async () => {
     const viewOf = async (status?: object): Promise<unknown> =>
