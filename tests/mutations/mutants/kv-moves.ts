@@ -213,4 +213,14 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'kv-moves-map-keeps-strays',
+    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    find: 'return removeStrays(context)',
+    replace: 'return',
+    breaks: 'A learner of the map that belongs to no move is removed.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'belongs to no move' },
+    ],
+  },
 ]

@@ -49,7 +49,16 @@ export async function rebalanceMap(
   const { asked, stopped, unsound, full } = context
   const away = { dead, suspects, stopped, unsound, full }
   const planned = paused ? undefined : planMap(placement, { ...away, asked })
-  if (planned !== undefined) await context.change({ type: 'map-plan', ...planned })
+  if (planned === undefined) return removeStrays(context)
+  await context.change({ type: 'map-plan', ...planned })
+}
+
+/** A learner that joined after its move was abandoned belongs to no move. */
+async function removeStrays({ replica, signal }: MapRebalancerContext): Promise<void> {
+  const { voters, learners, outgoing, version } = replica.consensus().membership
+  if (outgoing.length > 0 || learners.length === 0) return
+  const options = { timeoutMs: STEP_TIMEOUT_MS, signal, expectedVersion: version }
+  await replica.changeMembership({ voters, learners: [] }, options)
 }
 
 async function step(

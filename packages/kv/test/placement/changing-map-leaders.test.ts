@@ -163,7 +163,7 @@ test('the map gets no learner for a move that another leader has cancelled', asy
   replies.open()
   await wait(1_000)
   expect((await still.run(kv.admin.placement())).map).toEqual({ hosts: ['a', 'd'] })
-  expect(map.consensus().membership.learners).toEqual([])
+  expect(map.consensus().membership).toMatchObject({ version: 1, learners: [] })
 })
 
 test('a removal that follows its cancellation gives the shard no new epoch', async () => {

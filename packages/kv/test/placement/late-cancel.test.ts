@@ -57,7 +57,7 @@ test('a move of the map goes no further while its cancellation waits', async () 
   still.full.clear()
   await wait(3_000)
   expect((await still.run(kv.admin.placement())).map).toEqual({ hosts: ['a'] })
-  expect(map.consensus().membership).toMatchObject({ voters: ['a'], learners: [] })
+  expect(map.consensus().membership).toMatchObject({ version: 1, voters: ['a'], learners: [] })
 })
 
 test('a move is completed where another leader has changed the voters after a lost cancellation', async () => {
@@ -78,4 +78,11 @@ test('a move is completed where another leader has changed the voters after a lo
   Object.assign(map, { propose, consensus })
   await wait(5_000)
   expect((await still.run(kv.admin.placement())).shards[0]).toMatchObject({ voters: ['c'] })
+})
+
+// With Paxos, a leader that has restarted can add one behind a cancellation in its log.
+test('a learner of the map that belongs to no move is removed', async () => {
+  await still.run(map.changeMembership({ voters: ['a'], learners: ['c'] }))
+  await wait(1_000)
+  expect(map.consensus().membership).toMatchObject({ voters: ['a'], learners: [] })
 })
