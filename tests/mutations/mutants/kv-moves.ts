@@ -223,4 +223,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'belongs to no move' },
     ],
   },
+  {
+    id: 'kv-moves-repeated-join-checked-again',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'if (known) return encodeAnswerJson(known)',
+    replace: '',
+    breaks: 'A command that is repeated with its key gets the same answer.',
+    killedBy: [
+      { file: 'packages/kv/test/access/repeated-join.test.ts', name: 'although the host is down' },
+    ],
+  },
 ]

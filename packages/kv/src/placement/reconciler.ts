@@ -542,11 +542,15 @@ export class Reconciler implements Administration {
         const bytes = machine.query(new Uint8Array(0))
         return request.isBrief === true ? briefAnswer(machine.placement, bytes) : bytes
       }
-      case 'change':
+      case 'change': {
+        // The checks for a new command may fail by now.
+        const known = request.operation && this.#context.map()?.machine.outcome(request.operation)
+        if (known) return encodeAnswerJson(known)
         return this.#users.admit(request.command, timeoutMs, (leftMs, command) => {
           const change = encodeChange(command, request.operation)
           return this.#map().replica.propose(change, { timeoutMs: leftMs })
         })
+      }
       case 'outcome': {
         const { replica, machine } = this.#map()
         await replica.readBarrier('quorum', { timeoutMs })
