@@ -103,4 +103,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Quorums that are no object are refused with a code.',
     killedBy: [{ file: 'packages/paxos/test/options.test.ts', name: 'quorums of null' }],
   },
+  {
+    id: 'paxos-repetitions-briefing-outlives-the-disk',
+    file: 'packages/paxos/src/leader/replication.ts',
+    find: '    if (!p.amnesiac) p.briefed = false\n',
+    replace: '',
+    breaks: 'A stop-sign waits for the briefing of a needed voter that has just lost its disk.',
+    killedBy: [{ file: 'packages/paxos/test/empty-voters.test.ts', name: 'its earlier briefing' }],
+  },
+  {
+    id: 'paxos-repetitions-briefing-renewed-by-any-answer',
+    file: 'packages/paxos/src/leader/replication.ts',
+    find: '  p.heardAt = r.now\n',
+    replace: '  p.heardAt = p.answeredAt = r.now\n',
+    breaks: 'A stop-sign waits for the briefing of a needed voter that has lost its disk again.',
+    killedBy: [{ file: 'packages/paxos/test/empty-voters.test.ts', name: 'its earlier briefing' }],
+  },
 ]

@@ -6,7 +6,7 @@ import type { PaxosState } from '../state/state.ts'
 import type { Accepted, HeartbeatReply } from '../wire/messages.ts'
 import { maybeDecide } from './decide.ts'
 import { joinerHeard, noteAmnesiac, sealWhenReady } from './membership.ts'
-import { becomeAmnesiac, sendAccept, sendProbe } from './replication.ts'
+import { noteAnswer, sendAccept, sendProbe } from './replication.ts'
 import { confirmRounds, tellDecided } from './rounds.ts'
 import { transfer } from './transfer.ts'
 
@@ -15,9 +15,8 @@ import { transfer } from './transfer.ts'
  * index.
  */
 export function handleAccepted(r: PaxosState, p: Progress, m: Accepted): void {
-  p.heardAt = p.answeredAt = r.now
-  // It lost its disk during this ballot, and has fetched the missing entries from another member.
-  if (m.blank) becomeAmnesiac(r, p)
+  // It may have lost its disk during this ballot, and have fetched the missing entries from another member.
+  noteAnswer(r, p, m.blank)
   if (m.index > r.log.lastIndex || p.state === 'prepare') return
   p.inflight.acknowledge(m.index)
   if (m.partial) return repairGoesOn(r, p, m)

@@ -20,8 +20,7 @@ const READ_MESSAGES = 4
  * rounds prove nothing about the entries.
  */
 export function beginStream(r: PaxosState, p: Progress, standing: Standing): void {
-  p.heardAt = p.answeredAt = r.now
-  if (standing.blank) becomeAmnesiac(r, p)
+  noteAnswer(r, p, standing.blank)
   p.decided = standing.decided
   const { accepted, length, decided } = standing
   let keep = Math.min(decided, r.log.lastIndex)
@@ -35,6 +34,20 @@ export function beginStream(r: PaxosState, p: Progress, standing: Standing): voi
     p.match = 0
   }
   p.becomeAccept(Math.max(keep, p.match) + 1, r.now)
+}
+
+/**
+ * Records a promise or an acceptance. That of a peer without its state does not show whether it may vote in the next
+ * configuration: only its answers to heartbeats do, and the last one may be from before it lost its disk.
+ */
+export function noteAnswer(r: PaxosState, p: Progress, blank: boolean): void {
+  p.heardAt = r.now
+  if (blank) {
+    if (!p.amnesiac) p.briefed = false
+    becomeAmnesiac(r, p)
+  } else {
+    p.answeredAt = r.now
+  }
 }
 
 /** A peer has lost its state, for as long as this configuration lasts. */

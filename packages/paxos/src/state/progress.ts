@@ -28,7 +28,7 @@ export class Progress {
   decided: LogIndex = 0
   /** The time of its last message in this ballot, or what a leader that slept or was paused puts in its place. */
   heardAt: number
-  /** The time of its last answer to this leader. */
+  /** The time of its last answer to this leader; of an amnesiac, only to a heartbeat. */
   answeredAt: number = Number.NEGATIVE_INFINITY
   /** Its latest acknowledged round of heartbeats. */
   round = 0
