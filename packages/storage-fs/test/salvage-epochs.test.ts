@@ -1,6 +1,6 @@
 // The epoch of an entry that has lost its record or its copy. A leader compares the one before its first entry with the
 // logs of others: with too early an epoch, an entry that was replaced would match.
-import type { Entry } from '@quorate/core'
+import type { Entry, EpochRun } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
@@ -91,4 +91,43 @@ it.each([
   for (const position of lost) flip(fs, position)
   const { groups } = salvageStoreOn(fs, '/data', { dryRun: true })
   expect(groups[0]).toMatchObject({ id: 'g', lastIndex: 4, faulty, uncertain: false })
+})
+
+/** Takes a snapshot of epoch 2, and compacts up to the entry before it. */
+async function compactBefore(host: Store, index: number): Promise<void> {
+  const writer = await host.log.snapshotWriter({ index, epoch: 2, membership: MEMBERSHIP })
+  await host.write({ snapshot: await writer.finish(), compactTo: index - 1 })
+}
+
+/** The epochs of the log after a salvage that is certain of it. */
+async function salvagedEpochs(fs: CrashFs): Promise<readonly EpochRun[]> {
+  const { groups } = salvageStoreOn(fs, '/data', { dryRun: false })
+  expect(groups[0]).toMatchObject({ id: 'g', uncertain: false })
+  const { log, storage } = await store({ onDamage: 'repair' }, fs)
+  const { epochs } = await log.load()
+  await storage.close()
+  return epochs
+}
+
+it.each([1, 2])('compacts up to a lost entry with its epoch, in a log of %i', async (last) => {
+  const host = await (await store()).append(1, last)
+  await host.write({ truncateFrom: 2, append: [at(2, 2), at(3, 2)] })
+  await compactBefore(host, 3)
+  await host.write({ append: [at(4, 2)], hardState: Uint8Array.of(2) })
+  const fs = await host.closed()
+  flip(fs, positionOf(fs, 'entry', 3))
+  expect(await salvagedEpochs(fs)).toEqual([{ from: 2, epoch: 2 }])
+})
+
+it('compacts up to a lost copy with the epoch of the next entry', async () => {
+  const before = await store()
+  await before.write({ append: [at(1, 1), at(2, 2, FRAME_END_BYTES), at(3, 2)] })
+  const copied = await before.closed()
+  salvageStoreOn(copied, '/data', { dryRun: false })
+  const host = await store({}, copied)
+  await host.write({ append: [at(4, 2)], hardState: Uint8Array.of(2) })
+  await compactBefore(host, 3)
+  const fs = await host.closed()
+  flip(fs, positionOf(fs, 'copy', 2))
+  expect(await salvagedEpochs(fs)).toEqual([{ from: 2, epoch: 2 }])
 })

@@ -301,4 +301,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvage keeps no replaced entry whose copy is lost too.',
     killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'no replaced entry' }],
   },
+  {
+    id: 'storage-reports-base-of-a-replaced-entry',
+    file: `${src}/repair/salvage-scan.ts`,
+    find: '(doubt.entries || table.isMissing(base))',
+    replace: 'table.isMissing(base)',
+    breaks: 'A salvaged log does not begin after the epoch of an entry that was replaced.',
+    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'up to a lost entry' }],
+  },
+  {
+    id: 'storage-reports-base-of-a-lost-copy',
+    file: `${src}/repair/salvage-scan.ts`,
+    find: 'doubt.entries || table.isMissing(base)',
+    replace: 'doubt.entries',
+    breaks: 'A salvaged log does not begin after too early an epoch where the copy there is lost.',
+    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'up to a lost copy' }],
+  },
 ]

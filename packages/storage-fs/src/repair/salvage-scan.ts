@@ -34,6 +34,9 @@ import { positionAt, segmentReader } from '../format/segment.ts'
  */
 const LOST_ENTRIES_MAX = 8_388_608
 
+/** The epoch before the first entry, where no record that is left has it. */
+export const UNKNOWN_EPOCH = 0
+
 /** A stretch of the log that cannot be read. */
 export interface LostStretch {
   /** Where it begins. */
@@ -266,7 +269,7 @@ export class SalvageScan {
       image.setHardState(payload.slice(), position)
       doubt.hardState = false
     } else if (type === TYPE_TRUNCATE) image.truncate(index)
-    else if (type === TYPE_COMPACT) image.compact(index, epoch)
+    else if (type === TYPE_COMPACT) compact(image, index, epoch, doubt)
     else if (type === TYPE_LOST)
       image.lose(index, parsed(() => decodeLost(payload)) ?? index, epoch, position)
     else if (type === TYPE_SNAPSHOT_LOST)
@@ -345,6 +348,19 @@ export class SalvageScan {
       return [{ id: identity.id, firstIndex: first, lastIndex: last, faulty, uncertain }]
     })
   }
+}
+
+/**
+ * The epoch of the entry before the first one outlasts that entry. It is unknown, as after a compaction beyond the end,
+ * if the entry is missing or may have been replaced in what is lost.
+ */
+function compact(image: GroupImage, to: LogIndex, retained: LogIndex, doubt: Doubt): void {
+  const { table, epochs } = image
+  const base = retained - 1
+  const isHeld = base >= table.first && base <= table.last
+  const isUnknown = isHeld && (doubt.entries || table.isMissing(base))
+  image.compact(to, retained)
+  if (isUnknown && table.first === retained) epochs.put(base, UNKNOWN_EPOCH)
 }
 
 /** Where the next valid frame starts; `undefined` where there is none. */

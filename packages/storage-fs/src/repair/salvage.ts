@@ -27,7 +27,7 @@ import type { MetaHardState, MetaSlot } from '../format/meta-file.ts'
 import { metaOf, replaceMeta } from '../format/meta-file.ts'
 import { markRepaired } from './repair-mark.ts'
 import type { FoundSegment, LostStretch, SalvagedGroup } from './salvage-scan.ts'
-import { SalvageScan, hopeless } from './salvage-scan.ts'
+import { SalvageScan, UNKNOWN_EPOCH, hopeless } from './salvage-scan.ts'
 import { coverLostEntries, useUnrecordedSnapshot } from './unrecorded-snapshots.ts'
 import { interruptedSalvage, keptLogs, keptName } from '../recovery/kept-logs.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
@@ -125,6 +125,10 @@ function restoreEpochs({ snapshot, previous, table, epochs }: GroupImage): void 
     if (index === table.last || snapshots.some((meta) => meta.index === index)) continue
     epochs.put(index, Math.max(epochs.at(index), epochs.at(index + 1)))
   }
+  const base = table.first - 1
+  const isUnknown = base > 0 && epochs.at(base) === UNKNOWN_EPOCH
+  if (isUnknown && snapshots.every(({ index }) => index !== base))
+    epochs.put(base, epochs.at(table.first))
 }
 
 /**
