@@ -131,3 +131,14 @@ it('compacts up to a lost copy with the epoch of the next entry', async () => {
   flip(fs, positionOf(fs, 'copy', 2))
   expect(await salvagedEpochs(fs)).toEqual([{ from: 2, epoch: 2 }])
 })
+
+it('gives a lost copy an earlier epoch than the entry that it has replaced', async () => {
+  const host = await store()
+  await host.write({ append: [at(1, 1), at(2, 3)], hardState: Uint8Array.of(4) })
+  // These are too large to be moved together.
+  await host.write({ truncateFrom: 2, append: [at(2, 2, 4000), at(3, 2, 4000)] })
+  const fs = await movedBefore(host, at(4, 2))
+  const lost = [positionOf(fs, 'entry', 3), positionOf(fs, 'copy', 2)]
+  for (const position of lost) flip(fs, position)
+  expect((await salvagedEpochs(fs)).map(({ epoch }) => epoch)).toEqual([0, 2])
+})

@@ -230,8 +230,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-lost-copy-with-early-epoch',
     file: `${src}/repair/salvage.ts`,
-    find: 'Math.max(epochs.at(index), epochs.at(index + 1))',
-    replace: 'epochs.at(index)',
+    find: 'epochs.put(index, epochs.at(index + 1))',
+    replace: 'epochs.put(index, epochs.at(index))',
     breaks: 'A lost entry has no earlier epoch than its own.',
     killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'of the next entry' }],
   },
@@ -316,5 +316,13 @@ export const mutants: readonly Mutant[] = [
     replace: 'doubt.entries',
     breaks: 'A salvaged log does not begin after too early an epoch where the copy there is lost.',
     killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'up to a lost copy' }],
+  },
+  {
+    id: 'storage-reports-lost-copy-with-replaced-epoch',
+    file: `${src}/repair/salvage.ts`,
+    find: 'epochs.put(index, epochs.at(index + 1))',
+    replace: 'epochs.put(index, Math.max(epochs.at(index), epochs.at(index + 1)))',
+    breaks: 'A lost entry does not keep the later epoch of an entry that it has replaced.',
+    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'an earlier epoch than' }],
   },
 ]

@@ -114,8 +114,8 @@ function findSnapshots(
 }
 
 /**
- * Gives a lost entry the epoch of a snapshot at its index, or else at least that of the next entry. The log may begin
- * after it, and with too early an epoch it would match an entry that it has replaced.
+ * Gives a lost entry the epoch of a snapshot at its index, or else that of the next entry, which no other entry at
+ * that index has. The log may begin after it, and with any other epoch it could match an entry that it has replaced.
  */
 function restoreEpochs({ snapshot, previous, table, epochs }: GroupImage): void {
   const snapshots = [previous, snapshot].filter((meta) => meta !== undefined)
@@ -123,7 +123,7 @@ function restoreEpochs({ snapshot, previous, table, epochs }: GroupImage): void 
     if (index + 1 === table.first || table.isFaulty(index)) epochs.put(index, epoch)
   for (const index of table.missing().toReversed()) {
     if (index === table.last || snapshots.some((meta) => meta.index === index)) continue
-    epochs.put(index, Math.max(epochs.at(index), epochs.at(index + 1)))
+    epochs.put(index, epochs.at(index + 1))
   }
   const base = table.first - 1
   const isUnknown = base > 0 && epochs.at(base) === UNKNOWN_EPOCH
