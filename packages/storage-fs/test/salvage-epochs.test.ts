@@ -4,7 +4,7 @@ import type { Entry, EpochRun } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
-import { ALGORITHM, MEMBERSHIP, entry, workOn } from './fs/samples.ts'
+import { ALGORITHM, MEMBERSHIP, entry, snapshotAt, workOn } from './fs/samples.ts'
 import type { Store } from './fs/stores.ts'
 import { failing, flip, positionOf, store } from './fs/stores.ts'
 
@@ -141,4 +141,23 @@ it('gives a lost copy an earlier epoch than the entry that it has replaced', asy
   const lost = [positionOf(fs, 'entry', 3), positionOf(fs, 'copy', 2)]
   for (const position of lost) flip(fs, position)
   expect((await salvagedEpochs(fs)).map(({ epoch }) => epoch)).toEqual([0, 2])
+})
+
+it('gives a lost copy the epoch of the next entry, after a snapshot without a record', async () => {
+  const before = await store()
+  await before.write({ append: [at(1, 1), at(2, 1), at(3, 2, FRAME_END_BYTES), at(4, 2)] })
+  const snapshot = await snapshotAt(before.log, 1)
+  await before.write({ snapshot, compactTo: 1 })
+  const copied = await before.closed()
+  salvageStoreOn(copied, '/data', { dryRun: false })
+  const host = await store({}, copied)
+  await host.write({ append: [at(5, 2)], hardState: Uint8Array.of(2) })
+  await snapshotAt(host.log, 2)
+  const fs = await host.closed()
+  fs.unlink(`/data/snapshots/1.${snapshot.id}.snap`)
+  flip(fs, positionOf(fs, 'copy', 3))
+  expect(await salvagedEpochs(fs)).toEqual([
+    { from: 2, epoch: 1 },
+    { from: 3, epoch: 2 },
+  ])
 })

@@ -325,4 +325,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A lost entry does not keep the later epoch of an entry that it has replaced.',
     killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'an earlier epoch than' }],
   },
+  {
+    id: 'storage-reports-epochs-after-unrecorded-snapshot',
+    file: `${src}/repair/salvage.ts`,
+    find: 'owner, image)) restoreEpochs(image)',
+    replace: 'owner, image)) continue',
+    breaks: 'A lost entry has no earlier epoch than its own after a snapshot without a record.',
+    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'a snapshot without a record' }],
+  },
 ]

@@ -105,11 +105,11 @@ function findSnapshots(
     if (useRecordedSnapshot(image, snapshots.get(number) ?? [], isSound)) {
       restoreEpochs(image)
       coverLostEntries(fs, directory, owner, image)
-      continue
+    } else if (useUnrecordedSnapshot(fs, directory, owner, image)) restoreEpochs(image)
+    else {
+      groups.byNumber.delete(number)
+      nameless.push(number)
     }
-    if (useUnrecordedSnapshot(fs, directory, owner, image)) continue
-    groups.byNumber.delete(number)
-    nameless.push(number)
   }
 }
 
