@@ -455,3 +455,14 @@ describe('a batch', () => {
     expect([membershipEntries, faulty]).toEqual([append.slice(2), []])
   })
 })
+
+it('keeps its own copy of a hard state that is a Buffer', async () => {
+  const one = await store()
+  const hardState = Buffer.of(1)
+  await one.write({ hardState })
+  hardState.fill(2)
+  await one.log.close()
+  const loaded = await one.storage.group('g', ALGORITHM).load()
+  expect(loaded.hardState?.[0]).toBe(1)
+  await one.storage.close()
+})

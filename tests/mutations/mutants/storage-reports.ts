@@ -333,4 +333,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A lost entry has no earlier epoch than its own after a snapshot without a record.',
     killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'a snapshot without a record' }],
   },
+  {
+    id: 'storage-reports-hard-state-of-the-caller',
+    file: `${src}/log/fs-log.ts`,
+    find: 'new Uint8Array(payload)',
+    replace: 'payload.slice()',
+    breaks: 'A hard state does not change with the buffer that it was written from.',
+    killedBy: [{ file: `${tests}/lifecycle.test.ts`, name: 'its own copy' }],
+  },
 ]
