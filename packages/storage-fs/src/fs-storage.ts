@@ -20,7 +20,6 @@ import {
   checkId,
   compareIds,
   defined,
-  isQuorateError,
   silentLogger,
 } from '@quorate/core'
 import { Ballast, sparingly } from './log/ballast.ts'
@@ -28,12 +27,12 @@ import { makeDirectories } from './files/directories.ts'
 import type { FsLogHome } from './log/fs-log.ts'
 import { FsLog } from './log/fs-log.ts'
 import type { Fs, Unlock } from './files/fs.ts'
-import { isNoSpace, isRefused } from './files/fs.ts'
+import { isNoSpace } from './files/fs.ts'
 import type { GroupImage } from './groups/group-image.ts'
 import { encodeGroupState } from './groups/group-state.ts'
 import type { JournalWrite } from './log/journal-context.ts'
 import { Journal } from './log/journal.ts'
-import { noSpace } from './log/journal-errors.ts'
+import { asStorageError } from './log/journal-errors.ts'
 import { LOCK_FILE, REPAIRED_FILE, TYPE_DROP, TYPE_STATE } from './format/layout.ts'
 import type { SnapshotName } from './format/snapshot-file.ts'
 import { snapshotPath } from './format/snapshot-file.ts'
@@ -176,6 +175,7 @@ class DirectoryStorage implements FsStorage {
     checkId(context.host, 'a host id')
     const { fs } = this.#platform
     this.#logger = context.logger
+    let log: RecoveredLog | undefined
     try {
       makeDirectories(fs, this.directory)
       this.#unlock = this.#options.lock
@@ -187,9 +187,13 @@ class DirectoryStorage implements FsStorage {
           `another process uses ${this.directory}; stop it, or use another directory`,
         )
       }
-      await this.#start(context, this.#recover(context))
+      log = this.#recover(context)
+      await this.#start(context, log)
       if (this.#status === 'opening') this.#status = 'open'
     } catch (error) {
+      // A journal closes these itself.
+      if (log !== undefined && this.#journal === undefined)
+        await closeUnused(this.#pipe, log).catch(() => undefined)
       await this.#release().catch(() => undefined)
       if (this.#status === 'opening') this.#status = 'closed'
       throw asStorageError(error, this.directory)
@@ -212,8 +216,7 @@ class DirectoryStorage implements FsStorage {
       // An older snapshot needs earlier entries.
       if (onDamage === 'halt') refuseFaults(log.groups)
     } catch (error) {
-      log.metaFile.close()
-      for (const { file } of log.segments) file.close()
+      closeLog(log)
       throw error
     }
     if (this.#isRepaired) {
@@ -572,26 +575,21 @@ function recoverWithRoom(recovery: RecoveryContext): RecoveredLog {
   return recoverLog({ ...recovery, inPlace: true })
 }
 
+async function closeUnused(pipe: LogPipe | undefined, log: RecoveredLog): Promise<void> {
+  await pipe?.close()
+  closeLog(log)
+}
+
+function closeLog({ metaFile, segments }: RecoveredLog): void {
+  metaFile.close()
+  for (const { file } of segments) file.close()
+}
+
 function assertAlgorithm(id: GroupId, found: GroupAlgorithm, expected: GroupAlgorithm): void {
   if (found.name === expected.name && found.format <= expected.format) return
   throw new QuorateError(
     'STORAGE_ALGORITHM_MISMATCH',
     `group "${id}" was written by ${found.name} in format ${found.format}, not by ${expected.name} in format ${expected.format}; use the algorithm that made it, or another directory`,
     { details: { group: id, expected, found } },
-  )
-}
-
-function asStorageError(error: unknown, directory: string): unknown {
-  if (isQuorateError(error)) return error
-  const full = noSpace(error)
-  if (full !== undefined) return full
-  if (!(error instanceof Error) || !('code' in error)) return error
-  const remedy = isRefused(error)
-    ? '; the user that runs this host must be able to write all files there: see their owner and attributes'
-    : ''
-  return new QuorateError(
-    'STORAGE_FAILED',
-    `${directory} cannot be opened: ${error.message}${remedy}`,
-    { cause: error },
   )
 }

@@ -466,3 +466,17 @@ it('keeps its own copy of a hard state that is a Buffer', async () => {
   expect(loaded.hardState?.[0]).toBe(1)
   await one.storage.close()
 })
+
+it('releases its files and its pipe if a start fails before there is a journal', async () => {
+  const one = new Store()
+  let isClosed = false
+  one.adapt = (pipe) => {
+    const close = pipe.close.bind(pipe)
+    pipe.close = () => close().then(() => void (isClosed = true))
+    failing(one.fs, 'readdir', 'EMFILE')
+    return pipe
+  }
+  await expect(one.open()).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+  await expectReleased(one)
+  expect(isClosed).toBe(true)
+})

@@ -341,4 +341,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A hard state does not change with the buffer that it was written from.',
     killedBy: [{ file: `${tests}/lifecycle.test.ts`, name: 'its own copy' }],
   },
+  {
+    id: 'storage-reports-files-of-a-failed-start',
+    file: `${src}/fs-storage.ts`,
+    find: 'log !== undefined && this.#journal === undefined',
+    replace: 'log !== undefined && this.#pipe === undefined',
+    breaks: 'A start that fails before it has a journal leaves no thread and no file open.',
+    killedBy: [{ file: `${tests}/lifecycle.test.ts`, name: 'before there is a journal' }],
+  },
 ]

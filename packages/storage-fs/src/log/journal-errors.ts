@@ -1,6 +1,6 @@
 // The errors of the journal: a full disk, which is temporary, and a failure, which is permanent.
-import { QuorateError, defined } from '@quorate/core'
-import { isNoSpace } from '../files/fs.ts'
+import { QuorateError, defined, isQuorateError } from '@quorate/core'
+import { isNoSpace, isRefused } from '../files/fs.ts'
 import type { RecordDraft } from '../format/frame.ts'
 import { frameBytes } from '../format/frame.ts'
 import {
@@ -63,5 +63,21 @@ export function noSpace(cause: unknown): QuorateError | undefined {
     'NO_SPACE',
     'the disk is full: free some space, or add some; nothing of this write was stored',
     { cause },
+  )
+}
+
+/** The error of a start, for any error of the system. */
+export function asStorageError(error: unknown, directory: string): unknown {
+  if (isQuorateError(error)) return error
+  const full = noSpace(error)
+  if (full !== undefined) return full
+  if (!(error instanceof Error) || !('code' in error)) return error
+  const remedy = isRefused(error)
+    ? '; the user that runs this host must be able to write all files there: see their owner and attributes'
+    : ''
+  return new QuorateError(
+    'STORAGE_FAILED',
+    `${directory} cannot be opened: ${error.message}${remedy}`,
+    { cause: error },
   )
 }
