@@ -63,6 +63,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: streams, name: 'rejects only when no batch' }],
   },
   {
+    id: 'kv-streams-restore-writes-last-batch-after-rejection',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: '    await writes.end()\n',
+    replace: '    return writes.end().then(() => done)\n',
+    breaks: 'A restore that notices a failure at its last batch waits for the batches under way.',
+    killedBy: [{ file: streams, name: 'of 2 batches rejects only when no batch' }],
+  },
+  {
     id: 'kv-streams-restore-shares-sessions',
     file: 'packages/kv/src/store/operations.ts',
     find: '{ ...this.#context, sessions: new Map() }',

@@ -159,11 +159,11 @@ export async function restoreInto(
       if (block.type === 'begin') state++
       if (block.type === 'entries' && whole.has(state)) await writes.add(await entriesOf(block))
     }
+    await writes.end()
   } catch (error) {
     await writes.settled()
     throw error
   }
-  await writes.end()
   return done
 }
 

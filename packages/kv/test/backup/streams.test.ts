@@ -197,7 +197,7 @@ describe('a restore', () => {
     expect(events).toEqual(['older', 'repetition'])
   })
 
-  test('rejects only when no batch is under way', async () => {
+  test.each([100, 2])('of %d batches rejects only when no batch is under way', async (count) => {
     const target = new Target()
     let underWay = 0
     target.onBatch = async () => {
@@ -206,7 +206,7 @@ describe('a restore', () => {
       await turn()
       underWay--
     }
-    await expect(target.restore(await backupOf(100), {}, 2)).rejects.toThrow('no room')
+    await expect(target.restore(await backupOf(count), {}, 2)).rejects.toThrow('no room')
     expect([target.batches.length > 1, underWay]).toEqual([true, 0])
   })
 
