@@ -71,6 +71,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: streams, name: 'of 2 batches rejects only when no batch' }],
   },
   {
+    id: 'kv-streams-restore-hides-unknown-outcome',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: 'throw writes.reported(error)',
+    replace: 'throw error',
+    breaks: 'A restore of which a batch may still be applied rejects with OUTCOME_UNKNOWN.',
+    killedBy: [{ file: streams, name: 'where its repetition is aborted' }],
+  },
+  {
     id: 'kv-streams-restore-shares-sessions',
     file: 'packages/kv/src/store/operations.ts',
     find: '{ ...this.#context, sessions: new Map() }',

@@ -56,7 +56,8 @@ export interface KvBackups {
   backup(options?: BackupOptions): AsyncIterable<Uint8Array>
   /**
    * Restores a backup of {@link KvBackups.backup}. Nothing is written before all checksums are
-   * verified.
+   * verified. One that fails may have written a part; after `OUTCOME_UNKNOWN` or `SESSION_EXPIRED` a
+   * batch of it may still be applied, and overwrite later writes of its keys.
    *
    * @throws QuorateError `STORAGE_CORRUPT` where it is damaged or not complete, `CONFLICT` where
    * the store has keys, `STORAGE_VERSION_MISMATCH`, and what `put` throws
@@ -162,7 +163,7 @@ export async function restoreInto(
     await writes.end()
   } catch (error) {
     await writes.settled()
-    throw error
+    throw writes.reported(error)
   }
   return done
 }
@@ -190,6 +191,8 @@ class Writes {
   #batch: BackupEntry[] = []
   #bytes = 0
   #failure: { readonly error: unknown } | undefined
+  /** The batches of which an attempt had no answer, and no repetition has succeeded. */
+  readonly #undecided = new Set<readonly BackupEntry[]>()
 
   constructor(
     store: KvOperations,
@@ -224,6 +227,14 @@ class Writes {
     await Promise.all(this.#underWay)
   }
 
+  /** The error for the caller: most codes would say that nothing can be applied any more. */
+  reported(cause: unknown): unknown {
+    if (this.#undecided.size === 0 || isUncertain(cause)) return cause
+    const why = cause instanceof Error ? cause.message : String(cause)
+    const message = `${why}; a batch of the restore had no answer and may still be applied`
+    return new QuorateError('OUTCOME_UNKNOWN', message, { cause })
+  }
+
   #check(): void {
     if (this.#failure !== undefined) throw this.#failure.error
   }
@@ -250,8 +261,10 @@ class Writes {
       this.#attempts.add(sent)
       try {
         await sent.finally(() => this.#attempts.delete(sent))
+        this.#undecided.delete(entries)
         return this.#onWritten(entries)
       } catch (error) {
+        if (hasUncertainPart(error)) this.#undecided.add(entries)
         const again = isQuorateError(error) && (error.retryable || isUncertain(error))
         if (!again || attempt === 3) throw error
         // The failed attempt may still arrive. Its shard refuses it once the floor of the session has passed it:
@@ -260,6 +273,12 @@ class Writes {
       }
     }
   }
+}
+
+/** The code of a failed batch is that of its first part that has failed. */
+function hasUncertainPart(error: unknown): boolean {
+  const results = isQuorateError(error) ? error.details['results'] : undefined
+  return Array.isArray(results) ? results.some(isUncertain) : isUncertain(error)
 }
 
 function added(progress: BackupProgress, entries: readonly BackupEntry[]): BackupProgress {

@@ -210,6 +210,25 @@ describe('a restore', () => {
     expect([target.batches.length > 1, underWay]).toEqual([true, 0])
   })
 
+  const UNKNOWN = new QuorateError('OUTCOME_UNKNOWN', 'no answer')
+  const ABORTED = new QuorateError('ABORTED', 'it was aborted')
+  const REFUSED = new QuorateError('UNAUTHORIZED', 'it was refused')
+  const PARTLY = new QuorateError('UNAUTHORIZED', '', { details: { results: [REFUSED, UNKNOWN] } })
+
+  test.each([
+    ['its repetition is aborted', 1, [UNKNOWN, ABORTED, ABORTED], 'OUTCOME_UNKNOWN'],
+    ['another shard has refused it', 1, [PARTLY], 'OUTCOME_UNKNOWN'],
+    ['another batch has failed first', 2, [REFUSED, UNKNOWN, UNKNOWN, UNKNOWN], 'OUTCOME_UNKNOWN'],
+    ['its repetition succeeds', 2, [REFUSED, UNKNOWN], 'UNAUTHORIZED'],
+  ])('reports whether a batch may still be applied where %s', async (_, count, errors, code) => {
+    const target = new Target()
+    target.onBatch = () => {
+      const error = errors[target.batches.length - 1]
+      if (error !== undefined) throw error
+    }
+    await expect(target.restore(await backupOf(count), {}, 2)).rejects.toMatchObject({ code })
+  })
+
   test('stops writing after a failure', async () => {
     const target = new Target()
     target.onBatch = () => Promise.reject(new Error('no room'))
