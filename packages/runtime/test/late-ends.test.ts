@@ -129,3 +129,31 @@ test('a query whose barrier has passed does not read a state machine that has th
   await clock.settle()
   expect(answer.state).toBe('STATE_MACHINE_FAILED')
 })
+
+/** A member with one command, and a query that reads its state after 100 ms. */
+async function asked() {
+  const member = await world().member('a', { drainTimeoutMs: 0 })
+  const { replica, machine, commit, clock } = member
+  const { query } = machine
+  machine.query = (question) =>
+    new Promise<void>((resolve) => clock.setTimer(100, resolve)).then(() => query(question))
+  commit('x')
+  const answer = watch(replica.query(new Uint8Array(0), { mode: 'local' }))
+  await clock.settle()
+  return { ...member, answer }
+}
+
+test('a pending query gives no answer from the deleted state of a dropped replica', async () => {
+  const { host, machine, clock, answer } = await asked()
+  await host.dropReplica('g')
+  machine.list.length = 0
+  await clock.advance(100)
+  expect(answer.state).toBe('CLOSED')
+})
+
+test('a pending query gives no answer from a state machine that throws meanwhile', async () => {
+  const { commit, clock, answer } = await asked()
+  commit('y', 'throw')
+  await clock.advance(100)
+  expect(answer.state).toBe('STATE_MACHINE_FAILED')
+})

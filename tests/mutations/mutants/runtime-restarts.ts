@@ -142,4 +142,15 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a timeout that is not a number' },
     ],
   },
+  {
+    id: 'runtime-restarts-query-outlives-its-replica',
+    file: 'packages/runtime/src/replica.ts',
+    find: '      if (!driver.running) this.#checkOpen()\n',
+    replace: '',
+    breaks:
+      'An asynchronous query is answered from a state that was deleted after its replica was dropped.',
+    killedBy: [
+      { file: 'packages/runtime/test/late-ends.test.ts', name: 'a pending query gives no answer' },
+    ],
+  },
 ]
