@@ -81,8 +81,10 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
     peers.set(checkId(peer, 'a peer'), checkUrl(url, options.tls !== undefined))
   }
   const { baseMs, maxMs } = options.backoff ?? {}
+  const { listen } = options
   return {
-    listen: typeof options.listen === 'number' ? { port: options.listen } : options.listen,
+    // A program in JavaScript may pass a port as it comes from the environment.
+    listen: typeof listen === 'number' || typeof listen === 'string' ? { port: listen } : listen,
     peers,
     tls: options.tls,
     secret: options.secret,

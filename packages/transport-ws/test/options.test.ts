@@ -90,6 +90,11 @@ describe('invalid options', () => {
     await expect(listen({ port })).rejects.toEqual(invalid)
   })
 
+  test('include a text that is no port, as from the environment', async () => {
+    await expect(host('a', { listen: '70000' as never })).rejects.toEqual(invalid)
+    await host('a', { listen: '0' as never })
+  })
+
   test.each([
     ['wss://127.0.0.1', undefined],
     ['ws://127.0.0.1', {}],

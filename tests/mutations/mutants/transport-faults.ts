@@ -199,4 +199,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A reload refuses a list of authorities of which one is empty.',
     killedBy: [{ file: tls, name: 'one empty file among authorities' }],
   },
+  {
+    id: 'transport-faults-port-as-text-ignored',
+    file: 'packages/transport-ws/src/options.ts',
+    find: " || typeof listen === 'string'",
+    replace: '',
+    breaks: 'A port that is given as text is replaced by a random one.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'a text that is no port' },
+    ],
+  },
 ]
