@@ -144,7 +144,7 @@ class WsListener implements WebSocketListener {
       ),
       handshakeTimeoutMs: positive('handshakeTimeoutMs', options.handshakeTimeoutMs, 5_000),
       origins: options.origins ?? [],
-      hosts: options.hosts ?? [],
+      hosts: [options.hosts ?? []].flat().map((name) => name.toLowerCase()),
       authenticate: options.authenticate,
       payloadBytesMax: payloadBytesMax(this.#frameBytesMax(context)),
     }

@@ -33,7 +33,7 @@ export interface GateOptions {
   readonly handshakeTimeoutMs: number
   /** Origins of pages that may connect, exactly as browsers send them. */
   readonly origins: readonly string[]
-  /** Names besides addresses and `localhost` that a browser's request may give as its host. */
+  /** Names besides addresses and `localhost` that a browser's request may give as its host, in lower case. */
   readonly hosts: readonly string[]
   /** Largest WebSocket message. */
   readonly payloadBytesMax: number

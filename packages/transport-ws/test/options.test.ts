@@ -355,6 +355,7 @@ describe('a listener', () => {
     [{}, '127.0.0.1', '403'],
     [{ origins: ['https://app.test'] }, 'store.test', '403'],
     [{ origins: ['https://app.test'], hosts: ['store.test'] }, 'Store.Test:80', '101'],
+    [{ origins: ['https://app.test'], hosts: ['Store.Test'] }, 'store.test', '101'],
     [{ origins: ['https://app.test'] }, '127.0.0.1.store.test', '403'],
   ])('with %j answers a page under the name %s with %s', async (options, Host, status) => {
     const { listener } = await listen(options)

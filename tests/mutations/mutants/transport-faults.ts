@@ -209,4 +209,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/options.test.ts', name: 'a text that is no port' },
     ],
   },
+  {
+    id: 'transport-faults-hosts-in-capitals',
+    file: 'packages/transport-ws/src/client-listener.ts',
+    find: 'name.toLowerCase()',
+    replace: 'name',
+    breaks: 'Pages are refused under a name that is configured with a capital letter.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a page under the name' },
+    ],
+  },
 ]
