@@ -254,4 +254,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Of equal logs, that of a voter which stays survives.',
     killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'loses to an equal log' }],
   },
+  {
+    id: 'raft-membership-zone-lost-during-catch-up',
+    file: `${src}/leader/membership.ts`,
+    find: 'if (needsSilentZone(r, change.target))',
+    replace: 'if (needsSilentZone(r, r.membership))',
+    breaks: 'A change enters no joint consensus that needs a zone which was lost meanwhile.',
+    killedBy: [{ file: `${tests}/lost-zone.test.ts`, name: 'while the new voter catches up' }],
+  },
 ]

@@ -22,6 +22,8 @@ import { passOn } from './transfer.ts'
 // The slowest line that is assumed to a removed replica: 0.5 Mbit/s.
 const SLOW_BYTES_PER_MS = 64
 
+const SILENT_ZONE = 'the change needs a zone that does not answer'
+
 /** Changes the members to a target, in as many stages as necessary. */
 export function changeMembership(
   r: RaftState,
@@ -41,7 +43,7 @@ export function changeMembership(
   }
   wakeLeader(r)
   if (needsSilentZone(r, wished)) {
-    r.out.reject(id, 'PROPOSAL_DROPPED', 'the change needs a zone that does not answer', r.leader)
+    r.out.reject(id, 'PROPOSAL_DROPPED', SILENT_ZONE, r.leader)
     return
   }
   r.change = { id, target: wished, stage: 'change', deadline: 0, lag: 0, round: 0 }
@@ -177,12 +179,17 @@ function beginLearning(r: RaftState): void {
   change.deadline = r.now + 10 * r.options.electionTimeoutMs
 }
 
-/** Continues a change whose new voters have caught up. */
+/** Continues a change whose new voters have caught up, or ends it if a zone that it needs was lost meanwhile. */
 export function membershipCaughtUp(r: RaftState): void {
   const { change } = r
   if (change === undefined || change.stage !== 'learn') return
   if (r.configs.lastIndex > r.commitIndex || r.transfer !== undefined) return
   if (awaited(r).length > 0) return
+  if (needsSilentZone(r, change.target)) {
+    r.change = undefined
+    r.out.reject(change.id, 'OUTCOME_UNKNOWN', SILENT_ZONE, r.id)
+    return
+  }
   r.mark('raft/membership/promoted')
   change.stage = 'change'
   enter(r, change.target)
