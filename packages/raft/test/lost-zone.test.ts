@@ -17,3 +17,15 @@ test('a replacement ends if a needed zone is lost while the new voter catches up
   a.settle()
   expect([replacement.outcome, promotion.outcome]).toEqual(['OUTCOME_UNKNOWN', 'done'])
 })
+
+test('a leader transfers to a preferred voter only once a needed zone is back', () => {
+  const a = leader({ options })
+  a.answering = ['b']
+  a.runTo(3_000)
+  a.reports = { b: { priority: 2 } }
+  a.runTo(3_500)
+  expect(a.take('timeoutNow')).toEqual([])
+  a.answering = ['b', 'c']
+  a.runTo(4_000)
+  expect(a.take('timeoutNow', 'b')).toHaveLength(1)
+})

@@ -262,4 +262,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A change enters no joint consensus that needs a zone which was lost meanwhile.',
     killedBy: [{ file: `${tests}/lost-zone.test.ts`, name: 'while the new voter catches up' }],
   },
+  {
+    id: 'raft-membership-priority-without-a-zone',
+    file: `${src}/leader/transfer.ts`,
+    find: 'r.commitIndex >= r.termStart && missesZone(r)',
+    replace: 'r.commitIndex < 0',
+    breaks: 'A leader that misses a needed zone does not give way to a preferred voter.',
+    killedBy: [{ file: `${tests}/lost-zone.test.ts`, name: 'only once a needed zone is back' }],
+  },
 ]

@@ -109,6 +109,8 @@ export interface TransferRules<R, P> {
   readonly ask: (r: R, to: NodeId) => void
   /** Which of `count` voters that reach a member which the leader misses is to lead, in order of id. Default 0. */
   readonly choose?: (r: R, count: number) => number
+  /** Whether transfers by priority wait, since the next leader might serve less than this one. Default `false`. */
+  readonly stays?: (r: R) => boolean
 }
 
 /** Leadership transfers by the rules of one algorithm. */
@@ -241,7 +243,8 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     // Leadership has returned for another reason than a member without a leader.
     if (r.priorityPause?.tookOver && (r.leaderlessAt?.size ?? 0) === 0) r.priorityPause = undefined
     // A leader that should not lead does not wait.
-    if (r.now < (r.priorityPause?.until ?? 0) && this.#rules.ownPriority(r) > 0) return undefined
+    const waits = r.now < (r.priorityPause?.until ?? 0) || this.#rules.stays?.(r) === true
+    if (waits && this.#rules.ownPriority(r) > 0) return undefined
     let found: P | undefined
     for (const p of r.peers) {
       const least = found?.priority ?? this.#rules.ownPriority(r)

@@ -17,7 +17,7 @@ import type { RaftState } from '../state/state.ts'
 import type { VoteRequest } from '../wire/messages.ts'
 import { appendOwn, broadcastAppend, sendRequest } from './replication.ts'
 import { sendHeartbeat, startRound, wakeLeader } from './rounds.ts'
-import { passOn } from './transfer.ts'
+import { missesZone, passOn } from './transfer.ts'
 
 // The slowest line that is assumed to a removed replica: 0.5 Mbit/s.
 const SLOW_BYTES_PER_MS = 64
@@ -114,11 +114,7 @@ function wishedMembers(r: RaftState, target: MembershipTarget): Membership | str
  */
 function needsSilentZone(r: RaftState, wished: Membership): boolean {
   const { membership, options } = r
-  const since = r.now - options.electionTimeoutMs
-  const answers = (id: NodeId): number => ((r.progress.get(id)?.heardAt ?? r.now) > since ? 1 : 0)
-  if (sameMembers(wished, membership) || committable(membership, options, () => 1, answers) > 0) {
-    return false
-  }
+  if (sameMembers(wished, membership) || !missesZone(r)) return false
   // Only the removal or promotion of one member is committed by the target alone.
   const ids = new Set([...membership.voters, ...wished.voters])
   const moved = [...ids].filter((id) => wished.voters.includes(id) !== isVoter(membership, id))

@@ -5,7 +5,7 @@ import type { Transfers } from '@quorate/core/algorithm'
 import { transfers } from '@quorate/core/algorithm'
 import { promotable } from '../follower/election-timer.ts'
 import type { Progress } from '../state/progress.ts'
-import { electionOutcome } from '../state/quorums.ts'
+import { committable, electionOutcome } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import { wakeLeader } from './rounds.ts'
 
@@ -23,7 +23,16 @@ export const transfer: Transfers<RaftState, Progress> = transfers({
   ask: (r, to) => r.out.send(to, { type: 'timeoutNow', term: r.term }),
   // The next leader may reach too few zones as well. In a fixed order, two such voters would alternate for ever.
   choose: (r, count) => (r.options.commitZones > 1 && count > 1 ? r.random.below(count) : 0),
+  // Until it commits in its term, the next leader would serve no reads and could not remove a lost zone.
+  stays: (r) => r.commitIndex >= r.termStart && missesZone(r),
 })
+
+/** Whether too few zones have answered within an election timeout for the present voters to commit. */
+export function missesZone(r: RaftState): boolean {
+  const since = r.now - r.options.electionTimeoutMs
+  const answers = (id: NodeId): number => ((r.progress.get(id)?.heardAt ?? r.now) > since ? 1 : 0)
+  return committable(r.membership, r.options, () => 1, answers) === 0
+}
 
 /**
  * Whether enough voters answer to elect a peer; those that only the peer reaches count too. Fewer may be enough to commit,
