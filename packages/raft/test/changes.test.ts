@@ -531,6 +531,17 @@ describe('with commitSlack, a leader whose successor could not be elected', () =
     expect([a.take('timeoutNow'), a.propose(1)]).toEqual([[], {}])
   })
 
+  test('stops no writes for a follower that lacks only the latest entry', () => {
+    const a = leader({ members: five, options })
+    a.answering = ['b', 'c']
+    a.runTo(3_000)
+    a.core.avoidLeading?.(true)
+    for (let time = 3_100; time <= 3_500; time += 100) {
+      expect(a.propose(1)).toEqual({})
+      a.runTo(time)
+    }
+  })
+
   test.each<[string, Driven['reports'], string[], number]>([
     ['answers', {}, ['b', 'c', 'd'], 1],
     ['reaches only the successor', { b: { starved: ['d'] } }, ['b', 'c'], 1],

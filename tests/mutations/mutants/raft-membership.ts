@@ -270,4 +270,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that misses a needed zone does not give way to a preferred voter.',
     killedBy: [{ file: `${tests}/lost-zone.test.ts`, name: 'only once a needed zone is back' }],
   },
+  {
+    id: 'raft-membership-futile-transfer-stops-writes',
+    file: `${src}/leader/transfer.ts`,
+    find: 'r.peers.some((p) => isElectable(r, p))',
+    replace: 'true',
+    breaks: 'A leader begins no transfer by itself while no successor could be elected.',
+    killedBy: [{ file: `${tests}/changes.test.ts`, name: 'stops no writes' }],
+  },
 ]

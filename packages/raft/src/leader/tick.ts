@@ -10,7 +10,7 @@ import { storedIndex } from './commit.ts'
 import { restateMembers } from './membership.ts'
 import { reofferSnapshot } from './replication.ts'
 import { startRound } from './rounds.ts'
-import { passOn, transfer } from './transfer.ts'
+import { mayHandOver, passOn, transfer } from './transfer.ts'
 
 /** What a leader does when time has passed. */
 export function tickLeader(r: RaftState): void {
@@ -26,7 +26,7 @@ export function tickLeader(r: RaftState): void {
   // A leader that cannot commit waits for nothing that needs a commit: another voter may reach the zones that it lacks.
   // A voter that catches up may bring such a zone, and that stage has a deadline.
   if (!canCommit(r)) transfer.improve(r, undefined, r.change?.stage === 'learn')
-  else if (r.commitIndex >= r.termStart) transfer.improve(r, r.tookOverAt)
+  else if (r.commitIndex >= r.termStart && mayHandOver(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
   transfer.watchDisk(r, waitsForDisk(r))
   // A peer that has lost its state needs heartbeats until it is readmitted.

@@ -34,6 +34,11 @@ export function missesZone(r: RaftState): boolean {
   return committable(r.membership, r.options, () => 1, answers) === 0
 }
 
+/** Whether a transfer can succeed: one that only waits for voters would stop proposals in vain. */
+export function mayHandOver(r: RaftState): boolean {
+  return r.options.commitSlack === 0 || r.peers.some((p) => isElectable(r, p))
+}
+
 /**
  * Whether enough voters answer to elect a peer; those that only the peer reaches count too. Fewer may be enough to commit,
  * and a transfer would leave them without a leader.
