@@ -214,6 +214,32 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'kv-moves-removal-waits-for-writes',
+    file: 'packages/kv/src/placement/group-requests.ts',
+    find: 'if (isStalled) return confirmsMembers(replica, membership, timeoutMs)',
+    replace: 'if (isStalled) return false',
+    breaks: 'A voter that keeps its shard from committing can be removed.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/uncommitted-members.test.ts',
+        name: 'keeps a write from being committed',
+      },
+    ],
+  },
+  {
+    id: 'kv-moves-stalled-members-unconfirmed',
+    file: 'packages/kv/src/placement/group-requests.ts',
+    find: 'if (isStalled) return confirmsMembers(replica, membership, timeoutMs)',
+    replace: 'if (isStalled) return true',
+    breaks: 'A leader that commits nothing reports only committed members as settled.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/uncommitted-members.test.ts',
+        name: 'before its learner is committed',
+      },
+    ],
+  },
+  {
     id: 'kv-moves-map-keeps-strays',
     file: 'packages/kv/src/placement/map-rebalancer.ts',
     find: 'return removeStrays(context)',

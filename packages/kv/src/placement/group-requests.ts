@@ -1,6 +1,6 @@
 // The answers of a host to requests about one shard's group, in a managed placement and without one.
 import { ByteWriter, QuorateError } from '@quorate/core'
-import type { ConsensusStatus, NodeId, Replica } from '@quorate/core'
+import type { ConsensusStatus, Membership, NodeId, Replica } from '@quorate/core'
 import { heldPage, holdState } from '../backup/captures.ts'
 import { compareReplicas } from '../compare/comparison.ts'
 import { answerDigest } from '../compare/digest.ts'
@@ -45,7 +45,8 @@ export async function answerForGroup(
         if (matchIndex > 0) behind[id] = status.commitIndex - matchIndex
       }
       const { membership, leader } = status
-      const settled = membership.outgoing.length === 0 && hasCommittedMembers(replica, status)
+      const isJoint = membership.outgoing.length > 0
+      const settled = !isJoint && (await hasCommittedMembers(replica, status, timeoutMs))
       const { epoch, bytes } = machine.info()
       const led = { leader: leader ?? replica.id, membership, settled, behind }
       const view: GroupView = { ...led, epoch, bytes }
@@ -83,14 +84,34 @@ export async function answerForGroup(
 }
 
 /**
- * Whether a leader has committed the log that it had when it first reported its membership. Until then the entry may be lost,
- * and Raft gives its version to other members, which a delayed request would change.
+ * Whether the members of a leader are committed. Until then their entry may be lost, and Raft gives its version to other
+ * members, which a delayed request would change.
  */
-function hasCommittedMembers(replica: Replica, status: ConsensusStatus): boolean {
+async function hasCommittedMembers(
+  replica: Replica,
+  status: ConsensusStatus,
+  timeoutMs: number,
+): Promise<boolean> {
   const { epoch, membership, commitIndex } = status
   const known = firstReports.get(replica)
   const isSame = known?.epoch === epoch && known.membership.version === membership.version
   const first = isSame ? known : status
   firstReports.set(replica, first)
+  const isStalled = isSame && commitIndex < first.lastIndex
+  // Later entries may wait for the removal of a voter, such as the only one of a lost zone.
+  if (isStalled) return confirmsMembers(replica, membership, timeoutMs)
   return commitIndex >= first.lastIndex
+}
+
+/** A change to the same members appends nothing, and is refused while they are not committed. */
+function confirmsMembers(
+  replica: Replica,
+  membership: Membership,
+  timeoutMs: number,
+): Promise<boolean> {
+  const options = { timeoutMs, expectedVersion: membership.version }
+  return replica.changeMembership(membership, options).then(
+    () => true,
+    () => false,
+  )
 }
