@@ -197,6 +197,39 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'kv-ranges-right-clocks-shift-lifetimes',
+    file: 'packages/kv/src/placement/range-transfer.ts',
+    find: 'const ms = mayDiffer ?',
+    replace: 'const ms = mayDiffer || !mayDiffer ?',
+    breaks: 'With right clocks no delay changes the end of a transferred key.',
+    killedBy: [
+      { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'with right clocks' },
+    ],
+  },
+  {
+    id: 'kv-ranges-idle-shard-not-ahead',
+    file: 'packages/kv/src/placement/group-requests.ts',
+    find: 'nowMs - store.timeMs()',
+    replace: '0',
+    breaks: 'A shard that is ahead is noticed also after a long time without writes.',
+    killedBy: [
+      { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'long without writes' },
+    ],
+  },
+  {
+    id: 'kv-ranges-older-target-not-ticked',
+    file: 'packages/kv/src/placement/time-shift.ts',
+    find: 'reportedMs !== undefined || shard === from',
+    replace: 'shard === to || shard === from',
+    breaks: 'A target that is ahead is noticed also if its leader is of an earlier release.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/time/transferred-lifetimes.test.ts',
+        name: 'an older leader of a target',
+      },
+    ],
+  },
+  {
     id: 'kv-ranges-slow-reading-shifts-nothing',
     file: 'packages/kv/src/placement/time-shift.ts',
     find: 'if (isExact || readings === READINGS_MAX) return shiftMs',

@@ -49,7 +49,9 @@ export async function answerForGroup(
       const settled = !isJoint && (await hasCommittedMembers(replica, status, timeoutMs))
       const { epoch, bytes } = machine.info()
       const led = { leader: leader ?? replica.id, membership, settled, behind }
-      const view: GroupView = { ...led, epoch, bytes }
+      const nowMs = store.isTimeAgreed() ? served.nowMs : undefined
+      const aheadMs = nowMs === undefined ? undefined : nowMs - store.timeMs()
+      const view: GroupView = { ...led, epoch, bytes, aheadMs }
       return encodeAnswerJson(view)
     }
     case 'asked':

@@ -13,7 +13,8 @@ import { epochAfterKeep } from './range-changes.ts'
 import type { ShardHandover, ShardPlacement } from './shard-map.ts'
 import type { ShardMapChange } from './shard-map-machine.ts'
 import type { StalledSplits } from './stalled-splits.ts'
-import { isMortal, shifted, timeShiftMs } from './time-shift.ts'
+import { isEitherAhead, isMortal, shifted, timeShiftMs } from './time-shift.ts'
+import type { AheadContext } from './time-shift.ts'
 
 const CALL_MS = 5_000
 const CALL: CallOptions = { timeoutMs: CALL_MS }
@@ -37,7 +38,7 @@ const PASSES_MAX = 5
 const SHIFT_VALID_MS = 100_000
 
 /** What a range transfer works with. */
-export interface RangeTransferContext {
+export interface RangeTransferContext extends AheadContext {
   /** Sends requests to shards. */
   readonly router: Router
   /** The median time of all hosts; 0 until it is known. */
@@ -255,7 +256,8 @@ class RangeTransfer {
     if (clock.now() >= this.#shift.untilMs) {
       const { to } = this.#transfer
       const ends = { from: this.#from, to, toEpoch: this.#toEpoch, isGiven: this.#isGiven }
-      const ms = await timeShiftMs(this.#context, ends, this.#copying)
+      const mayDiffer = await isEitherAhead(this.#context, ends, this.#copying)
+      const ms = mayDiffer ? await timeShiftMs(this.#context, ends, this.#copying) : 0
       this.#shift = { ms, untilMs: clock.now() + SHIFT_VALID_MS }
     }
     const shiftMs = this.#shift.ms

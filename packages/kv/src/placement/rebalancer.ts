@@ -268,6 +268,7 @@ export class Rebalancer {
       router: store.router,
       timeMs: () => store.timeMs(),
       isTimeAgreed: () => store.isTimeAgreed(),
+      aheadMs: async (shard: ShardId) => (await this.#group(shard)).aheadMs,
       commandBytesMax: store.commandBytesMax,
       limitRate: async (bytes: number, isUrgent: boolean) => {
         if (isUrgent) this.#limiter.owe(bytes)

@@ -18,6 +18,12 @@ export interface TimeShiftContext {
   isTimeAgreed(): boolean
 }
 
+/** What leaders are asked with. */
+export interface AheadContext {
+  /** How far the time of a shard is ahead of the majority's, if its leader reports that. */
+  aheadMs(shard: ShardId): Promise<number | undefined>
+}
+
 /** The two shards of a transfer. */
 export interface TransferEnds {
   readonly from: ShardId
@@ -26,6 +32,33 @@ export interface TransferEnds {
   readonly toEpoch: number
   /** Whether the source serves the keys no more. */
   readonly isGiven: boolean
+}
+
+/**
+ * Whether the time of one of the shards is ahead of the majority's. No delay makes it seem so: a leader compares both
+ * times at one moment, and a log time is compared with a later time of the majority.
+ */
+export async function isEitherAhead(
+  { router, timeMs, aheadMs }: Pick<TimeShiftContext, 'router' | 'timeMs'> & AheadContext,
+  { from, to, toEpoch }: TransferEnds,
+  options: CallOptions,
+): Promise<boolean> {
+  const isLogAhead = async (shard: ShardId): Promise<boolean> =>
+    (await logTime(router, shard, options)) - timeMs() > APART_MS
+  const isAhead = async (shard: ShardId): Promise<boolean> => {
+    // The log shows it also where a new leader has not applied it yet.
+    const [reportedMs, isShown] = await Promise.all([aheadMs(shard), isLogAhead(shard)])
+    if (isShown || (reportedMs ?? 0) > APART_MS) return true
+    // A source that is ahead unnoticed only lets keys stay longer.
+    if (reportedMs !== undefined || shard === from) return false
+    await router.propose({ type: 'tick', epoch: toEpoch }, router.routes.route(to), options)
+    return isLogAhead(to)
+  }
+  return (await Promise.all([isAhead(from), isAhead(to)])).includes(true)
+}
+
+async function logTime(router: Router, shard: ShardId, options: CallOptions): Promise<number> {
+  return (await router.query(shard, { type: 'info' }, options, 'the time of a shard')).timeMs
 }
 
 /**
@@ -40,8 +73,6 @@ export async function timeShiftMs(
   // The log time of a shard without writes is old.
   const tick = (shard: ShardId, within: CallOptions, epoch?: number): Promise<unknown> =>
     router.propose({ type: 'tick', epoch }, router.routes.route(shard), within)
-  const logTime = async (shard: ShardId): Promise<number> =>
-    (await router.query(shard, { type: 'info' }, options, 'the time of a shard')).timeMs
   let canCommit = true
   const sourceTime = async (): Promise<number> => {
     try {
@@ -51,7 +82,7 @@ export async function timeShiftMs(
       // Keys that no shard serves do not wait for a source that answers and cannot commit, as on a full disk.
       canCommit = false
     }
-    const logMs = await logTime(from)
+    const logMs = await logTime(router, from, options)
     // A tick would have had at least this time, and too early a time only lets keys stay longer.
     return canCommit ? logMs : Math.max(logMs, timeMs())
   }
@@ -61,7 +92,7 @@ export async function timeShiftMs(
     // A time from a slow clock jumps ahead later. Without an agreed time, any that is behind the source may be one.
     const leastMs = isTimeAgreed() ? timeMs() : sourceMs
     await tick(to, options, toEpoch)
-    const shiftMs = Math.max(await logTime(to), leastMs) - sourceMs
+    const shiftMs = Math.max(await logTime(router, to, options), leastMs) - sourceMs
     if (Math.abs(shiftMs) <= APART_MS) return 0
     const isExact = router.clock.now() - beganMs <= APART_MS
     if (isExact || readings === READINGS_MAX) return shiftMs

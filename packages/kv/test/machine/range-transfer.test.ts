@@ -199,6 +199,7 @@ async function toTheEnd(
     router: world.router(),
     timeMs: () => world.timeMs,
     isTimeAgreed: () => true,
+    aheadMs: () => Promise.resolve(0),
     commandBytesMax: 1_047_552,
     limitRate: () => Promise.resolve(),
     refusesOutdated: () => Promise.resolve(true),

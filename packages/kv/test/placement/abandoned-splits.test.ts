@@ -82,6 +82,7 @@ class Split {
       router,
       timeMs: () => nowMs,
       isTimeAgreed: () => true,
+      aheadMs: () => Promise.resolve(0),
       commandBytesMax: 1_000,
       limitRate: async () => {},
       refusesOutdated: async () => true,

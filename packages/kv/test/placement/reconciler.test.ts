@@ -376,7 +376,8 @@ describe('the leader of a shard', () => {
       propose: async (payload: Uint8Array) => log.raw(payload),
     }
     const served = { replica, machine: log.machine }
-    const store = { host: { id: 'a' }, timeMs: () => 1, replica: () => served } as unknown as Store
+    const time = { timeMs: () => 1, isTimeAgreed: () => true }
+    const store = { host: { id: 'a' }, ...time, replica: () => served } as unknown as Store
     return {
       ask: (request) => answerForGroup(store, decodeAdmin(encodeAdmin(request)), 77),
       calls,

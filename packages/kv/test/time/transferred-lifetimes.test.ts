@@ -74,43 +74,86 @@ test('a split while no time is agreed and a clock is slow ends no key early', as
   expect(await kv.get('x')).toBeDefined()
 })
 
-test('a key that is written late in a long copy keeps its lifetime', async () => {
+test('a lifetime stays the same in a split of a shard that is ahead and long without writes', async () => {
+  let [offsetMs, passedMs] = [HOUR_MS, 0]
+  const partitioner = rangeTable({ members: ['a'], splits: [], replicas: 1 })
+  await using cluster = await testCluster({
+    hosts: ['a'],
+    wallOffsetMs: () => offsetMs + passedMs,
+    monotonic: (_, now) => now() + passedMs,
+    kv: { partitioner, managed: { intervalMs: 10, ranges: false } },
+  })
+  const kv = cluster.kv('a')
+  await kv.put('early', '')
+  offsetMs = 0
+  await kv.put('x', '', { ttlMs: 3 * HOUR_MS })
+  passedMs = 2 * HOUR_MS
+
+  await kv.admin.split('t')
+  await eventually(async () => !(await kv.admin.placement()).shards.some(isBusy))
+  const entry = await kv.get('x', { lifetimes: true })
+  expect(entry?.ttlMs).toBeGreaterThan(50 * MINUTE_MS)
+  expect(entry?.ttlMs).toBeLessThan(70 * MINUTE_MS)
+})
+
+interface Splitting {
+  /** How far the leaders of the shards stamp ahead of the majority's time at first. */
+  readonly aheadMs?: readonly [number, number]
+  /** Whether the leaders are of a release that does not report that. */
+  readonly isOlder?: boolean
+  /** How long each request takes, and each answer. */
+  readonly delayMs?: number
+  /** Until when the key is written again before the source yields it. */
+  readonly writtenUntilMs?: number
+}
+
+/** Splits off a key with a lifetime of an hour; resolves with its end after the start, and the proposed steps. */
+async function split(splitting: Splitting): Promise<{ endMs: number; steps: readonly string[] }> {
+  const { aheadMs = [0, 0], isOlder = false, delayMs = 0, writtenUntilMs = 0 } = splitting
   const clock = new ManualClock()
   const timeMs = (): number => HOUR_MS + clock.time
-  // The source is ahead, and so runs slower.
-  const stamp = (shard: number): number =>
-    shard === 0 ? 2 * HOUR_MS + clock.time * 0.999 : timeMs()
+  // A shard that is ahead runs slower.
+  const leadMs = (shard: 0 | 1): number => Math.max(0, aheadMs[shard] - clock.time / 1_000)
   const machines = [shardMachine({ shard: 0 }), shardMachine({ shard: 1, range: 'none' })] as const
   let index = 0
   const apply = (step: object, shard: 0 | 1): unknown => {
     const payload = encodeCommand({ ...step, shard, epoch: 1, timeMs: 0 } as KvCommand)
-    stampCommand(payload, stamp(shard))
+    stampCommand(payload, Math.round(timeMs() + leadMs(shard)))
     return decodeResult(machines[shard].apply([{ index: ++index, payload }])[0] as Uint8Array)
   }
   const write = (seq: number): unknown => {
-    const body = { comparisons: [], success: [put('x', '', 5_000)], failure: [] }
+    const body = { comparisons: [], success: [put('x', '', HOUR_MS)], failure: [] }
     return apply({ type: 'transaction', session: 1, seq, floor: seq, ...body }, 0)
+  }
+  const delayed = async <T>(answer: () => T): Promise<T> => {
+    clock.time += delayMs
+    const value = answer()
+    clock.time += delayMs
+    return value
   }
   apply({ type: 'open' }, 0)
   write(1)
+  const steps: string[] = []
   const router = {
     clock,
     routes: { route: (shard: number) => shard },
-    async propose(step: TransferStep, shard: 0 | 1) {
-      // The copy has taken two hours, during which the session was in use.
-      for (let seq = 2; step.type === 'yield' && clock.time < 2 * HOUR_MS; seq++) {
+    propose(step: TransferStep, shard: 0 | 1) {
+      steps.push(step.type)
+      // The session stays in use.
+      for (let seq = 2; step.type === 'yield' && clock.time < writtenUntilMs; seq++) {
         clock.time += MINUTE_MS
         write(seq)
       }
-      return apply(step, shard)
+      return delayed(() => apply(step, shard))
     },
-    query: async (shard: 0 | 1, query: KvQuery) =>
-      decodeAnswer(machines[shard].query(encodeQuery(query))),
+    query: (shard: 0 | 1, query: KvQuery) =>
+      delayed(() => decodeAnswer(machines[shard].query(encodeQuery(query)))),
   }
   const context = {
     router,
     timeMs,
     isTimeAgreed: () => true,
+    aheadMs: (shard: 0 | 1) => delayed(() => (isOlder ? undefined : leadMs(shard))),
     commandBytesMax: 1_000,
     limitRate: async () => {},
     refusesOutdated: async () => true,
@@ -120,7 +163,35 @@ test('a key that is written late in a long copy keeps its lifetime', async () =>
   } as unknown as RangeTransferContext
   const shard = { epoch: 0, voters: ['a'] }
   await transferRange(context, 0, { ...shard, handover: { id: 7, to: 1, start: '74' } }, shard)
-  expect(machines[1].nextExpiryMs - timeMs()).toBe(5_000)
+  return { endMs: machines[1].nextExpiryMs - HOUR_MS, steps }
+}
+
+test('a key that is written late in a long copy keeps its lifetime', async () => {
+  const { endMs } = await split({ aheadMs: [HOUR_MS, 0], writtenUntilMs: 2 * HOUR_MS })
+  expect(endMs).toBe(3 * HOUR_MS)
+})
+
+test.each([
+  [300, false],
+  [300, true],
+  [2_000, false],
+  [2_000, true],
+])(
+  'with right clocks a split changes no end: delays of %i ms, older leaders %s',
+  async (delayMs, isOlder) => {
+    const steps = ['receive', ...(isOlder ? ['tick'] : []), 'install', 'yield', 'own']
+    expect(await split({ delayMs, isOlder })).toEqual({ endMs: HOUR_MS, steps })
+  },
+)
+
+test('an older leader of a source that is ahead prolongs no lifetime', async () => {
+  const { endMs } = await split({ aheadMs: [HOUR_MS, 0], isOlder: true })
+  expect(endMs).toBe(HOUR_MS)
+})
+
+test('an older leader of a target that is ahead ends no key early', async () => {
+  const { endMs } = await split({ aheadMs: [0, HOUR_MS], isOlder: true })
+  expect(endMs).toBe(2 * HOUR_MS)
 })
 
 interface Measuring {
