@@ -43,3 +43,42 @@ test.each([
     expect(r.status.lastIndex).toBe(2)
   }
 })
+
+test('a change does not count a voter by its promise from before a long adoption', () => {
+  const group: Group = new CoreCluster({
+    consensus: paxos(),
+    members: { voters: ['a', 'b', 'c', 'd', 'e'] },
+    limits: { messageBytesMax: 4 },
+  })
+  group.campaign('e')
+  live(group, 50)
+  group.crash('a')
+  for (let n = 0; n < 12; n++) group.propose('e', new Uint8Array(4))
+  group.stabilize()
+  group.crash('d')
+  group.crash('e')
+  group.restart('a')
+  group.restart('e')
+  // Each message takes 100 ms, only a campaigns, and it fetches one entry per round trip.
+  let lostAt = Number.POSITIVE_INFINITY
+  while (group.leader() !== 'a' && group.now < 10_000) {
+    group.advance(100)
+    const flights = group.matching()
+    for (const flight of flights) {
+      if (flight.message.type === 'ask' && flight.from !== 'a') group.drop(flight)
+      else group.deliver(flight)
+    }
+    for (const id of group.ids) if (group.replica(id).up) group.persist(id)
+    if (flights.some(({ from, message }) => from === 'c' && message.type === 'promise')) {
+      group.loseDisk('c')
+      lostAt = Math.min(lostAt, group.now)
+    }
+  }
+  expect(group.now - lostAt).toBeGreaterThan(1_000)
+  const call = group.changeMembership('a', { voters: ['a', 'b', 'c', 'd'] })
+  group.stabilize()
+  group.restart('c')
+  live(group, 1_000)
+  expect(group.leader()).toBeDefined()
+  expect(group.calls.get(call)).toMatchObject({ state: 'done' })
+})

@@ -119,4 +119,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A stop-sign waits for the briefing of a needed voter that has lost its disk again.',
     killedBy: [{ file: 'packages/paxos/test/empty-voters.test.ts', name: 'its earlier briefing' }],
   },
+  {
+    id: 'paxos-repetitions-old-promise-counts-as-answer',
+    file: 'packages/paxos/src/leader/replication.ts',
+    find: '  p.decided = standing.decided\n',
+    replace: '  p.decided = standing.decided\n  if (!standing.blank) p.answeredAt = r.now\n',
+    breaks: 'A stop-sign waits for a needed voter that has failed since its promise.',
+    killedBy: [{ file: 'packages/paxos/test/empty-voters.test.ts', name: 'a long adoption' }],
+  },
 ]

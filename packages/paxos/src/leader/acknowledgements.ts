@@ -17,6 +17,7 @@ import { transfer } from './transfer.ts'
 export function handleAccepted(r: PaxosState, p: Progress, m: Accepted): void {
   // It may have lost its disk during this ballot, and have fetched the missing entries from another member.
   noteAnswer(r, p, m.blank)
+  if (!m.blank) p.answeredAt = r.now
   if (m.index > r.log.lastIndex || p.state === 'prepare') return
   p.inflight.acknowledge(m.index)
   if (m.partial) return repairGoesOn(r, p, m)

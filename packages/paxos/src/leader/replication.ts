@@ -45,8 +45,6 @@ export function noteAnswer(r: PaxosState, p: Progress, blank: boolean): void {
   if (blank) {
     if (!p.amnesiac) p.briefed = false
     becomeAmnesiac(r, p)
-  } else {
-    p.answeredAt = r.now
   }
 }
 

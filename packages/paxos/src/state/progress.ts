@@ -28,7 +28,10 @@ export class Progress {
   decided: LogIndex = 0
   /** The time of its last message in this ballot, or what a leader that slept or was paused puts in its place. */
   heardAt: number
-  /** The time of its last answer to this leader; of an amnesiac, only to a heartbeat. */
+  /**
+   * The time of its last answer to a heartbeat or, if it has its state, to entries. Not of a promise: a new leader has
+   * kept those for as long as it adopted its log.
+   */
   answeredAt: number = Number.NEGATIVE_INFINITY
   /** Its latest acknowledged round of heartbeats. */
   round = 0
