@@ -349,4 +349,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start that fails before it has a journal leaves no thread and no file open.',
     killedBy: [{ file: `${tests}/lifecycle.test.ts`, name: 'before there is a journal' }],
   },
+  {
+    id: 'storage-reports-vote-of-the-older-slot',
+    file: `${src}/repair/salvage-scan.ts`,
+    find: 'if (isCurrent) doubt.hardState',
+    replace: 'if (isNewer || isCurrent) doubt.hardState',
+    breaks: 'A salvage is uncertain of a vote from before the end of a loss.',
+    killedBy: [{ file: `${tests}/salvage-votes.test.ts`, name: 'uncertain of an earlier vote' }],
+  },
 ]

@@ -330,10 +330,11 @@ export class SalvageScan {
     const copy = this.#meta?.hardStates.find(({ group }) => group === number)
     const known = this.#hardStateFrom.get(number) ?? -1
     const isNewer = copy !== undefined && copy.position > known
-    // The second file repeats the newest hard state of every group, as of what it calls durable.
+    // The second file repeats the newest hard state of every group, as of what it calls durable. It says nothing
+    // about later losses: its newer slot may be damaged.
     const isCurrent = copy !== undefined && (this.#meta?.durable ?? 0) >= this.#lostUntil
     if (copy !== undefined && isNewer) image.setHardState(copy.bytes, copy.position)
-    if (isNewer || isCurrent) doubt.hardState = false
+    if (isCurrent) doubt.hardState = false
     for (const index of table.missing()) table.markFaulty(index)
   }
 

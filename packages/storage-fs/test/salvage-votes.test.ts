@@ -1,0 +1,27 @@
+// A vote that the log has lost is taken from `meta`. With one slot damaged, the other may be from before the last vote.
+import { expect, it } from 'vitest'
+import { META_SLOT_BYTES, metaOf } from '../src/format/meta-file.ts'
+import { salvageStoreOn } from '../src/repair/salvage.ts'
+import { entry } from './fs/samples.ts'
+import { flip, flipIn, recordsIn, store, storeWith } from './fs/stores.ts'
+
+it.each([
+  ['certain of the last vote where the older', 1, 2, false],
+  ['uncertain of an earlier vote where the newer', 0, 1, true],
+])('is %s slot is damaged', async (_, age, vote, uncertain) => {
+  const host = await storeWith(1)
+  for (const epoch of [1, 2]) await host.write({ hardState: Uint8Array.of(epoch) })
+  await host.write({ append: [entry(2)] })
+  const fs = host.crashed()
+  await host.storage.close()
+  const votes = recordsIn(fs).filter(({ type }) => type === 'hard-state')
+  expect(votes).toHaveLength(2)
+  for (const { position } of votes) flip(fs, position)
+  flipIn(fs, '/data/meta', ((metaOf(fs, '/data')!.seq + age) % 2) * META_SLOT_BYTES)
+
+  const { groups } = salvageStoreOn(fs, '/data', { dryRun: false })
+  const { log, storage } = await store({}, fs)
+  expect((await log.load()).hardState).toEqual(Uint8Array.of(vote))
+  await storage.close()
+  expect(groups).toMatchObject([{ id: 'g', lastIndex: 2, uncertain }])
+})
