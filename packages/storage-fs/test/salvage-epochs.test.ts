@@ -1,5 +1,6 @@
 // The epoch of an entry that has lost its record or its copy. A leader compares the one before its first entry with the
-// logs of others: with too early an epoch, an entry that was replaced would match.
+// logs of others: with too early an epoch, an entry that was replaced would match, and with too late a one the true
+// entry would not.
 import type { Entry, EpochRun } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
@@ -12,9 +13,9 @@ import { failing, flip, positionOf, store } from './fs/stores.ts'
 const FRAME_END_BYTES = 262_144
 
 it.each([
-  ['the next entry', 5, 5],
-  ['the snapshot', 3, 3],
-])('gives a lost copy before the first entry the epoch of %s', async (_, last, covered) => {
+  ['before', 5, 5],
+  ['at', 3, 3],
+])('begins with the epoch of the snapshot, after a lost copy %s it', async (_, last, covered) => {
   const host = await (await store()).append(1, 2)
   const append = [entry(3, FRAME_END_BYTES), entry(4), entry(5)].slice(0, last - 2)
   await host.write({ append: append.map((one) => ({ ...one, epoch: 2 })) })
@@ -32,9 +33,9 @@ it.each([
   salvageStoreOn(fs, '/data', { dryRun: false })
   const { log, storage } = await store({}, fs)
   expect(await log.load()).toMatchObject({
-    firstIndex: 4,
+    firstIndex: covered + 1,
     faulty: [],
-    epochs: [{ from: 3, epoch: 2 }],
+    epochs: [{ from: covered, epoch: 2 }],
   })
   await storage.close()
 })
@@ -109,17 +110,17 @@ async function salvagedEpochs(fs: CrashFs): Promise<readonly EpochRun[]> {
   return epochs
 }
 
-it.each([1, 2])('compacts up to a lost entry with its epoch, in a log of %i', async (last) => {
+it.each([1, 2])('extends a compaction up to a lost entry, in a log of %i', async (last) => {
   const host = await (await store()).append(1, last)
   await host.write({ truncateFrom: 2, append: [at(2, 2), at(3, 2)] })
   await compactBefore(host, 3)
   await host.write({ append: [at(4, 2)], hardState: Uint8Array.of(2) })
   const fs = await host.closed()
   flip(fs, positionOf(fs, 'entry', 3))
-  expect(await salvagedEpochs(fs)).toEqual([{ from: 2, epoch: 2 }])
+  expect(await salvagedEpochs(fs)).toEqual([{ from: 3, epoch: 2 }])
 })
 
-it('compacts up to a lost copy with the epoch of the next entry', async () => {
+it('extends a compaction up to a lost copy', async () => {
   const before = await store()
   await before.write({ append: [at(1, 1), at(2, 2, FRAME_END_BYTES), at(3, 2)] })
   const copied = await before.closed()
@@ -129,7 +130,7 @@ it('compacts up to a lost copy with the epoch of the next entry', async () => {
   await compactBefore(host, 3)
   const fs = await host.closed()
   flip(fs, positionOf(fs, 'copy', 2))
-  expect(await salvagedEpochs(fs)).toEqual([{ from: 2, epoch: 2 }])
+  expect(await salvagedEpochs(fs)).toEqual([{ from: 3, epoch: 2 }])
 })
 
 it('gives a lost copy an earlier epoch than the entry that it has replaced', async () => {

@@ -357,4 +357,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvage is uncertain of a vote from before the end of a loss.',
     killedBy: [{ file: `${tests}/salvage-votes.test.ts`, name: 'uncertain of an earlier vote' }],
   },
+  {
+    id: 'storage-reports-log-after-an-estimated-epoch',
+    file: `${src}/repair/salvage.ts`,
+    find: 'table.isFaulty(first - 1) || ',
+    replace: '',
+    breaks: 'A salvaged log does not begin after an entry whose epoch is an estimate.',
+    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'after a lost copy before it' }],
+  },
 ]

@@ -105,6 +105,7 @@ function findSnapshots(
     if (useRecordedSnapshot(image, snapshots.get(number) ?? [], isSound)) {
       restoreEpochs(image)
       coverLostEntries(fs, directory, owner, image)
+      beginAfterKnownEpoch(image)
     } else if (useUnrecordedSnapshot(fs, directory, owner, image)) restoreEpochs(image)
     else {
       groups.byNumber.delete(number)
@@ -115,7 +116,7 @@ function findSnapshots(
 
 /**
  * Gives a lost entry the epoch of a snapshot at its index, or else that of the next entry, which no other entry at
- * that index has. The log may begin after it, and with any other epoch it could match an entry that it has replaced.
+ * that index has. With any other epoch it could match an entry that it has replaced.
  */
 function restoreEpochs({ snapshot, previous, table, epochs }: GroupImage): void {
   const snapshots = [previous, snapshot].filter((meta) => meta !== undefined)
@@ -125,10 +126,17 @@ function restoreEpochs({ snapshot, previous, table, epochs }: GroupImage): void 
     if (index === table.last || snapshots.some((meta) => meta.index === index)) continue
     epochs.put(index, epochs.at(index + 1))
   }
-  const base = table.first - 1
-  const isUnknown = base > 0 && epochs.at(base) === UNKNOWN_EPOCH
-  if (isUnknown && snapshots.every(({ index }) => index !== base))
-    epochs.put(base, epochs.at(table.first))
+}
+
+/**
+ * Lets the log begin after the snapshot if the entry before its first one is lost. That entry is not reported as
+ * faulty, so a leader would send its estimated epoch, and a follower whose log ends there would never match.
+ */
+function beginAfterKnownEpoch(image: GroupImage): void {
+  const { snapshot, table, epochs, first } = image
+  if (snapshot === undefined || snapshot.index > table.last || first === 1) return
+  const isLost = table.isFaulty(first - 1) || epochs.at(first - 1) === UNKNOWN_EPOCH
+  if (isLost) image.first = snapshot.index + 1
 }
 
 /**
