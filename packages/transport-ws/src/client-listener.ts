@@ -143,7 +143,8 @@ class WsListener implements WebSocketListener {
         1_000,
       ),
       handshakeTimeoutMs: positive('handshakeTimeoutMs', options.handshakeTimeoutMs, 5_000),
-      origins: options.origins ?? [],
+      // One text in place of a list would match each of its parts.
+      origins: [options.origins ?? []].flat(),
       hosts: [options.hosts ?? []].flat().map((name) => name.toLowerCase()),
       authenticate: options.authenticate,
       payloadBytesMax: payloadBytesMax(this.#frameBytesMax(context)),

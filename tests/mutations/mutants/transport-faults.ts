@@ -219,4 +219,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a page under the name' },
     ],
   },
+  {
+    id: 'transport-faults-origin-as-text-matches-parts',
+    file: 'packages/transport-ws/src/client-listener.ts',
+    find: '[options.origins ?? []].flat()',
+    replace: 'options.origins ?? []',
+    breaks: 'A page is accepted whose origin is a part of the one that is given as text.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a page under the name' },
+    ],
+  },
 ]
