@@ -145,7 +145,9 @@ class WsListener implements WebSocketListener {
       handshakeTimeoutMs: positive('handshakeTimeoutMs', options.handshakeTimeoutMs, 5_000),
       // One text in place of a list would match each of its parts.
       origins: [options.origins ?? []].flat(),
-      hosts: [options.hosts ?? []].flat().map((name) => name.toLowerCase()),
+      hosts: [options.hosts ?? []]
+        .flat()
+        .flatMap((name) => (typeof name === 'string' ? name.toLowerCase() : [])),
       authenticate: options.authenticate,
       payloadBytesMax: payloadBytesMax(this.#frameBytesMax(context)),
     }

@@ -357,6 +357,7 @@ describe('a listener', () => {
     [{ origins: ['https://app.test'], hosts: ['store.test'] }, 'Store.Test:80', '101'],
     [{ origins: ['https://app.test'], hosts: ['Store.Test'] }, 'store.test', '101'],
     [{ origins: ['https://app.test'] }, '127.0.0.1.store.test', '403'],
+    [{ origins: ['https://app.test'], hosts: [undefined as never] }, '127.0.0.1', '101'],
     [{ origins: 'https://app.test' as never }, '127.0.0.1', '101'],
     [{ origins: 'https://app.testing' as never }, '127.0.0.1', '403'],
   ])('with %j answers a page under the name %s with %s', async (options, Host, status) => {

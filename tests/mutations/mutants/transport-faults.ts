@@ -229,4 +229,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a page under the name' },
     ],
   },
+  {
+    id: 'transport-faults-unset-host-stops-start',
+    file: 'packages/transport-ws/src/client-listener.ts',
+    find: "typeof name === 'string'",
+    replace: 'true',
+    breaks: 'A listener does not start with a host name from a variable that is not set.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a page under the name' },
+    ],
+  },
 ]
