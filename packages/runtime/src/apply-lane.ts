@@ -127,13 +127,19 @@ export class ApplyLane {
     await this.#busy
   }
 
-  /** Works off the queue until it is empty, the turn is over or something has to be waited for. */
-  #pump(): void {
+  /**
+   * Works off the queue until it is empty, the turn is over or something has to be waited for.
+   *
+   * @param continues - after a promise, which may have resolved in the same turn: the counts go on
+   */
+  #pump(continues = false): void {
     // What a handler causes is added to the queue and worked off by the loop that called it.
-    if (this.#pumping || this.#resting || this.#queue.length === 0) return
+    if (this.#pumping || this.#resting || this.#busy || this.#queue.length === 0) return
     this.#pumping = true
-    this.#turnEntries = 0
-    this.#turnBytes = 0
+    if (!continues) {
+      this.#turnEntries = 0
+      this.#turnBytes = 0
+    }
     try {
       while (this.#busy === undefined && !this.#stopped) {
         const item = this.#queue[0]
@@ -150,7 +156,7 @@ export class ApplyLane {
           .then(undefined, (error: unknown) => this.#fail(error))
           .then(() => {
             this.#busy = undefined
-            this.#pump()
+            this.#pump(true)
           })
       }
     } catch (error) {

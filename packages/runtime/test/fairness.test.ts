@@ -14,6 +14,7 @@ import type { ScriptedCore } from './fixtures/scripted-core.ts'
 import { entry, scriptedConsensus } from './fixtures/scripted-core.ts'
 import { scriptedStorage } from './fixtures/scripted-storage.ts'
 import { createWires } from './fixtures/wires.ts'
+import { world } from './fixtures/world.ts'
 
 async function setUp(groups: readonly string[], limits = {}) {
   const clock = manualClock()
@@ -62,6 +63,16 @@ describe('a group that is flooded', () => {
     expect(order.filter((what) => what === 'busy propose')).toHaveLength(10)
     expect(order.indexOf('calm read')).toBeLessThan(4)
     expect(order.indexOf('calm propose')).toBeLessThan(4)
+  })
+
+  it('ends its turn also if the state machine resolves in microtasks', async () => {
+    const { clock, machine, commit } = await world().member('a')
+    machine.later = true
+    for (let step = 0; step < 5; step++) commit(...Array.from({ length: 500 }, () => 'x'))
+    for (let microtask = 0; microtask < 200; microtask++) await Promise.resolve()
+    expect(machine.list).toHaveLength(1_024)
+    await clock.settle()
+    expect(machine.list).toHaveLength(2_500)
   })
 
   it('applies a bounded number of entries a turn, and then lets others go on', async () => {

@@ -153,4 +153,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/runtime/test/late-ends.test.ts', name: 'a pending query gives no answer' },
     ],
   },
+  {
+    id: 'runtime-restarts-asynchronous-apply-keeps-its-turn',
+    file: 'packages/runtime/src/apply-lane.ts',
+    find: 'this.#pump(true)',
+    replace: 'this.#pump()',
+    breaks: 'A state machine that resolves in microtasks applies its whole backlog in one turn.',
+    killedBy: [{ file: 'packages/runtime/test/fairness.test.ts', name: 'resolves in microtasks' }],
+  },
 ]
