@@ -7,7 +7,7 @@ const DEFAULT_TIMEOUT_MS = 10_000
 
 /** How long a call may take. `NaN`, as from a variable that is not set, stands for the default. */
 export function timeoutOf({ timeoutMs }: CallOptions): number {
-  return timeoutMs === undefined || Number.isNaN(timeoutMs) ? DEFAULT_TIMEOUT_MS : timeoutMs
+  return timeoutMs === undefined || Number.isNaN(timeoutMs) ? DEFAULT_TIMEOUT_MS : Number(timeoutMs)
 }
 
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */

@@ -70,3 +70,13 @@ test('a timeout that is not a number stands for the default', async () => {
     'TIMEOUT',
   ])
 })
+
+test('a timeout that is given as text ends a proposal in time', async () => {
+  const { clock, replica } = await world().member('a')
+  await clock.advance(1_000)
+  const proposal = watch(replica.propose(encodeUtf8('x'), { timeoutMs: '500' as never }))
+  await clock.advance(400)
+  expect(proposal.state).toBe('pending')
+  await clock.advance(200)
+  expect(proposal.state).toBe('OUTCOME_UNKNOWN')
+})

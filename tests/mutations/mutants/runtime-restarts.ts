@@ -161,4 +161,17 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A state machine that resolves in microtasks applies its whole backlog in one turn.',
     killedBy: [{ file: 'packages/runtime/test/fairness.test.ts', name: 'resolves in microtasks' }],
   },
+  {
+    id: 'runtime-restarts-timeout-as-text',
+    file: 'packages/runtime/src/waiting.ts',
+    find: 'Number(timeoutMs)',
+    replace: 'timeoutMs',
+    breaks: 'A timeout that is given as text is appended to the digits of the time.',
+    killedBy: [
+      {
+        file: 'packages/runtime/test/wrong-types.test.ts',
+        name: 'a timeout that is given as text',
+      },
+    ],
+  },
 ]
