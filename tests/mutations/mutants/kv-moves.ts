@@ -259,4 +259,50 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/access/repeated-join.test.ts', name: 'although the host is down' },
     ],
   },
+  {
+    id: 'kv-moves-recovered-shard-stays-alone',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: 'to: targetOf(moving, isLost)',
+    replace: 'to: planned.to',
+    breaks: 'A shard that was made of its last replica gets its replicas back.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/last-replica.test.ts', name: 'a recovered shard' },
+    ],
+  },
+  {
+    id: 'kv-moves-recovered-map-stays-alone',
+    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    find: 'to: targetOf(moving, isLost)',
+    replace: 'to: planned.to',
+    breaks: 'A map that was made of its last replica gets its replicas back.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/last-replica.test.ts', name: 'a recovered map' },
+    ],
+  },
+  {
+    id: 'kv-moves-promoted-survivor-dropped',
+    file: 'packages/kv/src/placement/move-target.ts',
+    find: 'voters.includes(id) && !named.includes(id))',
+    replace: 'voters.includes(id) && named.length === 0)',
+    breaks: 'A move is not cancelled once a new host of it is a voter.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/last-replica.test.ts',
+        name: 'is kept if it is a new host',
+      },
+    ],
+  },
+  {
+    id: 'kv-moves-survivor-leaves-without-lost-hosts',
+    file: 'packages/kv/src/placement/move-target.ts',
+    find: 'if (!to.some((id) => voters.includes(id))) return to',
+    replace: '',
+    breaks: 'A move that leaves out lost hosts keeps a voter of the group.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/last-replica.test.ts',
+        name: 'lost hosts stay in a move',
+      },
+    ],
+  },
 ]

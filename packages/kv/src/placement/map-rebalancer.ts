@@ -4,6 +4,7 @@ import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { THE_MAP } from './admin.ts'
 import type { Reconciler } from './reconciler.ts'
 import { planMap } from './map-group.ts'
+import { hasPromoted, targetOf } from './move-target.ts'
 import type { MapMove, ShardMap } from './shard-map.ts'
 import type { ShardMapChange } from './shard-map-machine.ts'
 import type { Successors } from './successors.ts'
@@ -45,7 +46,7 @@ export async function rebalanceMap(
   suspects: ReadonlySet<NodeId>,
 ): Promise<void> {
   const { map, paused } = placement
-  if (map?.move !== undefined) return step(context, map.move, dead)
+  if (map?.move !== undefined) return step(context, map.hosts, map.move, dead)
   const { asked, stopped, unsound, full } = context
   const away = { dead, suspects, stopped, unsound, full }
   const planned = paused ? undefined : planMap(placement, { ...away, asked })
@@ -63,7 +64,8 @@ async function removeStrays({ replica, signal }: MapRebalancerContext): Promise<
 
 async function step(
   context: MapRebalancerContext,
-  move: MapMove,
+  named: readonly NodeId[],
+  planned: MapMove,
   dead: ReadonlySet<NodeId>,
 ): Promise<void> {
   const { replica, reconciler, change, lagEntriesMax, reachable, successors, signal } = context
@@ -72,11 +74,13 @@ async function step(
   if (outgoing.length > 0) return
   const within = { timeoutMs: STEP_TIMEOUT_MS, signal }
   const options = { ...within, expectedVersion: version }
+  const isLost = (id: NodeId): boolean => dead.has(id) || context.stopped?.has(id) === true
+  const moving = { named, to: planned.to, voters }
+  const move = { ...planned, to: targetOf(moving, isLost) }
   const missing = move.to.filter((id) => !voters.includes(id))
   const back = move.dead !== undefined && voters.includes(move.dead) && reachable(move.dead)
-  const isLost = (id: NodeId): boolean => dead.has(id) || context.stopped?.has(id) === true
   const isCancelled = context.cancelled.get(THE_MAP) === move.id
-  if (missing.length > 0 && (isCancelled || back || missing.some(isLost))) {
+  if (missing.length > 0 && !hasPromoted(moving) && (isCancelled || back || missing.some(isLost))) {
     const kept = learners.filter((id) => !missing.includes(id))
     if (kept.length < learners.length) {
       await replica.changeMembership({ voters, learners: kept }, options)

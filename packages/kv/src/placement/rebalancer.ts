@@ -22,6 +22,7 @@ import { Failures } from './failures.ts'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import { isBusy } from './range-changes.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
+import { hasPromoted, targetOf } from './move-target.ts'
 import { rateLimiter } from './rate-limiter.ts'
 import type { RateLimiter } from './rate-limiter.ts'
 import type { RangeOptions } from './range-planner.ts'
@@ -223,10 +224,10 @@ export class Rebalancer {
 
   async #carryOut(placement: ShardMap, dead: ReadonlySet<NodeId>): Promise<void> {
     await Promise.all(
-      placement.shards.map(async ({ move }, shard) => {
+      placement.shards.map(async ({ move, voters }, shard) => {
         if (move === undefined) return
         try {
-          await this.#step(shard, move, dead)
+          await this.#step(shard, voters, move, dead)
         } catch (error) {
           this.#context.store.host.logger.debug({ shard, error }, 'a move waits')
         }
@@ -343,16 +344,25 @@ export class Rebalancer {
    * Continues a move as far as possible: learner, caught up, replaced, completed. A deposed leader may have reported the
    * group, so a move ends only after a membership change: a quorum confirms also one to the same members.
    */
-  async #step(shard: ShardId, move: ShardMove, dead: ReadonlySet<NodeId>): Promise<void> {
+  async #step(
+    shard: ShardId,
+    named: readonly NodeId[],
+    planned: ShardMove,
+    dead: ReadonlySet<NodeId>,
+  ): Promise<void> {
     const { reconciler, options, map } = this.#context
     const { epoch } = map.replica.consensus()
     const group = await this.#group(shard)
     const { membership, behind } = group
-    if (!group.settled || !(await this.#isStill(shard, move))) return
+    if (!group.settled || !(await this.#isStill(shard, planned))) return
     this.#checkLeads(epoch)
     const { voters, learners, version } = membership
+    const failed = this.#failed().get(shard)
+    const isLost = (id: NodeId): boolean => dead.has(id) || failed?.has(id) === true
+    const moving = { named, to: planned.to, voters }
+    const move = { ...planned, to: targetOf(moving, isLost) }
     const missing = move.to.filter((id) => !voters.includes(id))
-    if (await this.#givenUp(shard, move, group, dead, epoch)) return
+    if (!hasPromoted(moving) && (await this.#givenUp(shard, move, group, isLost, epoch))) return
     await Promise.all(
       missing.map((id) => reconciler.ask(id, { op: 'prepare', shard }, STEP_TIMEOUT_MS)),
     )
@@ -420,13 +430,11 @@ export class Rebalancer {
     shard: ShardId,
     move: ShardMove,
     group: GroupView,
-    dead: ReadonlySet<NodeId>,
+    isLost: (id: NodeId) => boolean,
     epoch: Epoch,
   ): Promise<boolean> {
     const { voters, learners, version } = group.membership
     const back = move.dead !== undefined && voters.includes(move.dead) && this.#reachable(move.dead)
-    const failed = this.#failed().get(shard)
-    const isLost = (id: NodeId): boolean => dead.has(id) || failed?.has(id) === true
     const missing = move.to.filter((id) => !voters.includes(id))
     const isBlocked = voters.length > move.to.length && lackMajority(move.to, isLost)
     const hasCause = missing.length > 0 ? back || missing.some(isLost) : isBlocked
