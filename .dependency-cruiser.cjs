@@ -173,7 +173,7 @@ module.exports = {
         pathNot: [
           ...entryPoints,
           '^packages/kv/test/contract/',
-          '^packages/kv/test/support/(?:cluster|eventually)\\.ts$',
+          '^packages/kv/test/support/(?:cluster|eventually|still-hosts|turns)\\.ts$',
           '^packages/runtime/test/fixtures/(?:manual-clock|wires|list-machine)\\.ts$',
           // All tests of a worker take their ports from one range.
           '^packages/quorate/test/free-port\\.ts$',

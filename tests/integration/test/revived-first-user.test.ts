@@ -1,15 +1,20 @@
 // The first user can stay in the log of one leader of the map while reads show no users, and be decided much later.
 // A host that has promised to check its clients has to keep that promise for as long.
 import type { NodeId, Replica } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { Kv, KvUserChange } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { StillHosts } from '../../../packages/kv/test/support/still-hosts.ts'
 import { pass } from '../../../packages/kv/test/support/turns.ts'
-import { ROOT } from '../../../packages/kv/test/support/users.ts'
 import { lossyPaxos } from './lossy-paxos.ts'
 import type { Losses } from './lossy-paxos.ts'
 
+const ROOT: KvUserChange = {
+  type: 'add',
+  name: 'root',
+  admin: true,
+  password: { id: 'p1', hash: 'x' },
+}
 const mapHosts = ['a', 'b', 'c']
 const partitioner = hashRing({ members: ['d'], shards: 1, replicas: 1 })
 
