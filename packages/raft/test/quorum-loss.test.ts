@@ -254,3 +254,19 @@ test('a voter that is being removed loses to an equal log, and is refused once t
   const hardState = encode(hardStateCodec, { ...hard, commit: state.lastIndex })
   expect(() => planQuorumLoss('a', { ...state, hardState })).toThrow('no voter')
 })
+
+test('a removed voter is refused once its state or its snapshot contains the removal', () => {
+  const group = groupOf({ tracer: noTracer }, five)
+  elect(group, 'b')
+  group.changeMembership('b', { voters: ['b', 'c', 'd', 'e'] })
+  live(group, 3_000)
+  put(group, 'b', 'x')
+  const { appliedIndex } = group.replica('a')
+  const state = stateOf(group, 'a')
+  // The stored commit index is before the removal.
+  expect(planQuorumLoss('a', state, appliedIndex - 1).undecided).toBe(1)
+  expect(() => planQuorumLoss('a', state, appliedIndex)).toThrow('no voter')
+  group.snapshot('a')
+  group.stabilize()
+  expect(() => planQuorumLoss('a', stateOf(group, 'a'))).toThrow('no voter')
+})

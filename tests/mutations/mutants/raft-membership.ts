@@ -247,6 +247,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'removal is not committed' }],
   },
   {
+    id: 'raft-membership-survivor-applied-its-removal',
+    file: `${src}/quorum-loss.ts`,
+    find: 'canCarry(survivor, state, appliedIndex)',
+    replace: 'canCarry(survivor, state)',
+    breaks: 'A replica that has applied its removal is refused as the survivor.',
+    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'contains the removal' }],
+  },
+  {
     id: 'raft-membership-leaving-survivor-wins-tie',
     file: `${src}/quorum-loss.ts`,
     find: 'rank(a) - rank(b)',
