@@ -231,6 +231,9 @@ function grantVote(r: RaftState, to: NodeId, m: VoteRequest): void {
  * one of them is elected in this way, and replicates the entries to the members that it reaches.
  */
 function relay(r: RaftState, m: VoteRequest): void {
+  // A witness passes on neither entries nor leadership, so such elections would only delay the other candidates.
+  // With slack, the winner may commit without the voters that it does not reach.
+  if (r.options.commitSlack === 0 && r.membership.witnesses.includes(r.id)) return
   r.mark('raft/election/passed-on')
   for (const id of votersOf(r)) {
     if (id !== r.id && id !== m.candidate) r.out.send(id, { ...m, relay: false })

@@ -286,4 +286,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader begins no transfer by itself while no successor could be elected.',
     killedBy: [{ file: `${tests}/changes.test.ts`, name: 'stops no writes' }],
   },
+  {
+    id: 'raft-membership-witness-relays-votes',
+    file: `${src}/election.ts`,
+    find: 'if (r.options.commitSlack === 0 && r.membership.witnesses.includes(r.id)) return',
+    replace: '',
+    breaks: 'A voter that reaches only a witness does not keep the others from electing a leader.',
+    killedBy: [{ file: `${tests}/witness-relay.test.ts`, name: 'reaches only a witness' }],
+  },
 ]
