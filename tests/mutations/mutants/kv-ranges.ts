@@ -217,6 +217,19 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'kv-ranges-unserved-keys-wait-for-a-report',
+    file: 'packages/kv/src/placement/time-shift.ts',
+    find: 'shard === from && isGiven',
+    replace: 'shard === from && isGiven && !isGiven',
+    breaks: 'A transfer ends after the yield although the leader of its source is not reached.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/time/unreached-leaders.test.ts',
+        name: 'do not wait for the leader of their source',
+      },
+    ],
+  },
+  {
     id: 'kv-ranges-older-target-not-ticked',
     file: 'packages/kv/src/placement/time-shift.ts',
     find: 'reportedMs !== undefined || shard === from',

@@ -269,7 +269,8 @@ export class Rebalancer {
       router: store.router,
       timeMs: () => store.timeMs(),
       isTimeAgreed: () => store.isTimeAgreed(),
-      aheadMs: async (shard: ShardId) => (await this.#group(shard)).aheadMs,
+      aheadMs: async (shard: ShardId, within: CallOptions) =>
+        (await this.#group(shard, within)).aheadMs,
       commandBytesMax: store.commandBytesMax,
       limitRate: async (bytes: number, isUrgent: boolean) => {
         if (isUrgent) this.#limiter.owe(bytes)
@@ -542,15 +543,19 @@ export class Rebalancer {
     return this.#context.store.host.reachable(id)
   }
 
-  async #group(shard: ShardId): Promise<GroupView> {
-    const bytes = await this.#onShard(shard, { op: 'group', shard })
+  async #group(shard: ShardId, options?: CallOptions): Promise<GroupView> {
+    const bytes = await this.#onShard(shard, { op: 'group', shard }, options)
     return JSON.parse(decodeUtf8(bytes)) as GroupView
   }
 
-  #onShard(shard: ShardId, request: AdminRequest): Promise<Uint8Array> {
+  #onShard(
+    shard: ShardId,
+    request: AdminRequest,
+    options: CallOptions = this.#options(),
+  ): Promise<Uint8Array> {
     const { router, routes } = this.#context.store
     const what = `${request.op} of shard ${shard}`
-    return router.admin(routes.route(shard), encodeAdmin(request), this.#options(), what)
+    return router.admin(routes.route(shard), encodeAdmin(request), options, what)
   }
 
   async #change(command: ShardMapChange): Promise<void> {

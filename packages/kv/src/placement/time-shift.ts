@@ -6,7 +6,7 @@ import type { Router } from '../routing/router.ts'
 import { APART_MS } from '../time/shard-time.ts'
 
 const READINGS_MAX = 3
-/** How long keys that no shard serves wait for a tick of their source. */
+/** How long keys that no shard serves wait for a tick of their source, and for the report of its leader. */
 const GIVEN_TICK_MS = 1_000
 
 /** What times are read with. */
@@ -21,7 +21,7 @@ export interface TimeShiftContext {
 /** What leaders are asked with. */
 export interface AheadContext {
   /** How far the time of a shard is ahead of the majority's, if its leader reports that. */
-  aheadMs(shard: ShardId): Promise<number | undefined>
+  aheadMs(shard: ShardId, options: CallOptions): Promise<number | undefined>
 }
 
 /** The two shards of a transfer. */
@@ -40,14 +40,19 @@ export interface TransferEnds {
  */
 export async function isEitherAhead(
   { router, timeMs, aheadMs }: Pick<TimeShiftContext, 'router' | 'timeMs'> & AheadContext,
-  { from, to, toEpoch }: TransferEnds,
+  { from, to, toEpoch, isGiven }: TransferEnds,
   options: CallOptions,
 ): Promise<boolean> {
   const isLogAhead = async (shard: ShardId): Promise<boolean> =>
     (await logTime(router, shard, options)) - timeMs() > APART_MS
+  // The rest of the transfer only reads from a source that has yielded, which works through any of its replicas.
+  const report = (shard: ShardId): Promise<number | undefined> =>
+    shard === from && isGiven
+      ? aheadMs(shard, { timeoutMs: GIVEN_TICK_MS, signal: options.signal }).catch(() => undefined)
+      : aheadMs(shard, options)
   const isAhead = async (shard: ShardId): Promise<boolean> => {
     // The log shows it also where a new leader has not applied it yet.
-    const [reportedMs, isShown] = await Promise.all([aheadMs(shard), isLogAhead(shard)])
+    const [reportedMs, isShown] = await Promise.all([report(shard), isLogAhead(shard)])
     if (isShown || (reportedMs ?? 0) > APART_MS) return true
     // A source that is ahead unnoticed only lets keys stay longer.
     if (reportedMs !== undefined || shard === from) return false
