@@ -376,6 +376,16 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/backup/backup.test.ts', name: 'and split elsewhere' }],
   },
   {
+    id: 'kv-client-backup-waits-for-removed-shard',
+    file: 'packages/kv/src/backup/shard-states.ts',
+    find: 'route.members.length > 0',
+    replace: 'route.members.length >= 0',
+    breaks: 'A backup goes on where its routes name a shard that was removed after a merge.',
+    killedBy: [
+      { file: 'packages/kv/test/backup/removed-shards.test.ts', name: 'no longer exists' },
+    ],
+  },
+  {
     id: 'kv-client-open-link-displaced',
     file: 'packages/kv/src/client/connect.ts',
     find: '(this.open.find((one) => one.host === host) ?? link)',

@@ -110,8 +110,11 @@ async function hold(
     const shard = locate()
     const payload = encodeAdmin({ op: 'capture', shard, start: wanted.start })
     const what = `the backup of shard ${shard}`
+    const route = router.routes.route(shard)
+    // A range that was merged into another has no replicas in the end, and none can report that.
+    const stays = router.ranged ? (): boolean => route.members.length > 0 : undefined
     const answer = await router
-      .admin(router.routes.route(shard), payload, left, what)
+      .admin(route, payload, { ...left, stays }, what)
       .catch((error: unknown) => {
         if (!isQuorateError(error, 'MALFORMED')) throw error
         const message =

@@ -96,7 +96,7 @@ export interface CallSpec<T> {
    * Whether the shard still has all keys that the call is about, as far as is known. Absent if keys
    * never move, as in a store of hash slots.
    */
-  stays?(): boolean
+  readonly stays?: (() => boolean) | undefined
 }
 
 /** Keys of a call are in another shard now; the call had no effect and can be repeated. */
