@@ -232,10 +232,11 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-older-target-not-ticked',
     file: 'packages/kv/src/placement/time-shift.ts',
-    find: 'reportedMs !== undefined || shard === from',
-    replace: 'shard === to || shard === from',
-    breaks: 'A target that is ahead is noticed also if its leader is of an earlier release.',
+    find: "await router.propose({ type: 'tick', epoch: toEpoch }, router.routes.route(to), options)",
+    replace: 'void toEpoch',
+    breaks: 'No key ends early in a target whose leader has restarted or is of an earlier release.',
     killedBy: [
+      { file: 'packages/kv/test/time/idle-targets.test.ts', name: 'at the next leader' },
       {
         file: 'packages/kv/test/time/transferred-lifetimes.test.ts',
         name: 'an older leader of a target',

@@ -53,12 +53,11 @@ export async function isEitherAhead(
   const isAhead = async (shard: ShardId): Promise<boolean> => {
     // The log shows it also where a new leader has not applied it yet.
     const [reportedMs, isShown] = await Promise.all([report(shard), isLogAhead(shard)])
-    if (isShown || (reportedMs ?? 0) > APART_MS) return true
-    // A source that is ahead unnoticed only lets keys stay longer.
-    if (reportedMs !== undefined || shard === from) return false
-    await router.propose({ type: 'tick', epoch: toEpoch }, router.routes.route(to), options)
-    return isLogAhead(to)
+    return isShown || (reportedMs ?? 0) > APART_MS
   }
+  // Until their next command with a time, replicas can differ in how far their shard is ahead, as after a restart of one.
+  // A source that is ahead unnoticed only lets keys stay longer.
+  await router.propose({ type: 'tick', epoch: toEpoch }, router.routes.route(to), options)
   return (await Promise.all([isAhead(from), isAhead(to)])).includes(true)
 }
 

@@ -179,7 +179,7 @@ test.each([
 ])(
   'with right clocks a split changes no end: delays of %i ms, older leaders %s',
   async (delayMs, isOlder) => {
-    const steps = ['receive', ...(isOlder ? ['tick'] : []), 'install', 'yield', 'own']
+    const steps = ['receive', 'tick', 'install', 'yield', 'own']
     expect(await split({ delayMs, isOlder })).toEqual({ endMs: HOUR_MS, steps })
   },
 )
