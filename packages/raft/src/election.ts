@@ -232,12 +232,20 @@ function grantVote(r: RaftState, to: NodeId, m: VoteRequest): void {
  */
 function relay(r: RaftState, m: VoteRequest): void {
   // A witness passes on neither entries nor leadership, so such elections would only delay the other candidates.
-  // With slack, the winner may commit without the voters that it does not reach.
-  if (r.options.commitSlack === 0 && r.membership.witnesses.includes(r.id)) return
+  if (r.membership.witnesses.includes(r.id) && !needsWitnessRelay(r)) return
   r.mark('raft/election/passed-on')
   for (const id of votersOf(r)) {
     if (id !== r.id && id !== m.candidate) r.out.send(id, { ...m, relay: false })
   }
+}
+
+/**
+ * Whether a candidate may be of use that only a witness can get elected. One whose entries can go further has four votes
+ * anyway: its own and those of the witness, a neighbour and that one's neighbour. They are a majority of up to seven
+ * voters. With slack, the winner may commit without the voters that it does not reach.
+ */
+function needsWitnessRelay({ membership, options }: RaftState): boolean {
+  return membership.voters.length > 7 || membership.outgoing.length > 0 || options.commitSlack > 0
 }
 
 function voteReply(r: RaftState, m: VoteRequest, term: Epoch, granted: boolean): VoteReply {

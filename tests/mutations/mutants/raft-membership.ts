@@ -289,9 +289,17 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-membership-witness-relays-votes',
     file: `${src}/election.ts`,
-    find: 'if (r.options.commitSlack === 0 && r.membership.witnesses.includes(r.id)) return',
+    find: 'if (r.membership.witnesses.includes(r.id) && !needsWitnessRelay(r)) return',
     replace: '',
     breaks: 'A voter that reaches only a witness does not keep the others from electing a leader.',
     killedBy: [{ file: `${tests}/witness-relay.test.ts`, name: 'reaches only a witness' }],
+  },
+  {
+    id: 'raft-membership-witness-of-nine-relays-no-votes',
+    file: `${src}/election.ts`,
+    find: 'membership.voters.length > 7 || ',
+    replace: '',
+    breaks: 'A witness relays votes where a candidate and its neighbours are too few to elect it.',
+    killedBy: [{ file: `${tests}/witness-relay.test.ts`, name: 'a witness of nine voters' }],
   },
 ]
