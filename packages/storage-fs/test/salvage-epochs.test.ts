@@ -123,14 +123,20 @@ it.each([1, 2])('extends a compaction up to a lost entry, in a log of %i', async
 it('extends a compaction up to a lost copy', async () => {
   const before = await store()
   await before.write({ append: [at(1, 1), at(2, 2, FRAME_END_BYTES), at(3, 2)] })
+  // A hole gets the epoch before the log, which is that of an unknown entry while the log begins at 1.
+  await before.write({ snapshot: await snapshotAt(before.log, 1), compactTo: 1 })
   const copied = await before.closed()
   salvageStoreOn(copied, '/data', { dryRun: false })
   const host = await store({}, copied)
   await host.write({ append: [at(4, 2)], hardState: Uint8Array.of(2) })
-  await compactBefore(host, 3)
+  // After two snapshots, no fallback keeps the entry.
+  for (const index of [3, 4]) {
+    const writer = await host.log.snapshotWriter({ index, epoch: 2, membership: MEMBERSHIP })
+    await host.write({ snapshot: await writer.finish(), compactTo: index - 2 })
+  }
   const fs = await host.closed()
   flip(fs, positionOf(fs, 'copy', 2))
-  expect(await salvagedEpochs(fs)).toEqual([{ from: 3, epoch: 2 }])
+  expect(await salvagedEpochs(fs)).toEqual([{ from: 4, epoch: 2 }])
 })
 
 it('gives a lost copy an earlier epoch than the entry that it has replaced', async () => {
