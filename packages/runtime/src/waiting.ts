@@ -7,7 +7,8 @@ const DEFAULT_TIMEOUT_MS = 10_000
 
 /** How long a call may take. `NaN`, as from a variable that is not set, stands for the default. */
 export function timeoutOf({ timeoutMs }: CallOptions): number {
-  return timeoutMs === undefined || Number.isNaN(timeoutMs) ? DEFAULT_TIMEOUT_MS : Number(timeoutMs)
+  const ms = Number(timeoutMs)
+  return timeoutMs === undefined || Number.isNaN(ms) ? DEFAULT_TIMEOUT_MS : ms
 }
 
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */

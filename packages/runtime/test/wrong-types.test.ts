@@ -47,11 +47,11 @@ test('a read of an unknown mode is confirmed by a quorum', async () => {
   expect(inputs('read')).toMatchObject([{ mode: 'quorum' }])
 })
 
-test('a timeout that is not a number stands for the default', async () => {
+test.each([NaN, '10s'])('a timeout that is not a number means the default: %s', async (given) => {
   const { clock, member } = world()
   const [a, b] = [await member('a'), await member('b')]
   b.become({ role: 'follower', leader: 'a' })
-  const options = { timeoutMs: NaN }
+  const options = { timeoutMs: given as number }
   const calls = [
     a.replica.propose(encodeUtf8('x'), options),
     b.replica.propose(encodeUtf8('x'), { ...options, forward: true }),

@@ -135,7 +135,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-restarts-timeout-without-a-number',
     file: 'packages/runtime/src/waiting.ts',
-    find: ' || Number.isNaN(timeoutMs)',
+    find: ' || Number.isNaN(ms)',
     replace: '',
     breaks: 'A proposal with a timeout of NaN never expires.',
     killedBy: [
@@ -164,8 +164,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-restarts-timeout-as-text',
     file: 'packages/runtime/src/waiting.ts',
-    find: 'Number(timeoutMs)',
-    replace: 'timeoutMs',
+    find: 'DEFAULT_TIMEOUT_MS : ms',
+    replace: 'DEFAULT_TIMEOUT_MS : timeoutMs',
     breaks: 'A timeout that is given as text is appended to the digits of the time.',
     killedBy: [
       {
