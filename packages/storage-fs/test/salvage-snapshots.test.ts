@@ -164,6 +164,7 @@ function entriesOf(epoch: number, ...indexes: readonly number[]): Entry[] {
 }
 
 it.each([
+  [undefined, 2],
   [2, 2],
   [4, 2],
   [4, 3],

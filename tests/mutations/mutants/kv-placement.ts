@@ -527,6 +527,7 @@ export const mutants: readonly Mutant[] = [
     file: `${placement}/rebalancer.ts`,
     find: 'isOpen && this.#cancelled',
     replace: '(isOpen || !isBlocked) && this.#cancelled',
+    also: [{ file: `${placement}/rebalancer.ts`, find: '!hasPromoted(moving) && ', replace: '' }],
     breaks: 'A move whose voters have changed since a lost cancellation is completed.',
     killedBy: [{ file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'another leader' }],
   },

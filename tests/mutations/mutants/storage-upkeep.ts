@@ -127,6 +127,13 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/repair/salvage-scan.ts`,
     find: 'covered < index) epochs.put(covered, coveredEpoch)',
     replace: 'covered < 0) epochs.put(covered, coveredEpoch)',
+    also: [
+      {
+        file: `${src}/repair/salvage.ts`,
+        find: 'table.isFaulty(index)) epochs.put(index, epoch)',
+        replace: 'table.isFaulty(index)) void epoch',
+      },
+    ],
     breaks: 'A salvaged log has the epoch of its snapshot at that index.',
     killedBy: test('salvage-snapshots', 'under a later snapshot'),
   },
