@@ -23,11 +23,11 @@ test('a voter that reaches only a witness does not keep the others from electing
 })
 
 test('a witness of nine voters relays for a voter whose entries reach the others over a neighbour', () => {
-  const members = { voters: [...'abcdefghi'], witnesses: ['i'] }
+  const members = { voters: 'abcdefghi'.split(''), witnesses: ['i'] }
   const options = { electionTimeoutMs: 100, heartbeatIntervalMs: 20 }
   const group = groupOf({ tracer: noTracer }, members, options)
   elect(group, 'f')
-  group.partition([...'afghi'], [...'bcde'])
+  group.partition('afghi'.split(''), 'bcde'.split(''))
   put(group, 'f', 'x')
   for (const id of 'fgh') group.crash(id)
   group.heal()
