@@ -14,6 +14,7 @@ import { abortError, offAbort, onAbort, QuorateError } from '@quorate/core'
 import type { SnapshotPolicy } from './host.ts'
 import { inTurns } from './in-turns.ts'
 import type { Meters } from './metrics.ts'
+import { numberOr } from './number-or.ts'
 import { ignore } from './waiting.ts'
 
 /** The pause after a first snapshot that failed. */
@@ -58,11 +59,6 @@ interface Taking {
 interface Captured {
   readonly position: SnapshotPosition
   readonly chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>
-}
-
-/** A value of a policy. With `NaN`, as from a variable that is not set, the log would grow for ever. */
-function numberOr(given: number | undefined, fallback: number): number {
-  return given === undefined || Number.isNaN(Number(given)) ? fallback : given
 }
 
 /** Whether a policy requires a snapshot after this much was applied. */

@@ -1,14 +1,14 @@
 // Waiting that can be ended: pauses and deadlines on an injected clock.
 import type { AbortOptions, CallOptions, Clock, QuorateError, Timer } from '@quorate/core'
 import { offAbort, onAbort } from '@quorate/core'
+import { numberOr } from './number-or.ts'
 
 /** Deadline of a call without `timeoutMs`, in milliseconds. */
 const DEFAULT_TIMEOUT_MS = 10_000
 
-/** How long a call may take. `NaN`, as from a variable that is not set, stands for the default. */
+/** How long a call may take, in milliseconds. */
 export function timeoutOf({ timeoutMs }: CallOptions): number {
-  const ms = Number(timeoutMs)
-  return timeoutMs === undefined || Number.isNaN(ms) ? DEFAULT_TIMEOUT_MS : ms
+  return numberOr(timeoutMs, DEFAULT_TIMEOUT_MS)
 }
 
 /** Resolves after `delayMs`, or as soon as `signal` is aborted. */

@@ -98,9 +98,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-restarts-policy-without-a-number',
-    file: 'packages/runtime/src/snapshot-taker.ts',
-    find: ' || Number.isNaN(Number(given))',
-    replace: '',
+    file: 'packages/runtime/src/number-or.ts',
+    find: 'Number.isNaN(value)',
+    replace: 'given === undefined',
     breaks: 'A log is compacted also if a value of its policy is not a number.',
     killedBy: [
       {
@@ -134,9 +134,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-restarts-timeout-without-a-number',
-    file: 'packages/runtime/src/waiting.ts',
-    find: ' || Number.isNaN(ms)',
-    replace: '',
+    file: 'packages/runtime/src/number-or.ts',
+    find: 'Number.isNaN(value)',
+    replace: 'given === undefined',
     breaks: 'A proposal with a timeout of NaN never expires.',
     killedBy: [
       { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a timeout that is not a number' },
@@ -163,9 +163,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-restarts-timeout-as-text',
-    file: 'packages/runtime/src/waiting.ts',
-    find: 'DEFAULT_TIMEOUT_MS : ms',
-    replace: 'DEFAULT_TIMEOUT_MS : timeoutMs',
+    file: 'packages/runtime/src/number-or.ts',
+    find: 'fallback : value',
+    replace: 'fallback : (given as number)',
     breaks: 'A timeout that is given as text is appended to the digits of the time.',
     killedBy: [
       {
