@@ -6,6 +6,7 @@ import { expectRejection } from './fixtures/expect-rejection.ts'
 import { scriptedGroup } from './fixtures/group.ts'
 import { manualClock } from './fixtures/manual-clock.ts'
 import { silentMeters } from './fixtures/meters.ts'
+import { watch, world } from './fixtures/world.ts'
 
 function setUp() {
   const clock = manualClock()
@@ -133,4 +134,17 @@ describe('a refill', () => {
     giveUp.abort()
     await given
   })
+})
+
+it('a read keeps its bound on staleness if the caller reuses the mode', async () => {
+  const { clock, replica, inputs } = await world().member('a')
+  const mode = { maxStalenessMs: 10 }
+  watch(replica.readBarrier(mode))
+  mode.maxStalenessMs = 60_000
+  watch(replica.readBarrier(mode))
+  await clock.settle()
+  expect(inputs('read')).toMatchObject([
+    { mode: { maxStalenessMs: 10 } },
+    { mode: { maxStalenessMs: 60_000 } },
+  ])
 })

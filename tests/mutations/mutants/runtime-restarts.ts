@@ -174,4 +174,12 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'runtime-restarts-read-mode-not-copied',
+    file: 'packages/runtime/src/barriers.ts',
+    find: '{ maxStalenessMs: mode.maxStalenessMs }',
+    replace: 'mode',
+    breaks: 'A read is older than its bound if a caller changes the mode in the same turn.',
+    killedBy: [{ file: 'packages/runtime/test/barriers.test.ts', name: 'reuses the mode' }],
+  },
 ]
