@@ -350,16 +350,7 @@ test('a draining voter that reaches all leads where the campaigns of another kee
 })
 
 test('an empty voter that restarts with members that do not include it wakes its group', () => {
-  const group = started(3_000)
-  group.snapshot('a')
-  group.join('f')
-  group.changeMembership('a', { voters: ['a', 'b', 'f'] })
-  live(group, 4_000)
-  group.loseDisk('f')
-  group.restart('f')
-  group.step('f', { type: 'peerReachable', peer: 'a' })
-  pass(group, group.ids, { held: ['wake'] })
-  group.fetchSnapshot('f')
+  const group = withOldSnapshot()
   group.persist('f')
   loseAll(group)
   // Only the replica restarts: no connection is new.
