@@ -8,13 +8,12 @@ import type { RawKey } from '../key.ts'
 import type { ByteRange, SentEntry } from '../machine/range-transfer-command.ts'
 import { rangeBytes, rangeFromJson } from '../machine/key-range.ts'
 import type { ShardInfo } from '../machine/query.ts'
-import type { Router } from '../routing/router.ts'
 import { epochAfterKeep } from './range-changes.ts'
 import type { ShardHandover, ShardPlacement } from './shard-map.ts'
 import type { ShardMapChange } from './shard-map-machine.ts'
 import type { StalledSplits } from './stalled-splits.ts'
-import { isEitherAhead, isMortal, shifted, timeShiftMs } from './time-shift.ts'
-import type { AheadContext } from './time-shift.ts'
+import { hasLifetime, isEitherAhead, shifted, timeShiftMs } from './time-shift.ts'
+import type { TimeShiftContext } from './time-shift.ts'
 
 const CALL_MS = 5_000
 const CALL: CallOptions = { timeoutMs: CALL_MS }
@@ -38,13 +37,7 @@ const PASSES_MAX = 5
 const SHIFT_VALID_MS = 100_000
 
 /** What a range transfer works with. */
-export interface RangeTransferContext extends AheadContext {
-  /** Sends requests to shards. */
-  readonly router: Router
-  /** The median time of all hosts; 0 until it is known. */
-  timeMs(): number
-  /** Whether that time is based on a majority of the clocks. */
-  isTimeAgreed(): boolean
+export interface RangeTransferContext extends TimeShiftContext {
   /** Most bytes of one command. */
   readonly commandBytesMax: number
   /**
@@ -251,7 +244,7 @@ class RangeTransfer {
   }
 
   async #inTargetTime(entries: readonly SentEntry[]): Promise<readonly SentEntry[]> {
-    if (!entries.some(isMortal)) return entries
+    if (!entries.some(hasLifetime)) return entries
     const { clock } = this.#context.router
     if (clock.now() >= this.#shift.untilMs) {
       const { to } = this.#transfer

@@ -9,17 +9,14 @@ const READINGS_MAX = 3
 /** How long keys that no shard serves wait for a tick of their source, and for the report of its leader. */
 const GIVEN_TICK_MS = 1_000
 
-/** What times are read with. */
+/** What the times of shards are read with. */
 export interface TimeShiftContext {
+  /** Sends requests to shards. */
   readonly router: Router
   /** The median time of all hosts; 0 until it is known. */
   timeMs(): number
   /** Whether that time is based on a majority of the clocks. */
   isTimeAgreed(): boolean
-}
-
-/** What leaders are asked with. */
-export interface AheadContext {
   /** How far the time of a shard is ahead of the majority's, if its leader reports that. */
   aheadMs(shard: ShardId, options: CallOptions): Promise<number | undefined>
 }
@@ -39,7 +36,7 @@ export interface TransferEnds {
  * times at one moment, and a log time is compared with a later time of the majority.
  */
 export async function isEitherAhead(
-  { router, timeMs, aheadMs }: Pick<TimeShiftContext, 'router' | 'timeMs'> & AheadContext,
+  { router, timeMs, aheadMs }: TimeShiftContext,
   { from, to, toEpoch, isGiven }: TransferEnds,
   options: CallOptions,
 ): Promise<boolean> {
@@ -95,6 +92,7 @@ export async function timeShiftMs(
     const sourceMs = await sourceTime()
     // A time from a slow clock jumps ahead later. Without an agreed time, any that is behind the source may be one.
     const leastMs = isTimeAgreed() ? timeMs() : sourceMs
+    // Also after the tick of `isEitherAhead`: the time of the target must not be older than that of the source.
     await tick(to, options, toEpoch)
     const shiftMs = Math.max(await logTime(router, to, options), leastMs) - sourceMs
     if (Math.abs(shiftMs) <= APART_MS) return 0
@@ -104,7 +102,7 @@ export async function timeShiftMs(
 }
 
 /** Whether an entry has a lifetime. */
-export function isMortal({ stored }: SentEntry): boolean {
+export function hasLifetime({ stored }: SentEntry): boolean {
   return stored !== undefined && stored.expiresMs > 0
 }
 

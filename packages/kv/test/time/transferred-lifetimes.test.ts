@@ -222,7 +222,7 @@ function measured(measuring: Measuring): Promise<number> {
     },
     query: async (shard: number) => ({ timeMs: logMs[shard] }),
   } as unknown as Router
-  const context = { router, timeMs, isTimeAgreed: () => true }
+  const context = { router, timeMs, isTimeAgreed: () => true, aheadMs: async () => undefined }
   return timeShiftMs(context, { from: 0, to: 1, toEpoch: 1, isGiven }, { timeoutMs: MINUTE_MS })
 }
 
