@@ -163,8 +163,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-any-read-confirms-a-route',
     file: 'packages/kv/src/routing/router.ts',
-    find: "if (level.mode === 'quorum' || level.mode === 'follower') confirm()",
-    replace: 'confirm()',
+    find: "if (level.mode === 'quorum' || level.mode === 'follower') this.routes.confirm(shard, changes)",
+    replace: 'this.routes.confirm(shard, changes)',
     breaks: 'Only the leader of a shard confirms a route for reads of a session.',
     killedBy: [
       { file: 'packages/kv/test/session-reads.test.ts', name: 'once its leader has answered' },
@@ -195,6 +195,14 @@ export const mutants: readonly Mutant[] = [
         name: 'while no time is agreed',
       },
     ],
+  },
+  {
+    id: 'kv-ranges-late-answer-ends-doubt',
+    file: 'packages/kv/src/routing/routes.ts',
+    find: 'change !== undefined && change <= changes',
+    replace: 'change !== undefined && changes >= 0',
+    breaks: 'A route stays in doubt after an answer to a request from before its last change.',
+    killedBy: [{ file: 'packages/kv/test/routing/routes.test.ts', name: 'stay in doubt' }],
   },
   {
     id: 'kv-ranges-right-clocks-shift-lifetimes',

@@ -70,7 +70,7 @@ function firstOf(router: Router, range: RangeQuery): Part {
   const route = router.routes.locate(start)
   if (route === undefined) throw new KeysInTransitError()
   // Routes overlap while one of them is old. Each key is read where it is written: in the range that begins last.
-  const next = router.routes.sorted.find(({ range: one }) => (one?.start ?? '') > start)
+  const next = router.routes.after(start)
   const end = earlier(route.range?.end, next?.range?.start)
   if (end === undefined || (range.end.length > 0 && rawBound(range.end) <= end)) {
     return { route, part: range, last: true }

@@ -69,6 +69,17 @@ describe('routes', () => {
     expect(shards()).toEqual([undefined, 0, 0, 0])
   })
 
+  test('stay in doubt after the answer to a request that began before their last change', () => {
+    const table = routeTable(map(1, range(1, '')))
+    table.learn(0, 2, { start: '', end: 'm' })
+    const { changes } = table
+    table.learn(0, 3, { start: '', end: undefined })
+    table.confirm(0, changes)
+    expect(table.isInDoubt(0)).toBe(true)
+    table.confirm(0, table.changes)
+    expect(table.isInDoubt(0)).toBe(false)
+  })
+
   test.each([map(7, shard(2, 'ab', { leader: 'b' }), shard(1, '')), map(1, range(3, 'a', 'ÿ'))])(
     'are the same after their way to a client, case %#',
     (sent) => {
