@@ -53,8 +53,9 @@ export function handlePromise(r: PaxosState, from: NodeId, m: Promise1b): void {
   if ((r.promises.get(from)?.entries.length ?? 0) === 0) {
     r.promises.set(from, { accepted, length, decided, blank, floor, prev, entries })
   }
-  if (began) adoptionArrived(r, from, m)
-  else tally(r)
+  // A voter that has lost its disk since its first promise has another log than the one that is adopted.
+  if (!began) tally(r)
+  else if (!blank) adoptionArrived(r, from, m)
 }
 
 /** Counts its own promise, now that it is durable. */

@@ -90,4 +90,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A log that is made a leader’s keeps nothing behind its end, readable or not.',
     killedBy: [scenarios],
   },
+  {
+    id: 'paxos-emptied-donor-gives',
+    file: `${src}/follower/donate.ts`,
+    find: 'ballot === r.promised && !r.amnesiac ?',
+    replace: 'ballot === r.promised ?',
+    breaks: 'A voter that has lost its disk gives a proposer only decided entries.',
+    killedBy: ['packages/paxos/test/emptied-donor.test.ts'],
+  },
+  {
+    id: 'paxos-emptied-donor-adopted',
+    file: `${src}/promises.ts`,
+    find: 'else if (!blank) adoptionArrived(r, from, m)',
+    replace: 'else adoptionArrived(r, from, m)',
+    breaks: 'A proposer adopts no entries from the promise of a voter that has lost its disk.',
+    killedBy: ['packages/paxos/test/emptied-donor.test.ts'],
+  },
 ]

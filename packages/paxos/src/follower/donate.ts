@@ -7,7 +7,7 @@ import type { Pull } from '../wire/messages.ts'
 // A donor reads old entries for this many requests at a time; others are repeated.
 const DONATIONS_MAX = 64
 
-/** Sends requested entries: decided ones, and all of them to the owner of the promised ballot. */
+/** Sends requested entries: decided ones and, unless its state was lost, all of them to the owner of the promised ballot. */
 export function handlePull(r: PaxosState, from: NodeId, m: Pull): void {
   const { log } = r
   const have = lastToGive(r, m.config, m.ballot)
@@ -31,8 +31,9 @@ export function handlePull(r: PaxosState, from: NodeId, m: Pull): void {
   })
 }
 
+/** A replica that has lost its state may have promised this ballot before, with another log than it has now. */
 function lastToGive(r: PaxosState, config: number, ballot: Ballot): LogIndex {
-  return config === r.config && ballot === r.promised ? r.log.lastIndex : r.decided
+  return config === r.config && ballot === r.promised && !r.amnesiac ? r.log.lastIndex : r.decided
 }
 
 /** Sends old entries that were read for a request. `false` if the read had another purpose. */

@@ -159,7 +159,7 @@ export interface Answer extends Envelope {
 }
 
 /**
- * Requests entries: decided ones or, from an acceptor that promised `ballot`, all accepted ones.
+ * Requests entries: decided ones or, from an acceptor that promised `ballot` and has its state, all accepted ones.
  */
 export interface Pull extends Envelope {
   /** Distinguishes it from the other messages. */
