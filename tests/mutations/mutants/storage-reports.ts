@@ -365,4 +365,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvaged log does not begin after an entry whose epoch is an estimate.',
     killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'after a lost copy before it' }],
   },
+  {
+    id: 'storage-reports-meta-of-another-store',
+    file: `${src}/format/meta-file.ts`,
+    find: 'Buffer.compare(slot.store, store) === 0',
+    replace: 'slot.store.length === store.length',
+    breaks: 'A repair takes no vote from the meta of another store.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'takes neither a vote' }],
+  },
+  {
+    id: 'storage-reports-segment-of-another-store',
+    file: `${src}/repair/salvage.ts`,
+    find: 'if (other === undefined) return first.header',
+    replace: 'if (other !== first) return first.header',
+    breaks: 'A salvage takes no records from a segment of another store.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'a segment of another store' }],
+  },
 ]

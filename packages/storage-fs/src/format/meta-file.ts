@@ -97,9 +97,14 @@ export function metaOf(fs: Fs, directory: string): MetaSlot | undefined {
   }
 }
 
+/** A slot, unless it is that of another store: its groups and positions say nothing about this one. */
+export function ownSlot(slot: MetaSlot | undefined, store: Uint8Array): MetaSlot | undefined {
+  return slot !== undefined && Buffer.compare(slot.store, store) === 0 ? slot : undefined
+}
+
 /**
  * Replaces both slots after a repair of the log, so that none refers to the old log; one after the
- * other, so that one is always valid. Fields that are not given stay.
+ * other, so that one is always valid. Fields that are not given stay, if they are of this store.
  */
 export function replaceMeta(
   fs: Fs,
@@ -109,10 +114,11 @@ export function replaceMeta(
   const isThere = fs.readdir(directory).includes(META_FILE)
   const file = fs.open(`${directory}/${META_FILE}`, isThere ? 'r+' : 'wx+')
   try {
-    const before = readMeta(file)
+    const found = readMeta(file)
+    const before = ownSlot(found, slot.store)
     const hardStates = slot.hardStates ?? before?.hardStates ?? []
     const starts = before?.starts ?? startsUnknown()
-    const seq = (before?.seq ?? 0) + 1
+    const seq = (found?.seq ?? 0) + 1
     for (const next of [seq, seq + 1]) {
       const { bytes, position } = encodeMetaSlot({ ...slot, hardStates, seq: next, starts })
       writeAll(file, bytes, position)

@@ -9,7 +9,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import { interruptedSalvage } from '../recovery/kept-logs.ts'
 import { LOG_DIRECTORY, META_FILE, TYPE_COPY, TYPE_ENTRY } from '../format/layout.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
-import { metaOf } from '../format/meta-file.ts'
+import { metaOf, ownSlot } from '../format/meta-file.ts'
 import { isRepaired } from './repair-mark.ts'
 import { lostGroups } from '../recovery/lost-groups.ts'
 import { Groups, PARTS, applyRecord } from '../recovery/replay.ts'
@@ -111,15 +111,18 @@ function openStore(fs: Fs, directory: string, note: (error: unknown) => void): O
     const what = isInterrupted ? 'holds an interrupted salvage: run it again' : 'holds no store'
     throw new QuorateError('INVALID_ARGUMENT', `${directory} ${what}`)
   }
-  const meta = metaOf(fs, directory)
+  const slot = metaOf(fs, directory)
   let segments: Segment[] = []
   try {
     segments = openSegments(fs, `${directory}/${LOG_DIRECTORY}`)
   } catch (error) {
     note(error)
   }
-  if (meta === undefined)
-    note(new QuorateError('STORAGE_CORRUPT', `${directory}/${META_FILE} cannot be read`))
+  const meta = segments[0] === undefined ? slot : ownSlot(slot, segments[0].header.store)
+  if (meta === undefined) {
+    const what = slot === undefined ? 'cannot be read' : 'belongs to another store'
+    note(new QuorateError('STORAGE_CORRUPT', `${directory}/${META_FILE} ${what}`))
+  }
   return { segments, meta }
 }
 

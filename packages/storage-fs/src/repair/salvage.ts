@@ -24,7 +24,7 @@ import {
   segmentSeq,
 } from '../format/layout.ts'
 import type { MetaHardState, MetaSlot } from '../format/meta-file.ts'
-import { metaOf, replaceMeta } from '../format/meta-file.ts'
+import { metaOf, ownSlot, replaceMeta } from '../format/meta-file.ts'
 import { markRepaired } from './repair-mark.ts'
 import type { FoundSegment, LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, UNKNOWN_EPOCH, hopeless } from './salvage-scan.ts'
@@ -67,10 +67,11 @@ export function salvageStoreOn(
   const folder = interruptedSalvage(fs, directory) ?? `${directory}/${LOG_DIRECTORY}`
   if (namesIn(fs, folder) === undefined)
     throw new QuorateError('INVALID_ARGUMENT', `${directory} holds no store`)
-  const meta = metaOf(fs, directory)
+  const slot = metaOf(fs, directory)
   const files: FsFile[] = []
   try {
-    const segments = tolerantly(fs, directory, folder, meta, options, files)
+    const segments = tolerantly(fs, directory, folder, slot, options, files)
+    const meta = ownSlot(slot, (segments[0] as Segment).header.store)
     const scan = new SalvageScan(segments, meta)
     const locate: Locate = (position) => {
       const found = segments.findLast(({ header }) => header.start <= position)
@@ -191,7 +192,7 @@ function tolerantly(
     readFully(file, block, 0)
     return { seq, path, file, header: decodeSegmentHeader(block) }
   })
-  const known = found.find(({ header }) => header !== undefined)?.header
+  const known = commonHeader(directory, found)
   const store = known?.store ?? meta?.store
   const cluster = known?.cluster ?? identity.cluster
   const host = known?.host ?? identity.host
@@ -225,6 +226,22 @@ function tolerantly(
     })
   }
   return segments
+}
+
+/**
+ * The first valid header.
+ *
+ * @throws QuorateError `STORAGE_CORRUPT` where another is of a different store, whose groups have the same numbers
+ */
+function commonHeader(
+  directory: string,
+  found: readonly { readonly path: string; readonly header: SegmentHeader | undefined }[],
+): SegmentHeader | undefined {
+  const [first, ...rest] = found.flatMap(({ path, header }) => (header ? { path, header } : []))
+  if (first === undefined) return undefined
+  const other = rest.find(({ header }) => Buffer.compare(header.store, first.header.store) !== 0)
+  if (other === undefined) return first.header
+  throw hopeless(directory, `${first.path} and ${other.path} belong to different stores`)
 }
 
 /**

@@ -1,0 +1,59 @@
+// What a salvage may rely on besides the frames of the log, and what it reports where that is missing.
+import { expect, it } from 'vitest'
+import type { CrashFs } from '@quorate/sim'
+import { crashFs } from '@quorate/sim'
+import { repairStoreOn } from '../src/repair/cut.ts'
+import { verifyStoreOn } from '../src/repair/inspect.ts'
+import { salvageStoreOn } from '../src/repair/salvage.ts'
+import { entry } from './fs/samples.ts'
+import { Store, contentOf, damage, overwrite, store, storeWith } from './fs/stores.ts'
+
+const META = '/data/meta'
+const salvage = (fs: CrashFs) =>
+  salvageStoreOn(fs, '/data', { dryRun: false, segmentBytes: 16_384 })
+
+/** Another store, whose group has the same number, and a vote after its entries. */
+async function otherStore(entries: number): Promise<CrashFs> {
+  const other = await new Store({}, crashFs(), 2).open()
+  await other.append(1, entries)
+  await other.write({ hardState: Uint8Array.of(9) })
+  return other.closed()
+}
+
+/** A store with a vote that has been opened twice, with the `meta` of another. */
+async function withOtherMeta(): Promise<CrashFs> {
+  const host = await store({}, await (await store()).closed())
+  await host.write({ append: [entry(1)], hardState: Uint8Array.of(1) })
+  await host.append(2, 2)
+  const fs = await host.closed()
+  overwrite(fs, META, contentOf(await otherStore(2), META))
+  return fs
+}
+
+it('takes neither a vote nor the count of starts from the meta of another store', async () => {
+  const fs = await withOtherMeta()
+  salvage(fs)
+  const { log, storage } = await store({}, fs)
+  expect((await log.load()).hardState).toEqual(Uint8Array.of(1))
+  expect(storage.identity().epoch).toBeGreaterThan(2)
+  await storage.close()
+})
+
+it('finds the meta of another store in a check', async () => {
+  expect(verifyStoreOn(await withOtherMeta(), '/data').findings).toHaveLength(1)
+})
+
+it('lets no vote of another store replace a damaged one after a cut', async () => {
+  const fs = await withOtherMeta()
+  damage(fs, 'hard-state')
+  repairStoreOn(fs, '/data', 1e6)
+  await expect(store({}, fs)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+})
+
+it('refuses a log with a segment of another store', async () => {
+  const fs = await (await storeWith(14)).closed()
+  const second = '/data/log/0000000002.seg'
+  overwrite(fs, second, contentOf(await otherStore(14), second))
+  expect(() => salvage(fs)).toThrow(/0000000002\.seg belong to different stores/)
+  expect(fs.openFiles).toBe(0)
+})
