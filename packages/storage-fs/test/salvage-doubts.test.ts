@@ -2,11 +2,21 @@
 import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES } from '../src/format/layout.ts'
 import { repairStoreOn } from '../src/repair/cut.ts'
 import { verifyStoreOn } from '../src/repair/inspect.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import { entry } from './fs/samples.ts'
-import { Store, contentOf, damage, overwrite, store, storeWith } from './fs/stores.ts'
+import {
+  FIRST_SEGMENT,
+  Store,
+  contentOf,
+  damage,
+  overwrite,
+  positionOf,
+  store,
+  storeWith,
+} from './fs/stores.ts'
 
 const META = '/data/meta'
 const salvage = (fs: CrashFs) =>
@@ -56,4 +66,32 @@ it('refuses a log with a segment of another store', async () => {
   overwrite(fs, second, contentOf(await otherStore(14), second))
   expect(() => salvage(fs)).toThrow(/0000000002\.seg belong to different stores/)
   expect(fs.openFiles).toBe(0)
+})
+
+/** A store whose last acknowledged entry has become zeros. */
+async function withoutEnd(): Promise<CrashFs> {
+  const fs = await (await storeWith(3)).closed()
+  const frame = positionOf(fs, 'entry', 3) - FRAME_HEADER_BYTES
+  overwrite(fs, FIRST_SEGMENT, new Uint8Array(2048), SEGMENT_HEADER_BYTES + frame)
+  return fs
+}
+
+/** The states in which crashes during a salvage leave a directory, and its end. */
+function statesOfSalvage(fs: CrashFs): readonly CrashFs[] {
+  const states: CrashFs[] = []
+  fs.hook = () => void states.push(fs.afterCrash([]), fs.afterCrash(fs.effects))
+  salvage(fs)
+  return [...states, fs.afterCrash([])]
+}
+
+it('is uncertain of every group in each repetition, wherever it was interrupted', async () => {
+  for (const state of statesOfSalvage(await withoutEnd()))
+    expect(salvage(state).groups).toMatchObject([{ lastIndex: 2, uncertain: true }])
+})
+
+it('forgets an earlier doubt once the mark of the repair is deleted', async () => {
+  const fs = await withoutEnd()
+  salvage(fs)
+  fs.unlink('/data/repaired')
+  expect(salvage(fs).groups).toMatchObject([{ uncertain: false }])
 })

@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'rewritten-logs-salvage-unmarked',
     file: `${storage}/repair/salvage.ts`,
-    find: '  markRepaired(fs, directory)\n',
+    find: '  markRepaired(fs, directory, scan.uncertain())\n',
     replace: '',
     breaks: 'A salvage says that it may have dropped groups.',
     killedBy: logs,

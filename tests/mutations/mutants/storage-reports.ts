@@ -381,4 +381,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvage takes no records from a segment of another store.',
     killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'a segment of another store' }],
   },
+  {
+    id: 'storage-reports-doubt-of-an-earlier-salvage',
+    file: `${src}/repair/salvage.ts`,
+    find: '    scan.keepDoubts(uncertainGroups(fs, directory))\n',
+    replace: '',
+    breaks: 'A repeated salvage is uncertain of the groups that the first one was.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'in each repetition' }],
+  },
 ]

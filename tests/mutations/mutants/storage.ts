@@ -361,8 +361,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-salvage-hides-doubt',
     file: `${src}/repair/salvage-scan.ts`,
-    find: 'const uncertain = entries || hardState',
-    replace: 'const uncertain = entries && hardState && faulty.length > 1000',
+    find: 'const uncertain = this.#isUncertain(number)',
+    replace: 'const uncertain = this.#isUncertain(number) && faulty.length > 1000',
     breaks: 'A repair says of which groups more may be lost.',
     killedBy: [salvage],
   },

@@ -63,7 +63,7 @@ export const SNAPSHOT_DIRECTORY = 'snapshots'
 export const META_FILE = 'meta'
 /** Space in reserve. */
 export const BALLAST_FILE = 'ballast'
-/** An empty file that says that a repair may have dropped groups. */
+/** A file that says that a repair may have dropped groups, and lists the uncertain ones. */
 export const REPAIRED_FILE = 'repaired'
 export const LOCK_FILE = 'LOCK'
 

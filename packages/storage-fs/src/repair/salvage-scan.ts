@@ -338,14 +338,28 @@ export class SalvageScan {
     for (const index of table.missing()) table.markFaulty(index)
   }
 
+  /** Adds the doubts of earlier salvages, by the numbers of groups. */
+  keepDoubts(numbers: readonly number[]): void {
+    for (const number of numbers) this.#doubts.set(number, { entries: true, hardState: true })
+  }
+
+  /** The numbers of the groups that may have lost more than their faulty entries. */
+  uncertain(): readonly number[] {
+    return [...this.groups.byNumber.keys()].filter((number) => this.#isUncertain(number))
+  }
+
+  #isUncertain(number: number): boolean {
+    const { entries, hardState } = this.#doubt(number)
+    return entries || hardState
+  }
+
   /** What can be kept of each group. */
   describe(): readonly SalvagedGroup[] {
     return [...this.groups.byNumber.values()].flatMap((image) => {
       const { identity, first, last, table, number } = image
       if (identity === undefined) return []
-      const { entries, hardState } = this.#doubt(number)
       const faulty = table.faults(first, last)
-      const uncertain = entries || hardState
+      const uncertain = this.#isUncertain(number)
       return [{ id: identity.id, firstIndex: first, lastIndex: last, faulty, uncertain }]
     })
   }

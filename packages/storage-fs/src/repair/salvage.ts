@@ -25,7 +25,7 @@ import {
 } from '../format/layout.ts'
 import type { MetaHardState, MetaSlot } from '../format/meta-file.ts'
 import { metaOf, ownSlot, replaceMeta } from '../format/meta-file.ts'
-import { markRepaired } from './repair-mark.ts'
+import { markRepaired, uncertainGroups } from './repair-mark.ts'
 import type { FoundSegment, LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, UNKNOWN_EPOCH, hopeless } from './salvage-scan.ts'
 import { coverLostEntries, useUnrecordedSnapshot } from './unrecorded-snapshots.ts'
@@ -73,6 +73,7 @@ export function salvageStoreOn(
     const segments = tolerantly(fs, directory, folder, slot, options, files)
     const meta = ownSlot(slot, (segments[0] as Segment).header.store)
     const scan = new SalvageScan(segments, meta)
+    scan.keepDoubts(uncertainGroups(fs, directory))
     const locate: Locate = (position) => {
       const found = segments.findLast(({ header }) => header.start <= position)
       if (found === undefined) throw new Error(`no segment holds ${position}`)
@@ -330,9 +331,9 @@ function rewrite(
   const durable = writer.finish()
   remove(fs, building, (seq) => seq === undefined || seq < firstSeq || seq > writer.seq)
   const { store } = last.header
+  markRepaired(fs, directory, scan.uncertain())
   // Between the two renames there is no log, so the record of its existence must be readable.
   if (meta === undefined) replaceMeta(fs, directory, { store, durable: 0 })
-  markRepaired(fs, directory)
   const kept = folder === log ? `${directory}/${keptName(keptLogs(fs, directory) + 1)}` : folder
   if (kept !== folder) fs.rename(folder, kept)
   fs.syncDir(directory)
