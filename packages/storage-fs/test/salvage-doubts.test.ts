@@ -3,6 +3,7 @@ import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES } from '../src/format/layout.ts'
+import { META_SLOT_BYTES } from '../src/format/meta-file.ts'
 import { repairStoreOn } from '../src/repair/cut.ts'
 import { verifyStoreOn } from '../src/repair/inspect.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
@@ -10,6 +11,7 @@ import { entry } from './fs/samples.ts'
 import {
   FIRST_SEGMENT,
   Store,
+  codeOf,
   contentOf,
   damage,
   overwrite,
@@ -76,6 +78,11 @@ async function withoutEnd(): Promise<CrashFs> {
   return fs
 }
 
+function withoutMeta(fs: CrashFs): CrashFs {
+  overwrite(fs, META, new Uint8Array(2 * META_SLOT_BYTES))
+  return fs
+}
+
 /** The states in which crashes during a salvage leave a directory, and its end. */
 function statesOfSalvage(fs: CrashFs): readonly CrashFs[] {
   const states: CrashFs[] = []
@@ -94,4 +101,19 @@ it('forgets an earlier doubt once the mark of the repair is deleted', async () =
   salvage(fs)
   fs.unlink('/data/repaired')
   expect(salvage(fs).groups).toMatchObject([{ uncertain: false }])
+})
+
+it('is certain of the end of a log without meta only after a clean close', async () => {
+  const whole = withoutMeta(await (await storeWith(3)).closed())
+  expect(salvage(whole).groups).toMatchObject([{ lastIndex: 3, uncertain: false }])
+  const short = withoutMeta(await withoutEnd())
+  expect(salvage(short).groups).toMatchObject([{ lastIndex: 2, uncertain: true }])
+})
+
+it('gives the old log no meta with which it opens', async () => {
+  const states = statesOfSalvage(withoutMeta(await withoutEnd()))
+  for (const state of states.filter((each) => !each.readdir('/data').includes('log.broken'))) {
+    const opening = store({}, state).then(({ storage }) => storage.close())
+    expect(await codeOf(opening)).toBe('STORAGE_CORRUPT')
+  }
 })

@@ -389,4 +389,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A repeated salvage is uncertain of the groups that the first one was.',
     killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'in each repetition' }],
   },
+  {
+    id: 'storage-reports-end-without-meta',
+    file: `${src}/repair/salvage-scan.ts`,
+    find: 'isOpenEnded || ',
+    replace: '',
+    breaks: 'Without meta, a salvage is uncertain of the end of a log that was not closed.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'only after a clean close' }],
+  },
+  {
+    id: 'storage-reports-meta-for-the-old-log',
+    file: `${src}/repair/salvage.ts`,
+    find: '{ store, durable })',
+    replace: '{ store, durable: 0 })',
+    breaks: 'An interrupted salvage does not let a log open that has lost its end.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'gives the old log no meta' }],
+  },
 ]

@@ -8,6 +8,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import { decodeGroupState, decodeLost, decodeLostSnapshot } from '../groups/group-state.ts'
 import {
   ALIGNMENT,
+  FLAG_CLEAN,
   FLAG_SEAL,
   FRAME_HEADER_BYTES,
   SEGMENT_HEADER_BYTES,
@@ -41,7 +42,7 @@ export const UNKNOWN_EPOCH = 0
 export interface LostStretch {
   /** Where it begins. */
   readonly position: number
-  /** Its length; 0 if a whole segment is missing, whose length is unknown. */
+  /** Its length; 0 if that is unknown, as of a missing segment or of what may follow the last frame. */
   readonly bytes: number
 }
 
@@ -93,6 +94,8 @@ export class SalvageScan {
   #lostUntil = -1
   /** Whether a position is an estimate, so that those in `meta` cannot be compared with those of the log. */
   readonly #isGuessed: boolean
+  /** Whether the last valid frame of the segment that was read last marks a clean close. */
+  #isClosed = false
   /** By group, the least position that its last readable hard state can have. */
   readonly #hardStateFrom = new Map<number, number>()
   /** By group, its last index at the first loss since its last entry, and where that loss ends. */
@@ -135,6 +138,7 @@ export class SalvageScan {
     this.groups.nextNumber = Math.max(this.groups.nextNumber, segment.nextGroup)
     let offset = SEGMENT_HEADER_BYTES
     let isSealed: boolean | undefined
+    this.#isClosed = false
     // The least start of the segment: no frame lies before the position that it calls durable.
     let startMin = isGuessed ? Number.NEGATIVE_INFINITY : segment.start
     while (offset + FRAME_HEADER_BYTES <= end) {
@@ -143,6 +147,7 @@ export class SalvageScan {
       if (records !== undefined && header !== undefined) {
         this.lsn = header.lsn + 1
         isSealed = (header.flags & FLAG_SEAL) !== 0
+        this.#isClosed = (header.flags & FLAG_CLEAN) !== 0
         startMin = Math.max(startMin, header.durable - (offset - SEGMENT_HEADER_BYTES))
         for (const record of records) {
           const position = positionAt(segment, offset) + record.at - offset
@@ -174,11 +179,13 @@ export class SalvageScan {
 
   /**
    * A seal as the last valid frame shows that a later segment is lost, also where `meta` does not reach into it. A seal
-   * is read only if the next segment has no valid header.
+   * is read only if the next segment has no valid header. Without `meta`, only a clean close shows where the log ended:
+   * the next write replaces that frame.
    */
   #endLog(isSealed: boolean): void {
     const durable = this.#meta?.durable ?? 0
-    const mayBeShort = this.#isGuessed || durable > this.end
+    const isOpenEnded = this.#meta === undefined && !this.#isClosed
+    const mayBeShort = isOpenEnded || this.#isGuessed || durable > this.end
     if (isSealed || mayBeShort) this.#loseRest(durable)
   }
 

@@ -332,8 +332,9 @@ function rewrite(
   remove(fs, building, (seq) => seq === undefined || seq < firstSeq || seq > writer.seq)
   const { store } = last.header
   markRepaired(fs, directory, scan.uncertain())
-  // Between the two renames there is no log, so the record of its existence must be readable.
-  if (meta === undefined) replaceMeta(fs, directory, { store, durable: 0 })
+  // Between the two renames there is no log, so the record of its existence must be readable. The old log does not
+  // reach this position, and so does not open without what it may have lost.
+  if (meta === undefined) replaceMeta(fs, directory, { store, durable })
   const kept = folder === log ? `${directory}/${keptName(keptLogs(fs, directory) + 1)}` : folder
   if (kept !== folder) fs.rename(folder, kept)
   fs.syncDir(directory)
