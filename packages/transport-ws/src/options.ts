@@ -82,6 +82,9 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
   }
   const { baseMs, maxMs } = options.backoff ?? {}
   const { listen } = options
+  if (typeof listen === 'object') {
+    rejectUnknownOptions(listen, ['port', 'host', 'server', 'path'], 'listen of webSockets')
+  }
   return {
     // A program in JavaScript may pass a port as it comes from the environment.
     listen: typeof listen === 'number' || typeof listen === 'string' ? { port: listen } : listen,

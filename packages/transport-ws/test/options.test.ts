@@ -65,6 +65,11 @@ describe('invalid options', () => {
       [0, -1, Number.NaN, Number.POSITIVE_INFINITY].map((value) => ({ [name]: value })),
     )
 
+  test('within listen are refused: a misspelt port is not left to the system', () => {
+    const misspelt = { host: '127.0.0.1', prot: 0 }
+    expect(() => webSockets({ listen: misspelt })).toThrow(invalid)
+  })
+
   test('of a transport and of dialers are refused by their factories', () => {
     const backoffs = [{ backoff: { baseMs: 0 } }, { backoff: { maxMs: -1 } }]
     for (const options of [...each([...limits, ...times]), ...backoffs]) {

@@ -239,4 +239,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/options.test.ts', name: 'answers a page under the name' },
     ],
   },
+  {
+    id: 'transport-faults-misspelt-port',
+    file: 'packages/transport-ws/src/options.ts',
+    find: 'rejectUnknownOptions(listen, ',
+    replace: 'rejectUnknownOptions({}, ',
+    breaks: 'A host with a misspelt port listens on one that the system chooses.',
+    killedBy: [{ file: 'packages/transport-ws/test/options.test.ts', name: 'within listen' }],
+  },
 ]
