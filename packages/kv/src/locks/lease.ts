@@ -8,6 +8,7 @@ import type { KvValue, WriteResult } from '../kv.ts'
 import type { KvStore, TransactionStep } from '../kv-store.ts'
 import type { Router } from '../routing/router.ts'
 import type { Lease } from './api.ts'
+import { FailedPuts } from './failed-puts.ts'
 import { isUncertain } from './failures.ts'
 import { earlier, momentOf, remainingMs } from './lifetime.ts'
 import type { Moment } from './lifetime.ts'
@@ -50,8 +51,7 @@ export class KeptKeys implements Lease {
   readonly #keys = new Map<RawKey, Leased>()
   /** The puts in flight, with their keys and values. */
   readonly #writes = new Map<Promise<unknown>, Pick<Leased, 'key' | 'value'>>()
-  /** The values of failed puts that may have been applied or may still be, also after a later put of their key. */
-  readonly #failedValues = new Map<RawKey, readonly Uint8Array[]>()
+  readonly #failed = new FailedPuts()
   readonly #lost = new AbortController()
   readonly #onClosed = (): void => this.#lose('the store was closed')
   /** No key was last written before it: a put need not look at all of them. */
@@ -110,10 +110,7 @@ export class KeptKeys implements Lease {
       }
       return result
     } catch (error) {
-      const failed = this.#failedValues.get(raw) ?? []
-      if (isUncertain(error) && !failed.some((one) => equalBytes(one, leased.value))) {
-        this.#failedValues.set(raw, [...failed, leased.value])
-      }
+      if (isUncertain(error)) this.#failed.add(raw, leased.value)
       throw error
     } finally {
       this.#writes.delete(writing)
@@ -125,7 +122,7 @@ export class KeptKeys implements Lease {
     const leased = this.#keys.get(raw)
     if (leased !== undefined) await this.#write([leased], 'delete', options)
     if (this.#keys.get(raw) === leased) this.#keys.delete(raw)
-    if (!this.#keys.has(raw)) this.#failedValues.delete(raw)
+    if (!this.#keys.has(raw)) this.#failed.delete(raw)
     return leased?.isDeleted === true
   }
 
@@ -144,7 +141,6 @@ export class KeptKeys implements Lease {
     // What cannot be removed expires.
     await this.#writeAll('delete', { timeoutMs: this.#ttlMs }).catch(() => {})
     this.#keys.clear()
-    this.#failedValues.clear()
   }
 
   /** How long all keys are certainly there. */
@@ -305,15 +301,15 @@ export class KeptKeys implements Lease {
   /** Whether a key has the value of a put of this lease without an answer: its version looks like that of another caller. */
   async #hasUnansweredValue(leased: Leased, options: CallOptions): Promise<boolean> {
     const { key } = leased
-    const unanswered = (): readonly Uint8Array[] => {
-      const inFlight = [...this.#writes.values()].filter((put) => equalBytes(put.key, key))
-      const failed = this.#failedValues.get(rawKey(key)) ?? []
-      return [...failed, ...inFlight.map(({ value }) => value)]
-    }
-    if (unanswered().length === 0) return false
+    const raw = rawKey(key)
+    const inFlight = (): readonly Pick<Leased, 'value'>[] =>
+      [...this.#writes.values()].filter((put) => equalBytes(put.key, key))
+    if (!this.#failed.mayConcern(raw) && inFlight().length === 0) return false
     const { results } = await this.#context.store.transact({ do: [{ type: 'get', key }] }, options)
     const held = results[0]?.type === 'get' ? results[0].entry?.value : undefined
-    return held !== undefined && unanswered().some((value) => equalBytes(value, held))
+    if (held === undefined) return false
+    const isInFlight = inFlight().some(({ value }) => equalBytes(value, held))
+    return isInFlight || this.#failed.mayHaveWritten(raw, held)
   }
 
   /**

@@ -408,6 +408,28 @@ it('forgets the failed puts of a key that it deletes', async () => {
   expect([lease.signal.aborted, lease.size]).toEqual([false, 0])
 })
 
+it.each([
+  [4_096, false],
+  [4_097, true],
+])(
+  'keeps a limited number of failed puts: after %i a foreign write ends it: %s',
+  async (puts, ends) => {
+    const shards = new Shards()
+    const lease = new KeptKeys(shards.context, TTL_MS)
+    await lease.put('k', 'v')
+    shards.failure = 'OUTCOME_UNKNOWN'
+    shards.isDown.fill(true)
+    for (let put = 0; put < puts; put++) await lease.put(`new${put}`, 'v').catch(() => {})
+    shards.isDown.fill(false)
+    await shards.pass(2 * TTL_MS)
+    expect(lease.signal.aborted).toBe(false)
+    // It may be a put that the lease has not kept.
+    await shards.store.put('k', 'foreign')
+    await shards.pass(2 * TTL_MS)
+    expect([lease.signal.aborted, shards.held().get('k')]).toEqual([ends, 'foreign'])
+  },
+)
+
 it('renews its keys in a store with a low limit on commands', async () => {
   const shards = new Shards(4_096)
   const lease = new KeptKeys(shards.context, TTL_MS)
