@@ -197,4 +197,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A job does not run twice in the period in which a suspended caller resumes.',
     killedBy: [{ file: lifetimes, name: 'longer than a record lives' }],
   },
+  {
+    id: 'kv-locks-late-acquisition-stays',
+    file: kept,
+    find: 'await this.#context.router?.settled?.(',
+    replace: 'void this.#context.router?.settled?.(',
+    breaks:
+      'An acquisition that arrives after its caller has left does not block the lock for ttlMs.',
+    killedBy: ['packages/kv/test/locks/late-acquisitions.test.ts'],
+  },
 ]

@@ -176,7 +176,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-store-aborted-wait-keeps-lock',
     file: 'packages/kv/src/locks/contender.ts',
-    find: 'await Promise.all([place?.release(CLEANUP_MS), holder?.release(CLEANUP_MS)])',
+    find: 'await Promise.all([place?.release(CLEANUP_MS), ...releases])',
     replace: 'await place?.release(CLEANUP_MS)',
     breaks:
       'A caller whose signal is aborted while it takes a lock leaves it taken until `ttlMs` has passed.',

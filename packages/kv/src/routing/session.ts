@@ -42,6 +42,11 @@ export interface ShardSession {
   release(place: SessionPlace): void
   /** The shard has removed this session; the next place is in a new one. */
   expired(session: OpenSession): void
+  /**
+   * Resolves once the commands that have a place now have ended. When the shard has applied a command sent after that,
+   * it refuses all of them, and those that have ended before.
+   */
+  settled(): Promise<void>
 }
 
 /** A call that waits for a place. */
@@ -69,6 +74,8 @@ export function shardSession(
   let opening = false
   let draining = false
   const wishes = new Map<(place: SessionPlace) => void, Wish>()
+  /** Who waits until the floor of a session has passed a place. */
+  const settling = new Map<() => void, SessionPlace>()
 
   const hasRoom = (session: OpenSession): boolean =>
     session.last + 1 < floorOf(session) + kvLimits.sessionWindowMax
@@ -122,7 +129,17 @@ export function shardSession(
     },
     release({ session, seq }) {
       session.outstanding.delete(seq)
+      for (const [resolve, last] of settling) {
+        if (floorOf(last.session) <= last.seq) continue
+        settling.delete(resolve)
+        resolve()
+      }
       if (wishes.size > 0) drain()
+    },
+    settled() {
+      const session = current
+      if (session === undefined || session.outstanding.size === 0) return Promise.resolve()
+      return new Promise((resolve) => settling.set(resolve, { session, seq: session.last }))
     },
     expired(session) {
       if (current === session) current = undefined

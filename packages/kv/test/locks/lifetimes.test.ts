@@ -211,7 +211,9 @@ describe('a lock', () => {
     async (code) => {
       engine.after = failingFor(1, code)
       await (await kv.lock('l', { waitMs: 0 }))?.release()
-      expect(writes()).toHaveLength(4)
+      await pass(engine.clock, 10)
+      // The last one removes what the write without an answer may have created since.
+      expect(writes()).toHaveLength(5)
       engine.after = failingFor(2, code)
       await expect(kv.lock('l')).rejects.toMatchObject({ code })
       expect(engine.keys()).toEqual([])

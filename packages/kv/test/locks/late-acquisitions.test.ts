@@ -1,0 +1,68 @@
+// The write that acquires a lock got no answer, and arrives after its caller has left. An older call of the same
+// client is without an answer, so the shard does not refuse that write.
+import { expect, test } from 'vitest'
+import { decodeCommand } from '../../src/machine/command.ts'
+import { LockingOperations } from '../../src/locks/locks.ts'
+import type { LockingContext } from '../../src/locks/locks.ts'
+import type { KvRequest } from '../../src/routing/wire.ts'
+import { TwoShards } from '../support/served-shards.ts'
+
+const OLDER_MS = 30_000
+const ONCE = { ttlMs: 3_600_000, waitMs: 0 }
+
+/** A store that loses the attempts of an older put, and those of the next command. */
+async function losing() {
+  const store = await new TwoShards().fill('z')
+  let names = 0
+  const newName = (): string => `owner-${names++}`
+  const context = { router: store.router, commandBytesMax: 1_000_000, newName }
+  const kv = new LockingOperations(context as unknown as LockingContext)
+  const lost = new Map<number, KvRequest>()
+  store.instead = (request) => {
+    const command = request.kind === 'command' ? decodeCommand(request.payload) : undefined
+    if (command?.type !== 'transaction') return undefined
+    if (lost.size === 2 && !lost.has(command.seq)) return undefined
+    lost.set(command.seq, request)
+    return 'lost'
+  }
+  kv.put('z', '', { timeoutMs: OLDER_MS }).catch(() => {})
+  await store.pass(10)
+  const expectFreeAfterArrival = async (): Promise<void> => {
+    store.shards[1]?.ask([...lost.values()][1] as KvRequest)
+    await store.pass(10)
+    expect(await kv.lock('l', ONCE)).toBeUndefined()
+    await store.pass(OLDER_MS)
+    expect(await kv.lock('l', ONCE)).toBeDefined()
+    store.router.close()
+  }
+  return { store, kv, expectFreeAfterArrival }
+}
+
+test('a late acquisition is removed after its caller has given up', async () => {
+  const { store, kv, expectFreeAfterArrival } = await losing()
+  const stop = new AbortController()
+  const failure = kv.lock('l', { ...ONCE, signal: stop.signal }).catch((error: unknown) => error)
+  await store.pass(10)
+  stop.abort()
+  expect(await failure).toMatchObject({ code: 'ABORTED' })
+  await expectFreeAfterArrival()
+})
+
+test('a late acquisition is removed after its repetition was released', async () => {
+  const { store, kv, expectFreeAfterArrival } = await losing()
+  const acquired = kv.lock('l', ONCE)
+  await store.pass(11_000)
+  await (await acquired)?.release()
+  await expectFreeAfterArrival()
+})
+
+test('a late acquisition is removed after its repetition has found another holder', async () => {
+  const { store, kv, expectFreeAfterArrival } = await losing()
+  const refused = kv.lock('l', ONCE)
+  await store.pass(10)
+  const other = await kv.lock('l', ONCE)
+  await store.pass(11_000)
+  expect(await refused).toBeUndefined()
+  await other?.release()
+  await expectFreeAfterArrival()
+})
