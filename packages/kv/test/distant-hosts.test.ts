@@ -43,6 +43,16 @@ test('a write is done that has time for its round trips', async () => {
   expect(write.state).toBe('done')
 })
 
+test('no write waits for the time of hosts whose clocks are too far away to be read', async () => {
+  const { still, kv } = await distant(FIRST, 1_100)
+  await still.run(kv.put('first', 'v'))
+  for (const key of ['k', 'l']) {
+    const write = outcomeOf(kv.put(key, 'v'))
+    await pass(still.clock, 3_000, 50)
+    expect(write.state).toBe('done')
+  }
+})
+
 test('a read is done whose answer takes longer than an attempt', async () => {
   const still = new StillHosts('a', 'b')
   still.roundTripMs = 2

@@ -311,4 +311,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/revived-renewal.test.ts', name: 'without the old one' },
     ],
   },
+  {
+    id: 'kv-time-late-host-awaited-again',
+    file: 'packages/kv/src/time/cluster-time.ts',
+    find: 'else this.#late.add(id)',
+    replace: 'else this.#late.delete(id)',
+    breaks: 'Commands do not wait again and again for clocks whose answers are always late.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'too far away' }],
+  },
 ]

@@ -54,6 +54,8 @@ export class ClusterTime {
   readonly #readings = new Map<NodeId, Reading>()
   /** The hosts with a pending request. */
   #asking = new Set<NodeId>()
+  /** The hosts whose last answer did not come in time. */
+  readonly #late = new Set<NodeId>()
   readonly #cleanup: Unsubscribe[] = []
   /** How far the time is ahead of the monotonic clock; kept while it is determined again. */
   #offset: number | undefined
@@ -85,8 +87,9 @@ export class ClusterTime {
     this.#wallOffset = this.#readWall()
     this.#cleanup.push(
       host.serve(service, (_, { from }) => {
-        // Its store may have started after the request.
-        if (!this.#readings.has(from)) this.#askNew(from)
+        // Its store may have started after the request. Hosts whose answers are always late would keep each other waiting.
+        if (this.#late.has(from)) this.#ask(from)
+        else if (!this.#readings.has(from)) this.#askNew(from)
         return Promise.resolve(this.#tell())
       }),
       host.on('peer', ({ peer, state }) => {
@@ -197,6 +200,7 @@ export class ClusterTime {
     for (const known of this.#readings.keys()) {
       if (!clocks.includes(known)) this.#readings.delete(known)
     }
+    for (const id of this.#late) if (!clocks.includes(id)) this.#late.delete(id)
     for (const id of clocks) this.#ask(id)
   }
 
@@ -229,6 +233,8 @@ export class ClusterTime {
       .then(
         (isDone) => {
           asking.delete(id)
+          if (isDone) this.#late.delete(id)
+          else this.#late.add(id)
           if (this.#isKnown || this.#closed) return
           if (!isDone) this.#ask(id)
           // One that refuses has no store yet, which will ask for the time itself, or is of the first release.
