@@ -82,7 +82,8 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
   }
   const { baseMs, maxMs } = options.backoff ?? {}
   const { listen } = options
-  if (typeof listen === 'object') {
+  // Beside a port or a server, further keys are harmless, such as those of `server.address()`.
+  if (listen instanceof Object && !('port' in listen || 'server' in listen)) {
     rejectUnknownOptions(listen, ['port', 'host', 'server', 'path'], 'listen of webSockets')
   }
   return {

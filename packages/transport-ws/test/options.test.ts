@@ -68,6 +68,8 @@ describe('invalid options', () => {
   test('within listen are refused: a misspelt port is not left to the system', () => {
     const misspelt = { host: '127.0.0.1', prot: 0 }
     expect(() => webSockets({ listen: misspelt })).toThrow(invalid)
+    const address = { address: '127.0.0.1', family: 'IPv4', port: 0 }
+    expect(webSockets({ listen: address })).toBeDefined()
   })
 
   test('of a transport and of dialers are refused by their factories', () => {
