@@ -18,6 +18,8 @@ import type { MoverOptions } from './rebalancer.ts'
 import type { RangeOptions } from './range-planner.ts'
 import { shardMapMachine } from './shard-map-machine.ts'
 import type { ShardMapMachine } from './shard-map-machine.ts'
+import { hostZones } from './zones.ts'
+import type { HostZones } from './zones.ts'
 
 const MAP_HOSTS = 5
 
@@ -29,11 +31,17 @@ export interface ManagedOptions extends MoverOptions {
    * to three and five as hosts join, which it does not where they are named.
    */
   readonly mapHosts?: readonly NodeId[] | undefined
+  /**
+   * The zone of each host, or its zones with the outermost first: moves spread the replicas of a shard over them. Give all
+   * hosts the same. Default: the zones of the partitioner's members; a host that neither names is a zone of its own.
+   */
+  readonly zones?: Readonly<Record<NodeId, string | readonly string[]>> | undefined
 }
 
 /** The names of {@link ManagedOptions}. */
 export const MANAGED: OptionNames<ManagedOptions> = {
   mapHosts: true,
+  zones: true,
   intervalMs: true,
   suspectAfterMs: true,
   replaceAfterMs: true,
@@ -59,6 +67,8 @@ export interface ManagedPlacement {
   readonly mapRoute: Route
   /** Reads the map, and keeps a large one. */
   readonly reader: MapReader
+  /** The zones that this host plans moves with. */
+  readonly zones: HostZones
   /** Stops looking after the placement. */
   stop(): Promise<void>
   /** Closes this host's replica of the map's group. */
@@ -82,6 +92,7 @@ export async function managedPlacement(
   shards: Pick<ReconcilerContext, 'startReplica' | 'reopenReplica' | 'dropReplica'>,
 ): Promise<ManagedPlacement> {
   const { host, partitioner } = store
+  const zones = hostZones(partitioner, options.zones)
   const mapHostsAsked = options.mapHosts?.length ?? MAP_HOSTS
   const mapHosts = hostsOfMap(options.mapHosts, hostsOf(partitioner))
   const initial = initialShardMap(partitioner, mapHosts)
@@ -150,6 +161,7 @@ export async function managedPlacement(
   return {
     mapRoute: reconciler.mapRoute,
     reader: reconciler.reader,
+    zones,
     async stop() {
       await held?.rebalancer?.close()
       await reconciler.close()
@@ -182,6 +194,7 @@ export async function managedPlacement(
       map: held,
       replicas,
       mapHostsAsked,
+      zones,
       options,
     })
   }

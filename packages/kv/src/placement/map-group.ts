@@ -4,6 +4,8 @@ import { compareIds } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { isTrusted } from './planner.ts'
 import type { ShardMap } from './shard-map.ts'
+import { spread } from './zones.ts'
+import type { HostZones } from './zones.ts'
 
 /** A change of where the map is. */
 export type MapChange =
@@ -59,6 +61,8 @@ export interface MapPlanOptions {
   readonly unsound?: ReadonlySet<NodeId> | undefined
   /** Hosts whose disk is full or nearly full: one gets the map, which is small, only in place of a lost replica. Default none. */
   readonly full?: ReadonlySet<NodeId> | undefined
+  /** The zones that new hosts of the map are spread over. Default none. */
+  readonly zones?: HostZones | undefined
   /** How many hosts should hold the map, an odd number. Default: as many as do. */
   readonly asked?: number | undefined
 }
@@ -71,7 +75,7 @@ type Planned = Omit<MapChange & { readonly type: 'map-plan' }, 'type'>
  */
 export function planMap(placement: ShardMap, options: MapPlanOptions): Planned | undefined {
   const { map, hosts } = placement
-  const { dead, suspects, stopped, unsound, full, asked } = options
+  const { dead, suspects, stopped, unsound, full, zones, asked } = options
   if (map === undefined || map.move !== undefined || !isTrusted(placement, options))
     return undefined
   const failed = map.hosts.find((id) => dead.has(id))
@@ -84,9 +88,10 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
     .filter((id) => !map.hosts.includes(id) && unsound?.has(id) !== true)
     .toSorted((a, b) => held(a) - held(b) || compareIds(a, b))
   const able = others.filter((id) => full?.has(id) !== true)
-  const target = able[0] ?? (lost === undefined ? undefined : others[0])
+  const staying = map.hosts.filter((id) => id !== leaving)
+  const target = spread(zones, staying, able, 1)[0] ?? (lost === undefined ? undefined : others[0])
   if (leaving !== undefined && target !== undefined) {
-    const to = [...map.hosts.filter((id) => id !== leaving), target]
+    const to = [...staying, target]
     const reason = stopped?.has(leaving)
       ? `the replica on host ${leaving} has failed`
       : `host ${leaving} ${failed === undefined ? 'is drained' : 'has failed'}`
@@ -95,6 +100,6 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
   const possible = Math.min(asked ?? 0, map.hosts.length + able.length)
   const size = possible % 2 === 0 ? possible - 1 : possible
   if (leaving !== undefined || size <= map.hosts.length) return undefined
-  const to = [...map.hosts, ...able.slice(0, size - map.hosts.length)]
+  const to = [...map.hosts, ...spread(zones, map.hosts, able, size - map.hosts.length)]
   return { to, reason: `${map.hosts.length} hosts are too few to hold it` }
 }

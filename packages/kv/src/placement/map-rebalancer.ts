@@ -8,6 +8,7 @@ import { hasPromoted, targetOf } from './move-target.ts'
 import type { MapMove, ShardMap } from './shard-map.ts'
 import type { ShardMapChange } from './shard-map-machine.ts'
 import type { Successors } from './successors.ts'
+import type { HostZones } from './zones.ts'
 
 const STEP_TIMEOUT_MS = 5_000
 
@@ -27,6 +28,8 @@ export interface MapRebalancerContext {
   readonly unsound: ReadonlySet<NodeId>
   /** Hosts whose disk is full or nearly full. */
   readonly full: ReadonlySet<NodeId>
+  /** The zones of hosts. */
+  readonly zones: HostZones | undefined
   /** Ends current work. */
   readonly signal: AbortSignal
   /** Whether a host can be reached. */
@@ -47,9 +50,9 @@ export async function rebalanceMap(
 ): Promise<void> {
   const { map, paused } = placement
   if (map?.move !== undefined) return step(context, map.hosts, map.move, dead)
-  const { asked, stopped, unsound, full } = context
+  const { asked, stopped, unsound, full, zones } = context
   const away = { dead, suspects, stopped, unsound, full }
-  const planned = paused ? undefined : planMap(placement, { ...away, asked })
+  const planned = paused ? undefined : planMap(placement, { ...away, asked, zones })
   if (planned === undefined) return removeStrays(context)
   await context.change({ type: 'map-plan', ...planned })
 }

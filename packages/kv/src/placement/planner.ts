@@ -4,6 +4,8 @@ import { compareIds } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { isBusy } from './range-changes.ts'
 import type { ShardMap, ShardPlacement } from './shard-map.ts'
+import { overlap, spread } from './zones.ts'
+import type { HostZones } from './zones.ts'
 
 /** A move that should be made. */
 export interface PlannedMove {
@@ -33,6 +35,8 @@ export interface PlanOptions {
   readonly full?: ReadonlySet<NodeId> | undefined
   /** Hosts that cannot be reached at the moment: nothing is moved to them. Default none. */
   readonly suspects?: ReadonlySet<NodeId> | undefined
+  /** The zones that the replicas of a shard are spread over. Default none. */
+  readonly zones?: HostZones | undefined
   /** How many replicas each shard should have. */
   readonly replicas: number
   /** Most concurrent moves to or from one host. */
@@ -157,8 +161,8 @@ class Plan {
       if (this.#options.skipped?.has(shard)) continue
       const from = held.voters.find((id) => leaves(id, shard))
       if (from === undefined) continue
-      const target = this.#leastLoaded(held.voters)
       const others = held.voters.filter((id) => id !== from)
+      const target = this.#successor(held.voters, others)
       const areEnough = others.length >= this.#options.replicas
       if (target === undefined && !(areEnough && this.#haveMajority(others, shard))) continue
       const to = target === undefined ? others : [...others, target]
@@ -167,16 +171,17 @@ class Plan {
     }
   }
 
-  /** Balances hosts until the most and the least loaded one differ by at most one replica. */
+  /** Balances hosts until the most and the least loaded one differ by at most one replica, as far as zones allow. */
   balance(): void {
     for (const [shard, held] of this.#placement.shards.entries()) {
       if (isBusy(held) || held.voters.length === 0) continue
       const others = this.#candidates(held.voters)
       const size = grownTo(this.#options.replicas, held.voters.length + others.length)
       if (held.voters.length >= size) continue
-      const to = [...held.voters, ...others.slice(0, size - held.voters.length)]
-      this.#add(shard, held, to, 'it has too few replicas', 'balance')
+      const added = spread(this.#options.zones, held.voters, others, size - held.voters.length)
+      this.#add(shard, held, [...held.voters, ...added], 'it has too few replicas', 'balance')
     }
+    this.#separate()
     for (;;) {
       const active = this.#active().toSorted(
         (a, b) => this.#loadOf(a) - this.#loadOf(b) || compareIds(a, b),
@@ -188,6 +193,31 @@ class Plan {
       const why = `${from} has ${this.#loadOf(from)} replicas, ${target} has ${this.#loadOf(target)}`
       this.#add(shard, held, to, why, 'balance')
     }
+  }
+
+  /** Moves a replica out of a zone that it shares, as after a repair while no host of its own zone was there. */
+  #separate(): void {
+    const { zones } = this.#options
+    if (zones === undefined || zones.size === 0) return
+    for (const [shard, held] of this.#placement.shards.entries()) {
+      if (isBusy(held) || this.moves.some((move) => move.shard === shard)) continue
+      for (const from of held.voters.toSorted((a, b) => this.#loadOf(b) - this.#loadOf(a))) {
+        const others = held.voters.filter((id) => id !== from)
+        const before = overlap(zones, from, others)
+        const target = before === 0 ? undefined : this.#successor(held.voters, others)
+        if (target === undefined || overlap(zones, target, others) >= before) continue
+        const why = `${from} shares a zone with another replica`
+        this.#add(shard, held, [...others, target], why, 'balance')
+        break
+      }
+    }
+  }
+
+  /** Whether a shard is spread over zones at least as well with `target` in place of `from`. */
+  #keepsZones({ voters }: ShardPlacement, from: NodeId, target: NodeId): boolean {
+    const { zones } = this.#options
+    const others = voters.filter((id) => id !== from)
+    return overlap(zones, target, others) <= overlap(zones, from, others)
   }
 
   #step(
@@ -203,7 +233,7 @@ class Plan {
           const planned = this.moves.some((move) => move.shard === shard)
           if (planned || isBusy(held)) continue
           if (held.voters.includes(from) && !held.voters.includes(target)) {
-            return { shard, held, from, target }
+            if (this.#keepsZones(held, from, target)) return { shard, held, from, target }
           }
         }
       }
@@ -242,8 +272,9 @@ class Plan {
     return !lackMajority(voters, (id) => dead.has(id) || failed?.get(shard)?.has(id) === true)
   }
 
-  #leastLoaded(besides: readonly NodeId[]): NodeId | undefined {
-    return this.#candidates(besides)[0]
+  /** The host for a new replica: it shares the fewest zones with those that stay, and then has the fewest replicas. */
+  #successor(voters: readonly NodeId[], staying: readonly NodeId[]): NodeId | undefined {
+    return spread(this.#options.zones, staying, this.#candidates(voters), 1)[0]
   }
 
   /** The hosts that could get a replica, the least loaded first. */

@@ -31,6 +31,7 @@ import { StalledSplits } from './stalled-splits.ts'
 import { Successors } from './successors.ts'
 import type { ShardMap, ShardMove, ShardPlacement } from './shard-map.ts'
 import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
+import type { HostZones } from './zones.ts'
 
 const STEP_TIMEOUT_MS = 5_000
 const RANGE_TRANSFERS_MAX = 2
@@ -81,6 +82,8 @@ export interface RebalancerContext {
   readonly replicas: number
   /** How many hosts should hold the map. */
   readonly mapHostsAsked: number
+  /** The zones of hosts. Default none. */
+  readonly zones?: HostZones | undefined
   readonly options: MoverOptions
 }
 
@@ -247,6 +250,7 @@ export class Rebalancer {
           stopped: this.#failed().get(THE_MAP),
           unsound: this.#failures.unsound,
           full: this.#failures.full,
+          zones: this.#context.zones,
           signal: this.#stop.signal,
           reachable: (id) => this.#reachable(id),
           successors: this.#successors,
@@ -457,13 +461,13 @@ export class Rebalancer {
   }
 
   async #plan(placement: ShardMap, dead: ReadonlySet<NodeId>): Promise<void> {
-    const { options, replicas, store } = this.#context
+    const { options, replicas, store, zones } = this.#context
     if (placement.paused) return
     const { movesMax = 4, movesPerHostMax = 2 } = options
     const suspects = store.suspects()
     const { unsound, full } = this.#failures
     const away = { dead, failed: this.#failed(), unsound, full, suspects }
-    const planned = nextMoves(placement, { ...away, replicas, movesMax, movesPerHostMax })
+    const planned = nextMoves(placement, { ...away, replicas, zones, movesMax, movesPerHostMax })
     for (const { shard, epoch, to, reason, dead: failed } of planned) {
       await this.#change({ type: 'plan', shard, epoch, to, reason, dead: failed })
     }

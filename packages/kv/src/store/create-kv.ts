@@ -338,6 +338,7 @@ class EmbeddedKv extends LockingOperations implements Kv {
         store.host.random.fork(`kv/${store.name}/orders`),
       ),
       replicas: () => store.partitioner.replicas,
+      zones: managed?.zones,
       readMap:
         managed && ((ask, options) => managed.reader.readFor(ask, options, store.host.clock)),
       mapRoute() {
