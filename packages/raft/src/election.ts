@@ -45,6 +45,7 @@ function campaign(r: RaftState, transfer: boolean): void {
   // The last campaign had no result: a quorum may be reachable only through other voters.
   r.relaying = !transfer && r.role !== 'follower'
   r.relayedBy = undefined
+  r.relays = []
   const alone = r.isVoter && membersOf(r.membership).length === 1
   if (r.options.preVote && !transfer && !alone) becomePreCandidate(r)
   else becomeCandidate(r, transfer)
@@ -242,7 +243,8 @@ function relay(r: RaftState, m: VoteRequest): void {
 /**
  * Whether a candidate may be of use that only a witness can get elected. One whose entries can go further has four votes
  * anyway: its own and those of the witness, a neighbour and that one's neighbour. They are a majority of up to seven
- * voters. With slack, the winner may commit without the voters that it does not reach.
+ * voters. With slack, the winner may commit without the voters that it does not reach. A candidate whose removal is
+ * not committed has no vote of its own, and may lack one.
  */
 function needsWitnessRelay({ membership, options }: RaftState): boolean {
   return membership.voters.length > 7 || membership.outgoing.length > 0 || options.commitSlack > 0
@@ -269,6 +271,10 @@ export function handleVoteReply(r: RaftState, from: NodeId, m: VoteReply): void 
   }
   if (!isVoter(r.membership, m.voter)) return
   if (from !== m.voter && m.granted) r.relayedBy = from
+  // Of up to five voters, one that relays a vote reaches a majority: itself, that voter and the candidate.
+  if (m.granted && votersOf(r).size > 5 && !r.relays.includes(from)) {
+    r.relays = [...r.relays, from]
+  }
   if (!r.votes.has(m.voter)) r.votes.set(m.voter, m.granted)
   tally(r)
 }

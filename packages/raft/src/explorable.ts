@@ -103,7 +103,7 @@ function writeFingerprint(writer: ByteWriter, r: RaftState): void {
     flag(r.lacksCommands, 0) | flag(r.standsIn, 1) | flag(r.ledLast, 2) | flag(r.lostUndecided, 3),
   )
   writer.text(r.transfer === undefined ? '' : `${r.transfer.to} ${String(r.transfer.told)}`)
-  writer.text(`${String(r.relaying)} ${r.relayedBy ?? ''}`)
+  writer.text([String(r.relaying), r.relayedBy ?? '', ...r.relays].join(' '))
   if (r.amnesiac || r.durableSeq < r.readmittedSeq) {
     writer.varint(r.incarnation)
     writer.varint(r.verified)

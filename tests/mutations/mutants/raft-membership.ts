@@ -302,4 +302,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A witness relays votes where a candidate and its neighbours are too few to elect it.',
     killedBy: [{ file: `${tests}/witness-relay.test.ts`, name: 'a witness of nine voters' }],
   },
+  {
+    id: 'raft-membership-relay-always-the-same',
+    file: `${src}/leader/transfer.ts`,
+    find: 'length > 1 ? (r.relays[r.random.below(length)] as NodeId) : r.relayedBy',
+    replace: 'r.relayedBy',
+    breaks: 'Two voters without a quorum do not pass leadership to each other for ever.',
+    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'relay for each other' }],
+  },
 ]

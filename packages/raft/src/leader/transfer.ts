@@ -64,8 +64,13 @@ export function passOn(r: RaftState, least: LogIndex = r.log.lastIndex): void {
   r.out.send(heir.id, { type: 'timeoutNow', term: r.term })
 }
 
-/** Transfers leadership to the voter that relayed votes: it reaches members that this leader does not. */
+/**
+ * Transfers leadership to the voter that relayed votes: it reaches members that this leader does not. In a large group that
+ * voter may reach no quorum either, and two such voters would alternate for ever. There, any voter that answered may be chosen.
+ */
 export function passToRelay(r: RaftState): void {
-  const p = r.relayedBy === undefined ? undefined : r.progress.get(r.relayedBy)
+  if (r.relayedBy === undefined) return
+  const { length } = r.relays
+  const p = r.progress.get(length > 1 ? (r.relays[r.random.below(length)] as NodeId) : r.relayedBy)
   if (p !== undefined) transfer.start(r, p)
 }

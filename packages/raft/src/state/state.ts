@@ -174,6 +174,8 @@ export class RaftState {
   relaying = false
   /** The member that relayed a vote to it in this campaign. */
   relayedBy: NodeId | undefined
+  /** Among more than five voters, those that sent it a vote in this campaign, their own or a relayed one. */
+  relays: readonly NodeId[] = []
 
   /** The leader's records of its peers, in order of id. */
   peers: Progress[] = []
