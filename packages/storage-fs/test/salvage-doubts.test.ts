@@ -14,6 +14,7 @@ import {
   codeOf,
   contentOf,
   damage,
+  failing,
   overwrite,
   positionOf,
   store,
@@ -117,3 +118,14 @@ it('gives the old log no meta with which it opens', async () => {
     expect(await codeOf(opening)).toBe('STORAGE_CORRUPT')
   }
 })
+
+it.each(['writev', 'sync'] as const)(
+  'keeps its doubts when it is repeated after a full disk has failed a %s of the mark',
+  async (call) => {
+    const fs = await withoutEnd()
+    failing(fs, call, 'ENOSPC', /repaired$/)
+    expect(() => salvage(fs)).toThrow('ENOSPC')
+    for (const state of statesOfSalvage(fs))
+      expect(salvage(state).groups).toMatchObject([{ lastIndex: 2, uncertain: true }])
+  },
+)

@@ -11,12 +11,13 @@ const NUMBER_BYTES = 4
 export function markRepaired(fs: Fs, directory: string, uncertain: readonly number[] = []): void {
   const listed = uncertainGroups(fs, directory)
   const known = new Set(listed)
-  const added = uncertain.filter((number) => !known.has(number))
-  const view = new DataView(new ArrayBuffer(added.length * NUMBER_BYTES))
-  for (const [at, number] of added.entries()) view.setUint32(at * NUMBER_BYTES, number, true)
+  // The listed ones are written again, in their places: after a failed sync they can be read and are not on the disk.
+  const numbers = [...listed, ...uncertain.filter((number) => !known.has(number))]
+  const view = new DataView(new ArrayBuffer(numbers.length * NUMBER_BYTES))
+  for (const [at, number] of numbers.entries()) view.setUint32(at * NUMBER_BYTES, number, true)
   const file = fs.open(`${directory}/${REPAIRED_FILE}`, isRepaired(fs, directory) ? 'r+' : 'wx+')
   try {
-    writeAll(file, new Uint8Array(view.buffer), listed.length * NUMBER_BYTES)
+    writeAll(file, new Uint8Array(view.buffer), 0)
     file.sync()
   } finally {
     file.close()
