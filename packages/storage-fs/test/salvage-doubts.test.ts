@@ -129,3 +129,8 @@ it.each(['writev', 'sync'] as const)(
       expect(salvage(state).groups).toMatchObject([{ lastIndex: 2, uncertain: true }])
   },
 )
+
+it('finds no loss in a whole log without meta, wherever it was interrupted', async () => {
+  for (const state of statesOfSalvage(withoutMeta(await (await storeWith(3)).closed())))
+    expect(salvage(state)).toMatchObject({ lost: [], groups: [{ lastIndex: 3, uncertain: false }] })
+})

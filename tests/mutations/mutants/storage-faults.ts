@@ -169,7 +169,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-salvage-without-trace',
     file: `${src}/repair/salvage.ts`,
-    find: '  if (meta === undefined) replaceMeta(fs, directory, { store, durable })\n',
+    find: '  if (meta === undefined) replaceMeta(fs, directory, { store, durable: claimed })\n',
     replace: '',
     breaks: 'No version starts empty where a salvage was interrupted.',
     killedBy: [salvage],

@@ -400,7 +400,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-meta-for-the-old-log',
     file: `${src}/repair/salvage.ts`,
-    find: '{ store, durable })',
+    find: '{ store, durable: claimed })',
     replace: '{ store, durable: 0 })',
     breaks: 'An interrupted salvage does not let a log open that has lost its end.',
     killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'gives the old log no meta' }],

@@ -332,9 +332,10 @@ function rewrite(
   remove(fs, building, (seq) => seq === undefined || seq < firstSeq || seq > writer.seq)
   const { store } = last.header
   markRepaired(fs, directory, scan.uncertain())
-  // Between the two renames there is no log, so the record of its existence must be readable. The old log does not
-  // reach this position, and so does not open without what it may have lost.
-  if (meta === undefined) replaceMeta(fs, directory, { store, durable })
+  // Between the two renames there is no log, so the record of its existence must be readable. An old log with a loss
+  // gets a position that it does not reach, and so does not open. For a whole one, a repetition would report that as a loss.
+  const claimed = scan.lost.length > 0 ? durable : 0
+  if (meta === undefined) replaceMeta(fs, directory, { store, durable: claimed })
   const kept = folder === log ? `${directory}/${keptName(keptLogs(fs, directory) + 1)}` : folder
   if (kept !== folder) fs.rename(folder, kept)
   fs.syncDir(directory)
