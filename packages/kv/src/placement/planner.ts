@@ -202,6 +202,7 @@ class Plan {
     for (const [shard, held] of this.#placement.shards.entries()) {
       if (isBusy(held) || this.moves.some((move) => move.shard === shard)) continue
       for (const from of held.voters.toSorted((a, b) => this.#loadOf(b) - this.#loadOf(a))) {
+        if (this.#placement.hosts[from] === 'cordoned') continue
         const others = held.voters.filter((id) => id !== from)
         const before = overlap(zones, from, others)
         const target = before === 0 ? undefined : this.#successor(held.voters, others)

@@ -91,6 +91,18 @@ test('a shard and the map grow into the zones that they lack', () => {
   expect(planMap(placement, { dead: planning.dead, asked: 3, zones })).toMatchObject({ to })
 })
 
+test('a cordoned host keeps a replica that shares a zone', () => {
+  const zones = zonesOf({ a: 'x', b: 'x', c: 'y', d: 'z' })
+  const placement = placed(['a', 'b', 'c', 'd'], [first])
+  const plan = (...cordoned: string[]): unknown => {
+    const states = hostTable(cordoned.map((id) => [id, 'cordoned'] as const))
+    const hosts = { ...placement.hosts, ...states }
+    return planMoves({ ...placement, hosts }, { ...planning, zones })
+  }
+  expect(plan('a')).toMatchObject([{ to: ['a', 'c', 'd'] }])
+  expect(plan('a', 'b')).toEqual([])
+})
+
 test('another outer zone counts before inner ones, and a host without a zone shares none', () => {
   const [east, west] = [['east', '1'] as const, ['west', '1'] as const]
   const zones = zonesOf({
