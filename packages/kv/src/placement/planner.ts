@@ -125,6 +125,8 @@ const REASONS = {
   drained: (id: NodeId) => `host ${id} is drained`,
 }
 
+type Movable = ReadonlyMap<NodeId, readonly (readonly [ShardId, ShardPlacement])[]>
+
 class Plan {
   readonly moves: PlannedMove[] = []
   readonly #placement: ShardMap
@@ -175,6 +177,7 @@ class Plan {
   balance(): void {
     for (const [shard, held] of this.#placement.shards.entries()) {
       if (isBusy(held) || held.voters.length === 0) continue
+      if (held.voters.length >= this.#options.replicas) continue
       const others = this.#candidates(held.voters)
       const size = grownTo(this.#options.replicas, held.voters.length + others.length)
       if (held.voters.length >= size) continue
@@ -182,11 +185,12 @@ class Plan {
       this.#add(shard, held, [...held.voters, ...added], 'it has too few replicas', 'balance')
     }
     this.#separate()
+    const movable = this.#movable()
     for (;;) {
       const active = this.#active().toSorted(
         (a, b) => this.#loadOf(a) - this.#loadOf(b) || compareIds(a, b),
       )
-      const step = this.#step(active)
+      const step = this.#step(active, movable)
       if (step === undefined) return
       const { shard, held, from, target } = step
       const to = [...held.voters.filter((id) => id !== from), target]
@@ -199,14 +203,19 @@ class Plan {
   #separate(): void {
     const { zones } = this.#options
     if (zones === undefined || zones.size === 0) return
+    // One host stands for each zone: with fewer zones than replicas, every shard shares one at every check.
+    const byZone = new Map(this.#candidates([]).map((id) => [JSON.stringify(zones.get(id)), id]))
+    const samples = [...byZone.values()]
     for (const [shard, held] of this.#placement.shards.entries()) {
       if (isBusy(held) || this.moves.some((move) => move.shard === shard)) continue
       for (const from of held.voters.toSorted((a, b) => this.#loadOf(b) - this.#loadOf(a))) {
         if (this.#placement.hosts[from] === 'cordoned') continue
         const others = held.voters.filter((id) => id !== from)
         const before = overlap(zones, from, others)
-        const target = before === 0 ? undefined : this.#successor(held.voters, others)
-        if (target === undefined || overlap(zones, target, others) >= before) continue
+        const isBetter = (id: NodeId): boolean => overlap(zones, id, others) < before
+        if (before === 0 || !samples.some(isBetter)) continue
+        const target = this.#successor(held.voters, others)
+        if (target === undefined || !isBetter(target)) continue
         const why = `${from} shares a zone with another replica`
         this.#add(shard, held, [...others, target], why, 'balance')
         break
@@ -221,8 +230,19 @@ class Plan {
     return overlap(zones, target, others) <= overlap(zones, from, others)
   }
 
+  /** The shards of each host that are not busy. Where zones keep loads uneven, every check searches them in vain. */
+  #movable(): Movable {
+    const movable = new Map<NodeId, [ShardId, ShardPlacement][]>()
+    for (const id of this.#load.keys()) movable.set(id, [])
+    for (const [shard, held] of this.#placement.shards.entries()) {
+      if (!isBusy(held)) for (const id of held.voters) movable.get(id)?.push([shard, held])
+    }
+    return movable
+  }
+
   #step(
     active: readonly NodeId[],
+    movable: Movable,
   ): { shard: ShardId; held: ShardPlacement; from: NodeId; target: NodeId } | undefined {
     for (const target of active) {
       if (!this.#isFree(target)) continue
@@ -230,12 +250,10 @@ class Plan {
       for (const from of active.toReversed()) {
         if (this.#loadOf(from) - this.#loadOf(target) < 2) break
         if (!this.#isFree(from)) continue
-        for (const [shard, held] of this.#placement.shards.entries()) {
+        for (const [shard, held] of movable.get(from) ?? []) {
           const planned = this.moves.some((move) => move.shard === shard)
-          if (planned || isBusy(held)) continue
-          if (held.voters.includes(from) && !held.voters.includes(target)) {
-            if (this.#keepsZones(held, from, target)) return { shard, held, from, target }
-          }
+          if (planned || held.voters.includes(target)) continue
+          if (this.#keepsZones(held, from, target)) return { shard, held, from, target }
         }
       }
     }
