@@ -74,7 +74,13 @@ test.each(['pull', 'prepare'] as const)(
     pass(group, ['d', 'e'])
 
     // The cluster checks that no other entry is decided in its place.
-    live(group, 5_000, ['a', 'c', 'd', 'e'])
-    expect(group.replica('e').running.status().commitIndex).toBeGreaterThan(0)
+    const ids = ['a', 'c', 'd', 'e']
+    live(group, 5_000, ids)
+    const leader = ids.find((id) => group.replica(id).running.status().role === 'leader') as string
+    expect(leader).toBeDefined()
+    const later = group.propose(leader, encodeUtf8('later'))
+    live(group, 2_000, ids)
+    expect(group.calls.get(later)).toMatchObject({ state: 'done' })
+    expect(new Set(ids.map((id) => group.replica(id).running.status().commitIndex)).size).toBe(1)
   },
 )

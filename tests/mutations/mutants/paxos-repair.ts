@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [scenarios],
   },
   {
-    id: 'paxos-emptied-donor-gives',
+    id: 'paxos-repair-emptied-donor-gives',
     file: `${src}/follower/donate.ts`,
     find: 'ballot === r.promised && !r.amnesiac ?',
     replace: 'ballot === r.promised ?',
@@ -99,7 +99,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/paxos/test/emptied-donor.test.ts'],
   },
   {
-    id: 'paxos-emptied-donor-adopted',
+    id: 'paxos-repair-emptied-donor-adopted',
     file: `${src}/promises.ts`,
     find: 'else if (!blank) adoptionArrived(r, from, m)',
     replace: 'else adoptionArrived(r, from, m)',
