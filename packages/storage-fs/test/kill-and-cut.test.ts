@@ -5,6 +5,7 @@ import type { Entry, Random } from '@quorate/core'
 import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
+import { metaOf } from '../src/format/meta-file.ts'
 import { HandClock, contextWith, storageOver } from './fs/crash-run.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -102,6 +103,29 @@ it('loses nothing acknowledged, whenever the first one is killed', async () => {
     }
   }
   expect(lived).toBe(2 * calls)
+})
+
+it('keeps the last durable slot of meta after a failed sync of the next one', async () => {
+  const slotIn = (disk: CrashFs): number => metaOf(disk, '/data')?.seq ?? -1
+  const fs = crashFs()
+  await live(fs, 5, true)
+  const durable = slotIn(fs)
+  fs.hook = ({ name, path }) => {
+    if (name === 'datasync' && path === '/data/meta' && slotIn(fs) > durable)
+      throw Object.assign(new Error('EIO'), { code: 'EIO' })
+  }
+  await live(fs, 5)
+  expect([slotIn(fs), slotIn(fs.afterCrash(fs.effects))]).toEqual([durable + 1, durable])
+
+  // The power fails during a write of the next start, of which one sector arrives.
+  const torn: CrashFs[] = []
+  fs.hook = ({ name, path }) => {
+    if (name === 'datasync' && path === '/data/meta')
+      torn.push(...fs.effects.map((effect) => fs.afterCrash([effect])))
+  }
+  await live(fs, 5)
+  expect(torn.length).toBeGreaterThan(1)
+  expect(Math.min(...torn.map(slotIn))).toBeGreaterThanOrEqual(durable)
 })
 
 it('writes over the frame that closed the log, which may never have reached the disk', async () => {

@@ -445,7 +445,7 @@ export const mutants: readonly Mutant[] = [
     find: '    settleSlot(metaFile, meta)\n',
     replace: '',
     breaks: 'The slot before is not written over before the newest is on the disk.',
-    killedBy: [`${tests}/kill-and-cut.test.ts`],
+    killedBy: [{ file: `${tests}/kill-and-cut.test.ts`, name: 'the last durable slot' }],
   },
   {
     id: 'storage-open-follows-links',
