@@ -36,4 +36,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The successor of a host of the map keeps the map in its zones.',
     killedBy: [{ file, name: 'a drain keeps' }],
   },
+  {
+    id: 'kv-zones-cordoned-host-loses-replica',
+    file: 'packages/kv/src/placement/planner.ts',
+    find: "        if (this.#placement.hosts[from] === 'cordoned') continue\n",
+    replace: '',
+    breaks: 'A cordoned host keeps a replica that shares a zone.',
+    killedBy: [{ file, name: 'a cordoned host keeps' }],
+  },
 ]

@@ -405,4 +405,21 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An interrupted salvage does not let a log open that has lost its end.',
     killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'gives the old log no meta' }],
   },
+  {
+    id: 'storage-reports-listed-doubts-not-written-again',
+    file: `${src}/repair/repair-mark.ts`,
+    find: 'writeAll(file, new Uint8Array(view.buffer), 0)',
+    replace:
+      'writeAll(file, new Uint8Array(view.buffer, listed.length * NUMBER_BYTES), listed.length * NUMBER_BYTES)',
+    breaks: 'The list of uncertain groups is durable after a salvage that followed a failed sync.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'after a full disk has failed' }],
+  },
+  {
+    id: 'storage-reports-loss-in-a-whole-log',
+    file: `${src}/repair/salvage.ts`,
+    find: 'scan.lost.length > 0 ? durable : 0',
+    replace: 'durable',
+    breaks: 'A repeated salvage reports no loss in a whole log.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'finds no loss in a whole log' }],
+  },
 ]
