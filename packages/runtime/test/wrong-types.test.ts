@@ -47,6 +47,15 @@ test('a read of an unknown mode is confirmed by a quorum', async () => {
   expect(inputs('read')).toMatchObject([{ mode: 'quorum' }])
 })
 
+test('a read of the mode null is confirmed by a quorum, and leaves no timer', async () => {
+  const { clock, host, replica, inputs } = await world().member('a', { drainTimeoutMs: 0 })
+  watch(replica.readBarrier(null as never))
+  await clock.settle()
+  await host.close()
+  expect(clock.timers).toBe(0)
+  expect(inputs('read')).toMatchObject([{ mode: 'quorum' }])
+})
+
 test.each([NaN, '10s'])('a timeout that is not a number means the default: %s', async (given) => {
   const { clock, member } = world()
   const [a, b] = [await member('a'), await member('b')]

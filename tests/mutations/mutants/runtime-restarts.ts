@@ -182,4 +182,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read is older than its bound if a caller changes the mode in the same turn.',
     killedBy: [{ file: 'packages/runtime/test/barriers.test.ts', name: 'reuses the mode' }],
   },
+  {
+    id: 'runtime-restarts-read-mode-null',
+    file: 'packages/runtime/src/replica.ts',
+    find: ' && mode !== null',
+    replace: '',
+    breaks: 'A closed host has no timer of a read.',
+    killedBy: [{ file: 'packages/runtime/test/wrong-types.test.ts', name: 'the mode null' }],
+  },
 ]
