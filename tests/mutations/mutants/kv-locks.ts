@@ -206,4 +206,12 @@ export const mutants: readonly Mutant[] = [
       'An acquisition that arrives after its caller has left does not block the lock for ttlMs.',
     killedBy: ['packages/kv/test/locks/late-acquisitions.test.ts'],
   },
+  {
+    id: 'kv-locks-late-acquisition-of-caller-stays',
+    file: 'packages/kv/src/access/caller-store.ts',
+    find: 'await this.#router.settled?.(key)',
+    replace: 'void this.#router.settled?.(key)',
+    breaks: 'A late acquisition through `forCaller` does not block the lock for ttlMs.',
+    killedBy: [{ file: 'packages/kv/test/locks/late-acquisitions.test.ts', name: 'for a caller' }],
+  },
 ]

@@ -99,6 +99,10 @@ class CheckedRouter implements Router {
     )
   }
 
+  async settled(key: Uint8Array): Promise<void> {
+    await this.#router.settled?.(key)
+  }
+
   query<Type extends KvQuery['type']>(
     shard: ShardId,
     query: KvQuery & { readonly type: Type },

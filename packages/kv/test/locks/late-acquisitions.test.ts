@@ -1,6 +1,10 @@
 // The write that acquires a lock got no answer, and arrives after its caller has left. An older call of the same
 // client is without an answer, so the shard does not refuse that write.
+import { silentLogger } from '@quorate/core'
 import { expect, test } from 'vitest'
+import { Access } from '../../src/access/access.ts'
+import { storeFor } from '../../src/access/caller-store.ts'
+import type { UserStoreContext } from '../../src/access/caller-store.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import { LockingOperations } from '../../src/locks/locks.ts'
 import type { LockingContext } from '../../src/locks/locks.ts'
@@ -11,12 +15,16 @@ const OLDER_MS = 30_000
 const ONCE = { ttlMs: 3_600_000, waitMs: 0 }
 
 /** A store that loses the attempts of an older put, and those of the next command. */
-async function losing() {
+async function losing(of: 'a host' | 'a caller' = 'a host') {
   const store = await new TwoShards().fill('z')
   let names = 0
   const newName = (): string => `owner-${names++}`
   const context = { router: store.router, commandBytesMax: 1_000_000, newName }
-  const kv = new LockingOperations(context as unknown as LockingContext)
+  const access = new Access({ clock: store.clock, logger: silentLogger, timeMs: () => 0 })
+  const kv =
+    of === 'a host'
+      ? new LockingOperations(context as unknown as LockingContext)
+      : storeFor({ access, store: context, admin: {} } as unknown as UserStoreContext, undefined)
   const lost = new Map<number, KvRequest>()
   store.instead = (request) => {
     const command = request.kind === 'command' ? decodeCommand(request.payload) : undefined
@@ -64,5 +72,13 @@ test('a late acquisition is removed after its repetition has found another holde
   await store.pass(11_000)
   expect(await refused).toBeUndefined()
   await other?.release()
+  await expectFreeAfterArrival()
+})
+
+test('a late acquisition is removed in the store for a caller', async () => {
+  const { store, kv, expectFreeAfterArrival } = await losing('a caller')
+  const acquired = kv.lock('l', ONCE)
+  await store.pass(11_000)
+  await (await acquired)?.release()
   await expectFreeAfterArrival()
 })
