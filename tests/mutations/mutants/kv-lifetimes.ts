@@ -6,6 +6,13 @@ const features = 'packages/kv/test/features.test.ts'
 const longHistory = 'packages/kv/test/long-history.test.ts'
 const keyspace = 'packages/kv/src/machine/keyspace.ts'
 
+/** Lets a mutant forget the failed puts of a key. */
+const forgetting = {
+  file: 'packages/kv/src/locks/failed-puts.ts',
+  find: '#hasOverflowed = false',
+  replace: '#hasOverflowed = false; delete(key: RawKey): void { this.#checksums.delete(key) }',
+}
+
 export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-keep-removes',
@@ -140,6 +147,7 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/kv/src/locks/lease.ts',
     find: 'const { version } = result',
     replace: 'const { version } = result; this.#failed.delete(raw)',
+    also: [forgetting],
     breaks: 'A key expires after a late failed put, and the signal of its lease is not aborted.',
     killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'after its repetition' }],
   },
@@ -166,5 +174,14 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A lease takes a failed put that it has not kept for the write of another caller.',
     killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'a limited number' }],
+  },
+  {
+    id: 'kv-lifetimes-lease-delete-forgets-failed-put',
+    file: 'packages/kv/src/locks/lease.ts',
+    find: 'return leased?.isDeleted === true',
+    replace: 'this.#failed.delete(raw); return leased?.isDeleted === true',
+    also: [forgetting],
+    breaks: 'A key that was deleted and put again expires unnoticed after a late failed put.',
+    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'after a delete and' }],
   },
 ]

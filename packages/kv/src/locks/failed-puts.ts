@@ -6,7 +6,7 @@ import type { RawKey } from '../key.ts'
 /** Most puts that are told from the writes of other callers. */
 const PUTS_MAX = 4_096
 
-/** Failed puts that may have been applied or may still be, also after a later put of their key. */
+/** Failed puts that may have been applied or may still be, also after a later put or delete of their key. */
 export class FailedPuts {
   /** The checksums of their values. */
   readonly #checksums = new Map<RawKey, Set<number>>()
@@ -31,10 +31,5 @@ export class FailedPuts {
   /** Whether one of them may be of this key and value. */
   mayHaveWritten(key: RawKey, value: Uint8Array): boolean {
     return this.#hasOverflowed || this.#checksums.get(key)?.has(crc32c(value)) === true
-  }
-
-  delete(key: RawKey): void {
-    this.#size -= this.#checksums.get(key)?.size ?? 0
-    this.#checksums.delete(key)
   }
 }

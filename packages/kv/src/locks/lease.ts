@@ -122,7 +122,6 @@ export class KeptKeys implements Lease {
     const leased = this.#keys.get(raw)
     if (leased !== undefined) await this.#write([leased], 'delete', options)
     if (this.#keys.get(raw) === leased) this.#keys.delete(raw)
-    if (!this.#keys.has(raw)) this.#failed.delete(raw)
     return leased?.isDeleted === true
   }
 

@@ -7,14 +7,17 @@ import type { StepTransaction } from '../../src/kv-store.ts'
 import type { Lease } from '../../src/locks/api.ts'
 import { KeptKeys } from '../../src/locks/lease.ts'
 import type { LeaseContext } from '../../src/locks/lease.ts'
+import { decodeCommand } from '../../src/machine/command.ts'
 import type { TransactionBody } from '../../src/machine/command.ts'
 import type { DoneResult, Router } from '../../src/routing/router.ts'
+import type { KvRequest } from '../../src/routing/wire.ts'
 import { Operations } from '../../src/store/operations.ts'
 import type { OperationsContext } from '../../src/store/operations.ts'
 import { plainValues } from '../../src/store/entry.ts'
 import { testCluster } from '../support/cluster.ts'
 import { Log } from '../support/machine.ts'
 import { ManualClock } from '../support/manual-clock.ts'
+import { TwoShards } from '../support/served-shards.ts'
 
 const TTL_MS = 10_000
 const STEP_MS = 250
@@ -398,14 +401,32 @@ it.each(['k', 'new'])(
   },
 )
 
-it('forgets the failed puts of a key that it deletes', async () => {
-  const shards = new Shards()
-  const lease = await afterFailedPut(shards, false, 0)
-  await lease.delete('k')
-  await lease.put('k', 'again')
-  await shards.store.put('k', 'unanswered')
-  await shards.pass(2 * TTL_MS)
-  expect([lease.signal.aborted, lease.size]).toEqual([false, 0])
+it('ends before a key expires whose failed put is applied after a delete and another put', async () => {
+  const store = await new TwoShards().fill('z')
+  const { kv, router, clock } = store
+  const lease = new KeptKeys({ store: kv, router, clock, closed: router.closed }, TTL_MS)
+  // The attempts of the next two commands are lost.
+  const lost = new Map<number, KvRequest>()
+  store.instead = (request) => {
+    const command = request.kind === 'command' ? decodeCommand(request.payload) : undefined
+    if (command?.type !== 'transaction') return undefined
+    if (lost.size === 2 && !lost.has(command.seq)) return undefined
+    lost.set(command.seq, request)
+    return 'lost'
+  }
+  kv.put('z', 'older').catch(() => {})
+  const failure = lease.put('x', 'unanswered', { timeoutMs: 100 }).catch((error: unknown) => error)
+  await store.pass(STEP_MS)
+  expect(await failure).toMatchObject({ code: 'OUTCOME_UNKNOWN' })
+  await lease.delete('x')
+  await lease.put('x', 'again')
+  store.shards[1]?.ask([...lost.values()][1] as KvRequest)
+  await store.pass(STEP_MS)
+  while (!lease.signal.aborted) {
+    expect((await kv.get('x'))?.text()).toBe('unanswered')
+    await store.pass(STEP_MS)
+  }
+  router.close()
 })
 
 it.each([
