@@ -261,6 +261,17 @@ describe('the scrubber', () => {
     await storage.close()
   })
 
+  it('reports a snapshot that was finished twice and named once', async () => {
+    const { fs, clock, storage, log, seq } = await inUse()
+    await snapshotAt(log, 30)
+    const snapshot = await snapshotAt(log, 30)
+    await log.write({ seq, append: [], snapshot, compactTo: 30 })
+    flip(fs, snapshot, 1000)
+    await clock.pass(ROUND_MS)
+    expect(storage.damagedSnapshots).toMatchObject([{ damaged: snapshot.id }])
+    await storage.close()
+  })
+
   it('judges a rewritten snapshot that gets no batch by its new file', async () => {
     const { fs, clock, storage, log, newer } = await inUse()
     await damageWhileOpen(fs, clock, newer)

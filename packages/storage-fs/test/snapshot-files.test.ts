@@ -232,10 +232,22 @@ it('keeps the file of a snapshot whose batch follows that of another one at the 
 it('keeps the file of a snapshot that a pending batch names a second time', async () => {
   const one = await store()
   const snapshots: SnapshotMeta[] = []
-  for (const bytes of [1, 2, 3, 1]) snapshots.push(await snapshotAt(one.log, 5, bytes))
+  for (const bytes of [1, 2, 3]) snapshots.push(await snapshotAt(one.log, 5, bytes))
+  snapshots.push(snapshots[0]!)
   await Promise.all(snapshots.map((snapshot) => one.write({ snapshot, compactTo: 5 })))
   const again = await store({}, await one.closed())
   expect(again.storage.fallbacks).toEqual([])
+  expect((await again.log.load()).snapshot).toEqual(snapshots[0])
+  await again.storage.close()
+})
+
+it('keeps the file of a snapshot that was finished twice for its second batch', async () => {
+  const one = await store()
+  const snapshots: SnapshotMeta[] = []
+  for (const bytes of [1, 2, 3, 1]) snapshots.push(await snapshotAt(one.log, 5, bytes))
+  for (const snapshot of snapshots) await one.write({ snapshot, compactTo: 5 })
+  expect(one.fs.readdir('/data/snapshots')).toHaveLength(2)
+  const again = await store({}, await one.closed())
   expect((await again.log.load()).snapshot).toEqual(snapshots[0])
   await again.storage.close()
 })

@@ -422,4 +422,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A repeated salvage reports no loss in a whole log.',
     killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'finds no loss in a whole log' }],
   },
+  {
+    id: 'storage-reports-second-finish-deleted',
+    file: `${src}/log/fs-log.ts`,
+    find: 'each !== own && ',
+    replace: 'each !== own && each.id !== id && ',
+    breaks: 'The file of a snapshot that was finished twice stays for its second batch.',
+    killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'finished twice' }],
+  },
+  {
+    id: 'storage-reports-second-finish-hides-damage',
+    file: `${src}/log/fs-log.ts`,
+    find: 'each.id === id && !this.#recorded.has(each)',
+    replace: 'each.id === id',
+    breaks: 'Damage is reported in a snapshot that was finished twice and named once.',
+    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'finished twice' }],
+  },
 ]
