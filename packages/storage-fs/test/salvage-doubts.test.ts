@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES } from '../src/format/layout.ts'
-import { META_SLOT_BYTES } from '../src/format/meta-file.ts'
+import { META_SLOT_BYTES, metaOf } from '../src/format/meta-file.ts'
 import { repairStoreOn } from '../src/repair/cut.ts'
 import { verifyStoreOn } from '../src/repair/inspect.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
@@ -15,8 +15,10 @@ import {
   contentOf,
   damage,
   failing,
+  flipIn,
   overwrite,
   positionOf,
+  recordsIn,
   store,
   storeWith,
 } from './fs/stores.ts'
@@ -132,5 +134,26 @@ it.each(['writev', 'sync'] as const)(
 
 it('finds no loss in a whole log without meta, wherever it was interrupted', async () => {
   for (const state of statesOfSalvage(withoutMeta(await (await storeWith(3)).closed())))
+    expect(salvage(state)).toMatchObject({ lost: [], groups: [{ lastIndex: 3, uncertain: false }] })
+})
+
+function withoutNewerSlot(fs: CrashFs): CrashFs {
+  flipIn(fs, META, (metaOf(fs, '/data')!.seq % 2) * META_SLOT_BYTES)
+  return fs
+}
+
+it('is uncertain of a log whose last vote is lost with the newer slot of meta', async () => {
+  const host = await storeWith(1)
+  for (const epoch of [1, 2]) await host.write({ hardState: Uint8Array.of(epoch) })
+  const fs = withoutNewerSlot(host.crashed())
+  await host.storage.close()
+  const frame = recordsIn(fs).at(-1)!.position - FRAME_HEADER_BYTES
+  overwrite(fs, FIRST_SEGMENT, new Uint8Array(2048), SEGMENT_HEADER_BYTES + frame)
+  for (const state of statesOfSalvage(fs))
+    expect(salvage(state).groups).toMatchObject([{ lastIndex: 1, uncertain: true }])
+})
+
+it('finds no loss in a closed log with one slot of meta, wherever it was interrupted', async () => {
+  for (const state of statesOfSalvage(withoutNewerSlot(await (await storeWith(3)).closed())))
     expect(salvage(state)).toMatchObject({ lost: [], groups: [{ lastIndex: 3, uncertain: false }] })
 })

@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import { META_SLOT_BYTES, metaOf } from '../src/format/meta-file.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import { entry } from './fs/samples.ts'
-import { flip, flipIn, recordsIn, store, storeWith } from './fs/stores.ts'
+import { contentOf, flip, flipIn, overwrite, recordsIn, store, storeWith } from './fs/stores.ts'
 
 it.each([
   ['certain of the last vote where the older', 1, 2, false],
@@ -12,8 +12,10 @@ it.each([
   const host = await storeWith(1)
   for (const epoch of [1, 2]) await host.write({ hardState: Uint8Array.of(epoch) })
   await host.write({ append: [entry(2)] })
-  const fs = host.crashed()
-  await host.storage.close()
+  // A crash after the frame of a clean close, before its slot.
+  const meta = contentOf(host.fs, '/data/meta')
+  const fs = await host.closed()
+  overwrite(fs, '/data/meta', meta)
   const votes = recordsIn(fs).filter(({ type }) => type === 'hard-state')
   expect(votes).toHaveLength(2)
   for (const { position } of votes) flip(fs, position)

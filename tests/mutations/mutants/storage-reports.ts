@@ -438,4 +438,21 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Damage is reported in a snapshot that was finished twice and named once.',
     killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'finished twice' }],
   },
+  {
+    id: 'storage-reports-end-with-one-slot',
+    file: `${src}/repair/salvage.ts`,
+    find: ' && older !== undefined',
+    replace: '',
+    breaks:
+      'With one slot of meta, a salvage is uncertain of the end of a log that was not closed.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'lost with the newer slot' }],
+  },
+  {
+    id: 'storage-reports-slot-damaged-at-the-renames',
+    file: `${src}/repair/salvage.ts`,
+    find: 'slotsOf(fs, directory).length < 2',
+    replace: 'slotsOf(fs, directory).length < 1',
+    breaks: 'A repeated salvage reports no loss in a closed log with one slot of meta.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'closed log with one slot' }],
+  },
 ]

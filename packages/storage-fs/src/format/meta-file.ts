@@ -74,27 +74,35 @@ function fittingHardStates(hardStates: readonly MetaHardState[]): readonly MetaH
   })
 }
 
-/** The newest valid slot of the file, `undefined` where both are bad. */
-export function readMeta(file: FsFile): MetaSlot | undefined {
+/** The valid slots of the file, the newest first. */
+function readSlots(file: FsFile): readonly MetaSlot[] {
   const bytes = new Uint8Array(2 * META_SLOT_BYTES)
   readFully(file, bytes, 0)
-  const slots = [0, 1].map((at) =>
-    decodeSlot(bytes.subarray(at * META_SLOT_BYTES, (at + 1) * META_SLOT_BYTES), at),
-  )
-  const [a, b] = slots
-  if (a === undefined || b === undefined) return a ?? b
-  return a.seq > b.seq ? a : b
+  return [0, 1]
+    .map((at) => decodeSlot(bytes.subarray(at * META_SLOT_BYTES, (at + 1) * META_SLOT_BYTES), at))
+    .filter((slot) => slot !== undefined)
+    .sort((a, b) => b.seq - a.seq)
+}
+
+/** The newest valid slot of the file, `undefined` where both are bad. */
+export function readMeta(file: FsFile): MetaSlot | undefined {
+  return readSlots(file)[0]
+}
+
+/** The valid slots in a directory, the newest first. */
+export function slotsOf(fs: Fs, directory: string): readonly MetaSlot[] {
+  if (!fs.readdir(directory).includes(META_FILE)) return []
+  const file = fs.open(`${directory}/${META_FILE}`, 'r')
+  try {
+    return readSlots(file)
+  } finally {
+    file.close()
+  }
 }
 
 /** The newest valid slot in a directory, `undefined` where there is none. */
 export function metaOf(fs: Fs, directory: string): MetaSlot | undefined {
-  if (!fs.readdir(directory).includes(META_FILE)) return undefined
-  const file = fs.open(`${directory}/${META_FILE}`, 'r')
-  try {
-    return readMeta(file)
-  } finally {
-    file.close()
-  }
+  return slotsOf(fs, directory)[0]
 }
 
 /** A slot, unless it is that of another store: its groups and positions say nothing about this one. */

@@ -90,6 +90,8 @@ export class SalvageScan {
   end = 0
   readonly #doubts = new Map<number, Doubt>()
   readonly #meta: MetaSlot | undefined
+  /** Whether both slots of `meta` can be read: a damaged one may be the newer, with a later vote. */
+  readonly #hasBothSlots: boolean
   /** Where the last stretch ends that cannot be read. */
   #lostUntil = -1
   /** Whether a position is an estimate, so that those in `meta` cannot be compared with those of the log. */
@@ -101,8 +103,13 @@ export class SalvageScan {
   /** By group, its last index at the first loss since its last entry, and where that loss ends. */
   readonly #atLoss = new Map<number, { readonly last: LogIndex; readonly position: number }>()
 
-  constructor(segments: readonly FoundSegment[], meta: MetaSlot | undefined) {
+  constructor(
+    segments: readonly FoundSegment[],
+    meta: MetaSlot | undefined,
+    hasBothSlots: boolean,
+  ) {
     this.#meta = meta
+    this.#hasBothSlots = hasBothSlots
     this.#isGuessed = segments.some(({ isGuessed }) => isGuessed)
     const read = segmentReader()
     let before: Segment | undefined
@@ -179,12 +186,12 @@ export class SalvageScan {
 
   /**
    * A seal as the last valid frame shows that a later segment is lost, also where `meta` does not reach into it. A seal
-   * is read only if the next segment has no valid header. Without `meta`, only a clean close shows where the log ended:
-   * the next write replaces that frame.
+   * is read only if the next segment has no valid header. Without both slots of `meta`, only a clean close shows where
+   * the log ended: the next write replaces that frame.
    */
   #endLog(isSealed: boolean): void {
     const durable = this.#meta?.durable ?? 0
-    const isOpenEnded = this.#meta === undefined && !this.#isClosed
+    const isOpenEnded = !this.#hasBothSlots && !this.#isClosed
     const mayBeShort = isOpenEnded || this.#isGuessed || durable > this.end
     if (isSealed || mayBeShort) this.#loseRest(durable)
   }

@@ -24,7 +24,7 @@ import {
   segmentSeq,
 } from '../format/layout.ts'
 import type { MetaHardState, MetaSlot } from '../format/meta-file.ts'
-import { metaOf, ownSlot, replaceMeta } from '../format/meta-file.ts'
+import { ownSlot, replaceMeta, slotsOf } from '../format/meta-file.ts'
 import { markRepaired, uncertainGroups } from './repair-mark.ts'
 import type { FoundSegment, LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, UNKNOWN_EPOCH, hopeless } from './salvage-scan.ts'
@@ -67,12 +67,12 @@ export function salvageStoreOn(
   const folder = interruptedSalvage(fs, directory) ?? `${directory}/${LOG_DIRECTORY}`
   if (namesIn(fs, folder) === undefined)
     throw new QuorateError('INVALID_ARGUMENT', `${directory} holds no store`)
-  const slot = metaOf(fs, directory)
+  const [slot, older] = slotsOf(fs, directory)
   const files: FsFile[] = []
   try {
     const segments = tolerantly(fs, directory, folder, slot, options, files)
     const meta = ownSlot(slot, (segments[0] as Segment).header.store)
-    const scan = new SalvageScan(segments, meta)
+    const scan = new SalvageScan(segments, meta, meta !== undefined && older !== undefined)
     scan.keepDoubts(uncertainGroups(fs, directory))
     const locate: Locate = (position) => {
       const found = segments.findLast(({ header }) => header.start <= position)
@@ -336,6 +336,8 @@ function rewrite(
   // gets a position that it does not reach, and so does not open. For a whole one, a repetition would report that as a loss.
   const claimed = scan.lost.length > 0 ? durable : 0
   if (meta === undefined) replaceMeta(fs, directory, { store, durable: claimed })
+  // The new log has no clean close, so a repetition with a damaged slot would doubt its end.
+  if (meta !== undefined && slotsOf(fs, directory).length < 2) replaceMeta(fs, directory, meta)
   const kept = folder === log ? `${directory}/${keptName(keptLogs(fs, directory) + 1)}` : folder
   if (kept !== folder) fs.rename(folder, kept)
   fs.syncDir(directory)
