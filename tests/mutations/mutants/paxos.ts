@@ -254,8 +254,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-blank-acceptance-counts',
     file: `${src}/leader/acknowledgements.ts`,
-    find: '  noteAnswer(r, p, m.blank)\n',
-    replace: '  noteAnswer(r, p, false)\n  if (m.blank) p.amnesiac = m.partial\n',
+    find: '  noteHeard(r, p, m.blank)\n',
+    replace: '  noteHeard(r, p, false)\n  if (m.blank) p.amnesiac = m.partial\n',
     breaks:
       'A replica that lost its disk in this very ballot is not counted for what it accepts in it.',
     killedBy: [edges],

@@ -6,7 +6,7 @@ import type { PaxosState } from '../state/state.ts'
 import type { Accepted, HeartbeatReply } from '../wire/messages.ts'
 import { maybeDecide } from './decide.ts'
 import { joinerHeard, noteAmnesiac, sealWhenReady } from './membership.ts'
-import { noteAnswer, sendAccept, sendProbe } from './replication.ts'
+import { noteHeard, sendAccept, sendProbe } from './replication.ts'
 import { confirmRounds, tellDecided } from './rounds.ts'
 import { transfer } from './transfer.ts'
 
@@ -16,7 +16,7 @@ import { transfer } from './transfer.ts'
  */
 export function handleAccepted(r: PaxosState, p: Progress, m: Accepted): void {
   // It may have lost its disk during this ballot, and have fetched the missing entries from another member.
-  noteAnswer(r, p, m.blank)
+  noteHeard(r, p, m.blank)
   if (!m.blank) p.answeredAt = r.now
   if (m.index > r.log.lastIndex || p.state === 'prepare') return
   p.inflight.acknowledge(m.index)

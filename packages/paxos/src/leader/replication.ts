@@ -20,7 +20,7 @@ const READ_MESSAGES = 4
  * rounds prove nothing about the entries.
  */
 export function beginStream(r: PaxosState, p: Progress, standing: Standing): void {
-  noteAnswer(r, p, standing.blank)
+  noteHeard(r, p, standing.blank)
   p.decided = standing.decided
   const { accepted, length, decided } = standing
   let keep = Math.min(decided, r.log.lastIndex)
@@ -40,7 +40,7 @@ export function beginStream(r: PaxosState, p: Progress, standing: Standing): voi
  * Records a promise or an acceptance. That of a peer without its state does not show whether it may vote in the next
  * configuration: only its answers to heartbeats do, and the last one may be from before it lost its disk.
  */
-export function noteAnswer(r: PaxosState, p: Progress, blank: boolean): void {
+export function noteHeard(r: PaxosState, p: Progress, blank: boolean): void {
   p.heardAt = r.now
   if (blank) {
     if (!p.amnesiac) p.briefed = false
