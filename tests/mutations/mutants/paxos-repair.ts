@@ -106,4 +106,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A proposer adopts no entries from the promise of a voter that has lost its disk.',
     killedBy: ['packages/paxos/test/emptied-donor.test.ts'],
   },
+  {
+    id: 'paxos-repair-briefed-by-a-late-answer',
+    file: `${src}/leader/acknowledgements.ts`,
+    find: 'if (m.blank || m.round > p.amnesiacRound) p.briefed',
+    replace: 'p.briefed',
+    breaks: 'An answer from before the loss of a disk does not count as a briefing.',
+    killedBy: [{ file: `${test}/earlier-disks.test.ts`, name: 'a late answer' }],
+  },
 ]

@@ -222,12 +222,13 @@ module paxos {
       if (h.briefed and r.target.contains(src)) sealWhenReady({ ...r, joiners: r.joiners.union(Set(src)) })
       else r
     else if (ballot > r.promised) r.preempt(ballot)
-    else if (ballot < r.promised)
-      r.withPeer(src, { ...r.peers.get(src), briefed: h.briefed }).send(src, r.request())
+    else if (ballot < r.promised) r.send(src, r.request())
     else {
       pure val known = r.peers.get(src)
       pure val p = {
-        ...known, answered: true, briefed: h.briefed, blank: known.blank or h.blank,
+        ...known, answered: true, blank: known.blank or h.blank,
+        // An answer from before the loss of its disk says nothing about its briefing since.
+        briefed: if (known.blank and not(h.blank)) known.briefed else h.briefed,
         round: max(known.round, h.round),
       }
       pure val s = r.withPeer(src, p)

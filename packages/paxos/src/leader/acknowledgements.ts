@@ -82,7 +82,6 @@ export function handleHeartbeatReply(r: PaxosState, from: NodeId, m: HeartbeatRe
   p.starved = m.starved
   p.hibernating = m.hibernating
   p.decided = m.decided
-  p.briefed = m.briefed
   // An answer like this confirms nothing, and nothing will be accepted there in this ballot. A learner
   // may have promised more too, when it was a voter.
   if (m.ballot > r.promised) return preempted(r, m.ballot)
@@ -90,6 +89,8 @@ export function handleHeartbeatReply(r: PaxosState, from: NodeId, m: HeartbeatRe
   p.heardAt = p.answeredAt = r.now
   // After a start it counts from elsewhere.
   if (m.round >= p.round) p.stamp = m.stamp
+  // A late answer from before the loss of its disk says nothing about its briefing since.
+  if (m.blank || m.round > p.amnesiacRound) p.briefed = m.briefed
   noteAmnesiac(r, p, m.blank)
   if (r.role !== 'leader') return
   if (m.round > p.round && m.round <= r.round) {

@@ -52,6 +52,7 @@ export function noteHeard(r: PaxosState, p: Progress, blank: boolean): void {
 export function becomeAmnesiac(r: PaxosState, p: Progress): void {
   if (p.amnesiac) return
   p.amnesiac = true
+  p.amnesiacRound = r.round
   const { voters } = r.membership
   const amnesiacs = voters.filter((id) => r.progress.get(id)?.amnesiac).length
   r.countsAmnesiacs = knowsAll(voters.length, amnesiacs, r.options)

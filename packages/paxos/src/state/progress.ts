@@ -51,6 +51,8 @@ export class Progress {
    * have no effect.
    */
   amnesiac = false
+  /** The last round of heartbeats before that was known; -1 until then. */
+  amnesiacRound = -1
   /** Whether it has reported that it may vote in the next configuration. */
   briefed = false
   /** Whether it has stopped waiting for heartbeats. */
@@ -83,6 +85,7 @@ export class Progress {
     copy.reading = this.reading
     copy.offeredAt = this.offeredAt
     copy.amnesiac = this.amnesiac
+    copy.amnesiacRound = this.amnesiacRound
     copy.briefed = this.briefed
     copy.hibernating = this.hibernating
     copy.starved = this.starved

@@ -1,0 +1,40 @@
+// Messages from and to a voter that arrive after it has lost its disk: they are about a state that it no longer has.
+import { CoreCluster } from '@quorate/sim'
+import { expect, test } from 'vitest'
+import { paxos } from '../src/index.ts'
+import type { Group } from './group.ts'
+import { live, loseAll, pass, statusOf } from './group.ts'
+import { leader } from './recorded.ts'
+
+test('a late answer to a heartbeat readmits no voter that has lost its disk since', () => {
+  const group: Group = new CoreCluster({
+    consensus: paxos({ quorums: { prepare: 3, accept: 2 } }),
+    members: { voters: ['a', 'b', 'c'] },
+  })
+  group.campaign('a')
+  live(group, 200)
+  group.advance(100)
+  pass(group, group.ids, { held: ['heartbeatReply'] })
+  const [late] = group.matching({ from: 'c', to: 'a' })
+  group.loseDisk('c')
+  loseAll(group)
+  group.restart('c')
+  // It learns the members and reports its loss, but is not briefed yet.
+  for (let beat = 0; beat < 3; beat++) {
+    group.advance(100)
+    pass(group, group.ids, { held: ['read'] })
+  }
+  group.step('a', { type: 'receive', from: 'c', message: late!.message })
+  pass(group, ['a', 'b'])
+  group.recover(10_000)
+  expect(statusOf(group, 'c').membership.version).toBe(2)
+})
+
+test('a voter that answers a later round with its state again is readmitted', () => {
+  const r = leader()
+  r.confirm('c', { blank: true, briefed: false })
+  r.confirm('c')
+  expect(r.status.lastIndex).toBe(0)
+  r.until(100)
+  expect(r.status.lastIndex).toBe(1)
+})
