@@ -31,7 +31,8 @@ export function handlePulled(r: PaxosState, from: NodeId, m: Pulled): void {
   if (r.role === 'leader' && m.config === r.config) return
   if (m.base !== undefined && r.config === 0 && m.prev === r.decided) takeBase(r, m)
   const { decided } = r
-  if (m.prev <= decided) learnFrom(r, m, m.entries)
+  // An answer to a request from before the loss of its disk names no members, and the log must not begin without them.
+  if (m.prev <= decided && r.config > 0) learnFrom(r, m, m.entries)
   const { pulling } = r
   const stretch = pulling?.stretches.find((each) => each.from === from)
   if (pulling === undefined || stretch === undefined) return

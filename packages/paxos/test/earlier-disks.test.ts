@@ -38,3 +38,28 @@ test('a voter that answers a later round with its state again is readmitted', ()
   r.until(100)
   expect(r.status.lastIndex).toBe(1)
 })
+
+test('an empty replica learns no entries without the members before them', () => {
+  const group: Group = new CoreCluster({ consensus: paxos(), members: { voters: ['a', 'b', 'c'] } })
+  group.campaign('a')
+  live(group, 200)
+  group.propose('a', Uint8Array.of(1))
+  pass(group, ['a', 'b'])
+  loseAll(group)
+  // The answer to a replica that knows the members does not name them.
+  const pull = { type: 'pull', config: 1, ballot: 0, first: 1, last: 0 } as const
+  group.step('b', { type: 'receive', from: 'c', message: pull })
+  group.loseDisk('c')
+  group.restart('c')
+  pass(group, ['b', 'c'])
+  // It restarts with a stop-sign that it does not know to be decided.
+  for (let beat = 0; group.replica('c').durable.entries.length < 2; beat++) {
+    expect(beat).toBeLessThan(20)
+    group.advance(100)
+    pass(group, group.ids, { held: ['decide', 'prepare', 'answer'] })
+  }
+  group.crash('c')
+  loseAll(group)
+  group.recover(20_000)
+  expect(statusOf(group, 'c').membership.version).toBe(2)
+})

@@ -114,4 +114,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An answer from before the loss of a disk does not count as a briefing.',
     killedBy: [{ file: `${test}/earlier-disks.test.ts`, name: 'a late answer' }],
   },
+  {
+    id: 'paxos-repair-entries-without-members',
+    file: `${src}/arrivals.ts`,
+    find: 'm.prev <= decided && r.config > 0',
+    replace: 'm.prev <= decided',
+    breaks: 'An empty replica learns entries only with the members before them.',
+    killedBy: [{ file: `${test}/earlier-disks.test.ts`, name: 'without the members' }],
+  },
 ]
