@@ -142,7 +142,9 @@ function recoverDecided(init: ConsensusInit, hard: HardState, lastIndex: LogInde
   }
   if (recovered.firstIndex > snapshotIndex + 1)
     throw corrupt('a log that begins after its snapshot')
-  return Math.min(Math.max(hard.decided, snapshotIndex, appliedIndex), lastIndex)
+  // While entries are fetched again, `hard.decided` may end before damage that has passed since.
+  const decided = Math.max(hard.decided, hard.relearn?.decided ?? 0, snapshotIndex, appliedIndex)
+  return Math.min(decided, lastIndex)
 }
 
 function checkMembers(r: PaxosState, fresh: boolean): void {

@@ -107,15 +107,15 @@ export const relearnEdges: Readonly<Record<string, Scenario>> = {
     expect(standingOf(bench, 1)).toMatchObject({ accepted: b1, blank: false, floor })
   },
 
-  'a replica that finds its log whole at the next start has its vote at once where all of it was applied'(
-    context,
-  ) {
+  'a replica that finds its log whole at the next start has its vote at once'(context) {
     const before = start(context)
     const { persist } = before.from('b', pulled(c2, 1, 2, entriesOf(2, b1)))
     const whole = { ...damaged, hardState: persist?.hardState, faulty: [] }
     const standing = { accepted: b1, length: 5, blank: false, floor: undefined }
     expect(standingOf(start(context, whole, 3), 1)).toMatchObject(standing)
-    expect(standingOf(start(context, whole, 2), 1)).toBeUndefined()
+    expect(standingOf(start(context, whole, 2), 1)).toMatchObject(standing)
+    const short = { ...whole, lastIndex: 2, tail: entriesOf(1, b1, b1) }
+    expect(standingOf(start(context, short, 2), 1)).toBeUndefined()
   },
 
   'a vote was of the configuration that the lost entries turn out to have begun'(context) {

@@ -122,4 +122,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An empty replica learns entries only with the members before them.',
     killedBy: [{ file: `${test}/earlier-disks.test.ts`, name: 'without the members' }],
   },
+  {
+    id: 'paxos-repair-readable-again-undecided',
+    file: `${src}/recover.ts`,
+    find: 'hard.relearn?.decided ?? 0, ',
+    replace: '',
+    breaks: 'Entries that can be read again are still known to be decided.',
+    killedBy: [{ file: `${test}/passing-damage.test.ts`, name: 'readable again' }],
+  },
 ]
