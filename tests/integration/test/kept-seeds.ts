@@ -262,6 +262,11 @@ export const keptSeeds: readonly KeptSeed[] = [
     found: 'a member that was told of entries, but not of the members, and could not tell the next',
   },
   {
+    algorithm: 'paxos',
+    seed: 103_006_596,
+    found: 'a host that the simulator kept down although an open change made it one of two voters',
+  },
+  {
     algorithm: 'raft',
     seed: 81_001_504,
     found:

@@ -249,4 +249,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A link between two hosts is not healed when a test asks for it.',
     killedBy: ['packages/sim/test/sim-cluster.test.ts'],
   },
+  {
+    id: 'sim-host-of-an-open-change-stays-down',
+    file: 'packages/sim/src/run/changes.ts',
+    find: 'return record.result === undefined && !isRefused(record)',
+    replace: 'return record.result === undefined && isRefused(record)',
+    breaks:
+      'A host stays down that a change in no log yet needs, and a correct algorithm fails the run.',
+    killedBy: [{ file: 'tests/integration/test/sim-paxos.test.ts', name: 'seed 103006596' }],
+  },
 ]

@@ -34,6 +34,11 @@ export function judgeChanges(
   }
 }
 
+/** Whether a change may still take effect, although it is in no log yet: its new voters may be catching up. */
+export function isOpen(record: ChangeRecord): boolean {
+  return record.result === undefined && !isRefused(record)
+}
+
 function isRefused({ code }: ChangeRecord): boolean {
   return code !== undefined && code !== 'OUTCOME_UNKNOWN'
 }

@@ -12,7 +12,7 @@ import {
 } from '@quorate/core'
 import { defaultPromises } from '../model/history.ts'
 import { InvariantViolation } from '../model/violation.ts'
-import { judgeChanges } from './changes.ts'
+import { isOpen, judgeChanges } from './changes.ts'
 import { Clients, PROBE } from './clients.ts'
 import type { DiskWatcher } from './disk.ts'
 import { SimDisk } from './disk.ts'
@@ -406,6 +406,7 @@ class Simulation {
     for (const [group, watch] of this.#watches) {
       const committed = watch.history.membershipAt(watch.history.length)
       if (committed !== undefined) sets.push(committed.voters, committed.outgoing)
+      sets.push(...watch.changes.filter(isOpen).map(({ target }) => target.voters))
       for (const host of this.#hosts) {
         const image = host.disk.groups.get(group)?.image
         if (image !== undefined) sets.push(...votersOf(image.entries))
