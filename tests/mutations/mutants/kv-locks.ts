@@ -54,6 +54,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: leases, name: 'commands later' }],
   },
   {
+    id: 'kv-locks-lease-overlapping-renewals',
+    file: lease,
+    find: 'await allEnded([',
+    replace: 'await Promise.all([',
+    breaks: 'No key of a lease expires unless its signal was aborted.',
+    killedBy: [{ file: leases, name: 'another part of its group' }],
+  },
+  {
     id: 'kv-locks-lease-adopts-same-value',
     file: lease,
     find: 'if (isUncertain(error)) for',

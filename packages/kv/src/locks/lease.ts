@@ -211,15 +211,13 @@ export class KeptKeys implements Lease {
     const olderMs =
       type === 'touch' ? this.#context.clock.now() - this.#ttlMs / 6 : Number.POSITIVE_INFINITY
     const due = [...this.#keys.values()].filter(({ sent }) => sent.monotonicMs <= olderMs)
-    const done = await Promise.allSettled(
+    await allEnded(
       this.#groups(due).map((group) => {
         const writing = this.#write(group, type, options)
         if (type === 'touch') for (const leased of group) leased.renewal = writing
         return writing
       }),
     )
-    const failed = done.find((outcome) => outcome.status === 'rejected')
-    if (failed !== undefined) throw failed.reason
   }
 
   /** Keys by shard, in parts that fit into a command. */
@@ -291,7 +289,7 @@ export class KeptKeys implements Lease {
       return
     }
     const middle = group.length >> 1
-    await Promise.all([
+    await allEnded([
       this.#write(group.slice(0, middle), type, options),
       this.#write(group.slice(middle), type, options),
     ])
@@ -333,6 +331,15 @@ export class KeptKeys implements Lease {
     }
     return true
   }
+}
+
+/**
+ * Waits for all writes, then throws the first failure. A renewal that began while an earlier one is in flight would
+ * take that for the write of another caller.
+ */
+async function allEnded(writes: readonly Promise<void>[]): Promise<void> {
+  const failed = (await Promise.allSettled(writes)).find((outcome) => outcome.status === 'rejected')
+  if (failed !== undefined) throw failed.reason
 }
 
 /**

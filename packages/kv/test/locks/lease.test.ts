@@ -401,6 +401,31 @@ it.each(['k', 'new'])(
   },
 )
 
+it('keeps a key whose renewal is in flight when another part of its group has failed', async () => {
+  const store = new TwoShards()
+  const { kv, router, clock } = store
+  const lease = new KeptKeys({ store: kv, router, clock, closed: router.closed }, TTL_MS)
+  for (const key of ['a', 'b', 'c']) await lease.put(key, 'own')
+  // The renewal of all three fails, and is divided into `a` and `bc`, then `b` and `c`.
+  await kv.put('c', 'other')
+  const firstSeqs = new Map<string, number>()
+  store.instead = (request) => {
+    const command = request.kind === 'command' ? decodeCommand(request.payload) : undefined
+    if (command?.type !== 'transaction') return undefined
+    const keys = command.success.map(({ key }) => decodeUtf8(key)).join('')
+    const isFirstAttempt = !firstSeqs.has(keys)
+    if (isFirstAttempt) firstSeqs.set(keys, command.seq)
+    if (firstSeqs.get(keys) !== command.seq) return undefined
+    // That of `b` begins one attempt later than that of `a`, is applied, and gets no answer.
+    if (keys === 'b') store.shards[0]?.ask(request)
+    return keys === 'a' || keys === 'b' || (keys === 'bc' && isFirstAttempt) ? 'lost' : undefined
+  }
+  for (let passedMs = 0; passedMs < 2 * TTL_MS; passedMs += 50) await store.pass(50)
+  expect([lease.signal.aborted, lease.size]).toEqual([false, 2])
+  expect((await kv.get('b'))?.text()).toBe('own')
+  router.close()
+})
+
 it('ends before a key expires whose failed put is applied after a delete and another put', async () => {
   const store = await new TwoShards().fill('z')
   const { kv, router, clock } = store
