@@ -26,6 +26,7 @@ class Group {
   counted = 0
   comparisons = 0
   role = 'leader'
+  leader = 'a'
   digests: string
   fails: Record<string, ErrorCode> = {}
   readonly served: ShardReplica
@@ -41,8 +42,11 @@ class Group {
     }
     const replica = {
       id: 'a',
-      consensus: () => ({ role: this.role, membership }),
-      transferLeadership: async (to: string) => void this.done.push(`lead ${to}`),
+      consensus: () => ({ role: this.role, leader: this.leader, membership }),
+      transferLeadership: async (to: string) => {
+        if (this.leader !== 'a') throw new QuorateError('NOT_LEADER', 'another host leads')
+        this.done.push(`lead ${to}`)
+      },
       propose: async (command: Uint8Array) => {
         this.comparisons++
         if ('tick' in this.fails) throw new QuorateError('NOT_LEADER', 'another host leads')
@@ -84,6 +88,8 @@ describe('a comparison', () => {
     ['xy-', {}, 'different different unknown', []],
     ['xxyy', {}, 'different different different different', []],
     ['xxy--', {}, 'different different different unknown unknown', []],
+    ['-xx', {}, 'unknown equal equal', []],
+    ['-xxxy', {}, 'unknown equal equal equal restored', ['lead b', 'refill e']],
     // Learners are restored, and do not count for the majority.
     ['xxxy', { learners: 'd' }, 'equal equal equal restored', ['refill d']],
     ['xy-y', { learners: 'd' }, 'different different unknown different', []],
@@ -116,6 +122,15 @@ describe('a comparison', () => {
     group.fails[step] = code
     const { replicas } = await compareReplicas(group.store, group.served, true, 1_000)
     expect(replicas[2]).toEqual({ host: 'c', result, error })
+  })
+
+  test.each([
+    ['b', ['refill d', 'refill e']],
+    ['d', []],
+  ])('during which %s has become the leader does %j', async (leader, done) => {
+    const group = Object.assign(new Group('xxxyy'), { leader })
+    await compareReplicas(group.store, group.served, true, 1_000)
+    expect(group.done).toEqual(done)
   })
 
   test.each(['mark', 'digest'])(

@@ -103,6 +103,19 @@ describe('comparing replicas', () => {
     for (const id of cluster.ids) expect(await local(id, 'key/1')).toBe('value 1')
   })
 
+  it('restores no follower from a leader that was not compared', async () => {
+    await open({ hosts: ['a', 'b', 'c', 'd', 'e'], shards: 1, replicas: 5 })
+    const leader = await cluster.leader(0)
+    const follower = cluster.ids.find((id) => id !== leader) ?? ''
+    for (const id of [leader, follower]) damage(id, 0, 'key/1', `wrong at ${id}`)
+    const marks = storeOf(cluster.kv(leader)).replica(0)?.machine.marks
+    Object.assign(marks ?? {}, { keep() {} })
+    const [found] = await cluster.kv('a').admin.compareReplicas()
+    const resultOf = (id: string) => found?.replicas.find(({ host }) => host === id)?.result
+    expect([leader, follower].map(resultOf)).toEqual(['unknown', 'restored'])
+    expect(await local(follower, 'key/1')).toBe('value 1')
+  })
+
   it('restores none where no state is that of most replicas', async () => {
     await open()
     const shard = cluster.kv('a').shardOf('key/1')

@@ -24,8 +24,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-compare-leader-keeps-leading',
     file: comparison,
-    find: 'wrong.some(({ host }) => host === replica.id)',
-    replace: "wrong.some(({ host }) => host === '')",
+    find: 'host === leader && digest === right',
+    replace: 'host === leader && digest !== undefined',
     breaks: 'A leader that differs is restored too, once another one leads.',
     killedBy: [{ file: compare, name: 'restores a leader' }],
   },
@@ -103,5 +103,13 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (command.epoch >= UNMARKED_EPOCH) this.marks.passed(',
     breaks: 'Replicas are compared while many keys expire.',
     killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'however many ticks' }],
+  },
+  {
+    id: 'kv-compare-copies-an-unknown-leader',
+    file: comparison,
+    find: 'host === leader && digest === right',
+    replace: 'host === leader && (digest ?? right) === right',
+    breaks: 'A replica gets no state from a leader that was not compared.',
+    killedBy: [{ file: compare, name: 'a leader that was not compared' }],
   },
 ]

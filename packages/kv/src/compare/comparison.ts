@@ -71,11 +71,13 @@ export async function compareReplicas(
   const restored = new Map<NodeId, Answer>()
   if (isRestoring && right !== undefined) {
     const wrong = answers.filter(({ digest }) => digest !== undefined && digest !== right)
-    // All of them get the state of the leader, so a wrong one must not lead.
-    const failure = wrong.some(({ host }) => host === replica.id) ? await letLead(right) : undefined
+    // All of them get the state of the current leader, so that state must be known to be right.
+    const { leader } = replica.consensus()
+    const isLeaderRight = answers.some(({ host, digest }) => host === leader && digest === right)
+    const failure = isLeaderRight || wrong.length === 0 ? undefined : await letLead(right)
     const refill = async ({ host }: Answer): Promise<Answer> => {
       if (failure === undefined) return ask(host, { op: 'refill', shard })
-      return { host, error: `the leader differs, and no other one leads: ${failure.message}` }
+      return { host, error: `no leader is known to have the right state: ${failure.message}` }
     }
     // At once, as none of them leads from then on.
     for (const answer of await Promise.all(wrong.map(refill))) restored.set(answer.host, answer)
