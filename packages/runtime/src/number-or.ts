@@ -3,6 +3,7 @@
 
 /** The number that `given` stands for, or `fallback` if there is none: a limit of `NaN` is never reached. */
 export function numberOr(given: number | undefined, fallback: number): number {
-  const value = Number(given)
+  // `Number` would make 0 of `null` and of an empty text.
+  const value = given === 0 ? 0 : Number(given || NaN)
   return Number.isNaN(value) ? fallback : value
 }

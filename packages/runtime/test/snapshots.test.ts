@@ -189,6 +189,7 @@ describe('the policy', () => {
     expect(compactionIndex({ keepEntries: NaN }, 1_010)).toBe(10)
     expect(isSnapshotDue({ everyEntries: NaN }, 100_000, 0)).toBe(true)
     expect(isSnapshotDue({ everyBytes: NaN }, 1, 67_108_864)).toBe(true)
+    expect(isSnapshotDue({ everyBytes: null, everyEntries: '' } as never, 1, 1)).toBe(false)
   })
 
   it('takes none before it is due, unless the core asks for one', async () => {

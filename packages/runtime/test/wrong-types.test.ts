@@ -56,29 +56,32 @@ test('a read of the mode null is confirmed by a quorum, and leaves no timer', as
   expect(inputs('read')).toMatchObject([{ mode: 'quorum' }])
 })
 
-test.each([NaN, '10s'])('a timeout that is not a number means the default: %s', async (given) => {
-  const { clock, member } = world()
-  const [a, b] = [await member('a'), await member('b')]
-  b.become({ role: 'follower', leader: 'a' })
-  const options = { timeoutMs: given as number }
-  const calls = [
-    a.replica.propose(encodeUtf8('x'), options),
-    b.replica.propose(encodeUtf8('x'), { ...options, forward: true }),
-    a.replica.query(encodeUtf8('x'), options),
-    a.replica.transferLeadership('b', options),
-  ].map(watch)
-  await clock.settle()
-  expect(calls.map(({ state }) => state)).toEqual(calls.map(() => 'pending'))
-  await clock.advance(9_900)
-  expect(calls.map(({ state }) => state)).toEqual(calls.map(() => 'pending'))
-  await clock.advance(200)
-  expect(calls.map(({ state }) => state)).toEqual([
-    'OUTCOME_UNKNOWN',
-    'OUTCOME_UNKNOWN',
-    'TIMEOUT',
-    'TIMEOUT',
-  ])
-})
+test.each([NaN, '10s', '', null])(
+  'a timeout that is not a number means the default: %s',
+  async (given) => {
+    const { clock, member } = world()
+    const [a, b] = [await member('a'), await member('b')]
+    b.become({ role: 'follower', leader: 'a' })
+    const options = { timeoutMs: given as number }
+    const calls = [
+      a.replica.propose(encodeUtf8('x'), options),
+      b.replica.propose(encodeUtf8('x'), { ...options, forward: true }),
+      a.replica.query(encodeUtf8('x'), options),
+      a.replica.transferLeadership('b', options),
+    ].map(watch)
+    await clock.settle()
+    expect(calls.map(({ state }) => state)).toEqual(calls.map(() => 'pending'))
+    await clock.advance(9_900)
+    expect(calls.map(({ state }) => state)).toEqual(calls.map(() => 'pending'))
+    await clock.advance(200)
+    expect(calls.map(({ state }) => state)).toEqual([
+      'OUTCOME_UNKNOWN',
+      'OUTCOME_UNKNOWN',
+      'TIMEOUT',
+      'TIMEOUT',
+    ])
+  },
+)
 
 test('a timeout that is given as text ends a proposal in time', async () => {
   const { clock, replica } = await world().member('a')

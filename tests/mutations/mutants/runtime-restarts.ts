@@ -190,4 +190,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A closed host has no timer of a read.',
     killedBy: [{ file: 'packages/runtime/test/wrong-types.test.ts', name: 'the mode null' }],
   },
+  {
+    id: 'runtime-restarts-empty-number-is-zero',
+    file: 'packages/runtime/src/number-or.ts',
+    find: 'Number(given || NaN)',
+    replace: 'Number(given)',
+    breaks: 'A timeout of `null` or an empty text stands for the default.',
+    killedBy: [
+      { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a timeout that is not a number' },
+    ],
+  },
 ]
