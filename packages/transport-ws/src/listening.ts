@@ -91,7 +91,7 @@ export class Listening {
     this.#options = options
     this.#gate = gate
     this.#context = context
-    this.#owned = options.server === undefined
+    this.#owned = !options.server
     if (context.tls !== undefined && this.#owned) checkUsable(context.tls)
     this.#server = options.server ?? ownServer(gate, context.tls)
     this.#wss = new WebSocketServer({

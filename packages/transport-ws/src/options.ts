@@ -87,8 +87,11 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
     rejectUnknownOptions(listen, ['port', 'host', 'server', 'path'], 'listen of webSockets')
   }
   return {
-    // A program in JavaScript may pass a port as it comes from the environment.
-    listen: typeof listen === 'number' || typeof listen === 'string' ? { port: listen } : listen,
+    // A program in JavaScript may pass a port as it comes from the environment, and `false` or `null` for none.
+    listen:
+      typeof listen === 'number' || typeof listen === 'string'
+        ? { port: listen }
+        : listen || undefined,
     peers,
     tls: options.tls,
     secret: options.secret,

@@ -102,6 +102,18 @@ describe('invalid options', () => {
     await host('a', { listen: '0' as never })
   })
 
+  test.each([false, null])('do not include %s for listen, which opens no port', async (none) => {
+    const { transport } = await host('a', { listen: none as never })
+    expect(transport.port).toBeUndefined()
+  })
+
+  test('do not include null for a server: the port is opened', async () => {
+    const where = { port: 0, server: null as never }
+    const { transport } = await host('a', { listen: where })
+    const { listener } = await listen(where)
+    expect([transport.port, listener.port]).not.toContain(undefined)
+  })
+
   test.each([
     ['wss://127.0.0.1', undefined],
     ['ws://127.0.0.1', {}],

@@ -247,4 +247,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host with a misspelt port listens on one that the system chooses.',
     killedBy: [{ file: 'packages/transport-ws/test/options.test.ts', name: 'within listen' }],
   },
+  {
+    id: 'transport-faults-false-listens',
+    file: 'packages/transport-ws/src/options.ts',
+    find: 'listen || undefined',
+    replace: 'listen',
+    breaks: 'A transport with `listen: false` opens no port.',
+    killedBy: [{ file: 'packages/transport-ws/test/options.test.ts', name: 'which opens no port' }],
+  },
+  {
+    id: 'transport-faults-null-server-is-joined',
+    file: 'packages/transport-ws/src/listening.ts',
+    find: '!options.server',
+    replace: 'options.server === undefined',
+    breaks: 'A port beside `server: null` is opened.',
+    killedBy: [{ file: 'packages/transport-ws/test/options.test.ts', name: 'null for a server' }],
+  },
 ]
