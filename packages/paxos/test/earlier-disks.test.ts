@@ -63,3 +63,24 @@ test('an empty replica learns no entries without the members before them', () =>
   group.recover(20_000)
   expect(statusOf(group, 'c').membership.version).toBe(2)
 })
+
+test.each(['jk', 'ajk'])(
+  'a joiner that loses its disk after its briefing is readmitted among %s',
+  (voters) => {
+    const group: Group = new CoreCluster({
+      consensus: paxos(),
+      members: { voters: ['a', 'b', 'c'] },
+    })
+    group.campaign('a')
+    live(group, 200)
+    for (const id of ['j', 'k']) group.join(id)
+    group.changeMembership('a', { voters: voters.split('') })
+    live(group, 500, ['a', 'b', 'c', 'j'])
+    group.loseDisk('j')
+    loseAll(group)
+    live(group, 300, ['a', 'b', 'c', 'k'])
+    expect(statusOf(group, 'a').membership.version).toBe(2)
+    group.recover(10_000)
+    expect(statusOf(group, 'j').membership.version).toBe(3)
+  },
+)
