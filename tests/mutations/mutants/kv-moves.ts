@@ -305,4 +305,12 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'kv-moves-survivor-keeps-old-epoch',
+    file: 'packages/kv/src/placement/missed-epochs.ts',
+    find: 'if (!routes.ranged) return true',
+    replace: 'if (!routes.ranged) return false',
+    breaks: 'A recovered shard takes writes although its survivor has missed a move.',
+    killedBy: [{ file: 'packages/kv/test/placement/missed-epochs.test.ts', name: 'hash slot' }],
+  },
 ]

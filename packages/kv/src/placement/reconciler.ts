@@ -17,6 +17,7 @@ import { withFullDisk } from './failures.ts'
 import { answerForGroup } from './group-requests.ts'
 import type { Loss } from './loss.ts'
 import { MapReader, briefAnswer } from './map-reader.ts'
+import { raiseEpochs } from './missed-epochs.ts'
 import { encodeChange, hostTable } from './shard-map-machine.ts'
 import { UserKeeper } from './user-keeper.ts'
 import type { HostMark } from './host-mark.ts'
@@ -313,6 +314,7 @@ export class Reconciler implements Administration {
   #poll(): void {
     this.#timer = this.#context.store.host.clock.setTimer(this.#context.intervalMs, () => {
       this.#users.look()
+      raiseEpochs(this.#context.store, this.#placement)
       // Hosts of the map get its changes; others must ask, and so must one without a leader.
       const held = this.#context.map()
       const due = this.#polls++ % ASK_ANYWAY_EVERY === 0 || this.#users.isDue

@@ -77,7 +77,8 @@ class Follower {
       },
       ask: () => Promise.reject(new Error('no answer')),
       install: (map: ClusterMap) => this.installed.push(map),
-      replica: (shard: number) => (shard === 0 && this.isOpen ? {} : undefined),
+      replica: (shard: number) =>
+        shard === 0 && this.isOpen ? { machine: { epoch: Infinity } } : undefined,
       hasFailed: () => false,
       group: () => 'kv-0',
       remove: () => (this.isOpen = false),

@@ -1,6 +1,6 @@
 // Three hosts in one process: raft over storage in memory and a network that can be cut, with
 // stores, servers and clients on top, and hosts that can be killed and started again.
-import type { Limits, Logger, Metrics, Transport } from '@quorate/core'
+import type { HostStorage, Limits, Logger, Metrics, Transport } from '@quorate/core'
 import {
   ByteWriter,
   QuorateError,
@@ -10,6 +10,7 @@ import {
   systemClock,
 } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { planQuorumLoss } from '@quorate/raft/recovery'
 import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import type { Host, ReplicaOptions } from '@quorate/runtime'
@@ -83,6 +84,8 @@ export interface TestCluster extends AsyncDisposable {
   loseGroup(id: string, group: string): Promise<void>
   /** Repairs the disk of a host that does not run: these groups are dropped, and the storage says that some may be. */
   repair(id: string, dropped: RegExp): Promise<void>
+  /** Makes the replica of a host that does not run its whole group, as an operator does after the loss of a majority. */
+  recover(id: string, group: string): Promise<void>
   /** The storage of a host that does not run says no more that it was repaired. */
   forgetRepair(id: string): void
   /** Makes all entries of a group unreadable on the disk of a host that does not run. */
@@ -142,10 +145,23 @@ class Cluster implements TestCluster {
     this.#disks.get(id)?.damage(group, { first: 1, last: Number.MAX_SAFE_INTEGER })
   }
 
-  async #drop(id: string, dropped: RegExp): Promise<void> {
+  async recover(id: string, group: string): Promise<void> {
+    const storage = await this.#opened(id)
+    const log = storage.group(group, { name: 'raft', format: 1 })
+    await log.write(planQuorumLoss(id, await log.load()).batch)
+    await log.close()
+    await storage.close()
+  }
+
+  async #opened(id: string): Promise<HostStorage> {
     const storage = memoryStorage({ disk: this.#disks.get(id) })
     const [clock, logger, metrics] = [systemClock(), silentLogger, noMetrics]
     await storage.open({ cluster: 'quorate', host: id, clock, logger, metrics })
+    return storage
+  }
+
+  async #drop(id: string, dropped: RegExp): Promise<void> {
+    const storage = await this.#opened(id)
     for (const group of storage.groups()) if (dropped.test(group.id)) await storage.drop(group.id)
     await storage.close()
   }
