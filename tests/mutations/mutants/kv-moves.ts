@@ -313,4 +313,27 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A recovered shard takes writes although its survivor has missed a move.',
     killedBy: [{ file: 'packages/kv/test/placement/missed-epochs.test.ts', name: 'hash slot' }],
   },
+  {
+    id: 'kv-moves-unreached-host-awaited',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: 'group, isOut, epoch',
+    replace: 'group, isLost, epoch',
+    breaks: 'A move ends although the leader of the shard does not reach its new host.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unreached-learners.test.ts', name: 'a repair goes' },
+    ],
+  },
+  {
+    id: 'kv-moves-unreached-host-avoided-for-good',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: '!due.includes(shard) &&',
+    replace: 'shard !== next &&',
+    breaks: 'A host gets replicas again once the leader of the shard reaches it.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/unreached-learners.test.ts',
+        name: 'until the connection',
+      },
+    ],
+  },
 ]

@@ -51,7 +51,8 @@ export async function answerForGroup(
       const led = { leader: leader ?? replica.id, membership, settled, behind }
       const nowMs = store.isTimeAgreed() ? served.nowMs : undefined
       const aheadMs = nowMs === undefined ? undefined : nowMs - store.timeMs()
-      const view: GroupView = { ...led, epoch, bytes, aheadMs }
+      const reached = store.host.reachablePeers?.()
+      const view: GroupView = { ...led, epoch, bytes, aheadMs, reached }
       return encodeAnswerJson(view)
     }
     case 'asked':

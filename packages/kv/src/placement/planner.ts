@@ -35,6 +35,8 @@ export interface PlanOptions {
   readonly full?: ReadonlySet<NodeId> | undefined
   /** Hosts that cannot be reached at the moment: nothing is moved to them. Default none. */
   readonly suspects?: ReadonlySet<NodeId> | undefined
+  /** Whether the leader of a shard does not reach a host: the shard is not moved to it. Default: never. */
+  readonly isUnreached?: ((id: NodeId, shard: ShardId) => boolean) | undefined
   /** The zones that the replicas of a shard are spread over. Default none. */
   readonly zones?: HostZones | undefined
   /** How many replicas each shard should have. */
@@ -164,7 +166,7 @@ class Plan {
       const from = held.voters.find((id) => leaves(id, shard))
       if (from === undefined) continue
       const others = held.voters.filter((id) => id !== from)
-      const target = this.#successor(held.voters, others)
+      const target = this.#successor(shard, held.voters, others)
       const areEnough = others.length >= this.#options.replicas
       if (target === undefined && !(areEnough && this.#haveMajority(others, shard))) continue
       const to = target === undefined ? others : [...others, target]
@@ -178,7 +180,7 @@ class Plan {
     for (const [shard, held] of this.#placement.shards.entries()) {
       if (isBusy(held) || held.voters.length === 0) continue
       if (held.voters.length >= this.#options.replicas) continue
-      const others = this.#candidates(held.voters)
+      const others = this.#candidatesFor(shard, held.voters)
       const size = grownTo(this.#options.replicas, held.voters.length + others.length)
       if (held.voters.length >= size) continue
       const added = spread(this.#options.zones, held.voters, others, size - held.voters.length)
@@ -214,7 +216,7 @@ class Plan {
         const before = overlap(zones, from, others)
         const isBetter = (id: NodeId): boolean => overlap(zones, id, others) < before
         if (before === 0 || !samples.some(isBetter)) continue
-        const target = this.#successor(held.voters, others)
+        const target = this.#successor(shard, held.voters, others)
         if (target === undefined || !isBetter(target)) continue
         const why = `${from} shares a zone with another replica`
         this.#add(shard, held, [...others, target], why, 'balance')
@@ -253,6 +255,7 @@ class Plan {
         for (const [shard, held] of movable.get(from) ?? []) {
           const planned = this.moves.some((move) => move.shard === shard)
           if (planned || held.voters.includes(target)) continue
+          if (this.#options.isUnreached?.(target, shard)) continue
           if (this.#keepsZones(held, from, target)) return { shard, held, from, target }
         }
       }
@@ -292,8 +295,16 @@ class Plan {
   }
 
   /** The host for a new replica: it shares the fewest zones with those that stay, and then has the fewest replicas. */
-  #successor(voters: readonly NodeId[], staying: readonly NodeId[]): NodeId | undefined {
-    return spread(this.#options.zones, staying, this.#candidates(voters), 1)[0]
+  #successor(
+    shard: ShardId,
+    voters: readonly NodeId[],
+    staying: readonly NodeId[],
+  ): NodeId | undefined {
+    return spread(this.#options.zones, staying, this.#candidatesFor(shard, voters), 1)[0]
+  }
+
+  #candidatesFor(shard: ShardId, voters: readonly NodeId[]): readonly NodeId[] {
+    return this.#candidates(voters).filter((id) => !this.#options.isUnreached?.(id, shard))
   }
 
   /** The hosts that could get a replica, the least loaded first. */

@@ -31,6 +31,7 @@ import { StalledSplits } from './stalled-splits.ts'
 import { Successors } from './successors.ts'
 import type { ShardMap, ShardMove, ShardPlacement } from './shard-map.ts'
 import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
+import { UnreachedHosts } from './unreached-hosts.ts'
 import type { HostZones } from './zones.ts'
 
 const STEP_TIMEOUT_MS = 5_000
@@ -50,7 +51,8 @@ export interface MoverOptions {
   /**
    * A host that was not reached for this many milliseconds is replaced, and so is a replica that
    * has stopped permanently on a reachable host. A split is abandoned if its new shard has no leader
-   * for so long while the old one has. Default 300,000 (5 min).
+   * for so long while the old one has, and a move if the shard's leader has no connection to its new host.
+   * Default 300,000 (5 min).
    */
   readonly replaceAfterMs?: number | undefined
   /** Most concurrent moves. Default 4. */
@@ -99,6 +101,7 @@ export class Rebalancer {
   readonly #successors: Successors
   readonly #failures: Failures
   readonly #stalled: StalledSplits
+  readonly #unreached: UnreachedHosts
   #timer: Timer | undefined
   #looking: Promise<void> | undefined
   #leading = false
@@ -140,7 +143,9 @@ export class Rebalancer {
     const change = (command: ShardMapChange): Promise<void> => this.#change(command)
     this.#ranges = new Ranges({ store, options: ranges ?? {}, change })
     this.#failures = new Failures(store.host.clock, store)
-    this.#stalled = new StalledSplits(store.host.clock, options.replaceAfterMs ?? REPLACE_AFTER_MS)
+    const { replaceAfterMs = REPLACE_AFTER_MS } = options
+    this.#stalled = new StalledSplits(store.host.clock, replaceAfterMs)
+    this.#unreached = new UnreachedHosts(store.host.clock, replaceAfterMs)
     this.#successors = new Successors(store.host.clock, (id) => this.#reachable(id))
     this.#schedule()
   }
@@ -170,6 +175,7 @@ export class Rebalancer {
       this.#seen.clear()
       this.#failures.reset()
       this.#stalled.reset()
+      this.#unreached.reset()
       this.#ranges.reset()
     }
     this.#leading = leads
@@ -367,7 +373,9 @@ export class Rebalancer {
     const moving = { named, to: planned.to, voters }
     const move = { ...planned, to: targetOf(moving, isLost) }
     const missing = move.to.filter((id) => !voters.includes(id))
-    if (!hasPromoted(moving) && (await this.#givenUp(shard, move, group, isLost, epoch))) return
+    const isOut = (id: NodeId): boolean =>
+      isLost(id) || (!named.includes(id) && this.#unreached.lasts(group.leader, id))
+    if (!hasPromoted(moving) && (await this.#givenUp(shard, move, group, isOut, epoch))) return
     await Promise.all(
       missing.map((id) => reconciler.ask(id, { op: 'prepare', shard }, STEP_TIMEOUT_MS)),
     )
@@ -429,7 +437,7 @@ export class Rebalancer {
 
   /**
    * Abandons a move before the replacement: a repair whose failed host has returned, any move
-   * whose new host has failed, and one that only removes a voter and would leave no majority.
+   * whose new host has failed or is not reached, and one that only removes a voter and would leave no majority.
    */
   async #givenUp(
     shard: ShardId,
@@ -466,7 +474,9 @@ export class Rebalancer {
     const { movesMax = 4, movesPerHostMax = 2 } = options
     const suspects = store.suspects()
     const { unsound, full } = this.#failures
-    const away = { dead, failed: this.#failed(), unsound, full, suspects }
+    const isUnreached = (id: NodeId, shard: ShardId): boolean =>
+      this.#unreached.lasts(this.#leaderOf(shard), id)
+    const away = { dead, failed: this.#failed(), unsound, full, suspects, isUnreached }
     const planned = nextMoves(placement, { ...away, replicas, zones, movesMax, movesPerHostMax })
     for (const { shard, epoch, to, reason, dead: failed } of planned) {
       await this.#change({ type: 'plan', shard, epoch, to, reason, dead: failed })
@@ -504,8 +514,8 @@ export class Rebalancer {
   }
 
   /**
-   * Checks shards without a current move: all whose local replica has learners, and one of those
-   * without a local replica, whose leader is only known from others.
+   * Checks shards without a current move: all whose local replica has learners, one of those
+   * without a local replica, whose leader is only known from others, and one of each leader that lacks a connection.
    */
   async #lookAtGroups({ shards }: ShardMap): Promise<void> {
     const { store } = this.#context
@@ -516,13 +526,13 @@ export class Rebalancer {
     const away = resting.filter((shard) => store.replica(shard) === undefined)
     const next = away.find((shard) => shard >= this.#asked) ?? away[0]
     if (next !== undefined) this.#asked = next + 1
+    const due = this.#unreached.leaders.map((id) => resting.find((at) => this.#leaderOf(at) === id))
+    due.push(next)
     for (const shard of resting) {
       const here = store.replica(shard)?.replica.consensus()
-      if (shard !== next && !here?.membership.learners.length) continue
+      if (!due.includes(shard) && !here?.membership.learners.length) continue
       try {
-        const group = await this.#group(shard)
-        if (here === undefined) store.routes.route(shard).leader = group.leader
-        await this.#removeStrays(shard, group)
+        await this.#removeStrays(shard, await this.#group(shard))
       } catch (error) {
         store.host.logger.debug({ shard, error }, 'a shard could not be checked in this round')
       }
@@ -549,7 +559,11 @@ export class Rebalancer {
 
   async #group(shard: ShardId, options?: CallOptions): Promise<GroupView> {
     const bytes = await this.#onShard(shard, { op: 'group', shard }, options)
-    return JSON.parse(decodeUtf8(bytes)) as GroupView
+    const group = JSON.parse(decodeUtf8(bytes)) as GroupView
+    const { store, map } = this.#context
+    if (store.replica(shard) === undefined) store.routes.route(shard).leader = group.leader
+    this.#unreached.note(group, shard, map.machine.placement)
+    return group
   }
 
   #onShard(
