@@ -173,4 +173,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A watch resumes after a restart of a shard on disk with a short history.',
     killedBy: [{ file: shard, name: 'a short one' }],
   },
+  {
+    id: 'kv-disk-failure-in-replay-unnoticed',
+    file: 'packages/kv/src/store/store.ts',
+    find: "if (replica.status !== 'open') replica.readBarrier('local').catch(onFailed)",
+    replace: '',
+    breaks: 'A replica that stops while it starts counts as failed, and is replaced.',
+    killedBy: [{ file: 'packages/kv/test/disk/stopping.test.ts', name: 'replays its log' }],
+  },
 ]

@@ -56,6 +56,11 @@ export async function runHost({ id, directory, state, rejoin }: HostSetup): Prom
     transport,
     rejoin,
   })
+  // A replica can fail while the store starts.
+  host.on('replicaFailed', ({ error }) => {
+    console.error(error)
+    process.exit(1)
+  })
   const kv = await createKv({
     host,
     consensus: raft(),
@@ -63,10 +68,6 @@ export async function runHost({ id, directory, state, rejoin }: HostSetup): Prom
     partitioner: hashRing({ members: [...members], shards: SHARDS, replicas: 3 }),
     database: state === 'disk' ? new ClassicLevel(join(directory, 'state')) : undefined,
     rejoin,
-  })
-  kv.on('replicaFailed', ({ error }) => {
-    console.error(error)
-    process.exit(1)
   })
   const listener = webSocketListener({ host: '127.0.0.1', port: CLIENT_PORT + place })
   await serveKv({ kv, listener, advertise: address(CLIENT_PORT + place) })

@@ -223,17 +223,20 @@ export class Store {
     this.#shards.set(shard, served)
     this.#believe(shard, replica.consensus().leader)
     this.routes.learn(shard, machine.epoch, machine.range)
+    const onFailed = (error: Error): void => {
+      // Requests are redirected to the other replicas, as if this host had none.
+      this.#failed.set(shard, replica)
+      this.remove(shard)
+      this.events.emit('replicaFailed', { shard, error })
+    }
+    // It may have stopped while it replayed its log, before anything could listen. Each call then has the reason.
+    if (replica.status !== 'open') replica.readBarrier('local').catch(onFailed)
     served.onClose(
       replica.on('leadership', ({ leader, epoch }) => {
         this.#believe(shard, leader)
         this.events.emit('leadership', { shard, leader, term: epoch })
       }),
-      replica.on('failed', (error) => {
-        // Requests are redirected to the other replicas, as if this host had none.
-        this.#failed.set(shard, replica)
-        this.remove(shard)
-        this.events.emit('replicaFailed', { shard, error })
-      }),
+      replica.on('failed', onFailed),
       machine.onApplied(() => {
         this.routes.learn(shard, machine.epoch, machine.range)
         this.events.emit('applied', { shard, revision: machine.revision })

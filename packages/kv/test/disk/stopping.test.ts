@@ -1,9 +1,11 @@
 // A replica whose database has failed stops, also where no client writes to its shard.
 import { expect, onTestFinished, test } from 'vitest'
 import { encodeQuery } from '../../src/machine/query.ts'
+import { storeOf } from '../../src/store/create-kv.ts'
 import { testCluster } from '../support/cluster.ts'
 import type { TestCluster } from '../support/cluster.ts'
 import { Twins } from '../support/disk-shard.ts'
+import { eventually } from '../support/eventually.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
 import { bytes, put } from '../support/machine.ts'
 
@@ -47,6 +49,48 @@ test('a follower stops when a read finds damage', async () => {
   const entry = await cluster.kv(id).get('key', { consistency: 'local', ...patient })
   expect(entry?.value).toHaveLength(1_000)
   expect(await failed).toMatchObject({ code: 'STORAGE_CORRUPT' })
+})
+
+test('a replica that finds damage while it replays its log counts as failed, and is replaced', async () => {
+  const database = new FakeDatabase()
+  const managed = { intervalMs: 30, balanceLeaders: false, replaceAfterMs: 200 }
+  const cluster = await testCluster({
+    shards: 1,
+    spare: ['d'],
+    kv: { snapshots: { everyEntries: 2 }, managed },
+    kvOf: (id) => (id === 'c' ? { database } : {}),
+  })
+  onTestFinished(() => cluster.close())
+  const kv = cluster.kv('a')
+  const writeMore = async (): Promise<void> => {
+    for (let at = 0; at < 10; at++) {
+      const { version } = await kv.put('other', 'v', patient)
+      await eventually(() => storeOf(cluster.kv('c')).replica(0))
+      await storeOf(cluster.kv('c')).replica(0)?.reached(version, patient.timeoutMs)
+    }
+  }
+  await kv.put('key', new Uint8Array(1_000), patient)
+  await writeMore()
+  await cluster.kill('c')
+  // From here on the commands are only in the log.
+  await cluster.start('c', { snapshots: {} })
+  await kv.delete('key', patient)
+  await writeMore()
+  // A start replays up to the stored commit index, which Raft stores with each new term.
+  await kv.admin.transferLeader(0, (await cluster.leader(0)) === 'a' ? 'b' : 'a', patient)
+  await writeMore()
+  await cluster.kill('c')
+  for (const [key, value] of database.values)
+    if (value.length === 1_004) database.values.delete(key)
+  // No leader can cause the failure later.
+  cluster.network.cut('c')
+  const restarted = await cluster.start('c')
+  expect(restarted.host.replica('kv-0')?.status).toBe('closing')
+  expect(storeOf(restarted.kv).hasFailed(0)).toBe(true)
+  cluster.network.heal('c')
+  await cluster.start('d')
+  await kv.admin.join('d', patient)
+  await eventually(async () => (await kv.admin.placement()).shards[0]?.voters.join() === 'a,b,d')
 })
 
 test('a shard that cannot find its expired keys shows none of them', async () => {

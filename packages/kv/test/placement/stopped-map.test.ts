@@ -26,6 +26,24 @@ test('a replica of the map that has stopped is replaced although its host answer
   }
 })
 
+test('a replica of the map that stops while it starts is replaced', async () => {
+  const defect = defective('a', 'kv-map')
+  const { consensus } = defect
+  const managed = { intervalMs: 30, balanceLeaders: false, replaceAfterMs: 200 }
+  await using cluster = await testCluster({ shards: 1, spare: ['d'], kv: { consensus, managed } })
+  const { admin } = cluster.kv('b')
+  await cluster.kv('a').put('k', 'v')
+  await cluster.kill('a')
+  defect.break()
+  const { host } = await cluster.start('a')
+  expect(host.replica('kv-map')?.status).toBe('closing')
+  await cluster.start('d')
+  await admin.join('d')
+  await eventually(async () => (await admin.placement()).map?.hosts.join() === 'b,c,d')
+  await eventually(() => !host.stores('kv-map'))
+  expect((await cluster.kv('a').get('k'))?.text()).toBe('v')
+})
+
 test('a move of the map goes to another host where its new replica does not open', async () => {
   const defect = defective('d', 'kv-map')
   const { consensus } = defect
