@@ -319,4 +319,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Commands do not wait again and again for clocks whose answers are always late.',
     killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'too far away' }],
   },
+  {
+    id: 'kv-time-answer-of-an-earlier-state',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'if (revisionOfAnswer(body) !== this.machine.revision) {',
+    replace: 'if (revisionOfAnswer(body) > this.machine.revision) {',
+    breaks: 'A read shows no expired key, also if a command removes it before the reply is sent.',
+    killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'just after the state' }],
+  },
 ]

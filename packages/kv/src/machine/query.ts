@@ -196,6 +196,14 @@ export function beginAnswer(type: KvAnswer['type'], revision: number): ByteWrite
   return writer
 }
 
+/** The revision that {@link beginAnswer} was given. */
+export function revisionOfAnswer(answer: Uint8Array): number {
+  const reader = new ByteReader(answer)
+  reader.uint8()
+  reader.uint8()
+  return reader.varint()
+}
+
 /** Appends the size of a shard. */
 export function writeInfo(to: ByteWriter, info: ShardInfo): void {
   for (const field of [info.keys, info.bytes, info.sessions, info.timeMs, info.epoch]) {

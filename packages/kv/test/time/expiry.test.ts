@@ -409,6 +409,18 @@ test.each(['quorum', 'local'] as const)(
   },
 )
 
+test.each(['quorum', 'local'] as const)(
+  'a read shows no expired key that is removed just after the state has answered (%s)',
+  async (mode) => {
+    const leader = new Leader({ 500: 1 })
+    leader.clock.advance(600)
+    const reading = leader.query({ type: 'get', keys: [encodeUtf8('500/0')] }, mode)
+    // A shard on disk applies commands in a microtask, once a write has ended.
+    leader.apply()
+    expect(await leader.done(reading)).toMatchObject({ found: [undefined] })
+  },
+)
+
 describe('behind unapplied writes of keys that have expired already,', () => {
   const shortLived = (count: number): ReturnType<typeof put>[] =>
     Array.from({ length: count }, (_, n) => put(`short/${n}`, 'v', 5))
