@@ -51,6 +51,20 @@ describe('bytes that a caller gives', () => {
     expect((await client.get('z'))?.text()).toBe('hello')
   })
 
+  test.each([0, 1])(
+    'are one atomic batch, also if the caller shortens its list to %i after the call',
+    async (length) => {
+      const client = await cluster.client()
+      await client.put('z', 'before')
+      await split('m')
+      const ops = ['y', 'z'].map((key) => ({ type: 'put', key, value: 'v' }) as const)
+      const written = client.batch(ops, { atomic: true })
+      ops.length = length
+      const [first, second] = await written
+      expect(second?.version).toBe(first?.version)
+    },
+  )
+
   test('bound a scan as they were when it began', async () => {
     const keys = ['k/1', 'k/2', 'k/3', 'l/1']
     await kv.batch(keys.map((key) => ({ type: 'put', key, value: key })))

@@ -174,4 +174,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A condition with a version and a value holds although the key has another version.',
     killedBy: [{ file: 'packages/kv/test/store/operations.test.ts', name: 'needs both to hold' }],
   },
+  {
+    id: 'kv-calls-batch-by-reused-list',
+    file: 'packages/kv/src/store/operations.ts',
+    find: 'options.atomic === true ? steps.length : partOpsMax',
+    replace: 'options.atomic === true ? ops.length : partOpsMax',
+    breaks: 'A batch stays atomic if its keys move after the caller has reused its list.',
+    killedBy: [{ file: 'packages/kv/test/owned-bytes.test.ts', name: 'shortens its list' }],
+  },
 ]

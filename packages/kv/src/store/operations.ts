@@ -224,16 +224,17 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
     checkList('a batch', ops)
     checkCallOptions('batch', options, BATCH)
     ops.forEach(checkStep)
+    // The caller may reuse its list as soon as the call has returned.
     const steps = ops.map((op) => this.#op(op))
-    const results: (KvWriteResult | QuorateError)[] = Array.from({ length: ops.length })
+    const results: (KvWriteResult | QuorateError)[] = Array.from({ length: steps.length })
     const { router } = this.#context
     const keys = steps.map(({ key }) => key)
     let left: readonly number[] = [...steps.keys()]
     const write = async (within: CallOptions): Promise<void> => {
       const groups = byShard(router, left, keys)
       if (options.atomic === true && groups.size > 1) throw crossShard('a batch', groups.size)
-      const { partOpsMax = ops.length } = this.#context
-      const size = options.atomic === true ? ops.length : partOpsMax
+      const { partOpsMax = steps.length } = this.#context
+      const size = options.atomic === true ? steps.length : partOpsMax
       const shards = [...groups].map(([shard, whole]) => {
         const parts = inParts(whole, size).map((part) => {
           const body = plain(part.map((member) => steps[member] as Op))
@@ -252,7 +253,7 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
     }
     await following(router, options, 'batch', write).catch((error: unknown) => {
       // The results of earlier items show which of them were applied.
-      if (!(error instanceof QuorateError) || left.length === ops.length) throw error
+      if (!(error instanceof QuorateError) || left.length === steps.length) throw error
       for (const member of left) results[member] = error
     })
     const failure = results.find((result) => result instanceof QuorateError)
