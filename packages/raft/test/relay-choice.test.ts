@@ -1,25 +1,117 @@
 // A leader that relayed votes have elected cannot tell which of its neighbours is nearer to a quorum.
-import { noTracer } from '@quorate/core'
+import { createRandom, encodeUtf8, noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
+import type { Group } from './scenarios.ts'
 import { elect, groupOf, live, put } from './scenarios.ts'
+
+const options = { electionTimeoutMs: 100, heartbeatIntervalMs: 20 }
+
+/** Cuts all links between the voters but the given ones. */
+function keepLinks(group: Group, voters: readonly string[], links: readonly string[]): void {
+  for (const one of voters) {
+    for (const two of voters) {
+      const isKept = one === two || links.includes(one + two) || links.includes(two + one)
+      if (!isKept) group.cut(one, two)
+    }
+  }
+}
+
+function expectToServe(group: Group, id: string): void {
+  while (group.leader() !== id && group.now < 20_000) live(group, 100)
+  expect(group.leader()).toBe(id)
+  put(group, id, 'y')
+}
 
 test.each([1, 2, 3])(
   'two voters that relay for each other do not keep leadership from one that reaches a quorum, seed %i',
   (seed) => {
     const voters = 'abcdefg'.split('')
-    const options = { electionTimeoutMs: 100, heartbeatIntervalMs: 20 }
     const group = groupOf({ tracer: noTracer }, { voters }, options, { seed })
     elect(group, 'a')
     put(group, 'a', 'x')
     // Only `f` reaches a quorum. It is two links away from both `a` and `b`.
-    const links = new Set(['ab', 'ac', 'bd', 'cf', 'df', 'ef'])
-    for (const one of voters) {
-      for (const two of voters) {
-        if (one !== two && !links.has(one + two) && !links.has(two + one)) group.cut(one, two)
-      }
+    keepLinks(group, voters, ['ab', 'ac', 'bd', 'cf', 'df', 'ef'])
+    expectToServe(group, 'f')
+  },
+)
+
+test.each([
+  ['first neighbour', 'a', ['ab', 'ac', 'bd', 'ce', 'de', 'ef', 'eg']],
+  ['last relay', 'g', ['gh', 'gc', 'hd', 'ce', 'de', 'ea', 'eb']],
+])(
+  "with commitSlack, leadership leaves two voters that are each other's %s",
+  (_, leader, links) => {
+    const voters = 'abcdefgh'.split('')
+    const slack = { ...options, commitSlack: 1 }
+    // The first leader does not name `c` as its successor.
+    const more = { own: { c: { priority: 0 } }, commitQuorum: () => 4 }
+    const group = groupOf({ tracer: noTracer }, { voters }, slack, more)
+    elect(group, leader)
+    put(group, leader, 'x')
+    // Only `e` reaches a quorum.
+    keepLinks(group, voters, links)
+    expectToServe(group, 'e')
+  },
+)
+
+test.each([1, 2, 3])(
+  'a relay of priority 0 that is asked to lead has its own requests relayed, seed %i',
+  (seed) => {
+    const voters = 'abcdef'.split('')
+    const own = { c: { priority: 0 } }
+    const group = groupOf({ tracer: noTracer }, { voters }, options, { seed, own })
+    elect(group, 'a')
+    group.partition(['a', 'b', 'c', 'e'], ['d', 'f'])
+    put(group, 'a', 'x')
+    group.heal()
+    // Only `d` reaches a quorum. Only `c` can send it the entry, and needs relayed votes to be elected.
+    keepLinks(group, voters, ['ab', 'bc', 'cd', 'de', 'df'])
+    expectToServe(group, 'd')
+  },
+)
+
+/** Whether a leader commits a command at once. */
+function commits(group: Group): boolean {
+  const leader = group.leader()
+  if (leader === undefined) return false
+  const call = group.propose(leader, encodeUtf8('y'))
+  group.stabilize()
+  return group.calls.get(call).state === 'done'
+}
+
+test.each(Array.from({ length: 40 }, (_, at) => at + 1))(
+  'over random links, a group commits again if one voter reaches an election quorum, seed %i',
+  (seed) => {
+    const random = createRandom(seed)
+    const voters = 'abcdefghi'.split('').slice(0, 5 + random.below(5))
+    const commitSlack = random.below(2)
+    const commitQuorum = (count: number): number => (count >> 1) + 1 - commitSlack
+    const electing = Math.max(
+      (voters.length >> 1) + 1,
+      voters.length + 1 - commitQuorum(voters.length),
+    )
+    const own = Object.fromEntries(
+      voters.map((id) => [id, { priority: id === 'a' ? 1 : random.below(3) }]),
+    )
+    const more = { seed, own, commitQuorum }
+    const group = groupOf({ tracer: noTracer }, { voters }, { ...options, commitSlack }, more)
+    elect(group, 'a')
+    const behind = voters.filter((id) => id !== 'a' && random.below(3) === 0)
+    group.partition(
+      voters.filter((id) => !behind.includes(id)),
+      behind,
+    )
+    commits(group)
+    group.heal()
+    const pairs = voters.flatMap((one, at) => voters.slice(at + 1).map((two) => one + two))
+    const links: string[] = []
+    const reach = (id: string): number => 1 + links.filter((link) => link.includes(id)).length
+    while (voters.every((id) => reach(id) < electing)) {
+      links.push(...pairs.splice(random.below(pairs.length), 1))
     }
-    while (group.leader() !== 'f' && group.now < 20_000) live(group, 100)
-    expect(group.leader()).toBe('f')
-    put(group, 'f', 'y')
+    keepLinks(group, voters, links)
+    do live(group, 100)
+    while (!commits(group) && group.now < 40_000)
+    expect(group.now).toBeLessThan(40_000)
   },
 )

@@ -310,4 +310,29 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Two voters without a quorum do not pass leadership to each other for ever.',
     killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'relay for each other' }],
   },
+  {
+    id: 'raft-membership-relay-not-named-with-slack',
+    file: `${src}/leader/transfer.ts`,
+    find: 'r.peers.find((p) => hasWaited && p.id === r.relayedBy) ?? ',
+    replace: '',
+    breaks:
+      'With slack, two voters without a quorum do not name each other as successors for ever.',
+    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'with commitSlack' }],
+  },
+  {
+    id: 'raft-membership-chosen-relay-forgotten',
+    file: `${src}/leader/transfer.ts`,
+    find: 'r.relayedBy = r.transfer?.to',
+    replace: '',
+    breaks: 'With slack, the successor is the voter that the leader chose at random.',
+    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'last relay' }],
+  },
+  {
+    id: 'raft-membership-relay-of-priority-0-campaigns-once',
+    file: `${src}/follower/election-timer.ts`,
+    find: ' || r.transferring',
+    replace: '',
+    breaks: 'A voter of priority 0 that is asked to lead can be elected by relayed votes.',
+    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'a relay of priority 0' }],
+  },
 ]

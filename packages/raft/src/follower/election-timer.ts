@@ -23,8 +23,9 @@ function nextDeadline(r: RaftState): number {
   return r.now + r.electionTimeout + (isLast ? 2 * r.options.electionTimeoutMs : 0)
 }
 
+/** One of priority 0 that was asked to lead campaigns a second time: only then are its requests relayed. */
 export function mayCampaign(r: RaftState): boolean {
-  return promotable(r) && (r.options.priority > 0 || r.standsIn)
+  return promotable(r) && (r.options.priority > 0 || r.standsIn || r.transferring)
 }
 
 /**

@@ -59,7 +59,9 @@ function isElectable(r: RaftState, { starved }: Progress): boolean {
  * @param least - what the successor must have acknowledged
  */
 export function passOn(r: RaftState, least: LogIndex = r.log.lastIndex): void {
-  const heir = transfer.best(r)
+  // With slack, the transfer to the relay has waited in vain for voters that this leader does not reach.
+  const hasWaited = r.options.commitSlack > 0 && r.commitIndex < r.termStart
+  const heir = r.peers.find((p) => hasWaited && p.id === r.relayedBy) ?? transfer.best(r)
   if (heir === undefined || heir.match < least) return
   r.out.send(heir.id, { type: 'timeoutNow', term: r.term })
 }
@@ -73,4 +75,5 @@ export function passToRelay(r: RaftState): void {
   const { length } = r.relays
   const p = r.progress.get(length > 1 ? (r.relays[r.random.below(length)] as NodeId) : r.relayedBy)
   if (p !== undefined) transfer.start(r, p)
+  r.relayedBy = r.transfer?.to
 }

@@ -172,7 +172,7 @@ export class RaftState {
   transferring = false
   /** Whether its requests are to be relayed, because an earlier campaign had no result. */
   relaying = false
-  /** The member that relayed a vote to it in this campaign. */
+  /** The member that relayed a vote to it in this campaign; after the election, the voter that is to take over for that. */
   relayedBy: NodeId | undefined
   /** Among more than five voters, those that sent it a vote in this campaign, their own or a relayed one. */
   relays: readonly NodeId[] = []
