@@ -413,6 +413,17 @@ describe('a transfer of leadership', () => {
       expect(found).toEqual([[], ['c'], [], ['c']])
     })
 
+    /** `b` has just been asked to lead, and is asked again after each pause, in election timeouts of 300 ms. */
+    function expectPauses(a: Driven, pauses: readonly number[]): void {
+      expect(asked(a)).toEqual(['b'])
+      for (const timeouts of pauses) {
+        a.runTo(a.now + timeouts * 300 - 1)
+        expect(asked(a)).toEqual([])
+        a.runTo(a.now + 1)
+        expect(asked(a)).toEqual(['b'])
+      }
+    }
+
     test.each([
       [false, [10, 20, 40, 80, 160, 160]],
       [true, [10, 10, 10, 10, 10, 10]],
@@ -422,13 +433,7 @@ describe('a transfer of leadership', () => {
       a.reports = { b: { priority: 2 } }
       a.core.avoidLeading?.(avoids)
       a.runTo(800)
-      expect(asked(a)).toEqual(['b'])
-      for (const timeouts of pauses) {
-        a.runTo(a.now + timeouts * 300 - 1)
-        expect(asked(a)).toEqual([])
-        a.runTo(a.now + 1)
-        expect(asked(a)).toEqual(['b'])
-      }
+      expectPauses(a, pauses)
     })
 
     test.each([
@@ -450,13 +455,7 @@ describe('a transfer of leadership', () => {
       a.answering = ['b', 'c']
       a.core.avoidLeading?.(avoids)
       a.runTo(600)
-      expect(asked(a)).toEqual(['b'])
-      for (const timeouts of pauses) {
-        a.runTo(a.now + timeouts * 300 - 1)
-        expect(asked(a)).toEqual([])
-        a.runTo(a.now + 1)
-        expect(asked(a)).toEqual(['b'])
-      }
+      expectPauses(a, pauses)
     })
 
     test.each<[string, (a: Driven) => unknown, string[]]>([
