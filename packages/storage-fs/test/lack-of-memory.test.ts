@@ -1,6 +1,7 @@
 // A read that fails for lack of memory says nothing about the disk: no entry is faulty because of it.
 import { describe, expect, it } from 'vitest'
-import { ALGORITHM, entry, snapshotAt, workOn } from './fs/samples.ts'
+import { salvageStoreOn } from '../src/repair/salvage.ts'
+import { ALGORITHM, entry, failure, snapshotAt, workOn } from './fs/samples.ts'
 import { FRAME_BYTES, Store, damage, failing, failingAt, store, storeWith } from './fs/stores.ts'
 
 const ALL = { first: 1, last: 3, bytesMax: 1e9 }
@@ -82,5 +83,40 @@ describe('a lack of memory', () => {
     await one.clock.pass(20_000)
     expect(one.storage.faults).toEqual([{ group: 'g', first: 2, last: 2 }])
     await one.storage.close()
+  })
+})
+
+describe.each([
+  ['ENOMEM', failure('ENOMEM')],
+  ['a failed allocation', new RangeError('Array buffer allocation failed')],
+])('no snapshot is given up for %s', (_, error) => {
+  /** A store with two snapshots, and no memory to read the newer one. */
+  async function starved(isRecorded: boolean) {
+    const one = await storeWith(4)
+    await one.write({ snapshot: await snapshotAt(one.log, 2), compactTo: 2 })
+    const snapshot = await snapshotAt(one.log, 4)
+    await one.write({ snapshot, compactTo: 4 })
+    const fs = await one.closed()
+    if (!isRecorded) damage(fs, 'snapshot', 4)
+    fs.hook = ({ name, path }) => {
+      if (name === 'read' && path.includes(snapshot.id)) throw error
+    }
+    return { fs, snapshot }
+  }
+
+  it('by a start', async () => {
+    const { fs, snapshot } = await starved(true)
+    await expect(store({}, fs).then(() => 'opened')).rejects.toThrow(error.message)
+    fs.hook = undefined
+    const { log, storage } = await store({}, fs)
+    expect(await log.load()).toMatchObject({ snapshot })
+    await storage.close()
+  })
+
+  it.each([true, false])('by a salvage, with its record: %s', async (isRecorded) => {
+    const { fs } = await starved(isRecorded)
+    expect(() => salvageStoreOn(fs, '/data', { dryRun: false })).toThrow(error)
+    fs.hook = undefined
+    expect(salvageStoreOn(fs, '/data', { dryRun: true }).groups).toMatchObject([{ firstIndex: 5 }])
   })
 })

@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-scrub-snapshot-without-memory',
     file: `${src}/scrub/scrub-snapshot.ts`,
-    find: 'unread !== undefined && !showsDamage(unread)',
+    find: 'unread !== undefined && !isDamage(unread)',
     replace: 'false',
     breaks: 'A snapshot that cannot be read for lack of memory is not set aside.',
     killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'for lack of memory' }],
@@ -112,15 +112,15 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-scrub-segment-without-memory',
     file: `${src}/scrub/scrub-segment.ts`,
-    find: 'if (!showsDamage(error)) return',
+    find: 'if (!isDamage(error)) return',
     replace: 'if (false) return',
     breaks: 'The scrubber marks no entry as faulty for lack of memory.',
     killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'a lack of memory' }],
   },
   {
     id: 'storage-reports-scrub-damage-codes',
-    file: `${src}/scrub/scrub-segment.ts`,
-    find: "systemCode(error) !== '' && isDamage(error)",
+    file: `${src}/format/snapshot-file.ts`,
+    find: "!isQuorateError(error, 'STORAGE_VERSION_MISMATCH')",
     replace: "['STORAGE_CORRUPT', 'ENOENT', 'EIO'].includes(systemCode(error))",
     breaks: 'The scrubber reports a snapshot that a start would take for damaged.',
     killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'fails with EBADMSG' }],
@@ -454,5 +454,13 @@ export const mutants: readonly Mutant[] = [
     replace: 'slotsOf(fs, directory).length < 1',
     breaks: 'A repeated salvage reports no loss in a closed log with one slot of meta.',
     killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'closed log with one slot' }],
+  },
+  {
+    id: 'storage-reports-failed-allocation-is-damage',
+    file: `${src}/format/snapshot-file.ts`,
+    find: "systemCode(error) === '' || ",
+    replace: '',
+    breaks: 'A start or a salvage gives up no snapshot for which it cannot allocate a buffer.',
+    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'a failed allocation' }],
   },
 ]

@@ -10,6 +10,7 @@ import {
   encode,
   isQuorateError,
   snapshotMetaCodec,
+  systemCode,
 } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
 import { isRefused, lacksResources, readFully, writeAll } from '../files/fs.ts'
@@ -237,11 +238,12 @@ export function openSnapshot(fs: Fs, path: string, owner: SnapshotFileOwner): Op
 }
 
 /**
- * Whether an error in reading a snapshot shows damage, which file systems report with several codes. A lack of
- * permission, descriptors or memory says nothing about the file, nor does a newer format.
+ * Whether an error in reading a file shows damage, which file systems report with several codes. A lack of
+ * permission, descriptors or memory says nothing about the file, nor does a newer format. An error without a code,
+ * such as a failed allocation, does not come from the file system.
  */
 export function isDamage(error: unknown): boolean {
-  if (isRefused(error) || lacksResources(error)) return false
+  if (systemCode(error) === '' || isRefused(error) || lacksResources(error)) return false
   return !isQuorateError(error, 'STORAGE_VERSION_MISMATCH')
 }
 

@@ -1,7 +1,6 @@
 // Reads one finished segment again, part by part, and marks lost entries. With its own file
 // descriptor it can finish if the segment is removed meanwhile.
 import type { Clock } from '@quorate/core'
-import { systemCode } from '@quorate/core'
 import { tryEntry } from '../log/entry-reader.ts'
 import { payloadIsSound, readFrameHeader, readRecords, segmentSeed } from '../format/frame.ts'
 import type { FsFile } from '../files/fs.ts'
@@ -25,14 +24,6 @@ export interface Scrub {
   step(): Promise<{ readonly bytes: number; readonly done: boolean }>
   /** Closes the file; called once, at the end. */
   close(): void
-}
-
-/**
- * Whether an error shows damage, by the rule of a start. After any other the file is left to the next round; one
- * without a code does not come from the file system.
- */
-export function showsDamage(error: unknown): boolean {
-  return systemCode(error) !== '' && isDamage(error)
 }
 
 export interface SegmentScrubContext {
@@ -70,7 +61,7 @@ export class SegmentScrub implements Scrub {
     try {
       await this.#context.pipe.background([{ op: 'read', file: this.#file, into, position }])
     } catch (error) {
-      if (!showsDamage(error)) return { bytes: 0, done: true }
+      if (!isDamage(error)) return { bytes: 0, done: true }
       // The whole unreadable part counts as damaged.
       into.fill(0)
     }

@@ -4,9 +4,8 @@ import type { SnapshotMeta } from '@quorate/core'
 import { crc32c } from '@quorate/core'
 import type { LogPipe } from '../pipe/log-pipe.ts'
 import type { Scrub } from './scrub-segment.ts'
-import { showsDamage } from './scrub-segment.ts'
 import type { OpenSnapshot, SnapshotFileOwner } from '../format/snapshot-file.ts'
-import { chunkExtent, chunkIn } from '../format/snapshot-file.ts'
+import { chunkExtent, chunkIn, isDamage } from '../format/snapshot-file.ts'
 
 export interface SnapshotScrubContext {
   readonly pipe: LogPipe
@@ -42,7 +41,7 @@ export class SnapshotScrub implements Scrub {
         : await pipe
             .background([{ op: 'read', file, into, position }])
             .catch((error: Error) => error)
-    if (unread !== undefined && !showsDamage(unread)) return { bytes: 0, done: true }
+    if (unread !== undefined && !isDamage(unread)) return { bytes: 0, done: true }
     let wrong: string | undefined
     if (unread !== undefined) wrong = `chunk ${this.#chunk} cannot be read: ${unread.message}`
     else if (bytes > 0) {

@@ -7,11 +7,11 @@ import type { Journal } from '../log/journal.ts'
 import { SEGMENT_HEADER_BYTES } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
 import type { Scrub } from './scrub-segment.ts'
-import { READ_BYTES, SegmentScrub, showsDamage } from './scrub-segment.ts'
+import { READ_BYTES, SegmentScrub } from './scrub-segment.ts'
 import { SnapshotScrub } from './scrub-snapshot.ts'
 import type { Segment } from '../format/segment.ts'
 import { positionAt } from '../format/segment.ts'
-import { openSnapshot, snapshotPath } from '../format/snapshot-file.ts'
+import { isDamage, openSnapshot, snapshotPath } from '../format/snapshot-file.ts'
 
 /** Entries that exist and cannot be read. */
 export interface FaultyRange extends IndexRange {
@@ -124,7 +124,7 @@ export class Scrubber {
       const context = { pipe, clock, journal, stopped, found }
       return new SegmentScrub(context, segment, segment.end ?? 0, file)
     } catch (error) {
-      if (showsDamage(error)) this.#report(segment, 0)
+      if (isDamage(error)) this.#report(segment, 0)
       return undefined
     }
   }
@@ -149,7 +149,7 @@ export class Scrubber {
       const open = openSnapshot(fs, snapshotPath(directory, number, meta.id), owner)
       return new SnapshotScrub({ pipe, owner, expected: meta, found }, open)
     } catch (error) {
-      if (showsDamage(error)) found(error instanceof Error ? error.message : String(error))
+      if (isDamage(error)) found(error instanceof Error ? error.message : String(error))
       return undefined
     }
   }
