@@ -157,3 +157,18 @@ it('finds no loss in a closed log with one slot of meta, wherever it was interru
   for (const state of statesOfSalvage(withoutNewerSlot(await (await storeWith(3)).closed())))
     expect(salvage(state)).toMatchObject({ lost: [], groups: [{ lastIndex: 3, uncertain: false }] })
 })
+
+it.each<[string, (fs: CrashFs) => unknown]>([
+  ['no repair', () => {}],
+  ['a salvage', salvage],
+  ['a cut', (fs) => repairStoreOn(fs, '/data', 1e6)],
+])('repeats no count of starts that only a damaged slot had, after %s', async (_, repair) => {
+  const host = await store({}, await (await storeWith(3)).closed())
+  const { epoch } = host.storage.identity()
+  const fs = withoutNewerSlot(host.crashed())
+  await host.storage.close()
+  repair(fs)
+  const { storage } = await store({}, fs)
+  expect(storage.identity().epoch).toBeGreaterThan(epoch)
+  await storage.close()
+})

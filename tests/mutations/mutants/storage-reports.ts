@@ -463,4 +463,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start or a salvage gives up no snapshot for which it cannot allocate a buffer.',
     killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'a failed allocation' }],
   },
+  {
+    id: 'storage-reports-count-of-starts-repeated',
+    file: `${src}/format/meta-file.ts`,
+    find: 'older === undefined ? 1 : 0',
+    replace: 'older === undefined ? 0 : 0',
+    breaks:
+      'Peers let a host in again whose last start is recorded only in a damaged slot of meta.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'repeats no count of starts' }],
+  },
 ]
