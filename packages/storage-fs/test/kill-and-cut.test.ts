@@ -5,7 +5,7 @@ import type { Entry, Random } from '@quorate/core'
 import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
-import { metaOf } from '../src/format/meta-file.ts'
+import { slotsOf } from '../src/format/meta-file.ts'
 import { HandClock, contextWith, storageOver } from './fs/crash-run.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -106,7 +106,7 @@ it('loses nothing acknowledged, whenever the first one is killed', async () => {
 })
 
 it('keeps the last durable slot of meta after a failed sync of the next one', async () => {
-  const slotIn = (disk: CrashFs): number => metaOf(disk, '/data')?.seq ?? -1
+  const slotIn = (disk: CrashFs): number => slotsOf(disk, '/data')[0]?.seq ?? -1
   const fs = crashFs()
   await live(fs, 5, true)
   const durable = slotIn(fs)

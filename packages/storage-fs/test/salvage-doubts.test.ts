@@ -3,7 +3,7 @@ import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES } from '../src/format/layout.ts'
-import { META_SLOT_BYTES, metaOf } from '../src/format/meta-file.ts'
+import { META_SLOT_BYTES, slotsOf } from '../src/format/meta-file.ts'
 import { repairStoreOn } from '../src/repair/cut.ts'
 import { verifyStoreOn } from '../src/repair/inspect.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
@@ -138,7 +138,7 @@ it('finds no loss in a whole log without meta, wherever it was interrupted', asy
 })
 
 function withoutNewerSlot(fs: CrashFs): CrashFs {
-  flipIn(fs, META, (metaOf(fs, '/data')!.seq % 2) * META_SLOT_BYTES)
+  flipIn(fs, META, (slotsOf(fs, '/data')[0]!.seq % 2) * META_SLOT_BYTES)
   return fs
 }
 

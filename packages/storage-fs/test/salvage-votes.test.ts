@@ -1,6 +1,6 @@
 // A vote that the log has lost is taken from `meta`. With one slot damaged, the other may be from before the last vote.
 import { expect, it } from 'vitest'
-import { META_SLOT_BYTES, metaOf } from '../src/format/meta-file.ts'
+import { META_SLOT_BYTES, slotsOf } from '../src/format/meta-file.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import { entry } from './fs/samples.ts'
 import { contentOf, flip, flipIn, overwrite, recordsIn, store, storeWith } from './fs/stores.ts'
@@ -19,7 +19,7 @@ it.each([
   const votes = recordsIn(fs).filter(({ type }) => type === 'hard-state')
   expect(votes).toHaveLength(2)
   for (const { position } of votes) flip(fs, position)
-  flipIn(fs, '/data/meta', ((metaOf(fs, '/data')!.seq + age) % 2) * META_SLOT_BYTES)
+  flipIn(fs, '/data/meta', ((slotsOf(fs, '/data')[0]!.seq + age) % 2) * META_SLOT_BYTES)
 
   const { groups } = salvageStoreOn(fs, '/data', { dryRun: false })
   const { log, storage } = await store({}, fs)

@@ -58,6 +58,13 @@ describe('verify', () => {
     expect([unproven.signature(), unproven.openFiles]).toEqual([before, 0])
   })
 
+  it.each([100, 4196])('finds one slot of meta that is not valid, at %d', async (at) => {
+    const fs = await closedWith(3)
+    flipIn(fs, '/data/meta', at)
+    expect(findings(fs)).toEqual([['torn', undefined]])
+    expect(findings(await (await store({}, fs)).closed())).toEqual([])
+  })
+
   it('tells what later records have replaced from what is needed', async () => {
     const one = await storeWith(4)
     await one.write({ hardState: Uint8Array.of(1) })

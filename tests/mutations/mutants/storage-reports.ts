@@ -472,4 +472,12 @@ export const mutants: readonly Mutant[] = [
       'Peers let a host in again whose last start is recorded only in a damaged slot of meta.',
     killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'repeats no count of starts' }],
   },
+  {
+    id: 'storage-reports-one-slot-unreported',
+    file: `${src}/repair/inspect.ts`,
+    find: 'meta !== undefined && older === undefined',
+    replace: 'meta !== undefined && older === slot',
+    breaks: 'A check reports a slot of meta that is not valid.',
+    killedBy: [{ file: `${tests}/tools.test.ts`, name: 'finds one slot of meta' }],
+  },
 ]

@@ -100,11 +100,6 @@ export function slotsOf(fs: Fs, directory: string): readonly MetaSlot[] {
   }
 }
 
-/** The newest valid slot in a directory, `undefined` where there is none. */
-export function metaOf(fs: Fs, directory: string): MetaSlot | undefined {
-  return slotsOf(fs, directory)[0]
-}
-
 /**
  * The most starts that a store with these valid slots can have had. A damaged slot may be the only record of the last
  * one, and peers refuse a host that repeats a count.

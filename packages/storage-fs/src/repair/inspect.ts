@@ -9,7 +9,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import { interruptedSalvage } from '../recovery/kept-logs.ts'
 import { LOG_DIRECTORY, META_FILE, TYPE_COPY, TYPE_ENTRY } from '../format/layout.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
-import { metaOf, ownSlot } from '../format/meta-file.ts'
+import { ownSlot, slotsOf } from '../format/meta-file.ts'
 import { isRepaired } from './repair-mark.ts'
 import { lostGroups } from '../recovery/lost-groups.ts'
 import { Groups, PARTS, applyRecord } from '../recovery/replay.ts'
@@ -21,8 +21,9 @@ import { checkSnapshot, snapshotPath } from '../format/snapshot-file.ts'
 /** One fault of a store. */
 export interface Finding {
   /**
-   * `damage`: something durable was lost. `torn`: an unfinished write at the end, which the next start
-   * cuts off. `replaced`: something is damaged that later records have replaced, so that nothing is lost.
+   * `damage`: something durable was lost. `torn`: what an unfinished write leaves, at the end of the log or in
+   * one slot of `meta`; the next start removes it. `replaced`: something is damaged that later records have
+   * replaced, so that nothing is lost.
    */
   readonly kind: 'damage' | 'torn' | 'replaced'
   /** A readable description. */
@@ -89,6 +90,10 @@ export function verifyStoreOn(fs: Fs, directory: string): StoreReport {
   } finally {
     for (const { file } of opened.segments) file.close()
   }
+  if (opened.lacksSlot) {
+    const message = `one slot of ${directory}/${META_FILE} is unfinished or damaged; the next start writes it again`
+    findings.push({ kind: 'torn', message })
+  }
   const header = opened.segments[0]?.header
   return {
     cluster: header?.cluster,
@@ -103,6 +108,8 @@ export function verifyStoreOn(fs: Fs, directory: string): StoreReport {
 interface OpenedStore {
   readonly segments: Segment[]
   readonly meta: MetaSlot | undefined
+  /** Whether that is the only valid slot. */
+  readonly lacksSlot: boolean
 }
 
 function openStore(fs: Fs, directory: string, note: (error: unknown) => void): OpenedStore {
@@ -111,7 +118,7 @@ function openStore(fs: Fs, directory: string, note: (error: unknown) => void): O
     const what = isInterrupted ? 'holds an interrupted salvage: run it again' : 'holds no store'
     throw new QuorateError('INVALID_ARGUMENT', `${directory} ${what}`)
   }
-  const slot = metaOf(fs, directory)
+  const [slot, older] = slotsOf(fs, directory)
   let segments: Segment[] = []
   try {
     segments = openSegments(fs, `${directory}/${LOG_DIRECTORY}`)
@@ -123,7 +130,7 @@ function openStore(fs: Fs, directory: string, note: (error: unknown) => void): O
     const what = slot === undefined ? 'cannot be read' : 'belongs to another store'
     note(new QuorateError('STORAGE_CORRUPT', `${directory}/${META_FILE} ${what}`))
   }
-  return { segments, meta }
+  return { segments, meta, lacksSlot: meta !== undefined && older === undefined }
 }
 
 function verifySegment(
