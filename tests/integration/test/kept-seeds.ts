@@ -267,6 +267,11 @@ export const keptSeeds: readonly KeptSeed[] = [
     found: 'a host that the simulator kept down although an open change made it one of two voters',
   },
   {
+    algorithm: 'paxos',
+    seed: 104_002_814,
+    found: 'an acknowledged entry that the simulator forgot when the same disk rotted again',
+  },
+  {
     algorithm: 'raft',
     seed: 81_001_504,
     found:

@@ -258,4 +258,13 @@ export const mutants: readonly Mutant[] = [
       'A host stays down that a change in no log yet needs, and a correct algorithm fails the run.',
     killedBy: [{ file: 'tests/integration/test/sim-paxos.test.ts', name: 'seed 103006596' }],
   },
+  {
+    id: 'sim-second-loss-hides-the-first',
+    file: 'packages/sim/src/run/group-watch.ts',
+    find: 'this.#lost.set(id, [...(this.#lost.get(id) ?? []), image])',
+    replace: 'this.#lost.set(id, [image])',
+    breaks:
+      'An entry that a disk acknowledged before two losses counts as never stored, and a correct algorithm fails the run.',
+    killedBy: [{ file: 'tests/integration/test/sim-paxos.test.ts', name: 'seed 104002814' }],
+  },
 ]

@@ -70,7 +70,8 @@ export class GroupWatch {
   readonly #results = new Map<LogIndex, Uint8Array>()
   /** The first entry seen for each index and epoch, to which all others must be equal. */
   readonly #matched = new Map<string, Matched>()
-  readonly #lost = new Map<NodeId, LogImage>()
+  /** What each disk held before each of its losses, the latest last. */
+  readonly #lost = new Map<NodeId, readonly LogImage[]>()
   /** The epoch in which a core issued each batch that removes entries, since its host's last start. */
   readonly #truncating = new Map<NodeId, Map<number, Epoch>>()
 
@@ -116,7 +117,7 @@ export class GroupWatch {
    * may still be committed for which the lost disk was part of the quorum.
    */
   wiped(id: NodeId, image: LogImage): void {
-    this.#lost.set(id, image)
+    this.#lost.set(id, [...(this.#lost.get(id) ?? []), image])
   }
 
   /** The cores that are up. */
@@ -131,7 +132,7 @@ export class GroupWatch {
     if (image.faulty.length > 0) {
       // What has rotted may be thrown away with all after it: the others still have it. And what was
       // acknowledged before counts, as with a disk that is replaced.
-      this.#lost.set(id, image.clone())
+      this.wiped(id, image.clone())
       return
     }
     if (truncateFrom > this.history.length) return
@@ -284,14 +285,14 @@ export class GroupWatch {
     return this.changes.some(({ target }) => target.witnesses?.includes(id) === true)
   }
 
-  /** What each disk holds or, where it does not reach an index, what the one before it held. */
+  /** What each disk holds or, where it does not reach an index, what it held before the last loss of that index. */
   #images(index: LogIndex): ReadonlyMap<NodeId, LogImage> {
     const images = new Map<NodeId, LogImage>()
     for (const [id, disk] of this.#context.disks) {
       const image: LogImage | undefined = disk.groups.get(this.#context.group)?.image
-      const lost = this.#lost.get(id)
-      const reaches = image !== undefined && lastIndexOf(image) >= index
-      const either = reaches ? image : (lost ?? image)
+      const held = [...(this.#lost.get(id) ?? []), image]
+      const either =
+        held.findLast((each) => each !== undefined && lastIndexOf(each) >= index) ?? image
       if (either !== undefined) images.set(id, either)
     }
     return images
