@@ -366,7 +366,7 @@ class RunningHost implements Host {
         replica.drain({ signal: this.#drainEnd.signal }),
       ),
     ).then(() => undefined)
-    if (signal === undefined || signal.aborted) return this.#draining
+    if (!signal || signal.aborted) return this.#draining
     onAbort(signal, end)
     return this.#draining.finally(() => offAbort(signal, end))
   }

@@ -180,7 +180,7 @@ export class SnapshotTaker {
     if (signal?.aborted) throw abortError(signal, 'the snapshot')
     const taking = (this.#taking ??= this.#begin())
     taking.waiters++
-    if (signal === undefined) return taking.done
+    if (!signal) return taking.done
     return new Promise((resolve, reject) => {
       const aborted = (): void => {
         taking.waiters--

@@ -82,13 +82,13 @@ export class StorageLane {
         seq,
         settle: (error) => {
           this.#waiters.delete(waiter)
-          if (signal !== undefined) offAbort(signal, aborted)
+          if (signal) offAbort(signal, aborted)
           if (error === undefined) resolve()
           else reject(error)
         },
       }
       const aborted = (): void => waiter.settle(abortError(signal as AbortSignal, 'the write'))
-      if (signal !== undefined) onAbort(signal, aborted)
+      if (signal) onAbort(signal, aborted)
       this.#waiters.add(waiter)
     })
   }

@@ -44,12 +44,12 @@ export function within(
       if (over) return
       over = true
       timer.cancel()
-      if (signal !== undefined) offAbort(signal, aborted)
+      if (signal) offAbort(signal, aborted)
       resolve(how)
     }
     const aborted = (): void => end('aborted')
     const timer: Timer = clock.setTimer(timeoutMs, () => end('late'))
-    if (signal !== undefined) onAbort(signal, aborted)
+    if (signal) onAbort(signal, aborted)
     work.then(
       () => end('done'),
       (error: unknown) => {
@@ -103,14 +103,14 @@ export function answered<T>(
       if (!open) return false
       open = false
       timer.cancel()
-      if (signal !== undefined) offAbort(signal, aborted)
+      if (signal) offAbort(signal, aborted)
       ends.settled(error)
       return true
     }
     const fail = (error: QuorateError): void => void (settle(error) && reject(error))
     const aborted = (): void => fail(ends.aborted(signal?.reason))
     const timer: Timer = clock.setTimer(timeoutMs, () => fail(ends.late(timeoutMs)))
-    if (signal !== undefined) onAbort(signal, aborted)
+    if (signal) onAbort(signal, aborted)
     begin({ resolve: (value) => void (settle() && resolve(value)), reject: fail })
   })
 }

@@ -92,3 +92,27 @@ test('a timeout that is given as text ends a proposal in time', async () => {
   await clock.advance(200)
   expect(proposal.state).toBe('OUTCOME_UNKNOWN')
 })
+
+const NO_SIGNAL = { signal: null as never }
+
+test.each(['host', 'replica'] as const)('a %s closes with the signal null', async (which) => {
+  const member = await world().member('a')
+  const closing = watch(member[which].close(NO_SIGNAL))
+  await member.clock.advance(1_000)
+  expect([closing.state, member[which].status]).toEqual(['done', 'closed'])
+})
+
+test('calls with the signal null are made like those without one', async () => {
+  const { clock, host, replica, commit, inputs } = await world().member('a')
+  host.serve('echo', (body) => body)
+  commit('x')
+  const calls = [
+    host.call('a', 'echo', encodeUtf8('x'), NO_SIGNAL),
+    replica.takeSnapshot(NO_SIGNAL),
+    replica.propose(encodeUtf8('x'), NO_SIGNAL),
+    replica.readBarrier('quorum', NO_SIGNAL),
+  ].map(watch)
+  await clock.settle()
+  expect(calls.map(({ state }) => state)).toEqual(['done', 'done', 'pending', 'pending'])
+  expect([inputs('propose').length, inputs('read').length]).toEqual([1, 1])
+})

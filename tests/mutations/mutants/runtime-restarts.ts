@@ -200,4 +200,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a timeout that is not a number' },
     ],
   },
+  {
+    id: 'runtime-restarts-signal-null-stops-close',
+    file: 'packages/runtime/src/create-host.ts',
+    find: '!signal || signal.aborted',
+    replace: 'signal === undefined || signal.aborted',
+    breaks: 'A host that is closed with `signal: null` releases everything.',
+    killedBy: [{ file: 'packages/runtime/test/wrong-types.test.ts', name: 'a host closes with' }],
+  },
 ]
