@@ -95,6 +95,8 @@ const OPTIONS = [
 
 class WsListener implements WebSocketListener {
   readonly #options: WebSocketListenerOptions
+  /** A copy, since a caller may change its object and pass it to `reload`. */
+  readonly #firstTls: TlsOptions
   readonly #sockets = new Sockets()
   readonly #connections = new Set<NodeConnection>()
   readonly #checkIntervalMs: number
@@ -110,6 +112,7 @@ class WsListener implements WebSocketListener {
   constructor(options: WebSocketListenerOptions) {
     rejectUnknownOptions(options, OPTIONS, 'webSocketListener')
     this.#options = options
+    this.#firstTls = { ...options.tls }
     this.#checkIntervalMs = positive('checkIntervalMs', options.checkIntervalMs, 10_000)
     this.#queueBytesMax = positive('queueBytesMax', options.queueBytesMax, 8_388_608)
     const { waitingBytesMax } = options
@@ -164,7 +167,7 @@ class WsListener implements WebSocketListener {
   }
 
   reload(tls: TlsOptions): void {
-    checkComplete(this.#options.tls ?? {}, tls)
+    checkComplete(this.#firstTls, tls)
     if (this.#listening?.reload(tls) !== false) return
     this.#context?.logger.warn(
       {},

@@ -93,7 +93,7 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
         ? { port: listen }
         : listen || undefined,
     peers,
-    tls: options.tls,
+    tls: options.tls && copyTls(options.tls),
     secret: options.secret,
     backoff: {
       baseMs: positive('backoff.baseMs', baseMs, 100),
@@ -108,6 +108,23 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
       64,
     ),
   }
+}
+
+/** Each dial reads the certificates again, when the caller may have reused its object or cleared its key. */
+export function copyTls(options: PeerTlsOptions): PeerTlsOptions {
+  const copy = { ...options, identify: options.identify }
+  for (const name of ['ca', 'cert', 'key', 'crl', 'pfx'] as const) {
+    if (name in copy) Object.assign(copy, { [name]: copyPart(copy[name]) })
+  }
+  return copy
+}
+
+/** Node takes a text, bytes, or a list of them, each perhaps in an object with its passphrase. */
+function copyPart(part: unknown): unknown {
+  if (Array.isArray(part)) return part.map(copyPart)
+  if (part instanceof Uint8Array) return Buffer.from(part)
+  if (typeof part !== 'object' || part === null || !('pem' in part || 'buf' in part)) return part
+  return Object.fromEntries(Object.entries(part).map(([name, each]) => [name, copyPart(each)]))
 }
 
 /** A peer's URL as it will be dialed, or `''` for a peer that is never dialed. */

@@ -36,6 +36,15 @@ async function attempt(
   return [a, b]
 }
 
+/** Lets a host dial; resolves with `reachable`, or with its log if the attempt fails. */
+function firstDial(from: TestHost, to: TestHost): Promise<string> {
+  from.transport.setPeer(to.id, to.url)
+  return Promise.race([
+    from.inbox.until(`${to.id} reachable`).then(() => 'reachable'),
+    from.log.until(mentions(/cannot be reached/)).then(() => from.log.lines.join()),
+  ])
+}
+
 test('hosts with certificates of their authority and in their name connect', async () => {
   const [a, b] = await attempt(of['b']!)
   expect(a.transport.supports.authenticated).toBe(true)
@@ -259,6 +268,19 @@ describe('certificates that cannot be used, as a file has them that is being wri
     await a.inbox.until('b reachable')
   })
 
+  test.each([
+    ['the start', false],
+    ['a reload', true],
+  ])('are refused also in the object that was given at %s', async (_name, isReloaded) => {
+    const tls = { ...of['a']! }
+    const b = await host('b', { tls: of['b']!, peers: { a: '' } })
+    const a = await host('a', { tls })
+    if (isReloaded) a.transport.reload({ tls })
+    expect(() => a.transport.reload({ tls: Object.assign(tls, half()) })).toThrow(refused)
+    expect(await firstDial(a, b)).toBe('reachable')
+    expect(() => a.transport.reload({ tls: Object.assign(tls, { cert: '' }) })).toThrow(refused)
+  })
+
   test('are refused at the start', async () => {
     await expect(host('a', { tls: half() })).rejects.toThrow(refused)
     await expect(host('a', { tls: half(), listen: undefined })).rejects.toThrow(refused)
@@ -277,8 +299,10 @@ describe('certificates that cannot be used, as a file has them that is being wri
     await expect(
       webSocketListener({ tls: bad }).start(context, () => new Caller()),
     ).rejects.toThrow(refused)
-    const listener = webSocketListener({ tls: good })
+    const first = { ...good }
+    const listener = webSocketListener({ tls: first })
     await listener.start(context, () => new Caller())
+    expect(() => listener.reload(Object.assign(first, { cert: '' }))).toThrow(refused)
     expect(() => listener.reload(bad)).toThrow(refused)
     expect(() => listener.reload({ ...good, key: '' })).toThrow(refused)
     listener.reload({ cert: Buffer.from(String(cert)), key: [{ pem: key as string }], ca: '' })
@@ -290,6 +314,14 @@ describe('certificates that cannot be used, as a file has them that is being wri
     client.close()
     await listener.close()
   })
+})
+
+test('a caller may clear its key after the start', async () => {
+  const key = Buffer.from(of['a']!.key as string)
+  const b = await host('b', { tls: of['b']!, peers: { a: '' } })
+  const a = await host('a', { tls: { ...of['a']!, key: [{ pem: key }] } })
+  key.fill(0)
+  expect(await firstDial(a, b)).toBe('reachable')
 })
 
 test('TLS cannot be turned on by a reload', async () => {

@@ -263,4 +263,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A port beside `server: null` is opened.',
     killedBy: [{ file: 'packages/transport-ws/test/options.test.ts', name: 'null for a server' }],
   },
+  {
+    id: 'transport-faults-certificates-not-copied',
+    file: `${ws}/options.ts`,
+    find: 'options.tls && copyTls(options.tls)',
+    replace: 'options.tls',
+    breaks: 'A host dials with its previous certificates after a reload that was refused.',
+    killedBy: [{ file: tls, name: 'in the object that was given' }],
+  },
 ]
