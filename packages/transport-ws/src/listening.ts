@@ -15,7 +15,10 @@ import { printable } from './wire.ts'
 export interface ListenOptions {
   /** TCP port; 0 lets the system choose one. Not together with `server`. */
   readonly port?: number | undefined
-  /** Address to bind. Default `'127.0.0.1'`: name another one to be reached from other machines. */
+  /**
+   * Address to bind. Default `'127.0.0.1'`: name another one to be reached from other machines. As in
+   * Node, `''` and `null` bind every address.
+   */
   readonly host?: string | undefined
   /** An HTTP or HTTPS server to join instead; its owner listens and closes. */
   readonly server?: Server | SecureServer | undefined
