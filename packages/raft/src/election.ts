@@ -45,7 +45,8 @@ function campaign(r: RaftState, transfer: boolean): void {
   // The last campaign had no result: a quorum may be reachable only through other voters.
   r.relaying = !transfer && r.role !== 'follower'
   r.relayedBy = undefined
-  r.relays = []
+  // An earlier answer may name a voter that is out of reach now, and this leader would not step down for another.
+  if (!r.options.checkQuorum) r.relays = []
   const alone = r.isVoter && membersOf(r.membership).length === 1
   if (r.options.preVote && !transfer && !alone) becomePreCandidate(r)
   else becomeCandidate(r, transfer)
@@ -271,12 +272,17 @@ export function handleVoteReply(r: RaftState, from: NodeId, m: VoteReply): void 
   }
   if (!isVoter(r.membership, m.voter)) return
   if (from !== m.voter && m.granted) r.relayedBy = from
-  // Of up to five voters, one that relays a vote reaches a majority: itself, that voter and the candidate.
-  if (m.granted && votersOf(r).size > 5 && !r.relays.includes(from)) {
-    r.relays = [...r.relays, from]
-  }
   if (!r.votes.has(m.voter)) r.votes.set(m.voter, m.granted)
   tally(r)
+}
+
+/**
+ * Records a voter that answers a relayed campaign. An answer that is too late counts for the next election: over a slow link,
+ * it may always be.
+ */
+export function noteRelay(r: RaftState, from: NodeId): void {
+  // Of up to five voters, one that relays a vote reaches a majority: itself, that voter and the candidate.
+  if (r.relaying && votersOf(r).size > 5 && !r.relays.includes(from)) r.relays = [...r.relays, from]
 }
 
 /** It gives no vote without its state, and says why: the candidate may need none. */

@@ -6,6 +6,7 @@ import {
   handleTimeoutNow,
   handleVote,
   handleVoteReply,
+  noteRelay,
   rejectVote,
 } from './election.ts'
 import { handleAppend, handleCommit } from './follower/append.ts'
@@ -50,7 +51,10 @@ export function receive(r: RaftState, from: NodeId, m: RaftMessage): void {
     if (isMember(r.membership, m.candidate)) r.out.send(m.candidate, m)
     return
   }
-  if (m.type === 'voteReply') noteProbeAnswer(r, from)
+  if (m.type === 'voteReply') {
+    noteProbeAnswer(r, from)
+    if (m.granted) noteRelay(r, from)
+  }
   if (m.term > r.term) {
     // A granted pre-vote has the requested term, which no replica has entered yet.
     if (m.type === 'voteReply' && m.pre && m.granted) return handleVoteReply(r, from, m)

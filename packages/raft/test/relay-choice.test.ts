@@ -115,3 +115,44 @@ test.each(Array.from({ length: 40 }, (_, at) => at + 1))(
     expect(group.now).toBeLessThan(40_000)
   },
 )
+
+/** Proposes in every step until a command is committed; messages from and to `far` take two steps longer. */
+function commitsUnderLoad(group: Group, far?: string): boolean {
+  const due = new Map<number, number>()
+  group.watch = (event) => {
+    if (event.type !== 'send') return
+    const { id, from, to } = event.message
+    if (from === far || to === far) due.set(id, group.now + 8)
+  }
+  const isDue = ({ id }: { id: number }): boolean => (due.get(id) ?? 0) <= group.now
+  const before = group.history.length
+  while (group.history.length === before && group.now < 20_000) {
+    const leader = group.leader()
+    if (leader !== undefined) group.propose(leader, encodeUtf8('y'))
+    group.advance(4)
+    do {
+      for (const flight of group.messages.filter(isDue)) group.deliver(flight)
+      for (const id of group.ids) group.persist(id)
+    } while (group.messages.some(isDue))
+  }
+  return group.history.length > before
+}
+
+test('a voter whose votes always come after the election is asked to lead', () => {
+  const voters = 'abcdefgh'.split('')
+  const group = groupOf({ tracer: noTracer }, { voters }, options)
+  elect(group, 'a')
+  // Only `c` reaches a quorum.
+  keepLinks(group, voters, 'ad ag ah bc be bh cd cf cg df ef gh'.split(' '))
+  expect(commitsUnderLoad(group, 'c')).toBe(true)
+})
+
+test('under steady writes, a leader with slack names a relay of priority 0', () => {
+  const voters = 'abcdefg'.split('')
+  const own = Object.fromEntries(voters.slice(1).map((id) => [id, { priority: 0 }]))
+  const slack = { ...options, heartbeatIntervalMs: 30, commitSlack: 1 }
+  const group = groupOf({ tracer: noTracer }, { voters }, slack, { own, commitQuorum: () => 3 })
+  elect(group, 'a')
+  keepLinks(group, voters, ['ab', 'bd', 'be', 'bf'])
+  expect(commitsUnderLoad(group)).toBe(true)
+})

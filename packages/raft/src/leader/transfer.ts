@@ -62,7 +62,8 @@ export function passOn(r: RaftState, least: LogIndex = r.log.lastIndex): void {
   // With slack, the transfer to the relay has waited in vain for voters that this leader does not reach.
   const hasWaited = r.options.commitSlack > 0 && r.commitIndex < r.termStart
   const heir = r.peers.find((p) => hasWaited && p.id === r.relayedBy) ?? transfer.best(r)
-  if (heir === undefined || heir.match < least) return
+  // Proposals were accepted again after that transfer, and the request follows their entries.
+  if (heir === undefined || heir.match < (hasWaited ? r.termStart : least)) return
   r.out.send(heir.id, { type: 'timeoutNow', term: r.term })
 }
 
@@ -76,4 +77,5 @@ export function passToRelay(r: RaftState): void {
   const p = r.progress.get(length > 1 ? (r.relays[r.random.below(length)] as NodeId) : r.relayedBy)
   if (p !== undefined) transfer.start(r, p)
   r.relayedBy = r.transfer?.to
+  r.relays = []
 }

@@ -174,7 +174,7 @@ export class RaftState {
   relaying = false
   /** The member that relayed a vote to it in this campaign; after the election, the voter that is to take over for that. */
   relayedBy: NodeId | undefined
-  /** Among more than five voters, those that sent it a vote in this campaign, their own or a relayed one. */
+  /** Among more than five voters, those that sent it a vote, their own or a relayed one, since it last chose one of them. */
   relays: readonly NodeId[] = []
 
   /** The leader's records of its peers, in order of id. */
