@@ -336,4 +336,12 @@ export const mutants: readonly Mutant[] = [
       },
     ],
   },
+  {
+    id: 'kv-moves-merged-survivor-fenced',
+    file: 'packages/kv/src/placement/missed-epochs.ts',
+    find: 'return info.ownership.owned !== undefined',
+    replace: 'return info.ownership.owned === null',
+    breaks: 'A move does not route merged keys back to a survivor that has missed the merge.',
+    killedBy: [{ file: 'packages/kv/test/placement/missed-epochs.test.ts', name: 'merged keys' }],
+  },
 ]

@@ -1,5 +1,6 @@
 // A replica that an operator has made the whole group may have missed the end of a move. Its shard then has an older
 // epoch than the map, and refuses all writes. Any other shard gets an epoch before the map does.
+import type { CallOptions, ShardId } from '@quorate/core'
 import { rangeFromJson, sameRange } from '../machine/key-range.ts'
 import type { ShardReplica } from '../store/shard-replica.ts'
 import type { Store } from '../store/store.ts'
@@ -25,6 +26,21 @@ export function raiseEpochs(store: Store, { shards }: ShardMap): void {
       store.host.logger.debug({ shard, error }, 'a shard does not have the epoch of the map yet')
     })
   }
+}
+
+/**
+ * Whether a shard serves keys although the map has merged it into another. Hosts would route them to it if it got an epoch
+ * before the map. A missed split does no such harm: a key is routed to the range that begins last.
+ */
+export async function hasMissedMerge(
+  { routes, router }: Store,
+  shard: ShardId,
+  { range }: ShardPlacement,
+  options: CallOptions,
+): Promise<boolean> {
+  if (!routes.ranged || range !== undefined) return false
+  const info = await router.query(shard, { type: 'info' }, options, 'the range of a shard')
+  return info.ownership.owned !== undefined
 }
 
 /** An epoch stands for a range too: a shard that has missed a split or merge would claim the wrong keys with it. */

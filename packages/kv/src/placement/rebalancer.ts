@@ -22,6 +22,7 @@ import { Failures } from './failures.ts'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import { isBusy } from './range-changes.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
+import { hasMissedMerge } from './missed-epochs.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
 import { rateLimiter } from './rate-limiter.ts'
 import type { RateLimiter } from './rate-limiter.ts'
@@ -361,7 +362,7 @@ export class Rebalancer {
     planned: ShardMove,
     dead: ReadonlySet<NodeId>,
   ): Promise<void> {
-    const { reconciler, options, map } = this.#context
+    const { reconciler, options, map, store } = this.#context
     const { epoch } = map.replica.consensus()
     const group = await this.#group(shard)
     const { membership, behind } = group
@@ -400,7 +401,9 @@ export class Rebalancer {
     // Another leader of the map may have completed the move, or cancelled a removal: the next epoch does not belong to it then.
     const held = await this.#uncancelled(shard, move)
     if (held === undefined) return
-    await this.#onShard(shard, { op: 'fence', shard, epoch: held.epoch + 1 })
+    if (!(await hasMissedMerge(store, shard, held, this.#options()))) {
+      await this.#onShard(shard, { op: 'fence', shard, epoch: held.epoch + 1 })
+    }
     await this.#change({ type: 'complete', shard, move: move.id })
   }
 

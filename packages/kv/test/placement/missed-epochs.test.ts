@@ -15,8 +15,8 @@ const ranges = rangeTable({ members, splits: [], replicas: 3 })
 const slots = hashRing({ members, shards: 1, replicas: 3 })
 const within = { timeoutMs: 5_000 }
 
-async function hasEpoch(cluster: TestCluster, epoch: number): Promise<boolean> {
-  const [held] = (await cluster.kv('c').admin.placement()).shards
+async function hasEpoch(cluster: TestCluster, epoch: number, shard = 0): Promise<boolean> {
+  const held = (await cluster.kv('c').admin.placement()).shards[shard]
   return held?.epoch === epoch && held.forgetting === undefined
 }
 
@@ -67,6 +67,31 @@ test('a survivor that has missed a split does not get the epoch of the smaller r
   expect((await cluster.kv('c').get('k', within))?.text()).toBe('v')
   const put = cluster.kv('c').put('k', 'w', { timeoutMs: 500 })
   await expect(put).rejects.toMatchObject({ code: 'TIMEOUT' })
+}, 20_000)
+
+test('a move does not route merged keys back to a survivor that has missed the merge', async () => {
+  const partitioner = rangeTable({ members, splits: ['m'], replicas: 3 })
+  await using cluster = await testCluster({ spare: ['d'], kv: { partitioner, managed } })
+  await cluster.kv('c').put('z', 'old')
+  await cluster.kv('a').get('z', { consistency: 'follower' })
+  await cluster.kill('a')
+  await cluster.kv('c').admin.merge('k')
+  await eventually(() => hasEpoch(cluster, 2, 1))
+  await cluster.kv('c').put('z', 'new')
+
+  for (const id of ['b', 'c']) await cluster.kill(id)
+  for (const id of ['b', 'c']) await cluster.loseGroup(id, 'kv-1')
+  await cluster.recover('a', 'kv-1')
+  for (const id of ['b', 'c', 'a', 'd']) await cluster.start(id)
+  const kv = cluster.kv('a')
+  await eventually(async () => (await kv.get('z'))?.text() === 'new')
+  const reads: Promise<string | undefined>[] = []
+  const off = kv.on('applied', () => void reads.push(kv.get('z').then((entry) => entry?.text())))
+  await kv.admin.join('d')
+  await kv.admin.move(1, 'c', 'd')
+  await eventually(() => hasEpoch(cluster, 3, 1))
+  off()
+  expect(await Promise.all(reads)).not.toContain('old')
 }, 20_000)
 
 test.each([

@@ -104,6 +104,7 @@ class World {
       routes: { ranged: true, route: (shard: number) => routes[shard] },
       router: {
         admin: async (_: unknown, payload: Uint8Array) => this.#onShard(decodeAdmin(payload)),
+        query: async () => ({ ownership: {} }),
       },
     }
     const map = { replica: this.#mapReplica(), machine }
