@@ -162,13 +162,17 @@ it.each<[string, (fs: CrashFs) => unknown]>([
   ['no repair', () => {}],
   ['a salvage', salvage],
   ['a cut', (fs) => repairStoreOn(fs, '/data', 1e6)],
-])('repeats no count of starts that only a damaged slot had, after %s', async (_, repair) => {
-  const host = await store({}, await (await storeWith(3)).closed())
-  const { epoch } = host.storage.identity()
-  const fs = withoutNewerSlot(host.crashed())
-  await host.storage.close()
-  repair(fs)
-  const { storage } = await store({}, fs)
-  expect(storage.identity().epoch).toBeGreaterThan(epoch)
-  await storage.close()
-})
+])(
+  'gives an older copy with one slot of meta no new count of starts, after %s',
+  async (_, repair) => {
+    const fs = await (await storeWith(3)).closed()
+    const copy = withoutNewerSlot(fs.afterCrash(fs.effects))
+    const host = await store({}, fs)
+    const { epoch } = host.storage.identity()
+    await host.storage.close()
+    repair(copy)
+    const { storage } = await store({}, copy)
+    expect(storage.identity().epoch).toBe(epoch)
+    await storage.close()
+  },
+)

@@ -464,13 +464,13 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'a failed allocation' }],
   },
   {
-    id: 'storage-reports-count-of-starts-repeated',
+    id: 'storage-reports-count-of-starts-skipped',
     file: `${src}/format/meta-file.ts`,
-    find: 'older === undefined ? 1 : 0',
-    replace: 'older === undefined ? 0 : 0',
-    breaks:
-      'Peers let a host in again whose last start is recorded only in a damaged slot of meta.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'repeats no count of starts' }],
+    find: '  return readSlots(file)[0]',
+    replace:
+      '  const [newest, older] = readSlots(file)\n  return newest && { ...newest, starts: newest.starts + (older ? 0 : 1) }',
+    breaks: 'Peers refuse an older copy of a disk, also one with an invalid slot of meta.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'an older copy' }],
   },
   {
     id: 'storage-reports-one-slot-unreported',

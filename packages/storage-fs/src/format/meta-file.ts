@@ -75,7 +75,7 @@ function fittingHardStates(hardStates: readonly MetaHardState[]): readonly MetaH
 }
 
 /** The valid slots of the file, the newest first. */
-export function readSlots(file: FsFile): readonly MetaSlot[] {
+function readSlots(file: FsFile): readonly MetaSlot[] {
   const bytes = new Uint8Array(2 * META_SLOT_BYTES)
   readFully(file, bytes, 0)
   return [0, 1]
@@ -100,14 +100,6 @@ export function slotsOf(fs: Fs, directory: string): readonly MetaSlot[] {
   }
 }
 
-/**
- * The most starts that a store with these valid slots can have had. A damaged slot may be the only record of the last
- * one, and peers refuse a host that repeats a count.
- */
-export function startsOf([newest, older]: readonly MetaSlot[]): number {
-  return (newest?.starts ?? 0) + (older === undefined ? 1 : 0)
-}
-
 /** A slot, unless it is that of another store: its groups and positions say nothing about this one. */
 export function ownSlot(slot: MetaSlot | undefined, store: Uint8Array): MetaSlot | undefined {
   return slot !== undefined && Buffer.compare(slot.store, store) === 0 ? slot : undefined
@@ -125,11 +117,10 @@ export function replaceMeta(
   const isThere = fs.readdir(directory).includes(META_FILE)
   const file = fs.open(`${directory}/${META_FILE}`, isThere ? 'r+' : 'wx+')
   try {
-    const slots = readSlots(file)
-    const [found] = slots
+    const found = readMeta(file)
     const before = ownSlot(found, slot.store)
     const hardStates = slot.hardStates ?? before?.hardStates ?? []
-    const starts = before === undefined ? startsUnknown() : startsOf(slots)
+    const starts = before?.starts ?? startsUnknown()
     const seq = (found?.seq ?? 0) + 1
     for (const next of [seq, seq + 1]) {
       const { bytes, position } = encodeMetaSlot({ ...slot, hardStates, seq: next, starts })

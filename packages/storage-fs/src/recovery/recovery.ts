@@ -17,13 +17,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import { interruptedSalvage } from './kept-logs.ts'
 import { keptBytes } from '../log/collector.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
-import {
-  META_SLOT_BYTES,
-  encodeMetaSlot,
-  readMeta,
-  readSlots,
-  startsOf,
-} from '../format/meta-file.ts'
+import { META_SLOT_BYTES, encodeMetaSlot, readMeta } from '../format/meta-file.ts'
 import { isRepaired } from '../repair/repair-mark.ts'
 import { lostGroups } from './lost-groups.ts'
 import { Groups, applyRecord, damaged } from './replay.ts'
@@ -106,8 +100,7 @@ export function recoverLog(context: RecoveryContext): RecoveredLog {
     if (first === undefined)
       throw new QuorateError('STORAGE_CORRUPT', `${directory}/log holds no segment`)
     checkIdentity(context, first.header)
-    const slots = readSlots(metaFile)
-    const [meta] = slots
+    const meta = readMeta(metaFile)
     if (meta === undefined || Buffer.compare(meta.store, first.header.store) !== 0) {
       throw new QuorateError(
         'STORAGE_CORRUPT',
@@ -115,7 +108,7 @@ export function recoverLog(context: RecoveryContext): RecoveredLog {
       )
     }
     settleSlot(metaFile, meta)
-    const log = replayLog(context, segments, { ...meta, starts: startsOf(slots) }, metaFile)
+    const log = replayLog(context, segments, meta, metaFile)
     for (const segment of segments) trim(segment)
     return log
   } catch (error) {
