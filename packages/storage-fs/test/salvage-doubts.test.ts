@@ -2,12 +2,16 @@
 import { expect, it } from 'vitest'
 import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
-import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES } from '../src/format/layout.ts'
+import {
+  FRAME_HEADER_BYTES,
+  RECORD_HEADER_BYTES,
+  SEGMENT_HEADER_BYTES,
+} from '../src/format/layout.ts'
 import { META_SLOT_BYTES, slotsOf } from '../src/format/meta-file.ts'
 import { repairStoreOn } from '../src/repair/cut.ts'
 import { verifyStoreOn } from '../src/repair/inspect.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
-import { entry } from './fs/samples.ts'
+import { entry, settled } from './fs/samples.ts'
 import {
   FIRST_SEGMENT,
   Store,
@@ -15,6 +19,7 @@ import {
   contentOf,
   damage,
   failing,
+  flip,
   flipIn,
   overwrite,
   positionOf,
@@ -176,3 +181,34 @@ it.each<[string, (fs: CrashFs) => unknown]>([
     await storage.close()
   },
 )
+
+/** A store with two votes, of which the second was on the disk before the pipe reported the first. */
+async function withLateReports(): Promise<Store> {
+  const host = new Store()
+  const reports: (() => void)[] = []
+  host.adapt = (pipe) => {
+    const start = pipe.start.bind(pipe)
+    pipe.start = (events) =>
+      start({ ...events, durable: (...of) => void reports.push(() => events.durable(...of)) })
+    return pipe
+  }
+  await host.open()
+  const writes: Promise<void>[] = []
+  for (const epoch of [1, 2]) {
+    writes.push(host.write({ hardState: Uint8Array.of(epoch) }))
+    await settled()
+  }
+  for (const report of reports) report()
+  await Promise.all(writes)
+  return host
+}
+
+it('is uncertain of a damaged vote that was on the disk before the older slot was made', async () => {
+  const host = await withLateReports()
+  const meta = contentOf(host.fs, META)
+  const fs = await host.closed()
+  // A crash before the slot of the close.
+  overwrite(fs, META, meta)
+  flip(fs, recordsIn(fs).at(-1)!.position + RECORD_HEADER_BYTES)
+  expect(salvage(withoutNewerSlot(fs)).groups).toMatchObject([{ uncertain: true }])
+})

@@ -480,4 +480,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A check reports a slot of meta that is not valid.',
     killedBy: [{ file: `${tests}/tools.test.ts`, name: 'finds one slot of meta' }],
   },
+  {
+    id: 'storage-reports-slot-ahead-of-its-votes',
+    file: `${src}/log/journal.ts`,
+    find: 'this.#inFlight[0]?.position ?? this.durable',
+    replace: 'this.durable',
+    breaks:
+      'A salvage that replaces a damaged vote by an older one reports the group as uncertain.',
+    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'before the older slot was made' }],
+  },
 ]
