@@ -4,7 +4,8 @@ import { expect, it } from 'vitest'
 import { RECORD_HEADER_BYTES, TYPE_COPY, TYPE_ENTRY } from '../src/format/layout.ts'
 import { GroupImage } from '../src/groups/group-image.ts'
 import { Groups, applyRecord } from '../src/recovery/replay.ts'
-import { ALGORITHM, entry, opened, settled, snapshotAt } from './fs/samples.ts'
+import { ALGORITHM, entry, opened, settled, snapshotAt, workOn } from './fs/samples.ts'
+import { damage, store, storeWith } from './fs/stores.ts'
 
 it('ignores a damaged copy of an entry that the log no longer has', () => {
   const groups = new Groups()
@@ -62,3 +63,32 @@ it('installs a snapshot that ends before the first entry of the oldest segment',
   expect((await again.group('g', ALGORITHM).load()).tail).toEqual([entry(5, 8)])
   await again.close()
 })
+
+it.each([
+  { index: 5, compactTo: undefined, firstIndex: 6 },
+  { index: 7, compactTo: undefined, firstIndex: 8 },
+  { index: 7, compactTo: 6, firstIndex: 7 },
+])(
+  'begins after a known epoch if the record of an installed snapshot is damaged: $index, $compactTo',
+  async ({ index, compactTo, firstIndex }) => {
+    const host = await storeWith(1)
+    await host.write({ snapshot: await snapshotAt(host.log, 5), compactTo: 5 })
+    await host.append(6, 8)
+    await host.write({ snapshot: await snapshotAt(host.log, index, 2), compactTo })
+    let fs = await host.closed()
+    damage(fs, 'snapshot', 5)
+    // Later starts find the state of the group in a record of a collection.
+    for (const last of [8, 38, 68]) {
+      const again = await store({}, fs)
+      expect(await again.log.load()).toMatchObject({
+        firstIndex,
+        lastIndex: last,
+        epochs: [{ from: firstIndex - 1, epoch: 1 }],
+      })
+      await workOn(again.storage.group(`other-${last}`, ALGORITHM), 60)
+      await again.append(last + 1, last + 30)
+      fs = await again.closed()
+    }
+    expect(fs.readdir('/data/log')).not.toContain('0000000001.seg')
+  },
+)

@@ -489,4 +489,12 @@ export const mutants: readonly Mutant[] = [
       'A salvage that replaces a damaged vote by an older one reports the group as uncertain.',
     killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'before the older slot was made' }],
   },
+  {
+    id: 'storage-reports-unknown-base-epoch',
+    file: `${src}/recovery/recovery.ts`,
+    find: '    image.skipUnknownBase()\n',
+    replace: '',
+    breaks: 'A log has the right epoch before its first entry after damage to a replaced record.',
+    killedBy: [{ file: `${tests}/replay.test.ts`, name: 'begins after a known epoch' }],
+  },
 ]

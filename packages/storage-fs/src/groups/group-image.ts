@@ -51,6 +51,8 @@ export class GroupImage {
   /** Payload bytes of the entries in the table. */
   entryBytes = 0
   #membership: LogIndex[] = []
+  /** The index at which a compaction emptied the log, if the record of the snapshot with its epoch was not read. */
+  #unknownBase: LogIndex | undefined
 
   constructor(number: number) {
     this.number = number
@@ -92,6 +94,7 @@ export class GroupImage {
     this.previous = state.previous
     this.damaged.clear()
     this.stateAt = position
+    this.#unknownBase = undefined
     const { table, epochs } = this
     if (table.last < table.first) {
       table.dropBefore(state.retained)
@@ -209,11 +212,23 @@ export class GroupImage {
       this.#forget(this.table.first, this.table.last)
       this.table.dropBefore(to + 1)
       this.epochs.reset(to, this.snapshot?.index === to ? this.snapshot.epoch : 0)
+      this.#unknownBase = this.snapshot?.index === to ? undefined : to
       this.baseAt = Number.POSITIVE_INFINITY
       this.#membership = []
       this.previous = undefined
     } else this.#dropBefore(retained)
     this.first = to + 1
+  }
+
+  /**
+   * Lets the log begin after its snapshot if the epoch before its first entry is unknown: a follower whose log ends
+   * there would never match a wrong one.
+   */
+  skipUnknownBase(): void {
+    const { snapshot, first, last } = this
+    if (this.#unknownBase !== first - 1 || snapshot === undefined || snapshot.index > last) return
+    if (snapshot.index === first - 1) this.epochs.put(snapshot.index, snapshot.epoch)
+    this.first = snapshot.index + 1
   }
 
   /** Whether there is a previous snapshot with all entries after it. */

@@ -439,6 +439,7 @@ function settle(context: RecoveryContext, log: RecoveredLog): RecoveredLog {
         `the log of group ${image.identity?.id ?? image.number} has gaps`,
       )
     }
+    image.skipUnknownBase()
   }
   if (context.onDamage === 'halt') refuseFaults(log.groups)
   return log
