@@ -184,4 +184,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A key that was deleted and put again expires unnoticed after a late failed put.',
     killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'after a delete and' }],
   },
+  {
+    id: 'kv-lifetimes-lease-sends-value-back',
+    file: 'packages/kv/src/locks/lease.ts',
+    find: 'const body = { do: group',
+    replace: 'const body = { if: group.map(({ key, value }) => ({ key, value })), do: group',
+    breaks: 'A lease with the longest key and value ends after one renewal without an answer.',
+    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'the longest value' }],
+  },
 ]

@@ -314,20 +314,19 @@ export class KeptKeys implements Lease {
    * expired, so that the next owner may have written the same value.
    */
   async #readVersions(group: readonly Leased[], options: CallOptions): Promise<boolean> {
-    const body = {
-      if: group.map(({ key, value }) => ({ key, value })),
-      do: group.map(({ key }): TransactionStep => ({ type: 'get', key })),
-    }
-    const { succeeded, results } = await this.#context.store.transact(body, options)
+    // The values are compared here: the longest one does not fit into a command that has the longest key twice.
+    const body = { do: group.map(({ key }): TransactionStep => ({ type: 'get', key })) }
+    const { results } = await this.#context.store.transact(body, options)
+    const entries = results.map((result) => (result.type === 'get' ? result.entry : undefined))
     const now = momentOf(this.#context.clock)
-    const isCurrent = (leased: Leased): boolean =>
+    const isOwn = (leased: Leased, at: number): boolean =>
+      entries[at] !== undefined &&
+      equalBytes(entries[at].value, leased.value) &&
       this.#keys.get(rawKey(leased.key)) === leased &&
       remainingMs(this.#ttlMs, leased.sent, now) > 0
-    if (!succeeded || !group.every(isCurrent)) return false
+    if (!group.every(isOwn)) return false
     for (const [at, leased] of group.entries()) {
-      const result = results[at]
-      if (result?.type === 'get')
-        leased.version = Math.max(leased.version, result.entry?.version ?? 0)
+      leased.version = Math.max(leased.version, entries[at]?.version ?? 0)
     }
     return true
   }

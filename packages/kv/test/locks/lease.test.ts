@@ -4,6 +4,7 @@ import { QuorateError, createRandom, decodeUtf8, encodeUtf8, randomSeed } from '
 import type { CallOptions } from '@quorate/core'
 import { expect, it } from 'vitest'
 import type { StepTransaction } from '../../src/kv-store.ts'
+import { kvLimits } from '../../src/limits.ts'
 import type { Lease } from '../../src/locks/api.ts'
 import { KeptKeys } from '../../src/locks/lease.ts'
 import type { LeaseContext } from '../../src/locks/lease.ts'
@@ -253,6 +254,18 @@ it('keeps a key whose put is answered during a renewal that has read its version
   await again
   expect(lease.signal.aborted).toBe(false)
   expect(shards.held()).toEqual(new Map([['k', 'v']]))
+})
+
+it('renews the longest value of the longest key after a renewal without an answer', async () => {
+  const shards = new Shards(1_047_552)
+  const lease = new KeptKeys(shards.context, TTL_MS)
+  await lease.put('k'.repeat(kvLimits.keyBytesMax), new Uint8Array(kvLimits.valueBytesMax))
+  shards.failure = 'OUTCOME_UNKNOWN'
+  shards.isDown.fill(true)
+  await shards.pass(TTL_MS / 2)
+  shards.isDown.fill(false)
+  await shards.pass(2 * TTL_MS)
+  expect([lease.signal.aborted, shards.held().size]).toEqual([false, 1])
 })
 
 it.each([0, 1, 2, 3])(
