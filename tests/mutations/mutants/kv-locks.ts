@@ -40,8 +40,16 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-locks-lease-misses-renewal-after-put',
     file: lease,
-    find: 'before?.isUncertain ?? false',
-    replace: 'false',
+    find: 'known >= putAt',
+    replace: 'known > putAt',
+    breaks: 'No key of a lease expires unless its signal was aborted.',
+    killedBy: [{ file: leases, name: 'is answered during a renewal' }],
+  },
+  {
+    id: 'kv-locks-lease-misses-second-renewal-after-put',
+    file: lease,
+    find: 'known >= putAt',
+    replace: 'before?.isUncertain ?? false',
     breaks: 'No key of a lease expires unless its signal was aborted.',
     killedBy: [{ file: leases, name: 'is answered during a renewal' }],
   },

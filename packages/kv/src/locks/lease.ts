@@ -342,17 +342,15 @@ async function allEnded(writes: readonly Promise<void>[]): Promise<void> {
 }
 
 /**
- * What is known of a key after a put. An uncertain renewal reads the version of the key with its value, so it
- * can succeed after a put of the same value.
+ * What is known of a key after a put. An uncertain renewal recognises the key by its value, so it may have taken over
+ * the version of this put. A renewal in flight then succeeds, and only the record before the put learns its version.
  */
 function afterPut(
   before: Leased | undefined,
   putAt: number,
 ): Pick<Leased, 'version' | 'isUncertain'> {
-  return {
-    version: Math.max(before?.version ?? 0, putAt),
-    isUncertain: before?.isUncertain ?? false,
-  }
+  const known = before?.version ?? 0
+  return { version: Math.max(known, putAt), isUncertain: known >= putAt }
 }
 
 /** Whether nothing was written because a range was split between the keys, or the command was too large. */

@@ -223,38 +223,42 @@ it('keeps a key that is put again while a renewal without an answer is repeated'
   expect(shards.held()).toEqual(new Map([['k', 'v']]))
 })
 
-it('keeps a key whose put is answered during a renewal that has read its version', async () => {
-  const shards = new Shards()
-  const { store } = shards
-  let answerPut = (): void => {}
-  let isHeld = false
-  const put = (async (key: string, value: string, options: CallOptions) => {
-    const result = await store.put(key, value, options)
-    if (isHeld) await new Promise<void>((resolve) => (answerPut = resolve))
-    return result
-  }) as typeof store.put
-  const transact = (async (body: StepTransaction, options: CallOptions) => {
-    const result = await store.transact(body, options)
-    if (isHeld && body.do?.[0]?.type === 'touch') {
-      answerPut()
-      await again
-    }
-    return result
-  }) as typeof store.transact
-  const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
-  await lease.put('k', 'v')
-  shards.failure = 'OUTCOME_UNKNOWN'
-  shards.isDown.fill(true)
-  await shards.pass(TTL_MS / 2)
-  shards.isDown.fill(false)
-  isHeld = true
-  const again: Promise<unknown> = lease.put('k', 'v')
-  await new Promise((resolve) => setImmediate(resolve))
-  await shards.pass(2 * TTL_MS)
-  await again
-  expect(lease.signal.aborted).toBe(false)
-  expect(shards.held()).toEqual(new Map([['k', 'v']]))
-})
+it.each([0, 1])(
+  'keeps a key whose put is answered during a renewal, %i after the one that has read its version',
+  async (later) => {
+    const shards = new Shards()
+    const { store } = shards
+    let answerPut = (): void => {}
+    let isHeld = false
+    let renewals = 0
+    const put = (async (key: string, value: string, options: CallOptions) => {
+      const result = await store.put(key, value, options)
+      if (isHeld) await new Promise<void>((resolve) => (answerPut = resolve))
+      return result
+    }) as typeof store.put
+    const transact = (async (body: StepTransaction, options: CallOptions) => {
+      const result = await store.transact(body, options)
+      if (isHeld && body.do?.[0]?.type === 'touch' && renewals++ === later) {
+        answerPut()
+        await again
+      }
+      return result
+    }) as typeof store.transact
+    const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+    await lease.put('k', 'v')
+    shards.failure = 'OUTCOME_UNKNOWN'
+    shards.isDown.fill(true)
+    await shards.pass(TTL_MS / 2)
+    shards.isDown.fill(false)
+    isHeld = true
+    const again: Promise<unknown> = lease.put('k', 'v')
+    await new Promise((resolve) => setImmediate(resolve))
+    await shards.pass(2 * TTL_MS)
+    await again
+    expect(lease.signal.aborted).toBe(false)
+    expect(shards.held()).toEqual(new Map([['k', 'v']]))
+  },
+)
 
 it('renews the longest value of the longest key after a renewal without an answer', async () => {
   const shards = new Shards(1_047_552)
