@@ -181,4 +181,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that stops while it starts counts as failed, and is replaced.',
     killedBy: [{ file: 'packages/kv/test/disk/stopping.test.ts', name: 'replays its log' }],
   },
+  {
+    id: 'kv-disk-failed-write-in-replay-unnoticed',
+    file: 'packages/kv/src/disk/disk-shard.ts',
+    find: '    orElse(() => this.#records.check(), undefined)\n',
+    replace: '',
+    breaks: 'An idle replica stops after a write that has failed while it started.',
+    killedBy: [{ file: 'packages/kv/test/disk/stopping.test.ts', name: 'an idle replica' }],
+  },
 ]

@@ -82,6 +82,8 @@ export class DiskShard extends Machine {
   /** Calls `listener` when the database has failed, and at each use from then on. It must not throw. */
   onFailure(listener: () => void): void {
     this.#records.onFailure = listener
+    // A write may have failed already, while the log was replayed.
+    orElse(() => this.#records.check(), undefined)
   }
 
   // Timers ask these three. After a failed read they answer without the disk, and the next command stops the replica.

@@ -1,5 +1,5 @@
 // A replica whose database has failed stops, also where no client writes to its shard.
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodeQuery } from '../../src/machine/query.ts'
 import { storeOf } from '../../src/store/create-kv.ts'
 import { testCluster } from '../support/cluster.ts'
@@ -91,6 +91,30 @@ test('a replica that finds damage while it replays its log counts as failed, and
   await cluster.start('d')
   await kv.admin.join('d', patient)
   await eventually(async () => (await kv.admin.placement()).shards[0]?.voters.join() === 'a,b,d')
+})
+
+test('an idle replica stops after a write that has failed while it replayed its log', async () => {
+  const database = new FakeDatabase()
+  const cluster = await testCluster({
+    shards: 1,
+    kvOf: (id) => (id === 'c' ? { database, databaseCacheBytes: 0 } : {}),
+  })
+  onTestFinished(() => cluster.close())
+  const kv = cluster.kv('a')
+  // The second one begins the write of the first, and no command follows.
+  await kv.put('first', 'v', patient)
+  const { version } = await kv.put('second', 'v', patient)
+  await storeOf(cluster.kv('c')).replica(0)?.reached(version, patient.timeoutMs)
+  // A start replays up to the stored commit index, which Raft stores with each new term.
+  await kv.admin.transferLeader(0, (await cluster.leader(0)) === 'a' ? 'b' : 'a', patient)
+  await eventually(() => (cluster.kv('c').replica(0)?.consensus().appliedIndex ?? 0) > version)
+  await cluster.kill('c')
+  const batch = vi.spyOn(database, 'batch').mockImplementation(() => {
+    throw new Error('EIO')
+  })
+  const restarted = await cluster.start('c')
+  expect(batch).toHaveBeenCalledOnce()
+  await eventually(() => storeOf(restarted.kv).hasFailed(0))
 })
 
 test('a shard that cannot find its expired keys shows none of them', async () => {
