@@ -100,17 +100,14 @@ export function resolveOptions(given: PaxosOptions): ResolvedOptions {
   const set = Object.entries(given).filter(([, value]) => value !== undefined)
   const options: ResolvedOptions = { ...DEFAULTS, ...Object.fromEntries(set), asks: true }
   checkNumbers(options)
-  checkQuorums(options.quorums)
   if (typeof options.quorumReads !== 'boolean') throw invalid('quorumReads must be true or false')
-  return Object.freeze(options)
+  return { ...options, quorums: checkedQuorums(options.quorums) }
 }
 
 function checkNumbers(options: ResolvedOptions): void {
   const whole = (name: keyof ResolvedOptions, least: number, most: number): void => {
     const value = options[name]
-    if (typeof value === 'number' && Number.isInteger(value) && value >= least && value <= most) {
-      return
-    }
+    if (isWithin(value, least, most)) return
     throw invalid(
       `${name} must be an integer from ${least} to ${most}, got ${JSON.stringify(value)}`,
     )
@@ -127,14 +124,18 @@ function checkNumbers(options: ResolvedOptions): void {
   }
 }
 
-function checkQuorums(quorums: PaxosQuorums | undefined): void {
-  if (quorums === undefined) return
+/** A copy: the caller may change its object while groups run. */
+function checkedQuorums(quorums: PaxosQuorums | undefined): PaxosQuorums | undefined {
+  if (quorums === undefined) return undefined
   // Options from JSON may be null.
-  const { prepare, accept } = { ...quorums }
-  const whole = (n: unknown): boolean =>
-    Number.isInteger(n) && (n as number) >= 1 && (n as number) <= 31
-  if (whole(prepare) && whole(accept) && Object.keys(quorums).length === 2) return
+  const copy = { ...quorums }
+  const inRange = isWithin(copy.prepare, 1, 31) && isWithin(copy.accept, 1, 31)
+  if (inRange && Object.keys(copy).length === 2) return copy
   throw invalid('quorums must be { prepare, accept }, two integers from 1 to 31')
+}
+
+function isWithin(value: unknown, least: number, most: number): boolean {
+  return Number.isInteger(value) && (value as number) >= least && (value as number) <= most
 }
 
 function invalid(message: string): QuorateError {

@@ -179,6 +179,18 @@ test('a change to members that the quorums do not fit is refused', () => {
   expect(group.rejection(group.changeMembership('a', { voters }))).toBe('INVALID_MEMBERSHIP')
 })
 
+test('a group keeps its quorums when the caller changes the object', () => {
+  const quorums = { prepare: 2, accept: 2 }
+  const consensus = paxos({ quorums })
+  const group = new CoreCluster<PaxosMessage>({ consensus, members: { voters: ['a', 'b', 'c'] } })
+  group.campaign('a')
+  group.stabilize()
+  quorums.accept = 1
+  group.propose('a', Uint8Array.of(1))
+  group.stabilize(['a'])
+  expect(group.replica('a').running.status()).toMatchObject({ lastIndex: 1, commitIndex: 0 })
+})
+
 test('no witness joins a group', () => {
   const members = { voters: ['a', 'b', 'c'] }
   const group = new CoreCluster<PaxosMessage>({ consensus: paxos(), members })

@@ -104,6 +104,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/paxos/test/options.test.ts', name: 'quorums of null' }],
   },
   {
+    id: 'paxos-repetitions-quorums-of-the-caller',
+    file: 'packages/paxos/src/options.ts',
+    find: '=== 2) return copy',
+    replace: '=== 2) return quorums',
+    breaks: 'A group keeps the quorums that were checked.',
+    killedBy: [{ file: 'packages/paxos/test/options.test.ts', name: 'keeps its quorums' }],
+  },
+  {
     id: 'paxos-repetitions-briefing-outlives-the-disk',
     file: 'packages/paxos/src/leader/replication.ts',
     find: '    if (!p.amnesiac) p.briefed = false\n',
