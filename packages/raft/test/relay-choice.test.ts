@@ -156,3 +156,62 @@ test('under steady writes, a leader with slack names a relay of priority 0', () 
   keepLinks(group, voters, ['ab', 'bd', 'be', 'bf'])
   expect(commitsUnderLoad(group)).toBe(true)
 })
+
+/** Lets a voter campaign twice, while no other does: its second requests are relayed. */
+function campaignTwice(group: Group, id: string, among = group.ids): void {
+  for (let times = 0; times < 2; times++) {
+    group.wake(id)
+    group.stabilize(among)
+  }
+}
+
+test.each([1, 2, 3])(
+  'without checkQuorum, a leader chooses no voter that only answered an earlier campaign, seed %i',
+  (seed) => {
+    const voters = 'abcdefg'.split('')
+    const unchecked = { ...options, checkQuorum: false }
+    const group = groupOf({ tracer: noTracer }, { voters }, unchecked, { seed })
+    keepLinks(group, voters, ['ab', 'ac'])
+    campaignTwice(group, 'a')
+    group.heal()
+    keepLinks(group, voters, ['ad', 'de', 'df'])
+    group.wake('a')
+    group.stabilize()
+    expect(group.leader()).toBe('d')
+  },
+)
+
+test.each([1, 2, 3])(
+  'a leader chooses no voter that only answered before its last choice, seed %i',
+  (seed) => {
+    const voters = 'abcdefg'.split('')
+    const group = groupOf({ tracer: noTracer }, { voters }, options, { seed })
+    keepLinks(group, voters, ['ab', 'bc', 'bg'])
+    campaignTwice(group, 'a')
+    expect(group.leader()).toBe('b')
+    group.heal()
+    keepLinks(group, voters, ['ad', 'de', 'df'])
+    campaignTwice(group, 'a')
+    expect(group.leader()).toBe('d')
+  },
+)
+
+test('a voter that answers only after the election may be chosen after the next one', () => {
+  const voters = 'abcdefg'.split('')
+  const near = voters.filter((id) => id !== 'd')
+  const leaders = Array.from({ length: 12 }, (_, at) => {
+    const group = groupOf({ tracer: noTracer }, { voters }, options, { seed: at + 1 })
+    keepLinks(group, voters, ['ab', 'bc', 'bg', 'ad'])
+    campaignTwice(group, 'a', near)
+    group.stabilize()
+    // The followers of `b` miss it, and vote again.
+    keepLinks(group, voters, [])
+    for (const id of ['c', 'g']) campaignTwice(group, id)
+    group.heal()
+    keepLinks(group, voters, ['ac', 'ce', 'cg', 'ad', 'de', 'df'])
+    campaignTwice(group, 'a', near)
+    group.stabilize()
+    return group.leader()
+  })
+  expect(new Set(leaders)).toEqual(new Set(['c', 'd']))
+})
