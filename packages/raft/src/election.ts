@@ -33,14 +33,10 @@ export function timedOut(r: RaftState): void {
 
 /**
  * Campaigns, after a pre-vote unless that is switched off or the leader itself requested the
- * campaign.
+ * campaign. The caller has checked that this replica is {@link promotable}.
  */
 function campaign(r: RaftState, transfer: boolean): void {
   assert(r.role !== 'leader', 'a leader does not campaign')
-  if (!promotable(r)) {
-    resetElectionDeadline(r)
-    return
-  }
   if (!r.isVoter) r.mark('raft/election/leaving-campaigns')
   // The last campaign had no result: a quorum may be reachable only through other voters.
   r.relaying = !transfer && r.role !== 'follower'

@@ -21,7 +21,13 @@ import { handleRefill } from './leader/refill.ts'
 import { sendAppend } from './leader/replication.ts'
 import { wakeLeader } from './leader/rounds.ts'
 import type { RaftState } from './state/state.ts'
-import type { RaftMessage, Wake } from './wire/messages.ts'
+import type {
+  AppendReply,
+  HeartbeatReply,
+  RaftMessage,
+  VoteRequest,
+  Wake,
+} from './wire/messages.ts'
 
 // No group reaches this term normally. Above it, terms grow only in small steps: a message with the
 // last possible term would otherwise prevent all further elections.
@@ -74,7 +80,7 @@ function answerStale(r: RaftState, from: NodeId, m: RaftMessage): void {
   }
 }
 
-function handle(r: RaftState, from: NodeId, m: Exclude<RaftMessage, Wake>): void {
+function handle(r: RaftState, from: NodeId, m: Exclude<RaftMessage, VoteRequest | Wake>): void {
   switch (m.type) {
     case 'append':
       if (follow(r, from)) handleAppend(r, from, m)
@@ -96,8 +102,6 @@ function handle(r: RaftState, from: NodeId, m: Exclude<RaftMessage, Wake>): void
       return
     case 'read':
       return handleRead(r, from, m)
-    case 'vote':
-      return handleVote(r, from, m)
     case 'voteReply':
       return handleVoteReply(r, from, m)
     case 'refill':
@@ -112,12 +116,12 @@ function handle(r: RaftState, from: NodeId, m: Exclude<RaftMessage, Wake>): void
   }
 }
 
-function answered(r: RaftState, from: NodeId, m: RaftMessage): void {
+function answered(r: RaftState, from: NodeId, m: AppendReply | HeartbeatReply): void {
   // An answer from a removed member does not count.
   const p = r.role === 'leader' ? r.progress.get(from) : undefined
   if (p === undefined) return
   if (m.type === 'appendReply') handleAppendReply(r, p, m)
-  else if (m.type === 'heartbeatReply') handleHeartbeatReply(r, p, m)
+  else handleHeartbeatReply(r, p, m)
 }
 
 /** Follows the leader of this term; `false` where that is this replica itself. */
@@ -126,7 +130,7 @@ function follow(r: RaftState, from: NodeId): boolean {
   if (r.role === 'leader' || (r.leader !== undefined && r.leader !== from)) return false
   if (r.leader === undefined) becomeFollower(r, r.term, from)
   hearLeader(r, from)
-  if (r.hibernating) wake(r)
+  wake(r)
   return true
 }
 

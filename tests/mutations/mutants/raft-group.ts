@@ -128,12 +128,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-group-alone-in-joint',
     file: `${src}/leader/rounds.ts`,
-    find: `    outgoing.length === 0 &&
-    electionQuorum(1, r.options) === 1
-`,
-    replace: `    outgoing.length >= 0 &&
-    electionQuorum(1, r.options) === 1
-`,
+    find: 'outgoing.length === 0',
+    replace: 'outgoing.length >= 0',
     breaks: 'A replica that is alone in one half only is not alone.',
     killedBy: [
       {

@@ -139,8 +139,7 @@ export function wake(r: RaftState): void {
 export function wakeFollower(r: RaftState): void {
   if (r.role === 'leader' || !r.hibernating) return
   r.mark('raft/hibernation/follower-woken')
-  r.hibernating = false
-  resetElectionDeadline(r)
+  wake(r)
   if (r.leader !== undefined) r.out.send(r.leader, { type: 'wake', term: r.term })
 }
 

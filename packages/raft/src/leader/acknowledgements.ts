@@ -80,8 +80,8 @@ function acknowledged(r: RaftState, p: Progress, m: AppendReply): void {
 
 /** Continues a transfer or a change of members that waited for this peer's log. */
 function noteMoved(r: RaftState, p: Progress): void {
-  if (r.transfer !== undefined && r.transfer.to === p.id) transfer.proceed(r, p)
-  if (r.change !== undefined && r.change.stage === 'learn') membershipCaughtUp(r)
+  if (r.transfer?.to === p.id) transfer.proceed(r, p)
+  membershipCaughtUp(r)
 }
 
 function refused(r: RaftState, p: Progress, m: AppendReply): void {

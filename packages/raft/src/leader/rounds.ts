@@ -9,7 +9,7 @@ import {
   readBarriers,
 } from '@quorate/core/algorithm'
 import type { Progress } from '../state/progress.ts'
-import { confirmed, electionQuorum } from '../state/quorums.ts'
+import { confirmed } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import type { Heartbeat } from '../wire/messages.ts'
 import { tellCommit } from './replication.ts'
@@ -75,12 +75,7 @@ function isLeased(r: RaftState): boolean {
 /** Whether an election quorum of the membership is just this replica. */
 export function electsAlone(r: RaftState): boolean {
   const { voters, outgoing } = r.membership
-  return (
-    voters.length === 1 &&
-    voters[0] === r.id &&
-    outgoing.length === 0 &&
-    electionQuorum(1, r.options) === 1
-  )
+  return voters.length === 1 && voters[0] === r.id && outgoing.length === 0
 }
 
 /** A leader resumes heartbeats because there is work. */
