@@ -100,7 +100,11 @@ function writeFingerprint(writer: ByteWriter, r: RaftState): void {
       flag(r.stalled, 7),
   )
   writer.uint8(
-    flag(r.lacksCommands, 0) | flag(r.standsIn, 1) | flag(r.ledLast, 2) | flag(r.lostUndecided, 3),
+    flag(r.lacksCommands, 0) |
+      flag(r.standsIn, 1) |
+      flag(r.ledLast, 2) |
+      flag(r.lostUndecided, 3) |
+      flag(r.fetch?.term !== r.term && r.fetch?.declinedIn === r.term, 4),
   )
   writer.text(r.transfer === undefined ? '' : `${r.transfer.to} ${String(r.transfer.told)}`)
   writer.text([String(r.relaying), r.relayedBy ?? '', ...r.relays].join(' '))

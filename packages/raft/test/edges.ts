@@ -407,11 +407,14 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(offer('b', 1, 1, 3).fetchSnapshot?.snapshot.index).toBe(3)
     expect(offer('b', 1, 2, 5).fetchSnapshot).toBeUndefined()
     expect(offer('b', 1, 3, 3).fetchSnapshot).toBeUndefined()
-    expect(offer('c', 2, 1, 6).fetchSnapshot?.snapshot.index).toBe(6)
+    expect(offer('b', 1, 4, 5).fetchSnapshot).toBeUndefined()
+    // Only a later leader that stays repeats its offer.
+    expect(offer('c', 2, 1, 6).fetchSnapshot).toBeUndefined()
+    expect(offer('c', 2, 2, 6).fetchSnapshot?.snapshot.index).toBe(6)
     bench.step({ type: 'snapshotFetchFailed', snapshot: snapshotAt(6, 1) })
-    expect(offer('c', 2, 2, 7).fetchSnapshot?.snapshot.index).toBe(7)
+    expect(offer('c', 2, 3, 7).fetchSnapshot?.snapshot.index).toBe(7)
     const { sendAfterPersist } = bench.step({ type: 'snapshotFetched', snapshot: snapshotAt(7, 1) })
-    expect(sendAfterPersist[0]).toMatchObject({ to: 'c', message: { ok: true, id: 2, index: 7 } })
+    expect(sendAfterPersist[0]).toMatchObject({ to: 'c', message: { ok: true, id: 3, index: 7 } })
   },
 
   'a fetched snapshot that the log has caught up with keeps what follows it'({ tracer }) {

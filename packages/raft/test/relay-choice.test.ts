@@ -116,6 +116,14 @@ test.each(Array.from({ length: 40 }, (_, at) => at + 1))(
   },
 )
 
+/** Delivers messages and completes writes until no message is due. Fetches no snapshot. */
+function deliverWhere(group: Group, isDue: (flight: { id: number }) => boolean): void {
+  do {
+    for (const flight of group.messages.filter(isDue)) group.deliver(flight)
+    for (const id of group.ids) group.persist(id)
+  } while (group.messages.some(isDue))
+}
+
 /** Proposes in every step until a command is committed; messages from and to `far` take two steps longer. */
 function commitsUnderLoad(group: Group, far?: string): boolean {
   const due = new Map<number, number>()
@@ -130,10 +138,7 @@ function commitsUnderLoad(group: Group, far?: string): boolean {
     const leader = group.leader()
     if (leader !== undefined) group.propose(leader, encodeUtf8('y'))
     group.advance(4)
-    do {
-      for (const flight of group.messages.filter(isDue)) group.deliver(flight)
-      for (const id of group.ids) group.persist(id)
-    } while (group.messages.some(isDue))
+    deliverWhere(group, isDue)
   }
   return group.history.length > before
 }
@@ -215,3 +220,29 @@ test('a voter that answers only after the election may be chosen after the next 
   })
   expect(new Set(leaders)).toEqual(new Set(['c', 'd']))
 })
+
+test.each([1, 2, 3])(
+  'the only voter with a quorum gets a snapshot that takes longer than any leader stays, seed %i',
+  (seed) => {
+    const voters = 'abcde'.split('')
+    const group = groupOf({ tracer: noTracer }, { voters }, options, { seed })
+    elect(group, 'a')
+    group.partition(['a', 'b', 'd', 'e'], ['c'])
+    for (const id of ['a', 'b', 'd', 'e']) {
+      put(group, 'a', 'x')
+      group.snapshot(id)
+    }
+    group.heal()
+    keepLinks(group, voters, ['ac', 'bc', 'cd', 'ce'])
+    const hub = group.replica('c')
+    let fetch = { id: hub.wish?.snapshot.id, since: group.now }
+    while (group.leader() !== 'c' && group.now < 20_000) {
+      group.advance(10)
+      deliverWhere(group, () => true)
+      const id = hub.wish?.snapshot.id
+      if (id !== fetch.id) fetch = { id, since: group.now }
+      else if (id !== undefined && group.now >= fetch.since + 2_000) group.fetchSnapshot('c')
+    }
+    expectToServe(group, 'c')
+  },
+)

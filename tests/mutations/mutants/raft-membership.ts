@@ -376,4 +376,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Voters that answered before the last choice of a relay do not count for the next.',
     killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'before its last choice' }],
   },
+  {
+    id: 'raft-membership-fetch-replaced-by-every-leader',
+    file: `${src}/follower/snapshot.ts`,
+    find: ' || fetch.declinedIn !== r.term',
+    replace: '',
+    breaks: 'Leaders without a quorum do not keep the voter that has one from getting a snapshot.',
+    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'gets a snapshot' }],
+  },
+  {
+    id: 'raft-membership-fetch-replaced-by-no-leader',
+    file: `${src}/follower/snapshot.ts`,
+    find: 'r.fetch = { ...fetch, declinedIn: r.term }',
+    replace: '',
+    breaks: 'A leader that stays replaces the fetch from a former one, which may be down.',
+    killedBy: [{ file: `${tests}/edges.test.ts`, name: 'being fetched is not given up' }],
+  },
 ]

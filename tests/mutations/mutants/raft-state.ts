@@ -128,8 +128,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-state-fetch-given-up',
     file: `${src}/follower/snapshot.ts`,
-    find: 'if (!same && fetch?.term === r.term) {',
-    replace: 'if (!same && fetch === null) {',
+    find: 'fetch.term === r.term || ',
+    replace: '',
     breaks: 'A leader that takes snapshots faster than they travel still brings one over.',
     killedBy: [
       {

@@ -30,9 +30,11 @@ export function handleOffer(r: RaftState, from: NodeId, m: SnapshotOffer): void 
   const { fetch } = r
   const same = fetch?.snapshot.id === m.snapshot.id
   // A current fetch is not replaced by a newer snapshot: if snapshots are taken faster than they
-  // are transferred, none would ever arrive.
-  if (!same && fetch?.term === r.term) {
+  // are transferred, none would ever arrive. The same holds for leaders without a quorum, which step
+  // down before they repeat an offer: only the second offer of a later leader replaces it.
+  if (!same && fetch !== undefined && (fetch.term === r.term || fetch.declinedIn !== r.term)) {
     r.mark('raft/snapshot/fetch-goes-on')
+    r.fetch = { ...fetch, declinedIn: r.term }
     return
   }
   r.fetch = { snapshot: m.snapshot, offerId: m.id, term: r.term }

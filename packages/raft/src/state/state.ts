@@ -57,6 +57,8 @@ export interface PendingFetch {
   readonly offerId: number
   /** The term of that offer. */
   readonly term: Epoch
+  /** The last term in which an offer of another snapshot was declined. */
+  readonly declinedIn?: Epoch
 }
 
 /** A current state transfer. */
