@@ -406,8 +406,8 @@ export const edges: Readonly<Record<string, Scenario>> = {
       })
     expect(offer('b', 1, 1, 3).fetchSnapshot?.snapshot.index).toBe(3)
     expect(offer('b', 1, 2, 5).fetchSnapshot).toBeUndefined()
-    expect(offer('b', 1, 3, 3).fetchSnapshot).toBeUndefined()
-    expect(offer('b', 1, 4, 5).fetchSnapshot).toBeUndefined()
+    expect(offer('b', 1, 3, 5).fetchSnapshot).toBeUndefined()
+    expect(offer('b', 1, 4, 3).fetchSnapshot).toBeUndefined()
     // Only a later leader that stays repeats its offer.
     expect(offer('c', 2, 1, 6).fetchSnapshot).toBeUndefined()
     expect(offer('c', 2, 2, 6).fetchSnapshot?.snapshot.index).toBe(6)
