@@ -344,4 +344,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move does not route merged keys back to a survivor that has missed the merge.',
     killedBy: [{ file: 'packages/kv/test/placement/missed-epochs.test.ts', name: 'merged keys' }],
   },
+  {
+    id: 'kv-moves-backup-trusts-survivor',
+    file: 'packages/kv/src/backup/shard-states.ts',
+    find: 'const isWider = own <= epoch',
+    replace: 'const isWider = own < 0',
+    breaks: 'A backup has the current values of keys whose split a survivor has missed.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/missed-ranges.test.ts', name: 'from the new shard' },
+    ],
+  },
 ]

@@ -50,8 +50,8 @@ export interface KvBackups {
    * its log, with the remaining lifetimes of keys. Memory stays bounded for any size of the store.
    * A stream that was interrupted is refused by {@link KvBackups.restore}.
    *
-   * @throws QuorateError `NOT_SUPPORTED` where hosts run a version without it; `TIMEOUT`,
-   * `UNAVAILABLE`
+   * @throws QuorateError `NOT_SUPPORTED` where hosts run a version without it; `CONFLICT` where a shard
+   * lacks keys after a forced recovery; `TIMEOUT`, `UNAVAILABLE`
    */
   backup(options?: BackupOptions): AsyncIterable<Uint8Array>
   /**

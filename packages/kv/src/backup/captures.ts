@@ -37,6 +37,8 @@ export interface HeldState {
   readonly revision: number
   /** The keys in it; absent: none. */
   readonly range?: RangeJson | undefined
+  /** The epoch of the shard; absent from earlier releases. */
+  readonly epoch?: number | undefined
 }
 
 export interface BackupEntry {
@@ -152,10 +154,11 @@ export function holdState(
   timeMs: number,
   start?: string,
 ): HeldState {
+  const { epoch } = machine
   const served = machine.range && rangeJson(machine.range)
   if (start !== undefined && (served === undefined || !rangeHolds(served, start))) {
     const { revision } = machine
-    return { capture: 0, host: host.id, revision, ...(served && { range: served }) }
+    return { capture: 0, host: host.id, revision, epoch, ...(served && { range: served }) }
   }
   let held = captures.get(machine)
   if (held === undefined) {
@@ -164,7 +167,7 @@ export function holdState(
   }
   const { id, state } = held.hold(timeMs)
   const range = state.range && rangeJson(state.range)
-  return { capture: id, host: host.id, revision: state.revision, ...(range && { range }) }
+  return { capture: id, host: host.id, revision: state.revision, epoch, ...(range && { range }) }
 }
 
 /**

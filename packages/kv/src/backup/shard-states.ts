@@ -7,7 +7,7 @@ import type { RangeJson } from '../machine/key-range.ts'
 import { following } from '../store/following.ts'
 import { KeysInTransitError } from '../routing/routed-call.ts'
 import type { Router } from '../routing/router.ts'
-import { keyOfHex } from '../machine/key-range.ts'
+import { hexOf, keyOfHex } from '../machine/key-range.ts'
 import { afterKey, rangeHolds, readEntries } from './captures.ts'
 import type { HeldState } from './captures.ts'
 
@@ -111,6 +111,8 @@ async function hold(
     const payload = encodeAdmin({ op: 'capture', shard, start: wanted.start })
     const what = `the backup of shard ${shard}`
     const route = router.routes.route(shard)
+    // Read before the request: only a shard that a forced recovery has set back can answer with an older epoch.
+    const { epoch, range: routed } = route
     // A range that was merged into another has no replicas in the end, and none can report that.
     const stays = router.ranged ? (): boolean => route.members.length > 0 : undefined
     const answer = await router
@@ -122,11 +124,21 @@ async function hold(
         throw new QuorateError('NOT_SUPPORTED', message, { cause: error })
       })
     const held = JSON.parse(decodeUtf8(answer)) as HeldState
-    // The keys have moved to another shard since the request.
-    const { range } = held
-    if (range === undefined || !rangeHolds(range, wanted.start)) throw new KeysInTransitError()
-    return { ...held, shard, range }
+    const { range, epoch: own = Number.POSITIVE_INFINITY } = held
+    if (range === undefined || !rangeHolds(range, wanted.start)) {
+      // With a newer epoch, the keys have moved to another shard since the request.
+      throw own < epoch ? lacksKeys(shard, wanted.start) : new KeysInTransitError()
+    }
+    // A shard that has missed a split still has old values of keys that another shard serves.
+    const end = routed?.end === undefined ? undefined : hexOf(routed.end)
+    const isWider = own <= epoch && end !== undefined && rangeHolds(range, end)
+    return { ...held, shard, range: isWider ? { start: range.start, end } : range }
   })
+}
+
+function lacksKeys(shard: ShardId, start: string): QuorateError {
+  const message = `shard ${shard} has missed a split or merge and lacks its keys from 0x${start} on: copy the other keys with scans`
+  return new QuorateError('CONFLICT', message, { details: { shard, start } })
 }
 
 /** A host releases a state with the last page of any range, or else once it is idle. */
