@@ -122,9 +122,13 @@ export function copyTls(options: PeerTlsOptions): PeerTlsOptions {
 /** Node takes a text, bytes, or a list of them, each perhaps in an object with its passphrase. */
 function copyPart(part: unknown): unknown {
   if (Array.isArray(part)) return part.map(copyPart)
-  if (part instanceof Uint8Array) return Buffer.from(part)
+  if (ArrayBuffer.isView(part)) {
+    return Buffer.from(new Uint8Array(part.buffer, part.byteOffset, part.byteLength))
+  }
   if (typeof part !== 'object' || part === null || !('pem' in part || 'buf' in part)) return part
-  return Object.fromEntries(Object.entries(part).map(([name, each]) => [name, copyPart(each)]))
+  // By name, as Node reads them: they may be inherited.
+  const { pem, buf, passphrase } = part as Record<string, unknown>
+  return { pem: copyPart(pem), buf: copyPart(buf), passphrase }
 }
 
 /** A peer's URL as it will be dialed, or `''` for a peer that is never dialed. */

@@ -1,4 +1,5 @@
 // Mutual TLS: who gets in, who does not, and what changing certificates does to connections.
+import { createPrivateKey } from 'node:crypto'
 import { connect as connectPlain } from 'node:net'
 import { connect, type PeerCertificate } from 'node:tls'
 import { afterEach, beforeAll, describe, expect, test } from 'vitest'
@@ -316,11 +317,22 @@ describe('certificates that cannot be used, as a file has them that is being wri
   })
 })
 
-test('a caller may clear its key after the start', async () => {
+test.each([
+  ['a buffer', (key: Buffer) => [{ pem: key }]],
+  ['another view', (key: Buffer) => new DataView(key.buffer, key.byteOffset, key.length)],
+])('a caller may clear its key after the start: %s', async (_name, wrap) => {
   const key = Buffer.from(of['a']!.key as string)
   const b = await host('b', { tls: of['b']!, peers: { a: '' } })
-  const a = await host('a', { tls: { ...of['a']!, key: [{ pem: key }] } })
+  const a = await host('a', { tls: { ...of['a']!, key: wrap(key) as never } })
   key.fill(0)
+  expect(await firstDial(a, b)).toBe('reachable')
+})
+
+test('the fields of a key may be inherited', async () => {
+  const how = { type: 'pkcs8', format: 'pem', cipher: 'aes-128-cbc', passphrase: 'word' } as const
+  const fields = { pem: createPrivateKey(of['a']!.key as string).export(how), passphrase: 'word' }
+  const b = await host('b', { tls: of['b']!, peers: { a: '' } })
+  const a = await host('a', { tls: { ...of['a']!, key: [Object.create(fields) as typeof fields] } })
   expect(await firstDial(a, b)).toBe('reachable')
 })
 
