@@ -320,6 +320,8 @@ describe('a snapshot', () => {
   test('of a new leader replaces the one being fetched, and its failure ends only itself', () => {
     const a = follower()
     a.from('b', offer(9))
+    // Only when the offer is repeated.
+    expect(a.from('c', offer(12, 2)).fetchSnapshot).toBeUndefined()
     expect(a.from('c', offer(12, 2)).fetchSnapshot?.snapshot.index).toBe(12)
     a.step({ type: 'snapshotFetchFailed', snapshot: snapshotAt(9, 1) })
     expect(a.from('c', offer(12, 2)).fetchSnapshot).toBeUndefined()
