@@ -81,7 +81,7 @@ export const scalingLesson: Lesson = {
       ],
       code: {
         file: 'packages/kv/src/placement/planner.ts',
-        text: `      const target = this.#successor(held.voters, others)`,
+        text: `      const target = this.#successor(shard, held.voters, others)`,
         meaning:
           'Each replica goes to the host with the fewest replicas that does not hold this shard yet.',
       },
