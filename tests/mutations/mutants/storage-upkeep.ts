@@ -479,6 +479,6 @@ export const mutants: readonly Mutant[] = [
     find: 'const QUOTA_RETRY_MS = 30_000',
     replace: 'const QUOTA_RETRY_MS = Number.POSITIVE_INFINITY',
     breaks: 'A quota that is raised during a snapshot ends the refusal of entries.',
-    killedBy: test('reserve', 'a quota was raised'),
+    killedBy: test('reserve', 'a quota was last found full'),
   },
 ]
