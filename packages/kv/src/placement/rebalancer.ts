@@ -144,7 +144,7 @@ export class Rebalancer {
     const change = (command: ShardMapChange): Promise<void> => this.#change(command)
     this.#ranges = new Ranges({ store, options: ranges ?? {}, change })
     this.#failures = new Failures(store.host.clock, store)
-    const { replaceAfterMs = REPLACE_AFTER_MS } = options
+    const replaceAfterMs = options.replaceAfterMs ?? REPLACE_AFTER_MS
     this.#stalled = new StalledSplits(store.host.clock, replaceAfterMs)
     this.#unreached = new UnreachedHosts(store.host.clock, replaceAfterMs)
     this.#successors = new Successors(store.host.clock, (id) => this.#reachable(id))

@@ -81,3 +81,19 @@ test.each([
   const moves = planMoves(map, { dead: new Set(), replicas, movesPerHostMax: 2, isUnreached })
   expect(moves).toMatchObject([{ shard: 1 }])
 })
+
+test('a move waits for the default time if `replaceAfterMs` is null, as from JSON', async () => {
+  const ids = [...voters, 'd']
+  const partitioner = rangeTable({ members: ids, splits: [], replicas: 3 }).place('k', voters)
+  const pace = { intervalMs: 200, replaceAfterMs: null as never, balanceLeaders: false }
+  const options = { partitioner, managed: { mapHosts: ['b'], ...pace } }
+  const still = new StillHosts(...ids)
+  const kv = await still.store('b', options)
+  for (const id of ['a', 'c', 'd']) await still.store(id, options)
+  await still.run(kv.admin.transferLeader(0, 'a'))
+  still.network.cut('a', 'd')
+  await still.run(kv.admin.drain('c'))
+  await pass(still.clock, 15_000, 50)
+  const { shards } = await still.run(kv.admin.placement())
+  expect(shards[0]?.move).toMatchObject({ to: ['a', 'b', 'd'] })
+}, 20_000)
