@@ -29,14 +29,7 @@ async function losing(of: 'a host' | 'a caller' = 'a host') {
     of === 'a host'
       ? new LockingOperations(context as unknown as LockingContext)
       : storeFor({ access, store: context, admin: {} } as unknown as UserStoreContext, undefined)
-  const lost = new Map<number, KvRequest>()
-  store.instead = (request) => {
-    const command = request.kind === 'command' ? decodeCommand(request.payload) : undefined
-    if (command?.type !== 'transaction') return undefined
-    if (lost.size === 2 && !lost.has(command.seq)) return undefined
-    lost.set(command.seq, request)
-    return 'lost'
-  }
+  const lost = store.loseTransactions(2)
   kv.put('z', '', { timeoutMs: OLDER_MS }).catch(() => {})
   await store.pass(10)
   const expectFreeAfterArrival = async (): Promise<void> => {

@@ -447,15 +447,7 @@ it('ends before a key expires whose failed put is applied after a delete and ano
   const store = await new TwoShards().fill('z')
   const { kv, router, clock } = store
   const lease = new KeptKeys({ store: kv, router, clock, closed: router.closed }, TTL_MS)
-  // The attempts of the next two commands are lost.
-  const lost = new Map<number, KvRequest>()
-  store.instead = (request) => {
-    const command = request.kind === 'command' ? decodeCommand(request.payload) : undefined
-    if (command?.type !== 'transaction') return undefined
-    if (lost.size === 2 && !lost.has(command.seq)) return undefined
-    lost.set(command.seq, request)
-    return 'lost'
-  }
+  const lost = store.loseTransactions(2)
   kv.put('z', 'older').catch(() => {})
   const failure = lease.put('x', 'unanswered', { timeoutMs: 100 }).catch((error: unknown) => error)
   await store.pass(STEP_MS)

@@ -1,7 +1,7 @@
 // Shards without consensus: a command is applied at once, time stands still, and a test sees and may answer each request.
 import { createRandom } from '@quorate/core'
 import type { CallOptions, QuorateError, ReadMode, Replica } from '@quorate/core'
-import { peekHeader } from '../../src/machine/command.ts'
+import { decodeCommand, peekHeader } from '../../src/machine/command.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
 import type { ShardMachineOptions } from '../../src/machine/shard-machine.ts'
 import { createRouter } from '../../src/routing/router.ts'
@@ -145,6 +145,19 @@ export class TwoShards {
     await this.kv.batch(keys.map((key) => ({ type: 'put', key, value: key })))
     this.requests.length = 0
     return this
+  }
+
+  /** Loses every attempt of the next `count` transactions. The map gets the last attempt of each, by sequence number. */
+  loseTransactions(count: number): ReadonlyMap<number, KvRequest> {
+    const lost = new Map<number, KvRequest>()
+    this.instead = (request) => {
+      const command = request.kind === 'command' ? decodeCommand(request.payload) : undefined
+      if (command?.type !== 'transaction') return undefined
+      if (lost.size === count && !lost.has(command.seq)) return undefined
+      lost.set(command.seq, request)
+      return 'lost'
+    }
+    return lost
   }
 
   pass(ms: number): Promise<void> {
