@@ -15,11 +15,11 @@ export function raiseEpochs(store: Store, { shards }: ShardMap): void {
     // A group on other hosts than those of the map may be a second one, which its old epoch keeps from taking writes.
     if (!held.voters.includes(store.host.id)) continue
     const served = store.replica(shard)
-    if (served === undefined || !hasMissed(store, served, held)) continue
+    if (served === undefined || !lacksOnlyEpoch(store, served, held)) continue
     const raise = async (): Promise<void> => {
       // A new leader may not have applied its log yet.
       await served.replica.readBarrier('quorum', { timeoutMs: TIMEOUT_MS })
-      if (!hasMissed(store, served, held)) return
+      if (!lacksOnlyEpoch(store, served, held)) return
       await answerForGroup(store, { op: 'fence', shard, epoch: held.epoch }, TIMEOUT_MS)
     }
     raise().catch((error: unknown) => {
@@ -44,7 +44,7 @@ export async function hasMissedMerge(
 }
 
 /** An epoch stands for a range too: a shard that has missed a split or merge would claim the wrong keys with it. */
-function hasMissed(
+function lacksOnlyEpoch(
   { routes }: Store,
   { machine, replica }: ShardReplica,
   { epoch, range }: ShardPlacement,

@@ -23,7 +23,10 @@ function nextDeadline(r: RaftState): number {
   return r.now + r.electionTimeout + (isLast ? 2 * r.options.electionTimeoutMs : 0)
 }
 
-/** One of priority 0 that was asked to lead campaigns a second time: only then are its requests relayed. */
+/**
+ * Whether it campaigns at its election deadline. A voter of priority 0 that was asked to lead does so once more, since only
+ * the requests of a second campaign are relayed.
+ */
 export function mayCampaign(r: RaftState): boolean {
   return promotable(r) && (r.options.priority > 0 || r.standsIn || r.transferring)
 }

@@ -113,8 +113,8 @@ export class GroupWatch {
   }
 
   /**
-   * A host's disk is replaced. Its acknowledgements count until their loss is noticed, so an entry
-   * may still be committed for which the lost disk was part of the quorum.
+   * A host's disk is replaced, or gives up damaged entries. Its acknowledgements count until their loss
+   * is noticed, so an entry may still be committed for which the lost disk was part of the quorum.
    */
   wiped(id: NodeId, image: LogImage): void {
     this.#lost.set(id, [...(this.#lost.get(id) ?? []), image])
