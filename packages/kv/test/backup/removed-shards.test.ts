@@ -1,7 +1,7 @@
 // A backup by a client whose routes name a shard that was removed after a merge.
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect, kvLimits, serveKv } from '../../src/index.ts'
 import { pause } from '../../src/pause.ts'
 import { outcomeOf, pass } from '../support/outcome.ts'
@@ -10,7 +10,15 @@ import { StillHosts } from '../support/still-hosts.ts'
 /** The type of the block that ends the state of a shard. */
 const END = 3
 
+function PassThrough(): TransformStream {
+  return new TransformStream(undefined, undefined, { highWaterMark: 1 })
+}
+
 test('a backup follows keys whose shard no longer exists', async () => {
+  // Compression runs in another thread and does not wait for the clock of this test. The bytes are
+  // not read here, so they pass as they are.
+  vi.stubGlobal('CompressionStream', PassThrough)
+  onTestFinished(() => void vi.unstubAllGlobals())
   const still = new StillHosts('a')
   const { clock, network } = still
   const kv = await still.store('a', {
