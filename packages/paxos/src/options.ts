@@ -37,7 +37,8 @@ export interface PaxosOptions {
    * How many voters promise and how many accept (Howard, Flexible Paxos, 2016): any two such sets
    * must meet, `prepare + accept > voters`. A group with an unsuitable number of voters is refused,
    * and so is a change to one. If one of them needs all of three or more voters, or one of two
-   * accepts alone, one lost disk can stop the group for good. Group. Default a majority each.
+   * accepts alone, one lost disk can stop the group for good. Keep them for the life of a group: a
+   * change is not detected, and can lose decided entries. Group. Default a majority each.
    */
   readonly quorums?: PaxosQuorums | undefined
   /**
