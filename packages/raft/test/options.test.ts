@@ -1,8 +1,10 @@
 // Options are refused when the factory is made, with a code and in words.
-import { isQuorateError } from '@quorate/core'
+import { encodeUtf8, isQuorateError } from '@quorate/core'
+import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import type { RaftOptions } from '../src/index.ts'
 import { raft } from '../src/index.ts'
+import { elect } from './scenarios.ts'
 
 test.each<[string, RaftOptions]>([
   ['an unknown one', { electionTimeout: 5 } as RaftOptions],
@@ -67,4 +69,17 @@ test.each([
   { zones: { a: 'x', b: 1 } },
 ])('refuses %j beside the defaults', (options) => {
   expect(codeOf(() => raft(options as RaftOptions))).toBe('INVALID_OPTIONS')
+})
+
+test('a group keeps its zones when the caller changes the object', () => {
+  const zones = { a: 'x', b: 'x', c: 'y' }
+  const consensus = raft({ zones, commitZones: 2 })
+  const group = new CoreCluster({ consensus, members: { voters: ['a', 'b', 'c'] } })
+  elect(group, 'a')
+  zones.b = 'y'
+  const call = group.propose('a', encodeUtf8('x'))
+  group.stabilize(['a', 'b'])
+  expect(group.calls.get(call).state).toBe('open')
+  group.stabilize()
+  expect(group.calls.get(call).state).toBe('done')
 })

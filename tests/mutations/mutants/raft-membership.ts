@@ -392,4 +392,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that stays replaces the fetch from a former one, which may be down.',
     killedBy: [{ file: `${tests}/edges.test.ts`, name: 'being fetched is not given up' }],
   },
+  {
+    id: 'raft-membership-zones-of-the-caller',
+    file: `${src}/options.ts`,
+    find: 'zones: { ...resolved.zones }',
+    replace: 'zones: resolved.zones',
+    breaks: 'A group keeps the zones that were checked.',
+    killedBy: [{ file: `${tests}/options.test.ts`, name: 'keeps its zones' }],
+  },
 ]
