@@ -1,5 +1,6 @@
 // A read that fails for lack of memory says nothing about the disk: no entry is faulty because of it.
-import { describe, expect, it } from 'vitest'
+import { afterEach, describe, expect, it, vi } from 'vitest'
+import { RECORD_HEADER_BYTES } from '../src/format/layout.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import { ALGORITHM, entry, failure, snapshotAt, workOn } from './fs/samples.ts'
 import { FRAME_BYTES, Store, damage, failing, failingAt, store, storeWith } from './fs/stores.ts'
@@ -118,5 +119,59 @@ describe.each([
     expect(() => salvageStoreOn(fs, '/data', { dryRun: false })).toThrow(error)
     fs.hook = undefined
     expect(salvageStoreOn(fs, '/data', { dryRun: true }).groups).toMatchObject([{ firstIndex: 5 }])
+  })
+})
+
+describe('a buffer that cannot be allocated', () => {
+  const LARGE = 300_000
+  afterEach(() => vi.unstubAllGlobals())
+
+  /** Lets the allocations of some sizes fail. */
+  function withoutBuffers(
+    type: 'Uint8Array' | 'SharedArrayBuffer',
+    fails: (bytes: number) => boolean,
+  ): void {
+    const starved = new Proxy(globalThis[type], {
+      construct(target, args: unknown[]): object {
+        if (typeof args[0] === 'number' && fails(args[0]))
+          throw new RangeError('Array buffer allocation failed')
+        return Reflect.construct(target, args)
+      },
+    })
+    vi.stubGlobal(type, starved)
+  }
+
+  it.each([
+    ['a large frame', LARGE],
+    ['any file', 1],
+  ])('only delays the scrubber: for %s', async (_, bytesMin) => {
+    const one = await store({ scrubBytesPerSecond: 262_144 })
+    await one.write({ append: [entry(1, LARGE)] })
+    await one.append(2, 20)
+    await one.write({ snapshot: await snapshotAt(one.log, 1) })
+    withoutBuffers('SharedArrayBuffer', (bytes) => bytes >= bytesMin)
+    await one.clock.pass(20_000)
+    expect(one.logged('error', /./)).toEqual([])
+    vi.unstubAllGlobals()
+    damage(one.fs, 'entry', 1)
+    await one.clock.pass(20_000)
+    expect(one.storage.faults).toEqual([{ group: 'g', first: 1, last: 1 }])
+    await one.storage.close()
+    expect(one.fs.openFiles).toBe(0)
+  })
+
+  it('fails a read with a code, and delays the move of that entry', async () => {
+    const one = await store()
+    const { fs, log, storage } = one
+    await one.write({ append: [entry(1, LARGE)] })
+    withoutBuffers('Uint8Array', (bytes) => bytes === RECORD_HEADER_BYTES + LARGE)
+    await workOn(storage.group('busy', ALGORITHM), 600)
+    await expect(log.read({ ...ALL, last: 1 })).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+    expect(fs.readdir('/data/log')).toContain('0000000002.seg')
+    vi.unstubAllGlobals()
+    await workOn(storage.group('later', ALGORITHM), 60)
+    expect(fs.readdir('/data/log')).not.toContain('0000000002.seg')
+    expect(await log.read({ ...ALL, last: 1 })).toHaveLength(1)
+    await storage.close()
   })
 })

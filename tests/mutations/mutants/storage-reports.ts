@@ -497,4 +497,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A log has the right epoch before its first entry after damage to a replaced record.',
     killedBy: [{ file: `${tests}/replay.test.ts`, name: 'begins after a known epoch' }],
   },
+  {
+    id: 'storage-reports-scrubber-without-a-buffer',
+    file: `${src}/scrub/scrubber.ts`,
+    find: 'if (!isFailedAllocation(error)) throw error',
+    replace: 'if (isFailedAllocation(error)) throw error',
+    breaks: 'A buffer that the scrubber cannot allocate ends neither the process nor the scrubber.',
+    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'only delays the scrubber' }],
+  },
+  {
+    id: 'storage-reports-move-without-a-buffer',
+    file: `${src}/log/entry-reader.ts`,
+    find: 'isFailedAllocation(cause) ? noMemory(cause) : cause',
+    replace: 'isFailedAllocation(cause) ? cause : noMemory(cause)',
+    breaks: 'A collection that has no buffer to read an entry does not fail the storage.',
+    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'delays the move' }],
+  },
 ]

@@ -70,6 +70,11 @@ export function lacksResources(error: unknown): boolean {
   return ['EMFILE', 'ENFILE', 'ENOMEM'].includes(systemCode(error))
 }
 
+/** Whether there was no memory for a buffer. Such an error has no code. */
+export function isFailedAllocation(error: unknown): boolean {
+  return error instanceof RangeError && error.message.includes('allocation failed')
+}
+
 const ZEROS = new Uint8Array(1024 * 1024)
 
 /** Writes all of `bytes`, continuing after a short write. */

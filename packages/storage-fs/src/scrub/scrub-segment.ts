@@ -20,7 +20,7 @@ const ENTRIES_PER_TURN = 64
 
 /** Something that is read again, stretch by stretch. */
 export interface Scrub {
-  /** Reads and checks the next stretch. */
+  /** Reads and checks the next stretch. Only this allocates buffers, so that `close` follows a failure. */
   step(): Promise<{ readonly bytes: number; readonly done: boolean }>
   /** Closes the file; called once, at the end. */
   close(): void
@@ -43,7 +43,7 @@ export class SegmentScrub implements Scrub {
   readonly #file: FsFile
   readonly #seed: number
   readonly #end: number
-  #buffer: Uint8Array = new Uint8Array(new SharedArrayBuffer(READ_BYTES))
+  #buffer: Uint8Array | undefined
   #offset = 0
 
   constructor(context: SegmentScrubContext, segment: Segment, end: number, file: FsFile) {
@@ -55,6 +55,7 @@ export class SegmentScrub implements Scrub {
   }
 
   async step(): Promise<{ readonly bytes: number; readonly done: boolean }> {
+    this.#buffer ??= new Uint8Array(new SharedArrayBuffer(READ_BYTES))
     const bytes = Math.min(this.#buffer.length, this.#end - this.#offset)
     const into = this.#buffer.subarray(0, bytes)
     const position = this.#offset

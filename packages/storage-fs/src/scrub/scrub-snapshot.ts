@@ -20,20 +20,21 @@ export interface SnapshotScrubContext {
 export class SnapshotScrub implements Scrub {
   readonly #context: SnapshotScrubContext
   readonly #open: OpenSnapshot
-  readonly #buffer: Uint8Array
+  #buffer: Uint8Array | undefined
   #chunk = 0
   #crc = 0
 
   constructor(context: SnapshotScrubContext, open: OpenSnapshot) {
     this.#context = context
     this.#open = open
-    this.#buffer = new Uint8Array(new SharedArrayBuffer(chunkExtent(open.meta, 0).bytes))
   }
 
   async step(): Promise<{ readonly bytes: number; readonly done: boolean }> {
     const { meta, file } = this.#open
     const { pipe, owner, expected, found } = this.#context
     const { position, bytes } = chunkExtent(meta, this.#chunk)
+    // No chunk is larger than the first.
+    this.#buffer ??= new Uint8Array(new SharedArrayBuffer(bytes))
     const into = this.#buffer.subarray(0, bytes)
     const unread =
       bytes === 0

@@ -2,6 +2,7 @@
 // other hosts still have it. The reading is done by the thread for slow work, so it delays no write.
 import type { Clock, GroupId, IndexRange, SnapshotMeta, Timer } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
+import { isFailedAllocation } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import type { Journal } from '../log/journal.ts'
 import { SEGMENT_HEADER_BYTES } from '../format/layout.ts'
@@ -88,7 +89,11 @@ export class Scrubber {
   async #step(): Promise<number> {
     const scrub = (this.#scrub ??= this.#next())
     if (scrub === undefined) return READ_BYTES
-    const { bytes, done } = await scrub.step()
+    const { bytes, done } = await scrub.step().catch((error: unknown) => {
+      if (!isFailedAllocation(error)) throw error
+      // The next round reads this file again.
+      return { bytes: 0, done: true }
+    })
     if (this.#closed) return bytes
     this.#context.scrubbed(bytes)
     if (done) this.#finish(scrub)
