@@ -113,8 +113,9 @@ export function resolveOptions(options: WebSocketsOptions): ResolvedOptions {
 /** Each dial reads the certificates again, when the caller may have reused its object or cleared its key. */
 export function copyTls(options: PeerTlsOptions): PeerTlsOptions {
   const copy = { ...options, identify: options.identify }
-  for (const name of ['ca', 'cert', 'key', 'crl', 'pfx'] as const) {
-    if (name in copy) Object.assign(copy, { [name]: copyPart(copy[name]) })
+  // By name, since they may be inherited: without `ca` or `crl`, more peers would be accepted.
+  for (const name of ['ca', 'cert', 'key', 'passphrase', 'crl', 'pfx'] as const) {
+    Object.assign(copy, { [name]: copyPart(options[name]) })
   }
   return copy
 }

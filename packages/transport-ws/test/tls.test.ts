@@ -336,7 +336,27 @@ test('the fields of a key may be inherited', async () => {
   expect(await firstDial(a, b)).toBe('reachable')
 })
 
+test.each(['the start', 'a reload'])('inherited certificates are used after %s', async (when) => {
+  const tls = Object.create(of['a']!) as PeerTlsOptions
+  const a = await host('a', { tls: when === 'the start' ? tls : of['a']!, peers: { b: '' } })
+  if (when === 'a reload') a.transport.reload({ tls })
+  expect(await firstDial(await host('b', { tls: of['b']! }), a)).toBe('reachable')
+})
+
 test('TLS cannot be turned on by a reload', async () => {
   const a = await host('a')
   expect(() => a.transport.reload({ tls: of['a']! })).toThrow(/adds none/)
+})
+
+test('a host on a joined server with null for certificates refuses a peer without one', async () => {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  try {
+    const b = await host('b', { listen: { server }, tls: null as never, peers: { a: '' } })
+    const a = await host('a', { peers: { b: `ws://127.0.0.1:${b.transport.port}` } })
+    await a.log.until(mentions(/handshake failed/))
+    expect(a.log.lines.join()).toMatch(/UNAUTHORIZED.*no certificate/)
+  } finally {
+    server.close()
+  }
 })

@@ -223,7 +223,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-hosts-reload-not-for-dialing',
     file: 'packages/transport-ws/src/transport.ts',
-    find: 'this.#tls = copyTls(tls)\n    }',
+    find: 'this.#tls = copy\n    }',
     replace: '}',
     breaks: 'After `reload` a host still dials with its previous certificate and authorities.',
     killedBy: [
