@@ -1,5 +1,7 @@
 // Mutual TLS: who gets in, who does not, and what changing certificates does to connections.
 import { createPrivateKey } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:http'
 import { connect as connectPlain } from 'node:net'
 import { connect, type PeerCertificate } from 'node:tls'
 import { afterEach, beforeAll, describe, expect, test } from 'vitest'
