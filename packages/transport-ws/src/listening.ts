@@ -96,7 +96,7 @@ export class Listening {
     this.#context = context
     this.#owned = !options.server
     if (context.tls !== undefined && this.#owned) checkUsable(context.tls)
-    this.#server = options.server ?? ownServer(gate, context.tls)
+    this.#server = options.server || ownServer(gate, context.tls)
     this.#wss = new WebSocketServer({
       noServer: true,
       clientTracking: false,

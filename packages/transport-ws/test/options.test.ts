@@ -107,8 +107,8 @@ describe('invalid options', () => {
     expect(transport.port).toBeUndefined()
   })
 
-  test('do not include null for a server: the port is opened', async () => {
-    const where = { port: 0, server: null as never }
+  test.each([false, null])('do not include %s for a server: the port is opened', async (none) => {
+    const where = { port: 0, server: none as never }
     const { transport } = await host('a', { listen: where })
     const { listener } = await listen(where)
     expect([transport.port, listener.port]).not.toContain(undefined)
