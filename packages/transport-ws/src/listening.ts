@@ -330,8 +330,9 @@ function settle(counted: Counted): void {
   counted.deadline = undefined
 }
 
+/** A client may use one port for connections to several addresses of this machine. */
 function nameOf(socket: Socket): string {
-  return `${socket.remoteAddress}|${socket.remotePort}`
+  return `${socket.remoteAddress}|${socket.remotePort}|${socket.localAddress}`
 }
 
 function hostName(host: string): string {

@@ -1,5 +1,6 @@
 // Limits on connections count those that are open: each one that ends frees its place.
-import type { Socket } from 'node:net'
+import { once } from 'node:events'
+import { Socket } from 'node:net'
 import { expect, test } from 'vitest'
 import { webSocketListener } from '../src/index.ts'
 import { raw, upgradeRequest } from './raw.ts'
@@ -37,6 +38,32 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
         expect(await admitted(port)).toBeUndefined()
       }
     } finally {
+      await listener.close({ signal: AbortSignal.abort() })
+    }
+  },
+)
+
+// Only Linux has a second address on the loopback by default.
+test.skipIf(process.platform !== 'linux')(
+  'connections from one port to two addresses each have their own deadline',
+  async () => {
+    const clock = new ManualClock()
+    const listener = webSocketListener({ port: 0, host: '0.0.0.0' })
+    await listener.start(context('a', { clock }), () => new Caller())
+    const from = { port: listener.port!, localAddress: '127.0.0.1' }
+    const [first, second] = [new Socket(), new Socket()]
+    try {
+      await once(first.connect({ ...from, host: '127.0.0.1' }), 'connect')
+      second.connect({ ...from, host: '127.0.0.2', localPort: first.localPort! })
+      // The checks of life, and two deadlines.
+      await Promise.all([once(second, 'connect'), clock.until(3)])
+      first.write(upgradeRequest())
+      await once(first, 'data')
+      clock.advance(5_000)
+      const ended = [first, second].map((socket) => once(socket.resume(), 'end').then(() => socket))
+      expect((await Promise.race(ended)) === second).toBe(true)
+    } finally {
+      for (const socket of [first, second]) socket.destroy()
       await listener.close({ signal: AbortSignal.abort() })
     }
   },
