@@ -65,7 +65,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'transport-faults-certificates-unread',
     file: `${ws}/transport.ts`,
-    find: '      if (this.#listening === undefined) checkUsable(tls)\n      else',
+    find: '      if (this.#listening === undefined) checkUsable(copy)\n      else',
     replace: '      if (this.#listening !== undefined)',
     breaks: 'A reload refuses certificates that cannot be used, also on a host that only dials.',
     killedBy: [{ file: tls, name: 'are refused by a reload of a host that only dials' }],
@@ -261,7 +261,7 @@ export const mutants: readonly Mutant[] = [
     find: '!options.server',
     replace: 'options.server === undefined',
     breaks: 'A port beside `server: null` is opened.',
-    killedBy: [{ file: 'packages/transport-ws/test/options.test.ts', name: 'null for a server' }],
+    killedBy: [{ file: 'packages/transport-ws/test/options.test.ts', name: 'for a server' }],
   },
   {
     id: 'transport-faults-certificates-not-copied',
@@ -270,5 +270,40 @@ export const mutants: readonly Mutant[] = [
     replace: 'options.tls',
     breaks: 'A host dials with its previous certificates after a reload that was refused.',
     killedBy: [{ file: tls, name: 'in the object that was given' }],
+  },
+  {
+    id: 'transport-faults-inherited-certificates',
+    file: `${ws}/options.ts`,
+    find: 'copyPart(options[name])',
+    replace: 'copyPart(copy[name])',
+    breaks: 'A host uses certificates that its options inherit.',
+    killedBy: [{ file: tls, name: 'inherited certificates' }],
+  },
+  {
+    id: 'transport-faults-null-certificates',
+    file: `${ws}/transport.ts`,
+    find: 'tls?.identify',
+    replace: 'tls.identify',
+    breaks: 'The handshake of a peer does not end a process that has `tls: null`.',
+    killedBy: [{ file: tls, name: 'null for certificates' }],
+    hangs: true,
+  },
+  {
+    id: 'transport-faults-false-server-is-joined',
+    file: `${ws}/listening.ts`,
+    find: 'options.server || ',
+    replace: 'options.server ?? ',
+    breaks: 'A port beside `server: false` is opened.',
+    killedBy: [{ file: 'packages/transport-ws/test/options.test.ts', name: 'for a server' }],
+  },
+  {
+    id: 'transport-faults-name-without-local-address',
+    file: `${ws}/listening.ts`,
+    find: '|${socket.localAddress}',
+    replace: '',
+    breaks: 'The end of a handshake cancels the deadline of its own connection.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/connection-limits.test.ts', name: 'to two addresses' },
+    ],
   },
 ]
