@@ -187,9 +187,19 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-lease-sends-value-back',
     file: 'packages/kv/src/locks/lease.ts',
-    find: 'const body = { do: group',
-    replace: 'const body = { if: group.map(({ key, value }) => ({ key, value })), do: group',
+    find: 'const entries = await this.#context.store.getMany(keys, options)',
+    replace:
+      "const entries = (await this.#context.store.transact({ if: group.map(({ key, value }) => ({ key, value })), do: keys.map((key) => ({ type: 'get' as const, key })) }, options)).results.map((one) => (one.type === 'get' ? one.entry : undefined))",
     breaks: 'A lease with the longest key and value ends after one renewal without an answer.',
     killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'the longest value' }],
+  },
+  {
+    id: 'kv-lifetimes-lease-reads-by-transaction',
+    file: 'packages/kv/src/locks/lease.ts',
+    find: 'const entries = await this.#context.store.getMany(keys, options)',
+    replace:
+      "const entries = (await this.#context.store.transact({ do: keys.map((key) => ({ type: 'get' as const, key })) }, options)).results.map((one) => (one.type === 'get' ? one.entry : undefined))",
+    breaks: 'A lease whose values exceed a frame ends after one renewal without an answer.',
+    killedBy: [{ file: 'packages/kv/test/locks/lease.test.ts', name: 'values exceed a frame' }],
   },
 ]

@@ -20,7 +20,7 @@ const GROUP_BYTES = 131_072
 
 /** What a lease works with. */
 export interface LeaseContext {
-  readonly store: Pick<KvStore, 'put' | 'transact'>
+  readonly store: Pick<KvStore, 'getMany' | 'put' | 'transact'>
   readonly clock: Clock
   /** Aborted when the store is closed. */
   readonly closed: AbortSignal
@@ -302,8 +302,8 @@ export class KeptKeys implements Lease {
     const inFlight = (): readonly Pick<Leased, 'value'>[] =>
       [...this.#writes.values()].filter((put) => equalBytes(put.key, key))
     if (!this.#failed.mayConcern(raw) && inFlight().length === 0) return false
-    const { results } = await this.#context.store.transact({ do: [{ type: 'get', key }] }, options)
-    const held = results[0]?.type === 'get' ? results[0].entry?.value : undefined
+    const [entry] = await this.#context.store.getMany([key], options)
+    const held = entry?.value
     if (held === undefined) return false
     const isInFlight = inFlight().some(({ value }) => equalBytes(value, held))
     return isInFlight || this.#failed.mayHaveWritten(raw, held)
@@ -314,10 +314,9 @@ export class KeptKeys implements Lease {
    * expired, so that the next owner may have written the same value.
    */
   async #readVersions(group: readonly Leased[], options: CallOptions): Promise<boolean> {
-    // The values are compared here: the longest one does not fit into a command that has the longest key twice.
-    const body = { do: group.map(({ key }): TransactionStep => ({ type: 'get', key })) }
-    const { results } = await this.#context.store.transact(body, options)
-    const entries = results.map((result) => (result.type === 'get' ? result.entry : undefined))
+    const keys = group.map(({ key }) => key)
+    // Not a transaction: the values may fit neither into its command nor into its answer.
+    const entries = await this.#context.store.getMany(keys, options)
     const now = momentOf(this.#context.clock)
     const isOwn = (leased: Leased, at: number): boolean =>
       entries[at] !== undefined &&

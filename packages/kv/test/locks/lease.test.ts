@@ -10,6 +10,7 @@ import { KeptKeys } from '../../src/locks/lease.ts'
 import type { LeaseContext } from '../../src/locks/lease.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
 import type { TransactionBody } from '../../src/machine/command.ts'
+import type { KvAnswer, KvQuery } from '../../src/machine/query.ts'
 import type { DoneResult, Router } from '../../src/routing/router.ts'
 import type { KvRequest } from '../../src/routing/wire.ts'
 import { Operations } from '../../src/store/operations.ts'
@@ -43,6 +44,7 @@ class Shards {
       clock: this.clock,
       shardOf: (key: Uint8Array) => (key.at(-1) as number) % 2,
       transact: (shard: number, body: TransactionBody) => this.#transact(shard, body),
+      query: (shard: number, query: KvQuery) => this.#query(shard, query),
     } as unknown as Router
     const context = { router, commandBytesMax } as unknown as OperationsContext
     this.store = new Operations(context, plainValues)
@@ -63,6 +65,24 @@ class Shards {
     const result = log.run(this.sessions[shard] as number, ++this.#seq, success, rest)
     if (!result.ok) throw new QuorateError(result.code, result.message)
     return result
+  }
+
+  async #query(shard: number, query: KvQuery): Promise<KvAnswer> {
+    if (this.isDown[shard] === true) throw new QuorateError('TIMEOUT', 'no leader')
+    const log = this.logs[shard] as Log
+    log.tick(START_MS + Math.floor(this.clock.wallNow()))
+    return log.query(query)
+  }
+
+  /** A lease for which some calls of the store are replaced. */
+  leaseWith(calls: Partial<LeaseContext['store']>): KeptKeys {
+    const { store } = this
+    const own = {
+      getMany: store.getMany.bind(store),
+      put: store.put.bind(store),
+      transact: store.transact.bind(store),
+    }
+    return new KeptKeys({ ...this.context, store: { ...own, ...calls } }, TTL_MS)
   }
 
   /** What the shards hold now, without what has expired. */
@@ -154,8 +174,7 @@ it('keeps a key whose writes are answered in another order than they were done',
     if (isFirst) await held
     return result
   }
-  const transact = store.transact.bind(store) as typeof store.transact
-  const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+  const lease = shards.leaseWith({ put })
   const first = lease.put('k', 'first')
   await lease.put('k', 'second')
   answerFirst()
@@ -179,8 +198,7 @@ it('counts the lifetime of a key from its put, however late the answer comes', a
     await new Promise<void>((resolve) => (answer = resolve))
     return result
   }
-  const transact = store.transact.bind(store) as typeof store.transact
-  const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+  const lease = shards.leaseWith({ put })
   const late = lease.put('k', 'v')
   await shards.pass(0.7 * TTL_MS)
   answer()
@@ -244,7 +262,7 @@ it.each([0, 1])(
       }
       return result
     }) as typeof store.transact
-    const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+    const lease = shards.leaseWith({ put, transact })
     await lease.put('k', 'v')
     shards.failure = 'OUTCOME_UNKNOWN'
     shards.isDown.fill(true)
@@ -272,6 +290,18 @@ it('renews the longest value of the longest key after a renewal without an answe
   expect([lease.signal.aborted, shards.held().size]).toEqual([false, 1])
 })
 
+it('renews keys whose values exceed a frame after a renewal without an answer', async () => {
+  const store = new TwoShards(false, { commandBytesMax: 15_360 })
+  store.frameBytesMax = 32_768
+  const { kv, router, clock } = store
+  const lease = new KeptKeys({ store: kv, router, clock, closed: router.closed }, TTL_MS)
+  for (let key = 0; key < 20; key++) await lease.put(`k${key}`, new Uint8Array(4_000))
+  const lost = store.loseTransactions(1)
+  for (let passedMs = 0; passedMs < 2 * TTL_MS; passedMs += 50) await store.pass(50)
+  expect([lost.size, lease.signal.aborted, await kv.count()]).toEqual([1, false, 20])
+  router.close()
+})
+
 it.each([0, 1, 2, 3])(
   'keeps a key whose renewal without an answer is applied %i commands later',
   async (commands) => {
@@ -280,16 +310,22 @@ it.each([0, 1, 2, 3])(
       const { store } = shards
       const lost: (() => Promise<unknown>)[] = []
       let left = commands
+      const beforeCall = async (): Promise<void> => {
+        if (lost.length === lostMax && left-- === 0) await lost.at(-1)?.()
+      }
       const transact = (async (body: StepTransaction, options: CallOptions) => {
         if (lost.length < lostMax && body.do?.[0]?.type === 'touch') {
           lost.push(() => store.transact(body, options))
           throw new QuorateError('OUTCOME_UNKNOWN', 'no answer')
         }
-        if (lost.length === lostMax && left-- === 0) await lost.at(-1)?.()
+        await beforeCall()
         return store.transact(body, options)
       }) as typeof store.transact
-      const put = store.put.bind(store)
-      const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+      const getMany: typeof store.getMany = async (...args) => {
+        await beforeCall()
+        return store.getMany(...args)
+      }
+      const lease = shards.leaseWith({ getMany, transact })
       await lease.put('k', 'v')
       await shards.pass(3 * TTL_MS)
       expect(left).toBeLessThan(0)
@@ -332,8 +368,7 @@ it('is lost if a key expires while the machine is suspended during its renewal',
     shards.clock.suspendedMs = TTL_MS
     return store.transact(body, options)
   }) as typeof store.transact
-  const put = store.put.bind(store)
-  const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+  const lease = shards.leaseWith({ transact })
   await lease.put('k', 'v')
   await shards.pass(TTL_MS / 2)
   expect([shards.held().size, lease.signal.aborted]).toEqual([0, true])
@@ -353,8 +388,7 @@ async function afterFailedPut(
     await new Promise<void>((resolve) => clock.setTimer(failsMs, resolve))
     throw new QuorateError('OUTCOME_UNKNOWN', 'no answer')
   }) as typeof store.put
-  const transact = store.transact.bind(store) as typeof store.transact
-  const lease = new KeptKeys({ ...shards.context, store: { put, transact } }, TTL_MS)
+  const lease = shards.leaseWith({ put })
   await lease.put('k', 'v')
   const failure = lease.put(failed, 'unanswered').catch((error: unknown) => error)
   await shards.pass(failsMs + 2 * STEP_MS)

@@ -12,6 +12,7 @@ import { plainValues } from '../../src/store/entry.ts'
 import { Operations } from '../../src/store/operations.ts'
 import type { OperationsContext } from '../../src/store/operations.ts'
 import { ShardReplica } from '../../src/store/shard-replica.ts'
+import { sendable } from '../../src/store/watch-page.ts'
 import type { ClusterTime } from '../../src/time/cluster-time.ts'
 import type { KvStore } from '../../src/index.ts'
 import { refusal } from './asked-router.ts'
@@ -102,6 +103,8 @@ export class TwoShards {
   readonly router: Router
   readonly kv: KvStore
   readonly requests: KvRequest[] = []
+  /** The limit on answers, as between a host and a client. */
+  frameBytesMax = Number.POSITIVE_INFINITY
   /** Answers a request in place of its shard; `'lost'`: it gets no answer. */
   instead: (request: KvRequest, shard: number) => KvReply | 'lost' | undefined = () => undefined
 
@@ -127,7 +130,8 @@ export class TwoShards {
           this.requests.push(request)
           const shard = shardOf(request)
           const reply = this.instead(request, shard)
-          if (reply === undefined) this.shards[shard]?.ask(request, respond)
+          const send = (own: KvReply): void => respond(sendable(request, own, this.frameBytesMax))
+          if (reply === undefined) this.shards[shard]?.ask(request, send)
           else if (reply !== 'lost') respond(reply)
         },
       },
