@@ -35,3 +35,9 @@ export function checkTimeout(timeoutMs: number | undefined): void {
   const message = `timeoutMs is a number of milliseconds, not ${String(timeoutMs)}`
   throw new QuorateError('INVALID_OPTIONS', message)
 }
+
+/** Throws a TypeError unless a call can listen to it. A call checks this before it holds anything. */
+export function checkSignal(signal: AbortSignal | null | undefined): void {
+  if (signal === undefined || typeof signal?.addEventListener === 'function') return
+  throw new TypeError('signal must be an AbortSignal or undefined')
+}

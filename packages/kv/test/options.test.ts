@@ -5,7 +5,7 @@ import { hashRing } from '@quorate/ring'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { connect, createKv, serveKv } from '../src/index.ts'
 import type { ConnectOptions, KvOptions, ServeKvOptions } from '../src/index.ts'
 import { testCluster } from './support/cluster.ts'
@@ -154,6 +154,26 @@ describe('options', () => {
     ])
       await expect(call).rejects.toThrow(TypeError)
     expect((await cluster.kv('a').get('k'))?.text()).toBe('v')
+  })
+
+  test.each([null, 'abort', {}])(
+    'a call with the signal %o leaves room for others',
+    async (none) => {
+      const dialer = cluster.network.dialer()
+      await using client = await connect({ addresses: ['client:a'], dialer, callsMax: 1 })
+      const options = { signal: none as AbortSignal }
+      await expect(client.put('signal', 'v', options)).rejects.toThrow(TypeError)
+      await expect(client.get('signal', options)).rejects.toThrow(TypeError)
+      expect(await client.get('signal')).toBeUndefined()
+    },
+  )
+
+  test('a call of a user with the signal null leaves no listener', async () => {
+    const kv = cluster.kv('a')
+    using listening = vi.spyOn(kv.access, 'onChange')
+    const call = kv.forCaller(undefined).get('k', { signal: null as unknown as AbortSignal })
+    await expect(call).rejects.toThrow(TypeError)
+    expect(listening).not.toHaveBeenCalled()
   })
 
   test('an option that is there and undefined is no unknown option', async () => {

@@ -182,4 +182,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A batch stays atomic if its keys move after the caller has reused its list.',
     killedBy: [{ file: 'packages/kv/test/owned-bytes.test.ts', name: 'shortens its list' }],
   },
+  {
+    id: 'kv-calls-counted-with-bad-signal',
+    file: 'packages/kv/src/routing/router.ts',
+    find: 'checkSignal(options.signal)',
+    replace: '',
+    breaks: 'A call that is refused for its signal does not count towards `callsMax`.',
+    killedBy: [{ file: 'packages/kv/test/options.test.ts', name: 'leaves room for others' }],
+  },
 ]

@@ -10,6 +10,7 @@ import { LockingOperations } from '../locks/locks.ts'
 import type { LockingContext } from '../locks/locks.ts'
 import type { TransactionBody } from '../machine/command.ts'
 import type { KvAnswer, KvQuery } from '../machine/query.ts'
+import { checkSignal } from '../options.ts'
 import { decodeAdmin, encodeAdmin, kvAdmin } from '../placement/admin.ts'
 import type { AdminContext, KvAdmin } from '../placement/admin.ts'
 import type { DoneResult, Router } from '../routing/router.ts'
@@ -169,6 +170,7 @@ class CheckedRouter implements Router {
       return call(options)
     }
     const { signal } = options
+    checkSignal(signal)
     if (signal?.aborted === true) return call(options)
     const own = new AbortController()
     const follow = (): void => own.abort(signal?.reason)
