@@ -189,4 +189,22 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An idle replica stops after a write that has failed while it started.',
     killedBy: [{ file: 'packages/kv/test/disk/stopping.test.ts', name: 'an idle replica' }],
   },
+  {
+    id: 'kv-disk-records-without-root-kept',
+    file: 'packages/kv/src/disk/disk-shards.ts',
+    find: 'return clearOtherShards(this.#database, name, shards)',
+    replace: 'return void clearOtherShards',
+    breaks: 'A shard that has moved away takes no room, also after a loss of power.',
+    killedBy: [
+      { file: 'packages/kv/test/disk/records.test.ts', name: 'a loss of power has undone' },
+    ],
+  },
+  {
+    id: 'kv-disk-replaced-state-forgotten',
+    file: 'packages/kv/src/disk/records.ts',
+    find: '    this.#cleared = replaced\n',
+    replace: '    this.#replaced = undefined\n',
+    breaks: 'A state that a snapshot has replaced takes no room, also after a loss of power.',
+    killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'of a replaced state' }],
+  },
 ]

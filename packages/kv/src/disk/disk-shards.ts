@@ -8,7 +8,7 @@ import { CheckedDatabase, sealedPut } from './database.ts'
 import type { KvDatabase } from './database.ts'
 import { DiskShard } from './disk-shard.ts'
 import { PageCache } from './page-cache.ts'
-import { Records, rootPrefix } from './records.ts'
+import { Records, clearOtherShards, rootPrefix } from './records.ts'
 
 const CACHE_BYTES = 134_217_728
 const REJOIN = "or delete this host's log and database and start it with rejoin"
@@ -98,11 +98,11 @@ export class DiskShards {
       const what = 'has keys in its database that are not those of its log: check both directories'
       throw refused(this.#context, `${what}, or start with rejoin, which empties the database`)
     }
-    for (const root of roots) {
-      const shard = Number(root.slice(prefix.length))
+    const shards = roots.map((root) => Number(root.slice(prefix.length)))
+    for (const shard of shards) {
       if (!mark.isThere || !this.#hasLog(shard)) await this.drop(shard)
     }
-    if (mark.isThere) return
+    if (mark.isThere) return clearOtherShards(this.#database, name, shards)
     // The seed may be the same at each start.
     const fresh = String(host.random.fork(`kv/${name}/database/${host.clock.wallNow()}`).uint32())
     await this.#database.write([sealedPut(key, encodeUtf8(`${own}\n${fresh}`))])

@@ -24,6 +24,24 @@ export function rootPrefix(store: string): string {
   return `${store}/root/`
 }
 
+/** Deletes the records of all shards but these. A loss of power can undo a `clear` and keep the deletion of the root. */
+export async function clearOtherShards(
+  database: CheckedDatabase,
+  store: string,
+  kept: readonly number[],
+): Promise<void> {
+  let from = `${store}/0`
+  for (const prefix of kept.map((shard) => recordPrefix(store, shard)).sort()) {
+    await database.clear(from, prefix)
+    from = prefix + AFTER_DIGITS
+  }
+  await database.clear(from, `${store}/9${AFTER_DIGITS}`)
+}
+
+function recordPrefix(store: string, shard: number): string {
+  return `${store}/${shard}/`
+}
+
 /** The records of one shard. */
 export class Records {
   /** Called when a read or a write fails, and by each {@link check} after that. */
@@ -38,7 +56,9 @@ export class Records {
   #freed: number[] = []
   #freedBytes = 0
   #lists: Garbage[] = []
+  /** Every later root names it, and each start clears it once: a loss of power can undo a `clear`. */
   #replaced: Garbage | undefined
+  #cleared: Garbage | undefined
   #commits = 0
   readonly #holds = new Set<{ readonly commits: number }>()
   #writing: Promise<void> | undefined
@@ -47,7 +67,7 @@ export class Records {
   constructor(database: CheckedDatabase, store: string, shard: number) {
     this.#database = database
     this.#rootKey = `${rootPrefix(store)}${shard}`
-    this.#prefix = `${store}/${shard}/`
+    this.#prefix = recordPrefix(store, shard)
   }
 
   /** Returns what the last commit was given, `undefined` without one, and deletes the records that were added later. */
@@ -149,11 +169,9 @@ export class Records {
     const root = sealedPut(this.#rootKey, this.#root(state))
     this.#write([...this.#staged.splice(0), ...deletions, root])
     const replaced = this.#replaced
-    if (replaced === undefined || this.#isHeld(replaced)) return
-    this.#queue(async () => {
-      await this.#database.clear(this.#prefix, this.#key(replaced.id))
-      if (this.#replaced === replaced) this.#replaced = undefined
-    })
+    if (replaced === this.#cleared || replaced === undefined || this.#isHeld(replaced)) return
+    this.#cleared = replaced
+    this.#queue(() => this.#database.clear(this.#prefix, this.#key(replaced.id)))
   }
 
   /** Refuses further reads, begins no more writes, and waits for the current one. */

@@ -117,6 +117,19 @@ describe('records', () => {
     expect(next.database.under('kv/0/')).toEqual(['kv/0/000000000002'])
   })
 
+  test('of a replaced state go after a loss of power that has undone their deletion', async () => {
+    const { records, database, add, commit } = await opened()
+    add()
+    await commit()
+    const clear = vi.spyOn(database, 'clear').mockResolvedValue()
+    records.freeBefore(add())
+    await commit()
+    await commit()
+    expect(clear).toHaveBeenCalledOnce()
+    const next = await opened(database.afterCrash())
+    expect(await next.commit()).toEqual([2])
+  })
+
   test('of other shards and stores stay when a shard is opened or destroyed', async () => {
     const database = new FakeDatabase()
     for (const other of [await opened(database, 10), await opened(database, 1, 'kv2')]) {
@@ -254,6 +267,28 @@ describe('the shards of a store', () => {
     await started({ database }, logs.add('kv-12'))
     expect([database.under('kv/root/'), database.under('kv/2/')]).toEqual([['kv/root/12'], []])
   })
+
+  test.each([[0], [1], [10], [2], [9], [0, 1, 10, 2, 9]].map((dropped) => ({ dropped })))(
+    'a start deletes the records of shards $dropped, whose deletion a loss of power has undone',
+    async ({ dropped }) => {
+      const database = new FakeDatabase(['kv-2/0/1', 'kv2/0/1'].map((key) => [key, bytes('v')]))
+      const logs = new Set<string>()
+      const shards = await started({ database }, logs)
+      for (const shard of [0, 1, 2, 9, 10]) {
+        await (await shards.open({ shard })).durable().flush(1)
+        database.values.set(`kv/${shard}/000000000001`, bytes('v'))
+        if (!dropped.includes(shard)) logs.add(`kv-${shard}`)
+      }
+      vi.spyOn(database, 'clear').mockResolvedValue()
+      for (const shard of dropped) await shards.drop(shard)
+      const kept = database
+        .under('')
+        .filter((key) => !dropped.some((shard) => key.startsWith(`kv/${shard}/`)))
+      const found = database.afterCrash()
+      await started({ database: found }, logs)
+      expect(found.under('')).toEqual(kept)
+    },
+  )
 
   test('a rejoin without the record in the log empties the database, also of stored groups', async () => {
     const database = new FakeDatabase()
