@@ -192,8 +192,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-disk-records-without-root-kept',
     file: 'packages/kv/src/disk/disk-shards.ts',
-    find: 'return clearOtherShards(this.#database, name, shards)',
-    replace: 'return void clearOtherShards',
+    find: 'return this.#clearWithoutLog()',
+    replace: 'return void this.#clearWithoutLog',
     breaks: 'A shard that has moved away takes no room, also after a loss of power.',
     killedBy: [
       { file: 'packages/kv/test/disk/records.test.ts', name: 'a loss of power has undone' },
@@ -206,5 +206,22 @@ export const mutants: readonly Mutant[] = [
     replace: '    this.#replaced = undefined\n',
     breaks: 'A state that a snapshot has replaced takes no room, also after a loss of power.',
     killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'of a replaced state' }],
+  },
+  {
+    id: 'kv-disk-unlisted-shard-cleared',
+    file: 'packages/kv/src/disk/disk-shards.ts',
+    find: 'return this.#clearWithoutLog()',
+    replace:
+      'return clearOtherShards(this.#database, name, roots.map((root) => Number(root.slice(prefix.length))))',
+    breaks: 'A damaged key of one root does not make a start delete other shards.',
+    killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'root is not listed' }],
+  },
+  {
+    id: 'kv-disk-failed-clear-ends-start',
+    file: 'packages/kv/src/disk/disk-shards.ts',
+    find: 'name, kept).catch(() => undefined)',
+    replace: 'name, kept)',
+    breaks: 'A damaged block of the database does not keep all shards of a host from starting.',
+    killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'cannot be deleted' }],
   },
 ]

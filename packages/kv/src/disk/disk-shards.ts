@@ -15,7 +15,10 @@ const REJOIN = "or delete this host's log and database and start it with rejoin"
 
 /** What the shards in a database need of their store. */
 export interface DiskShardsContext {
-  readonly host: Pick<Host, 'id' | 'cluster' | 'stores' | 'mayLackGroups' | 'clock' | 'random'>
+  readonly host: Pick<
+    Host,
+    'id' | 'cluster' | 'stores' | 'stored' | 'mayLackGroups' | 'clock' | 'random'
+  >
   readonly name: string
   /** The name of a shard's group. */
   group(shard: ShardId): string
@@ -98,11 +101,11 @@ export class DiskShards {
       const what = 'has keys in its database that are not those of its log: check both directories'
       throw refused(this.#context, `${what}, or start with rejoin, which empties the database`)
     }
-    const shards = roots.map((root) => Number(root.slice(prefix.length)))
-    for (const shard of shards) {
+    for (const root of roots) {
+      const shard = Number(root.slice(prefix.length))
       if (!mark.isThere || !this.#hasLog(shard)) await this.drop(shard)
     }
-    if (mark.isThere) return clearOtherShards(this.#database, name, shards)
+    if (mark.isThere) return this.#clearWithoutLog()
     // The seed may be the same at each start.
     const fresh = String(host.random.fork(`kv/${name}/database/${host.clock.wallNow()}`).uint32())
     await this.#database.write([sealedPut(key, encodeUtf8(`${own}\n${fresh}`))])
@@ -134,6 +137,18 @@ export class DiskShards {
   /** Ends the use of the database, which stays open. */
   async closeAll(): Promise<void> {
     await Promise.all([...this.#open.keys()].map((shard) => this.close(shard)))
+  }
+
+  /** The logs say which records stay, not the roots: one damaged key can end a list of the database early. */
+  async #clearWithoutLog(): Promise<void> {
+    const { host, name } = this.#context
+    const kept = host.stored?.().flatMap((group) => {
+      const shard = Number(group.slice(group.lastIndexOf('-') + 1))
+      return this.#context.group(shard) === group ? [shard] : []
+    })
+    if (kept === undefined) return
+    // It only frees space. Damage that it meets must not stop the shards that have none.
+    await clearOtherShards(this.#database, name, kept).catch(() => undefined)
   }
 
   #hasLog(shard: ShardId): boolean {

@@ -196,6 +196,7 @@ describe('the shards of a store', () => {
       id: 'a',
       cluster: 'c',
       stores: (group: string) => logs.has(group),
+      stored: () => [...logs],
       clock: systemClock(),
       random: createRandom(1),
     }
@@ -274,6 +275,7 @@ describe('the shards of a store', () => {
       const database = new FakeDatabase(['kv-2/0/1', 'kv2/0/1'].map((key) => [key, bytes('v')]))
       const logs = new Set<string>()
       const shards = await started({ database }, logs)
+      logs.add('kv-2-0').add('kv2-1').add('kv-disk-00000009')
       for (const shard of [0, 1, 2, 9, 10]) {
         await (await shards.open({ shard })).durable().flush(1)
         database.values.set(`kv/${shard}/000000000001`, bytes('v'))
@@ -289,6 +291,25 @@ describe('the shards of a store', () => {
       expect(found.under('')).toEqual(kept)
     },
   )
+
+  // LevelDB does not verify what it lists, and one damaged key ends a list early.
+  test('a start keeps the records of a shard whose root is not listed', async () => {
+    const [database, logs] = [new FakeDatabase(), new Set<string>()]
+    await (await filled(await started({ database }, logs), 100)).flush(2)
+    const before = database.under('')
+    vi.spyOn(database, 'keys').mockReturnValue({ all: () => Promise.resolve([]) })
+    await started({ database }, logs.add('kv-0'))
+    expect(database.under('')).toEqual(before)
+  })
+
+  test('a start goes on if the records of other shards cannot be deleted', async () => {
+    const [database, logs] = [new FakeDatabase(), new Set<string>()]
+    await (await filled(await started({ database }, logs), 100)).flush(2)
+    const clear = vi.spyOn(database, 'clear').mockRejectedValue(new Error('a damaged block'))
+    const shards = await started({ database }, logs.add('kv-0'))
+    clear.mockRestore()
+    expect((await shards.open({ shard: 0 })).info().keys).toBe(1)
+  })
 
   test('a rejoin without the record in the log empties the database, also of stored groups', async () => {
     const database = new FakeDatabase()
