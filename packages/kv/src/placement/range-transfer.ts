@@ -8,6 +8,7 @@ import type { RawKey } from '../key.ts'
 import type { ByteRange, SentEntry } from '../machine/range-transfer-command.ts'
 import { rangeBytes, rangeFromJson } from '../machine/key-range.ts'
 import type { ShardInfo } from '../machine/query.ts'
+import { hasMappedRange, isAsMapped, notAsMapped } from './as-mapped.ts'
 import { epochAfterKeep } from './range-changes.ts'
 import type { ShardHandover, ShardPlacement } from './shard-map.ts'
 import type { ShardMapChange } from './shard-map-machine.ts'
@@ -21,7 +22,8 @@ const CALL: CallOptions = { timeoutMs: CALL_MS }
 const COPY_MAX_MS = 60_000
 const KEYS_PER_PAGE = 2_048
 const PAGE_BYTES = 262_144
-const FORGET_MAX = 1_024
+/** Most entries that one command deletes. */
+export const FORGET_MAX = 1_024
 /** Most entries of one piece, and most bytes of it: no more than half of what a command may have. */
 const PIECE_ENTRIES = 1_024
 const PIECE_BYTES = 262_144
@@ -139,16 +141,17 @@ class RangeTransfer {
     const [giverEpoch, receiverEpoch] = [giver.epoch + 1, receiver.epoch + 1]
     // Both shards of a split are asked at once, since other transfers wait while neither answers.
     const asked = receiver.range === undefined && this.#info(this.#from).catch(() => undefined)
+    let target: ShardInfo
     try {
-      const target = await this.#info(to)
-      const { received } = target.ownership
-      this.#toEpoch = target.epoch
-      stalled.forget(to)
-      if (received === id) return 'handed'
+      target = await this.#info(to)
     } catch (error) {
       if (asked !== false && (await this.#keep(giver, await asked))) return 'abandoned'
       throw error
     }
+    this.#toEpoch = target.epoch
+    stalled.forget(to)
+    if (target.ownership.received === id) return 'handed'
+    if (!isAsMapped(target.ownership, receiver)) throw notAsMapped(to)
     const receive = { type: 'receive', handover: id, ...this.#range } as const
     const { revision: token } = await router.propose(receive, router.routes.route(to), CALL)
     this.#token = token
@@ -156,6 +159,7 @@ class RangeTransfer {
     if (source.received === id) return 'abandoned'
     this.#isGiven = source.outgoing?.handover === id
     if (!this.#isGiven) {
+      if (!isAsMapped(source, giver)) throw notAsMapped(this.#from)
       for (let pass = 0; pass < PASSES_MAX; pass++) {
         if ((await this.#copy()) <= CHANGES_LEFT_MAX) break
       }
@@ -182,9 +186,11 @@ class RangeTransfer {
       stalled.forget(to)
       return false
     }
-    const { received, outgoing } = source.ownership
+    const { received } = source.ownership
     if (received === id) return true
-    if (outgoing?.handover === id || !stalled.stalls(to) || !(await canAbandon())) return false
+    // It has yielded, or has missed an earlier transfer.
+    if (!hasMappedRange(source.ownership, giver)) return false
+    if (!stalled.stalls(to) || !(await canAbandon())) return false
     const next = epochAfterKeep(giver)
     const keep = { type: 'keep', handover: id, epoch: giver.epoch, next } as const
     await router.propose(keep, router.routes.route(this.#from), CALL)

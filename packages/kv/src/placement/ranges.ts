@@ -9,7 +9,9 @@ import { hexOf } from '../machine/key-range.ts'
 import type { RangeJson } from '../machine/key-range.ts'
 import type { Store } from '../store/store.ts'
 import { encodeAdmin } from './admin.ts'
+import { blockingShard, notAsMapped } from './as-mapped.ts'
 import { isBusy } from './range-changes.ts'
+import type { RangeChange } from './range-changes.ts'
 import { partingKey, planRanges } from './range-planner.ts'
 import type { PlannedRange, RangeOptions, RangeStats } from './range-planner.ts'
 import { rowBoundary } from './row-boundary.ts'
@@ -109,13 +111,19 @@ export class Ranges {
     return stats
   }
 
-  async #plan({ type, shard, epoch, by }: PlannedRange, { shards }: ShardMap): Promise<void> {
-    const { change } = this.#context
-    if (type === 'merge') return change({ type, shard, epoch })
-    const range = shards[shard]?.range as RangeJson
+  async #plan({ type, shard, epoch, by }: PlannedRange, map: ShardMap): Promise<void> {
+    if (type === 'merge') return this.#begin({ type, shard, epoch }, map)
+    const range = map.shards[shard]?.range as RangeJson
     const key = by === 'bytes' ? await this.#middle(shard) : await this.#busiest(shard, range)
     const at = key === undefined ? undefined : this.#betweenRows(shard, key, range)
-    if (at !== undefined) await change({ type, shard, epoch, at })
+    if (at !== undefined) await this.#begin({ type, shard, epoch, at }, map)
+  }
+
+  async #begin(transfer: RangeChange, map: ShardMap): Promise<void> {
+    const { store, change } = this.#context
+    const blocking = await blockingShard(store, map, transfer, CALL)
+    if (blocking !== undefined) throw notAsMapped(blocking)
+    await change(transfer)
   }
 
   #betweenRows(shard: ShardId, key: string, range: RangeJson): string | undefined {

@@ -22,7 +22,7 @@ import { Failures } from './failures.ts'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import { isBusy } from './range-changes.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
-import { hasMissedMerge } from './missed-epochs.ts'
+import { mayFence } from './as-mapped.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
 import { rateLimiter } from './rate-limiter.ts'
 import type { RateLimiter } from './rate-limiter.ts'
@@ -401,7 +401,7 @@ export class Rebalancer {
     // Another leader of the map may have completed the move, or cancelled a removal: the next epoch does not belong to it then.
     const held = await this.#uncancelled(shard, move)
     if (held === undefined) return
-    if (!(await hasMissedMerge(store, shard, held, this.#options()))) {
+    if (await mayFence(store, shard, held, this.#options())) {
       await this.#onShard(shard, { op: 'fence', shard, epoch: held.epoch + 1 })
     }
     await this.#change({ type: 'complete', shard, move: move.id })

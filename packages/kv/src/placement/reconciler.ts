@@ -13,12 +13,13 @@ import type { Feature } from '../store/features.ts'
 import type { Store } from '../store/store.ts'
 import { THE_MAP, decodeAdmin, encodeAdmin, encodeAnswerJson } from './admin.ts'
 import type { AdminRequest, FailedReplicas } from './admin.ts'
+import { proposeOrder } from './as-mapped.ts'
 import { withFullDisk } from './failures.ts'
 import { answerForGroup } from './group-requests.ts'
 import type { Loss } from './loss.ts'
 import { MapReader, briefAnswer } from './map-reader.ts'
-import { raiseEpochs } from './missed-epochs.ts'
-import { encodeChange, hostTable } from './shard-map-machine.ts'
+import { repeatMissedSteps } from './missed-epochs.ts'
+import { hostTable } from './shard-map-machine.ts'
 import { UserKeeper } from './user-keeper.ts'
 import type { HostMark } from './host-mark.ts'
 import { isUserRequest } from '../access/requests.ts'
@@ -314,7 +315,7 @@ export class Reconciler implements Administration {
   #poll(): void {
     this.#timer = this.#context.store.host.clock.setTimer(this.#context.intervalMs, () => {
       this.#users.look()
-      raiseEpochs(this.#context.store, this.#placement)
+      repeatMissedSteps(this.#context.store, this.#placement)
       // Hosts of the map get its changes; others must ask, and so must one without a leader.
       const held = this.#context.map()
       const due = this.#polls++ % ASK_ANYWAY_EVERY === 0 || this.#users.isDue
@@ -548,10 +549,9 @@ export class Reconciler implements Administration {
         // The checks for a new command may fail by now.
         const known = request.operation && this.#context.map()?.machine.outcome(request.operation)
         if (known) return encodeAnswerJson(known)
-        return this.#users.admit(request.command, timeoutMs, (leftMs, command) => {
-          const change = encodeChange(command, request.operation)
-          return this.#map().replica.propose(change, { timeoutMs: leftMs })
-        })
+        return this.#users.admit(request.command, timeoutMs, (leftMs, command) =>
+          proposeOrder(this.#context.store, this.#map(), { ...request, command }, leftMs),
+        )
       }
       case 'outcome': {
         const { replica, machine } = this.#map()

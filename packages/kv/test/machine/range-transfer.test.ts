@@ -177,11 +177,26 @@ function inside(range: KeyRange | undefined, key: string): boolean {
   return range !== undefined && key >= range.start && (range.end === undefined || key < range.end)
 }
 
-const held = (at: string): Held => ({
+/** The keys from `at` on go to a new shard, or are merged into the shard before them. */
+const held = (at: string, isMerge = false): Held => ({
   from: GIVER,
-  giver: { epoch: 1, voters: ['a'], handover: { id: 7, to: TAKER, start: hexOf(at) } },
-  taker: { epoch: 1, voters: ['a'], receiving: 7 },
+  giver: {
+    epoch: 1,
+    voters: ['a'],
+    ...ranges(at, isMerge).giver,
+    handover: { id: 7, to: TAKER, start: hexOf(at) },
+  },
+  taker: { epoch: 1, voters: ['a'], ...ranges(at, isMerge).taker, receiving: 7 },
 })
+
+/** The ranges that the map gives both shards before a transfer. */
+function ranges(
+  at: string,
+  isMerge: boolean,
+): Record<'giver' | 'taker', Pick<ShardPlacement, 'range'>> {
+  if (!isMerge) return { giver: { range: { start: '' } }, taker: {} }
+  return { giver: { range: { start: hexOf(at) } }, taker: { range: { start: '', end: hexOf(at) } } }
+}
 
 interface Held {
   readonly from: number
@@ -264,7 +279,7 @@ describe('keys on their way from one shard to another', () => {
       ])
       world.failAt = world.random.below(40)
       world.doneAnyway = world.random.below(2) === 0
-      await toTheEnd(world, held('k30'))
+      await toTheEnd(world, held('k30', true))
       for (const arrive of world.late.splice(0)) arrive()
       for (let left = 20; left > 0; left--) world.write()
       expect(world.served()).toEqual(world.model)
@@ -281,8 +296,11 @@ describe('keys on their way from one shard to another', () => {
         // The keys from k30 on are split off, and merged back.
         const [from, to] = round % 2 === 1 ? [GIVER, TAKER] : [TAKER, GIVER]
         const shard = { epoch: round, voters: ['a'] }
-        const giver = { ...shard, handover: { id: round, to, start: hexOf('k30') } }
-        await toTheEnd(world, { from, giver, taker: { ...shard, receiving: round } })
+        const before = ranges('k30', from === TAKER)
+        const handover = { id: round, to, start: hexOf('k30') }
+        const giver = { ...shard, ...before.giver, handover }
+        const taker = { ...shard, ...before.taker, receiving: round }
+        await toTheEnd(world, { from, giver, taker })
         expect(world.served()).toEqual(world.model)
       }
       for (const arrive of world.late.splice(0)) arrive()
@@ -301,8 +319,10 @@ describe('keys on their way from one shard to another', () => {
     world.onStep = ({ type }, payload) => void (type === 'yield' && copies.push(payload))
     await toTheEnd(world, held('k30'))
     const [late] = copies
-    const giver = { epoch: 2, voters: ['a'], handover: { id: 8, to: GIVER, start: hexOf('k30') } }
-    const taker = { epoch: 2, voters: ['a'], receiving: 8 }
+    const before = ranges('k30', true)
+    const handover = { id: 8, to: GIVER, start: hexOf('k30') }
+    const giver = { epoch: 2, voters: ['a'], ...before.giver, handover }
+    const taker = { epoch: 2, voters: ['a'], ...before.taker, receiving: 8 }
     await toTheEnd(world, { from: TAKER, giver, taker })
     expect(world.served()).toEqual(world.model)
     expect(world.apply(GIVER, late as Uint8Array)).toMatchObject({ ok: false, code: 'CONFLICT' })

@@ -2,7 +2,7 @@
 import { silentLogger } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import { raiseEpochs } from '../../src/placement/missed-epochs.ts'
+import { repeatMissedSteps } from '../../src/placement/missed-epochs.ts'
 import type { Store } from '../../src/store/store.ts'
 import { testCluster } from '../support/cluster.ts'
 import type { TestCluster } from '../support/cluster.ts'
@@ -115,7 +115,7 @@ test.each([
       timeMs: () => 0,
     }
     const map = { version: 2, shards: [{ epoch: 2, voters }], hosts: {}, paused: false }
-    raiseEpochs(store as unknown as Store, map)
+    repeatMissedSteps(store as unknown as Store, map)
     await turn()
     expect(proposed).toHaveLength(fences)
   },

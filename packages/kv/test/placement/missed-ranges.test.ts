@@ -77,3 +77,14 @@ test('a backup names the keys of a missed merge, and a scan reads the others', a
   await expect(backupOf(kv)).rejects.toMatchObject({ code: 'CONFLICT', details })
   expect(await valuesOf(kv.scan({ end: 'm' }))).toEqual(['old'])
 }, 20_000)
+
+test('a survivor that has missed a split is not merged, and gets no epoch by a move', async () => {
+  await using cluster = await clusterOf()
+  const kv = await miss(cluster, 0, ({ admin }) => admin.split('m'))
+  await expect(kv.admin.merge('k')).rejects.toMatchObject({ code: 'CONFLICT' })
+  await cluster.start('d')
+  await kv.admin.join('d')
+  await kv.admin.move(0, 'c', 'd')
+  await rests(kv)
+  await expect(kv.put('k', 'w', { timeoutMs: 500 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+}, 20_000)

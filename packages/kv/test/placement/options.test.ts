@@ -4,6 +4,8 @@ import { encodeUtf8, noMetrics, silentLogger } from '@quorate/core'
 import type { Metrics } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { describe, expect, test } from 'vitest'
+import { rangeFromJson } from '../../src/machine/key-range.ts'
+import { ownership } from '../../src/machine/ownership.ts'
 import { Failures } from '../../src/placement/failures.ts'
 import { Loss } from '../../src/placement/loss.ts'
 import type { LossContext } from '../../src/placement/loss.ts'
@@ -135,7 +137,12 @@ describe('ranges', () => {
       host: { clock, logger },
       routes: { ranged: true },
       status: async () => ({ shards }),
-      router: { query: async () => ({ key: encodeUtf8('cd/1') }) },
+      router: {
+        query: async (shard: 0 | 1) => ({
+          key: encodeUtf8('cd/1'),
+          ownership: ownership(rangeFromJson(TWO[shard].range)),
+        }),
+      },
     } as unknown as Store
     const change = async (command: ShardMapChange): Promise<void> => void changes.push(command)
     return { ranges: new Ranges({ store, options, change }), clock, changes, warnings }

@@ -3,6 +3,8 @@
 import { encodeUtf8 } from '@quorate/core'
 import { beforeEach, describe, expect, test } from 'vitest'
 import type { ShardStatus } from '../../src/kv.ts'
+import { rangeFromJson } from '../../src/machine/key-range.ts'
+import { ownership } from '../../src/machine/ownership.ts'
 import { decodeAdmin } from '../../src/placement/admin.ts'
 import { Ranges } from '../../src/placement/ranges.ts'
 import { changed, hostTable } from '../../src/placement/shard-map-machine.ts'
@@ -46,7 +48,10 @@ describe('ranges', () => {
           if (request.op !== 'asked') throw new Error(request.op)
           return encodeUtf8(JSON.stringify(asked[request.shard]))
         },
-        query: async () => ({ key: encodeUtf8('t') }),
+        query: async (shard: number) => ({
+          key: encodeUtf8('t'),
+          ownership: ownership(rangeFromJson(ranges[shard]!)),
+        }),
       },
     }
     looks = new Ranges({

@@ -162,7 +162,8 @@ async function split(splitting: Splitting): Promise<{ endMs: number; steps: read
     isStopped: () => false,
   } as unknown as RangeTransferContext
   const shard = { epoch: 0, voters: ['a'] }
-  await transferRange(context, 0, { ...shard, handover: { id: 7, to: 1, start: '74' } }, shard)
+  const giver = { ...shard, range: { start: '' }, handover: { id: 7, to: 1, start: '74' } }
+  await transferRange(context, 0, giver, { ...shard, receiving: 7 })
   return { endMs: machines[1].nextExpiryMs - HOUR_MS, steps }
 }
 
