@@ -251,6 +251,7 @@ function writeProgress(writer: ByteWriter, r: PaxosState, p: Progress): void {
     p.decidedSent,
     p.decided,
     p.round,
+    p.amnesiacRound + 1,
     p.state.length,
   ]) {
     writer.varint(value)

@@ -1,7 +1,11 @@
 // Messages from and to a voter that arrive after it has lost its disk: they are about a state that it no longer has.
+import { ByteWriter } from '@quorate/core'
+import type { ExplorableCore } from '@quorate/sim'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
+import { explorablePaxos } from '../src/explorable.ts'
 import { paxos } from '../src/index.ts'
+import { heartbeatReply } from './edge-bench.ts'
 import type { Group } from './group.ts'
 import { live, loseAll, pass, statusOf } from './group.ts'
 import { leader } from './recorded.ts'
@@ -37,6 +41,24 @@ test('a voter that answers a later round with its state again is readmitted', ()
   expect(r.status.lastIndex).toBe(0)
   r.until(100)
   expect(r.status.lastIndex).toBe(1)
+})
+
+test('an explorer tells apart the rounds in which a leader learns of a lost disk', () => {
+  const fingerprint = (order: readonly ('report' | 'round')[]): Uint8Array => {
+    const members = { voters: ['a', 'b', 'c'] }
+    const group: Group = new CoreCluster({ consensus: explorablePaxos(), members })
+    group.campaign('a')
+    live(group, 200)
+    const message = heartbeatReply(statusOf(group, 'a').epoch, 0, { blank: true, briefed: false })
+    for (const event of order) {
+      if (event === 'round') group.wake('a')
+      else group.step('a', { type: 'receive', from: 'c', message })
+    }
+    const writer = new ByteWriter()
+    ;(group.replica('a').running as ExplorableCore).fingerprint(writer)
+    return writer.finish()
+  }
+  expect(fingerprint(['report', 'round'])).not.toEqual(fingerprint(['round', 'report']))
 })
 
 test('an empty replica learns no entries without the members before them', () => {

@@ -130,4 +130,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Entries that can be read again are still known to be decided.',
     killedBy: [{ file: `${test}/passing-damage.test.ts`, name: 'readable again' }],
   },
+  {
+    id: 'paxos-repair-round-of-loss-unexplored',
+    file: `${src}/explorable.ts`,
+    find: '    p.amnesiacRound + 1,\n',
+    replace: '',
+    breaks: 'An explorer does not merge states that treat a late answer differently.',
+    killedBy: [{ file: `${test}/earlier-disks.test.ts`, name: 'an explorer' }],
+  },
 ]
