@@ -219,6 +219,11 @@ class Run {
       }
       // An order to pause can be on its way for long.
       if (placement?.paused === true) await this.#insist(() => client.admin.resume())
+      // So can an order that takes a host out of use.
+      const isUsable = (id: NodeId): boolean =>
+        !this.#destroyed.has(id) && placement?.hosts[id] === 'active'
+      if (placement !== undefined && this.#store.hosts.filter(isUsable).length < 3)
+        await this.#makeRoom(client)
       if (nowMs - fromMs > RECOVERY_MS) {
         throw new Error(
           `the store did not come to rest in ${RECOVERY_MS} ms: ${why}; ${JSON.stringify(placement)}`,
