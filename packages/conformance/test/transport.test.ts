@@ -28,6 +28,8 @@ describe('a transport that', () => {
     '%s',
     async (_name, each) => {
       expect(await failures(each.harness)).toEqual([each.fails])
+      // The same on a machine so slow that every time limit has passed at once.
+      expect(await failures({ ...each.harness, patienceMs: 0 })).toEqual([each.fails])
     },
   )
 

@@ -57,6 +57,9 @@ interface Parcel {
 /** First byte of the frames that the fault which joins frames joins: `t` of "together". */
 const TOGETHER = 0x74
 
+/** Turns of the event loop by which a late report follows its connection. A frame needs two. */
+const LATE_TURNS = 10
+
 /** What the hosts of one check share. */
 interface Wire {
   readonly hosts: Map<NodeId, Loopback>
@@ -218,9 +221,14 @@ class Loopback implements Transport {
     this.#queued.delete(peer)
     const hidden = this.#has('hides-losses') && other?.storage.store === undefined
     if (hidden && this.#wire.gone.has(peer)) this.#tell(peer, 'unreachable')
-    if (this.#has('tells-frames-first') && this.id > peer) {
-      this.context?.clock.setTimer(50, () => this.#tell(peer, 'reachable'))
-    } else this.#tell(peer, 'reachable')
+    const isLate = this.#has('tells-frames-first') && this.id > peer
+    this.#afterTurns(isLate ? LATE_TURNS : 0, () => this.#tell(peer, 'reachable'))
+  }
+
+  /** Not a timer: after a pause of the machine, a timer would fire before the frame that it is meant to follow. */
+  #afterTurns(turns: number, callback: () => void): void {
+    if (turns === 0) callback()
+    else this.context?.clock.defer(() => this.#afterTurns(turns - 1, callback))
   }
 
   disconnected(peer: NodeId, secretly: boolean): void {
