@@ -59,7 +59,8 @@ test.each(['before', 'after'])(
       stop.abort()
       throw new QuorateError('OUTCOME_UNKNOWN', 'the write was aborted; it may have been done')
     }
-    const store = { compareAndSet, scan: kv.scan, put: kv.put, transact: kv.transact }
+    const { getMany, scan, put, transact } = kv
+    const store = { compareAndSet, getMany, scan, put, transact }
     const { router } = storeOf(kv)
     const closed = new AbortController().signal
     const context = { store, router, clock: new ManualClock(), closed, newName: () => 'me' }
