@@ -25,8 +25,9 @@ export function onAbort(signal: AbortSignal, listener: () => void): void {
       for (const each of listeners) each()
     }
     fan = { fire, listeners }
-    fans.set(signal, fan)
+    // This throws for what is no signal, which must not be remembered as one.
     signal.addEventListener('abort', fire, { once: true })
+    fans.set(signal, fan)
   }
   fan.listeners.add(listener)
 }

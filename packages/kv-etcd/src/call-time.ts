@@ -26,8 +26,9 @@ export class CallTime {
     this.#closed = closed
     this.#timeoutMs = timeoutMs
     if (closed.aborted) throw new QuorateError('CLOSED', 'the store is closed')
-    onAbort(closed, this.#onStop)
+    // The caller's comes first: this throws if it is no signal.
     if (signal !== undefined) onAbort(signal, this.#onStop)
+    onAbort(closed, this.#onStop)
     if (timeoutMs < Number.POSITIVE_INFINITY) {
       this.#timer = clock.setTimer(timeoutMs, this.#onStop)
     }

@@ -1,9 +1,10 @@
 // Writes that a member does not answer or refuses, and options that cannot be right.
-import { once } from 'node:events'
+import { getEventListeners, once } from 'node:events'
 import { createServer } from 'node:http2'
 import type { ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import { describe, expect, test } from 'vitest'
+import { CallTime } from '../src/call-time.ts'
 import { connect } from '../src/index.ts'
 import { rangeResponse, txnResponse } from '../src/messages.ts'
 
@@ -103,6 +104,26 @@ describe('a write', () => {
     await store.close()
     full.close()
   })
+
+  test('with a controller in place of its signal is never sent', async () => {
+    const willing = await member((stream) =>
+      reply(stream, txnResponse.encode({ header, succeeded: true })),
+    )
+    const store = await connect({ addresses: [willing.address] })
+    const options = { signal: new AbortController() as unknown as AbortSignal }
+    await expect(store.put('k', 'v', options)).rejects.toThrow(TypeError)
+    await expect(store.put('k', 'v', options)).rejects.toThrow(TypeError)
+    expect(willing.calls).toBe(0)
+    await store.close()
+    willing.close()
+  })
+})
+
+test.each([null, 'abort', {}])('a call with the signal %o leaves no listener', (none) => {
+  const closed = new AbortController().signal
+  const call = { what: 'put', signal: none as AbortSignal }
+  expect(() => new CallTime(call, closed)).toThrow(TypeError)
+  expect(getEventListeners(closed, 'abort')).toEqual([])
 })
 
 test.each([

@@ -29,4 +29,21 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A key stays until the end of its lifetime.',
     killedBy: [{ file: etcd, name: 'changes and keeps lifetimes' }],
   },
+  {
+    id: 'kv-etcd-listener-of-refused-call',
+    file: 'packages/kv-etcd/src/call-time.ts',
+    find: 'if (signal !== undefined) onAbort(signal, this.#onStop)',
+    replace:
+      'onAbort(closed, this.#onStop); if (signal !== undefined) onAbort(signal, this.#onStop)',
+    breaks: 'A call that is refused for its signal leaves no listener.',
+    killedBy: [{ file: writes, name: 'leaves no listener' }],
+  },
+  {
+    id: 'kv-etcd-bad-signal-accepted-again',
+    file: 'packages/core/src/lifecycle.ts',
+    find: 'fan = { fire, listeners }',
+    replace: 'fan = { fire, listeners }; fans.set(signal, fan)',
+    breaks: 'A write that rejects for its signal was not applied.',
+    killedBy: [{ file: writes, name: 'in place of its signal is never sent' }],
+  },
 ]
