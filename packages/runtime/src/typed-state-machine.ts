@@ -24,7 +24,10 @@ export interface TypedStateMachineOptions<Command, Result, Query, Answer> {
   readonly query: Codec<Query>
   /** How their answers travel. */
   readonly answer: Codec<Answer>
-  /** See {@link StateMachine.appliedIndex}. */
+  /**
+   * See {@link StateMachine.appliedIndex}. It is read once, by {@link typedStateMachine}, even if it is a getter: make
+   * a new state machine for each `createReplica`, or a reopened replica applies commands twice.
+   */
   readonly appliedIndex?: LogIndex | undefined
   /**
    * Applies one command. It must be deterministic, and must not throw: an invalid command gives a
