@@ -13,6 +13,7 @@ import { salvageStoreOn } from '../src/repair/salvage.ts'
 import type { FsStorageOptions } from '../src/options.ts'
 import { contextWith, storageOver } from './fs/crash-run.ts'
 import { forEachCrashState } from './fs/crash-states.ts'
+import { failure } from './fs/samples.ts'
 import { SteppedClock } from './fs/stepped-clock.ts'
 import { failing, failingAt } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
@@ -341,6 +342,22 @@ describe('the scrubber', () => {
     expect(errors(watch)[1]?.message).toContain('there is no fallback')
     await storage.close()
   })
+
+  it.each(['EIO', 'ENOSPC'])(
+    'keeps the newest one where the loss of its spare cannot be recorded: %s',
+    async (code) => {
+      const { fs, clock, storage, newer } = await inUse()
+      fs.hook = ({ name, path }) => {
+        if (name === 'read' && path.endsWith('.snap')) throw failure('EIO')
+        if (name === 'writev') throw failure(code)
+      }
+      await clock.pass(ROUND_MS)
+      fs.hook = undefined
+      expect(await started(fs.afterCrash(fs.effects))).toBe('20 and 20 entries from 21')
+      expect(storage.damagedSnapshots).toMatchObject([{ damaged: newer.id, used: undefined }])
+      await storage.close()
+    },
+  )
 
   it('lets a salvage find the sound one where the log has lost which were damaged', async () => {
     const { fs, clock, storage, log, newer, seq } = await inUse()

@@ -513,4 +513,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A collection that has no buffer to read an entry does not fail the storage.',
     killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'delays the move' }],
   },
+  {
+    id: 'storage-reports-both-snapshots-set-aside',
+    file: `${src}/snapshots/lost-snapshots.ts`,
+    find: '    this.#givenUp.add(meta)\n',
+    replace: '',
+    breaks: 'A disk that fails for a while does not cost a group both of its snapshots.',
+    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'loss of its spare' }],
+  },
 ]

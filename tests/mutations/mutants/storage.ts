@@ -418,8 +418,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-last-snapshot-set-aside',
     file: `${src}/snapshots/lost-snapshots.ts`,
-    find: '    if (used !== undefined) this.#giveUp(image, id)\n',
-    replace: '    this.#giveUp(image, id)\n',
+    find: '    if (used !== undefined) this.#giveUp(image, meta)\n',
+    replace: '    this.#giveUp(image, meta)\n',
     breaks: 'A damaged snapshot that nothing stands in for stays where a person finds it.',
     killedBy: [`${tests}/scrub-snapshots.test.ts`],
   },

@@ -33,6 +33,8 @@ export class LostSnapshots {
   readonly #damaged = new Map<GroupImage, DamagedSnapshot>()
   /** Pending records. */
   readonly #recording = new Map<GroupImage, Promise<void>>()
+  /** Snapshots whose files may be gone. An image knows that only from the record, which a failing disk does not take. */
+  readonly #givenUp = new WeakSet<SnapshotMeta>()
 
   constructor(context: LostSnapshotsContext) {
     this.#context = context
@@ -44,8 +46,9 @@ export class LostSnapshots {
   }
 
   /** A snapshot is damaged: the one in force, or the one that is kept for its sake. */
-  found(image: GroupImage, { id }: SnapshotMeta, reason: string): void {
-    const { identity } = image
+  found(image: GroupImage, meta: SnapshotMeta, reason: string): void {
+    const { id } = meta
+    const { identity, previous } = image
     const { meters, isDropped, logOf } = this.#context
     if (identity === undefined || isDropped(identity.id)) return
     // The damaged file is being replaced, and a batch is about to name the new one.
@@ -60,9 +63,10 @@ export class LostSnapshots {
         fields,
         'the fallback snapshot is damaged; no damage is known in the newest one, and the next snapshot replaces the fallback',
       )
-      return this.#giveUp(image, id)
+      return this.#giveUp(image, meta)
     }
-    const used = isNewest && image.canFallBack ? image.previous?.id : undefined
+    const hasSpare = previous !== undefined && !this.#givenUp.has(previous)
+    const used = isNewest && hasSpare && image.canFallBack ? previous.id : undefined
     if (known === undefined || (known.used !== undefined && used === undefined)) {
       this.#damaged.set(image, { ...(known ?? fields), used })
       meters.setFaultySnapshots(this.#damaged.size)
@@ -74,16 +78,17 @@ export class LostSnapshots {
       )
     }
     // Without another one a start refuses, and the file stays for inspection.
-    if (used !== undefined) this.#giveUp(image, id)
+    if (used !== undefined) this.#giveUp(image, meta)
   }
 
   /**
    * A start treats a missing file like a damaged one, so the file can be removed before the log
    * records the reason.
    */
-  #giveUp(image: GroupImage, id: string): void {
+  #giveUp(image: GroupImage, meta: SnapshotMeta): void {
     if (this.#recording.has(image)) return
-    const recorded = this.#record(image, id).finally(() => this.#recording.delete(image))
+    this.#givenUp.add(meta)
+    const recorded = this.#record(image, meta.id).finally(() => this.#recording.delete(image))
     this.#recording.set(image, recorded)
   }
 
