@@ -1,4 +1,4 @@
-// A read that fails for lack of memory says nothing about the disk: no entry is faulty because of it.
+// A read that fails for lack of memory or permission says nothing about the disk: no entry is faulty because of it.
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { RECORD_HEADER_BYTES } from '../src/format/layout.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
@@ -8,10 +8,13 @@ import { FRAME_BYTES, Store, damage, failing, failingAt, store, storeWith } from
 const ALL = { first: 1, last: 3, bytesMax: 1e9 }
 const SEGMENT = 16_384
 
-describe('a lack of memory', () => {
+describe.each([
+  ['memory', 'ENOMEM'],
+  ['permission', 'EACCES'],
+])('a lack of %s', (_, code) => {
   it('fails a read, which can be repeated', async () => {
     const { fs, log, storage } = await storeWith(3)
-    failing(fs, 'read', 'ENOMEM')
+    failing(fs, 'read', code)
     await expect(log.read(ALL)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
     fs.hook = undefined
     expect(await log.read(ALL)).toHaveLength(3)
@@ -21,7 +24,7 @@ describe('a lack of memory', () => {
   it('fails a load, and the group can be opened again', async () => {
     const { fs, log, storage } = await storeWith(3, { onDamage: 'repair' })
     await log.close()
-    failing(fs, 'read', 'ENOMEM')
+    failing(fs, 'read', code)
     const failed = storage.group('g', ALGORITHM)
     await expect(failed.load()).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
     await failed.close()
@@ -36,7 +39,7 @@ describe('a lack of memory', () => {
     await one.write({ snapshot: await snapshotAt(log, 1), compactTo: 1 })
     const newer = await snapshotAt(log, 3)
     await one.write({ snapshot: newer, compactTo: 3 })
-    failing(fs, 'read', 'ENOMEM')
+    failing(fs, 'read', code)
     await workOn(storage.group('busy', ALGORITHM), 60)
     fs.hook = undefined
     await workOn(storage.group('later', ALGORITHM), 60)
@@ -60,7 +63,7 @@ describe('a lack of memory', () => {
       const one = new Store({ lowWaterBytes: 6 * SEGMENT }, fs)
       // After the recovery, and before the first collection.
       one.adapt = (pipe) => {
-        failing(fs, 'read', 'ENOMEM')
+        failing(fs, 'read', code)
         return pipe
       }
       const { storage, clock } = await one.open()
@@ -76,7 +79,7 @@ describe('a lack of memory', () => {
   it('leaves an entry sound that the scrubber examines after damage to another', async () => {
     const one = new Store({ scrubBytesPerSecond: 65_536 })
     const open = one.fs.open.bind(one.fs)
-    failingAt(one.fs, 4096 + 3.5 * FRAME_BYTES, 'ENOMEM')
+    failingAt(one.fs, 4096 + 3.5 * FRAME_BYTES, code)
     await one.open()
     one.fs.open = open
     await one.append(1, 20)

@@ -418,7 +418,10 @@ describe('a store that has lost frames without a trace', () => {
     expect(groups).toMatchObject([{ lastIndex: 4, uncertain: true }])
   })
 
-  it('gives no entry up for lack of memory, whichever read fails', async () => {
+  it.each([
+    ['memory', 'ENOMEM'],
+    ['permission', 'EPERM'],
+  ])('gives no entry up for lack of %s, whichever read fails', async (_, code) => {
     const closed = await (await storeWith(3)).closed()
     const counted = closed.afterCrash([])
     const reads = callsOf(counted, 'read')
@@ -428,7 +431,7 @@ describe('a store that has lost frames without a trace', () => {
       const fs = closed.afterCrash([])
       let made = 0
       fs.hook = ({ name }) => {
-        if (name === 'read' && made++ === failed) throw failure('ENOMEM')
+        if (name === 'read' && made++ === failed) throw failure(code)
       }
       try {
         salvageStoreOn(fs, DIRECTORY, { dryRun: false })
@@ -439,6 +442,6 @@ describe('a store that has lost frames without a trace', () => {
       fs.hook = undefined
       expect((await reopened(fs)).get('g')?.state).toMatchObject({ lastIndex: 3, faulty: [] })
     }
-    expect([...codes]).toEqual(['ENOMEM', 'STORAGE_FAILED'])
+    expect([...codes]).toEqual([code, 'STORAGE_FAILED'])
   })
 })

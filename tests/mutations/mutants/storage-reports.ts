@@ -166,8 +166,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-salvage-without-memory',
     file: `${src}/log/entry-reader.ts`,
-    find: '!lacksResources(cause)',
-    replace: 'lacksResources(cause) || cause !== undefined',
+    find: 'isDamage(cause)',
+    replace: 'isDamage(cause) || cause !== undefined',
     breaks: 'A salvage records no sound entry as lost for lack of memory.',
     killedBy: [{ file: `${tests}/salvage.test.ts`, name: 'for lack of memory' }],
   },
@@ -508,8 +508,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-move-without-a-buffer',
     file: `${src}/log/entry-reader.ts`,
-    find: 'isFailedAllocation(cause) ? noMemory(cause) : cause',
-    replace: 'isFailedAllocation(cause) ? cause : noMemory(cause)',
+    find: 'isFailedAllocation(cause) ? notRead(cause) : cause',
+    replace: 'isFailedAllocation(cause) ? cause : notRead(cause)',
     breaks: 'A collection that has no buffer to read an entry does not fail the storage.',
     killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'delays the move' }],
   },
@@ -520,5 +520,13 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A disk that fails for a while does not cost a group both of its snapshots.',
     killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'loss of its spare' }],
+  },
+  {
+    id: 'storage-reports-refused-read-as-damage',
+    file: `${src}/log/entry-reader.ts`,
+    find: 'isDamage(cause)',
+    replace: 'isDamage(cause) || isRefused(cause)',
+    breaks: 'No sound entry is recorded as lost because the system has refused a read.',
+    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'a lack of permission' }],
   },
 ]

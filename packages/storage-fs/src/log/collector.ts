@@ -17,7 +17,7 @@ const KEPT_BYTES_MAX = 65_536
 
 /**
  * How a collection ended: `done` for now, or with `more` to do; `cramped` where its next part does not fit the segment,
- * `full` where it does not fit the disk, and `later` where there is no memory to read it.
+ * `full` where it does not fit the disk, and `later` where there is no memory or permission to read it.
  */
 export type Collected = 'done' | 'more' | 'cramped' | 'full' | 'later'
 
