@@ -1,6 +1,7 @@
 // A read that fails for lack of memory or permission says nothing about the disk: no entry is faulty because of it.
 import { afterEach, describe, expect, it, vi } from 'vitest'
 import { RECORD_HEADER_BYTES } from '../src/format/layout.ts'
+import { CHUNK_BYTES } from '../src/format/snapshot-file.ts'
 import { salvageStoreOn } from '../src/repair/salvage.ts'
 import { ALGORITHM, entry, failure, snapshotAt, workOn } from './fs/samples.ts'
 import { FRAME_BYTES, Store, damage, failing, failingAt, store, storeWith } from './fs/stores.ts'
@@ -176,5 +177,28 @@ describe('a buffer that cannot be allocated', () => {
     expect(fs.readdir('/data/log')).not.toContain('0000000002.seg')
     expect(await log.read({ ...ALL, last: 1 })).toHaveLength(1)
     await storage.close()
+  })
+
+  it('fails the read of a snapshot with a code', async () => {
+    const { log, storage } = await storeWith(1)
+    const { id } = await snapshotAt(log, 1, LARGE)
+    const chunks = log.readSnapshot(id)[Symbol.asyncIterator]()
+    withoutBuffers('Uint8Array', (bytes) => bytes === CHUNK_BYTES)
+    await expect(chunks.next()).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+    await storage.close()
+  })
+
+  it('fails a start with a code', async () => {
+    const fs = await (await storeWith(1)).closed()
+    withoutBuffers('Uint8Array', (bytes) => bytes === SEGMENT)
+    await expect(store({}, fs)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+  })
+
+  it('leaves no file of a snapshot open that cannot begin', async () => {
+    const { fs, log, storage } = await storeWith(1)
+    withoutBuffers('Uint8Array', (bytes) => bytes === CHUNK_BYTES)
+    await expect(snapshotAt(log, 1)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+    await storage.close()
+    expect(fs.openFiles).toBe(0)
   })
 })

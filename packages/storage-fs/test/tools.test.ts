@@ -285,3 +285,8 @@ it.each([
   const message = expect.stringContaining(remedy)
   expect(toolFailed('/data', failure(code))).toMatchObject({ code: 'STORAGE_FAILED', message })
 })
+
+it('names the remedy for a failed allocation', () => {
+  const error = toolFailed('/data', new RangeError('Array buffer allocation failed'))
+  expect(error).toMatchObject({ code: 'STORAGE_FAILED', message: expect.stringMatching(/memory/) })
+})

@@ -529,4 +529,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'No sound entry is recorded as lost because the system has refused a read.',
     killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'a lack of permission' }],
   },
+  {
+    id: 'storage-reports-snapshot-read-without-a-buffer',
+    file: `${src}/snapshots/snapshot-reader.ts`,
+    find: "(systemCode(cause) === '' && !lacksMemory)",
+    replace: "systemCode(cause) === ''",
+    breaks: 'A read of a snapshot that has no buffer fails with a code.',
+    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'the read of a snapshot' }],
+  },
 ]

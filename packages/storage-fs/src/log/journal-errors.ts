@@ -1,6 +1,6 @@
 // The errors of the journal: a full disk, which is temporary, and a failure, which is permanent.
 import { QuorateError, defined, isQuorateError } from '@quorate/core'
-import { isNoSpace, isRefused } from '../files/fs.ts'
+import { isFailedAllocation, isNoSpace, isRefused } from '../files/fs.ts'
 import type { RecordDraft } from '../format/frame.ts'
 import { frameBytes } from '../format/frame.ts'
 import {
@@ -71,7 +71,7 @@ export function asStorageError(error: unknown, directory: string): unknown {
   if (isQuorateError(error)) return error
   const full = noSpace(error)
   if (full !== undefined) return full
-  if (!(error instanceof Error) || !('code' in error)) return error
+  if (!(error instanceof Error) || !('code' in error || isFailedAllocation(error))) return error
   const remedy = isRefused(error)
     ? '; the user that runs this host must be able to write all files there: see their owner and attributes'
     : ''

@@ -1,10 +1,11 @@
 // The errors of the tools for an unused store: what the system refuses gets a code and a remedy.
 import { QuorateError, isQuorateError, systemCode } from '@quorate/core'
-import { isNoSpace, isRefused, lacksResources } from '../files/fs.ts'
+import { isFailedAllocation, isNoSpace, isRefused, lacksResources } from '../files/fs.ts'
 
 /** The typed error for one of the system; any other error as it is. */
 export function toolFailed(directory: string, cause: unknown): unknown {
-  if (isQuorateError(cause) || !(cause instanceof Error) || systemCode(cause) === '') return cause
+  if (isQuorateError(cause) || !(cause instanceof Error)) return cause
+  if (systemCode(cause) === '' && !isFailedAllocation(cause)) return cause
   const what = `${directory} cannot be checked or repaired: ${cause.message}`
   if (isNoSpace(cause))
     return new QuorateError('NO_SPACE', `${what}; free some space, and run it again`, { cause })
@@ -14,6 +15,7 @@ export function toolFailed(directory: string, cause: unknown): unknown {
 /** What to do about an error of the system. */
 function remedyFor(cause: Error): string {
   if (isRefused(cause)) return 'run it as the owner of the files there'
+  if (isFailedAllocation(cause)) return 'free some memory, and run it again'
   if (lacksResources(cause)) return 'raise the limit of open files or of memory, and run it again'
   return 'copy what can be read to a sound disk and run it there, or rebuild this host from its peers'
 }

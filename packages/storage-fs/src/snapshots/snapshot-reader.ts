@@ -3,7 +3,7 @@
 import type { AbortOptions } from '@quorate/core'
 import { QuorateError, abortError, isId, isQuorateError, systemCode } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
-import { lacksResources, namesIn } from '../files/fs.ts'
+import { isFailedAllocation, lacksResources, namesIn } from '../files/fs.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { OpenSnapshot, SnapshotFileOwner } from '../format/snapshot-file.ts'
 import { CHUNK_BYTES, openSnapshot, snapshotPath } from '../format/snapshot-file.ts'
@@ -72,8 +72,10 @@ function reading<T>(read: () => T, damaged?: SnapshotSource['damaged']): T {
     return read()
   } catch (cause) {
     if (isQuorateError(cause, 'STORAGE_CORRUPT')) damaged?.(cause.message)
-    if (isQuorateError(cause) || systemCode(cause) === '') throw cause
-    const message = `a snapshot could not be read: ${(cause as Error).message}; check the disk`
+    const lacksMemory = isFailedAllocation(cause)
+    if (isQuorateError(cause) || (systemCode(cause) === '' && !lacksMemory)) throw cause
+    const remedy = lacksMemory ? 'free some memory' : 'check the disk'
+    const message = `a snapshot could not be read: ${(cause as Error).message}; ${remedy}`
     throw new QuorateError('STORAGE_FAILED', message, { cause })
   }
 }

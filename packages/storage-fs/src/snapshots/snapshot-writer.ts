@@ -67,17 +67,17 @@ export class FsSnapshotWriter implements SnapshotWriter {
     const resumes = isThere && target.id !== undefined
     if (isThere && !resumes) fs.unlink(path)
     const file = await place(home, () => fs.open(path, resumes ? 'r+' : 'wx+'))
-    const writer = new FsSnapshotWriter(home, target, path, file)
     try {
+      const writer = new FsSnapshotWriter(home, target, path, file)
       if (resumes) await writer.#resume()
       if (writer.offset === 0) await writer.#writeHeader()
+      return writer
     } catch (error) {
       // The directory may be another process's by now.
       if (isQuorateError(error, 'CLOSED')) file.close()
       else discard(fs, path, file)
       throw error
     }
-    return writer
   }
 
   async #resume(): Promise<void> {
