@@ -343,4 +343,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Files of old snapshots are removed though one of them cannot be.',
     killedBy: [{ file: snapshots, name: 'holds up no write' }],
   },
+  {
+    id: 'storage-faults-unnamed-segment-stays',
+    file: `${src}/format/segment-files.ts`,
+    find: 'discard(fs, `${path}.tmp`, file)',
+    replace: 'file.close()',
+    breaks: 'A start that has no room for the name of a segment tries again without the reserve.',
+    killedBy: [{ file: `${tests}/unclean-starts.test.ts`, name: 'the name of a segment' }],
+  },
 ]

@@ -25,12 +25,12 @@ export function createSegment(
     writeAll(file, frames, SEGMENT_HEADER_BYTES)
     fillZero(file, SEGMENT_HEADER_BYTES + frames.length, bytes)
     file.sync()
+    fs.rename(`${path}.tmp`, path)
   } catch (error) {
     discard(fs, `${path}.tmp`, file)
     throw error
   }
   try {
-    fs.rename(`${path}.tmp`, path)
     fs.syncDir(directory)
   } catch (error) {
     file.close()
