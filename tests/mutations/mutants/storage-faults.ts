@@ -351,4 +351,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start that has no room for the name of a segment tries again without the reserve.',
     killedBy: [{ file: `${tests}/unclean-starts.test.ts`, name: 'the name of a segment' }],
   },
+  {
+    id: 'storage-faults-failed-close-of-the-reserve',
+    file: `${src}/log/ballast.ts`,
+    find: 'closeQuietly(file)',
+    replace: 'file?.close()',
+    breaks: 'A reserve that cannot be closed does not end the process.',
+    killedBy: [{ file: `${tests}/unfinished-files.test.ts`, name: 'for the reserve' }],
+  },
+  {
+    id: 'storage-faults-unknown-reserve',
+    file: `${src}/log/ballast.ts`,
+    find: '[unfinished, this.#path]',
+    replace: '[unfinished]',
+    breaks: 'A reserve on the disk is given up when the disk is full.',
+    killedBy: [{ file: `${tests}/unfinished-files.test.ts`, name: 'leaves no reserve behind' }],
+  },
 ]

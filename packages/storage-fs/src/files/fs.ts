@@ -106,6 +106,15 @@ export function readFully(file: FsFile, buffer: Uint8Array, position: number): n
   return done
 }
 
+/** Closes a file whose content is durable or not needed. The descriptor is free also after an error. */
+export function closeQuietly(file: FsFile | undefined): void {
+  try {
+    file?.close()
+  } catch {
+    // A network file system repeats here that a write has found no space.
+  }
+}
+
 /** The names in a directory, or `undefined` where there is no such directory. */
 export function namesIn(fs: Fs, path: string): readonly string[] | undefined {
   try {

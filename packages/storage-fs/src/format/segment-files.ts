@@ -2,7 +2,15 @@
 // whole and durable, so a file with that name and a bad header is damage, not a crash.
 import { QuorateError } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
-import { fillZero, isNoSpace, isRefused, namesIn, readFully, writeAll } from '../files/fs.ts'
+import {
+  closeQuietly,
+  fillZero,
+  isNoSpace,
+  isRefused,
+  namesIn,
+  readFully,
+  writeAll,
+} from '../files/fs.ts'
 import { storageFailed } from '../log/journal-errors.ts'
 import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES, segmentName, segmentSeq } from './layout.ts'
 import type { Segment } from './segment.ts'
@@ -41,8 +49,8 @@ export function createSegment(
 
 /** Removes a file that was not finished; where that fails, the next start does it. */
 export function discard(fs: Fs, path: string, file: FsFile | undefined): void {
+  closeQuietly(file)
   try {
-    file?.close()
     if (file !== undefined) fs.unlink(path)
   } catch {
     // The reason to report is why it was not finished.

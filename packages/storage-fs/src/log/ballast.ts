@@ -1,7 +1,7 @@
 // Space that is kept in reserve: a file of zeros that is given up when the disk is full, so that
 // the log can still be changed, compacted and read back into less.
 import type { Fs, FsFile } from '../files/fs.ts'
-import { isNoSpace, namesIn } from '../files/fs.ts'
+import { closeQuietly, isNoSpace, namesIn } from '../files/fs.ts'
 import { BALLAST_FILE } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
 
@@ -77,9 +77,10 @@ export class Ballast {
       this.#context.changed(bytes)
     } catch {
       // A reserve is worth nothing that fails a start: the next measurement tries again.
-      await pipe.background([{ op: 'unlink', path: unfinished }]).catch(() => undefined)
+      for (const path of [unfinished, this.#path])
+        await pipe.background([{ op: 'unlink', path }]).catch(() => undefined)
     } finally {
-      file?.close()
+      closeQuietly(file)
     }
   }
 
