@@ -7,6 +7,7 @@ const test = 'packages/paxos/test'
 const edges = `${test}/edges.test.ts`
 const scenarios = `${test}/scenarios.test.ts`
 const options = `${test}/options.test.ts`
+const unnoticed = `${test}/unnoticed-loss.test.ts`
 
 export const mutants: readonly Mutant[] = [
   {
@@ -480,5 +481,13 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A candidate that fetches a snapshot gives up too where the voter whose log it adopts has failed.',
     killedBy: [{ file: scenarios, name: 'the voter whose log is adopted fails' }],
+  },
+  {
+    id: 'paxos-faults-hibernates-with-a-read',
+    file: `${src}/follower/heartbeats.ts`,
+    find: 'r.reads.size === 0 && ',
+    replace: '',
+    breaks: 'A follower with a forwarded read notices the loss of its leader.',
+    killedBy: [{ file: unnoticed, name: 'a read at a follower' }],
   },
 ]

@@ -32,7 +32,9 @@ export function handleHeartbeat(r: PaxosState, from: NodeId, m: Heartbeat): void
   if (r.decided >= m.decided) stopPull(r)
   askBriefing(r, from)
   noteFreshness(r, m)
-  if (m.hibernate && r.decided === r.log.lastIndex && m.decided === r.decided) {
+  // A forwarded read needs the election timer: this heartbeat may be the leader's last.
+  const isIdle = r.reads.size === 0 && r.decided === r.log.lastIndex
+  if (m.hibernate && isIdle && m.decided === r.decided) {
     r.hibernating = true
     r.actAt = Number.POSITIVE_INFINITY
   }
