@@ -469,7 +469,7 @@ describe('hibernation', () => {
     ['its leader', [], (r) => r.from('b', beat())],
   ])(
     'of a follower is ended by %s, and the leader has a timeout to answer',
-    (what, woken, wake) => {
+    (_what, woken, wake) => {
       const r = follower()
       r.from('b', beat({ hibernate: true }))
       r.until(60_000)
@@ -479,8 +479,7 @@ describe('hibernation', () => {
       r.until(999)
       expect([r.receivers('wake'), r.sent('ask')]).toEqual([woken, []])
       r.until(1_200)
-      // A replica whose state is to be replaced does not campaign.
-      expect(r.sent('ask').length > 0).toBe(what !== 'a state transfer')
+      expect(r.receivers('ask')).toContain('c')
       r.clear().from('b', beat())
       expect(r.sent('heartbeatReply')).toMatchObject([{ hibernating: false }])
     },

@@ -30,3 +30,25 @@ test('a read at a follower that crosses the last heartbeat is answered', () => {
   live(group, 5_000)
   expect(group.calls.get(read).state).toBe('done')
 })
+
+test('a read that asks a quorum and crosses the last heartbeat is answered', () => {
+  const group = idle({ quorumReads: true })
+  // Only `c` gets this entry. It cannot lead during a state transfer, and the read waits for the entry.
+  group.propose('a', Uint8Array.of(1))
+  group.stabilize(['a', 'c'])
+  group.drop(group.matching({ to: 'b', where: ({ type }) => type === 'accept' })[0]!)
+  group.crash('a')
+  group.refill('c')
+  const read = group.read('b')
+  live(group, 5_000)
+  expect(group.calls.get(read).state).toBe('done')
+})
+
+test('a read at a learner wakes the voters', () => {
+  const group = idle()
+  live(group, 1_000)
+  group.crash('a')
+  const read = group.read('l')
+  live(group, 5_000)
+  expect(group.calls.get(read).state).toBe('done')
+})

@@ -369,8 +369,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-faults-no-member-and-awake',
     file: `${src}/state/capability.ts`,
-    find: 'r.leader === undefined && isMember(r.membership, r.id)',
-    replace: 'r.leader === undefined && r.config > 0',
+    find: '> 0 && isMember(r.membership, r.id)',
+    replace: '> 0 && r.config > 0',
     breaks: 'A replica that is no member lets the group sleep.',
     killedBy: [{ file: scenarios, name: 'a replica that is no member' }],
   },
@@ -489,5 +489,16 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A follower with a forwarded read notices the loss of its leader.',
     killedBy: [{ file: unnoticed, name: 'a read at a follower' }],
+  },
+  {
+    id: 'paxos-faults-learner-trusts-a-silent-leader',
+    file: `${src}/state/capability.ts`,
+    find: 'r.options.hibernateAfterMs > 0 && ',
+    replace: 'r.options.hibernateAfterMs > 0 && r.leader === undefined && ',
+    breaks: 'A replica that cannot lead wakes the voters if its leader does not answer.',
+    killedBy: [
+      { file: unnoticed, name: 'a read at a learner' },
+      { file: unnoticed, name: 'a read that asks a quorum' },
+    ],
   },
 ]

@@ -53,10 +53,10 @@ export function leadsAlone(r: PaxosState): boolean {
 }
 
 /**
- * Whether the replica has to ask for its leader: in a group that hibernates, no leader would
- * contact a replica that cannot prepare, such as a learner that has just started.
+ * Whether a replica that cannot prepare has to ask for a leader when it misses one. In a group that hibernates, no leader
+ * would contact a learner that has just started, and no voter would replace a leader that has failed.
  */
 export function seeks(r: PaxosState): boolean {
   // One that is no member would only keep the others awake.
-  return r.options.hibernateAfterMs > 0 && r.leader === undefined && isMember(r.membership, r.id)
+  return r.options.hibernateAfterMs > 0 && isMember(r.membership, r.id)
 }
