@@ -4,6 +4,7 @@ import type { Mutant } from '../src/mutant.ts'
 const model = 'packages/kv/test/disk/model.test.ts'
 const shard = 'packages/kv/test/disk/shard.test.ts'
 const store = 'packages/kv/test/disk/store.test.ts'
+const failedWrites = 'packages/kv/test/disk/failed-writes.test.ts'
 const long = 'packages/kv/test/long-values.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -218,10 +219,18 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-failed-clear-ends-start',
-    file: 'packages/kv/src/disk/disk-shards.ts',
-    find: 'name, kept).catch(() => undefined)',
-    replace: 'name, kept)',
+    file: 'packages/kv/src/disk/database.ts',
+    find: "code !== 'LEVEL_CORRUPTION'",
+    replace: 'code !== null',
     breaks: 'A damaged block of the database does not keep all shards of a host from starting.',
     killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'cannot be deleted' }],
+  },
+  {
+    id: 'kv-disk-write-after-failed-write',
+    file: 'packages/kv/src/disk/database.ts',
+    find: "this.#fail('write', error)",
+    replace: "throw failed('write', error)",
+    breaks: 'A failed write of one shard does not cost the acknowledged writes of another.',
+    killedBy: [{ file: failedWrites, name: 'another shard' }],
   },
 ]

@@ -47,9 +47,20 @@ export interface KvDatabase {
 const ENCODINGS = { keyEncoding: 'utf8', valueEncoding: 'view' } as const
 const CHECKSUM_BYTES = 4
 
-/** A database whose values have checksums, and whose errors have codes. */
+/** A database that tells when it is opened again, as those of `abstract-level` do. */
+interface Reopening extends KvDatabase {
+  once?(event: 'open', listener: () => void): unknown
+}
+
+/**
+ * The first change of a database that has failed since it was opened. It can leave a part of a record in the log of
+ * LevelDB, which goes on to confirm later batches of all shards and stores, and drops them when it is opened again.
+ */
+const failures = new WeakMap<KvDatabase, QuorateError>()
+
+/** A database whose values have checksums, whose errors have codes, and which takes no change after a failed one. */
 export class CheckedDatabase {
-  readonly #database: KvDatabase
+  readonly #database: Reopening
 
   constructor(database: KvDatabase) {
     this.#database = database
@@ -64,6 +75,8 @@ export class CheckedDatabase {
       const message = 'the database is in use: stop the other process, or choose another directory'
       throw new QuorateError('STORAGE_LOCKED', message, { cause: error })
     }
+    if (this.#database.once === undefined) failures.delete(this.#database)
+    this.#checkSound()
   }
 
   /** @throws QuorateError `STORAGE_CORRUPT`, `STORAGE_FAILED` */
@@ -79,19 +92,26 @@ export class CheckedDatabase {
 
   /** Every batch is synced: after a loss of power LevelDB can have a synced one and lack an earlier one that was not. */
   async write(writes: KvDatabaseWrite[]): Promise<void> {
+    this.#checkSound()
     try {
       await this.#database.batch(writes, { ...ENCODINGS, sync: true })
     } catch (error) {
-      throw failed('write', error)
+      this.#fail('write', error)
     }
+    // Also if another change has failed meanwhile.
+    this.#checkSound()
   }
 
+  /** Only frees space, and ends at a damaged block: that may belong to another shard, or to none. */
   async clear(gte: string, lt: string): Promise<void> {
+    this.#checkSound()
     try {
       await this.#database.clear({ gte, lt, keyEncoding: 'utf8' })
     } catch (error) {
-      throw failed('delete', error)
+      const { code } = error as { readonly code?: unknown }
+      if (code !== 'LEVEL_CORRUPTION') this.#fail('delete', error)
     }
+    this.#checkSound()
   }
 
   async keys(gte: string, lt: string): Promise<readonly string[]> {
@@ -100,6 +120,18 @@ export class CheckedDatabase {
     } catch (error) {
       throw failed('read', error)
     }
+  }
+
+  #checkSound(): void {
+    const failure = failures.get(this.#database)
+    if (failure !== undefined) throw failure
+  }
+
+  #fail(verb: string, error: unknown): void {
+    const database = this.#database
+    if (failures.has(database)) return
+    failures.set(database, failed(verb, error))
+    database.once?.('open', () => failures.delete(database))
   }
 }
 
@@ -134,6 +166,6 @@ function checksumOf(key: string, value: Uint8Array): number {
 function failed(verb: string, error: unknown): QuorateError {
   // `abstract-level` has the reason why it did not open in the cause.
   const { cause = error } = error as Error
-  const message = `the database failed to ${verb} (${String(cause)}): restart the host once its disk works`
+  const message = `the database failed to ${verb} (${String(cause)}): close it, and restart the host once its disk works`
   return new QuorateError('STORAGE_FAILED', message, { cause: error })
 }

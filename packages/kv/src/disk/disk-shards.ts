@@ -146,9 +146,7 @@ export class DiskShards {
       const shard = Number(group.slice(group.lastIndexOf('-') + 1))
       return this.#context.group(shard) === group ? [shard] : []
     })
-    if (kept === undefined) return
-    // It only frees space. Damage that it meets must not stop the shards that have none.
-    await clearOtherShards(this.#database, name, kept).catch(() => undefined)
+    if (kept !== undefined) await clearOtherShards(this.#database, name, kept)
   }
 
   #hasLog(shard: ShardId): boolean {

@@ -305,10 +305,11 @@ describe('the shards of a store', () => {
   test('a start goes on if the records of other shards cannot be deleted', async () => {
     const [database, logs] = [new FakeDatabase(), new Set<string>()]
     await (await filled(await started({ database }, logs), 100)).flush(2)
-    const clear = vi.spyOn(database, 'clear').mockRejectedValue(new Error('a damaged block'))
-    const shards = await started({ database }, logs.add('kv-0'))
-    clear.mockRestore()
-    expect((await shards.open({ shard: 0 })).info().keys).toBe(1)
+    const damage = Object.assign(new Error('a damaged block'), { code: 'LEVEL_CORRUPTION' })
+    vi.spyOn(database, 'clear').mockRejectedValue(damage)
+    const shard = await (await started({ database }, logs.add('kv-0'))).open({ shard: 0 })
+    await shard.durable().flush(2)
+    expect(shard.info().keys).toBe(1)
   })
 
   test('a rejoin without the record in the log empties the database, also of stored groups', async () => {
