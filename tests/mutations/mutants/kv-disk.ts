@@ -5,6 +5,7 @@ const model = 'packages/kv/test/disk/model.test.ts'
 const shard = 'packages/kv/test/disk/shard.test.ts'
 const store = 'packages/kv/test/disk/store.test.ts'
 const failedWrites = 'packages/kv/test/disk/failed-writes.test.ts'
+const refusedStarts = 'packages/kv/test/disk/refused-starts.test.ts'
 const long = 'packages/kv/test/long-values.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -232,5 +233,13 @@ export const mutants: readonly Mutant[] = [
     replace: "throw failed('write', error)",
     breaks: 'A failed write of one shard does not cost the acknowledged writes of another.',
     killedBy: [{ file: failedWrites, name: 'another shard' }],
+  },
+  {
+    id: 'kv-disk-refused-start-deletes',
+    file: 'packages/kv/src/disk/disk-shard.ts',
+    find: '    const saved = records.open()\n',
+    replace: '    const saved = records.open()\n    records.claim()\n    await records.writing\n',
+    breaks: 'A start that does not find the root of a shard deletes none of its records.',
+    killedBy: [{ file: refusedStarts, name: 'keeps its records' }],
   },
 ]

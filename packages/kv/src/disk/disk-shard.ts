@@ -50,7 +50,7 @@ export class DiskShard extends Machine {
     records: Records,
     cache: PageCache,
   ): Promise<DiskShard> {
-    const saved = await records.open()
+    const saved = records.open()
     const shard = new DiskShard(options, records, cache)
     try {
       if (saved !== undefined) await shard.#load(new ByteReader(saved))
@@ -77,6 +77,11 @@ export class DiskShard extends Machine {
       restore: (chunks) => this.restore(chunks),
       flush: (index) => this.#flush(index),
     }
+  }
+
+  /** Its replica has started with this state: what was written after it is deleted. */
+  claim(): void {
+    this.#records.claim()
   }
 
   /** Calls `listener` when the database has failed, and at each use from then on. It must not throw. */

@@ -61,6 +61,7 @@ export class Records {
   #cleared: Garbage | undefined
   #commits = 0
   readonly #holds = new Set<{ readonly commits: number }>()
+  #claim: (() => Promise<void>) | undefined
   #writing: Promise<void> | undefined
   #failure: QuorateError | undefined
 
@@ -70,14 +71,26 @@ export class Records {
     this.#prefix = recordPrefix(store, shard)
   }
 
-  /** Returns what the last commit was given, `undefined` without one, and deletes the records that were added later. */
-  async open(): Promise<Uint8Array | undefined> {
+  /** Returns what the last commit was given, `undefined` without one. It changes nothing. */
+  open(): Uint8Array | undefined {
     const root = this.#database.get(this.#rootKey)
     const state = root === undefined || root.length === 0 ? undefined : this.#readRoot(root)
-    await this.#database.clear(this.#key(this.#nextId), this.#prefix + AFTER_DIGITS)
-    // By its root a shard is found again, should its log be dropped before the first commit.
-    if (root === undefined) await this.#database.write([sealedPut(this.#rootKey, NO_BYTES)])
+    const firstUnused = this.#key(this.#nextId)
+    this.#claim = async () => {
+      await this.#database.clear(firstUnused, this.#prefix + AFTER_DIGITS)
+      // By its root a shard is found again, should its log be dropped before the first commit.
+      if (root === undefined) await this.#database.write([sealedPut(this.#rootKey, NO_BYTES)])
+    }
     return state
+  }
+
+  /**
+   * Begins to delete the records that were added after the last commit; the first write does so too. Only once the log
+   * has accepted the state: with one damaged key LevelDB can find an older root, or none.
+   */
+  claim(): void {
+    if (this.#claim !== undefined) this.#queue(this.#claim)
+    this.#claim = undefined
   }
 
   /** Deletes all records. The log of the shard must be gone, and they must not be in use. */
@@ -235,6 +248,7 @@ export class Records {
 
   #write(writes: KvDatabaseWrite[]): void {
     if (writes.length === 0) return
+    this.claim()
     this.#queue(async () => {
       await this.#database.write(writes)
       for (const { type, key } of writes) if (type === 'put') this.#unwritten.delete(key)

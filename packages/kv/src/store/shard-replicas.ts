@@ -95,6 +95,7 @@ export class ShardReplicas {
       snapshots: options.range === undefined ? snapshots : { ...snapshots, initial: true },
     })
     onDisk?.onFailure(stopper(replica, machine))
+    onDisk?.claim()
     store.add(shard, replica, machine)
   }
 

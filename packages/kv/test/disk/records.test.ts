@@ -55,7 +55,9 @@ describe('the database', () => {
 describe('records', () => {
   async function opened(database = new FakeDatabase(), shard = 0, store = 'kv') {
     const records = new Records(new CheckedDatabase(database), store, shard)
-    const state = await records.open()
+    const state = records.open()
+    records.claim()
+    await records.writing
     return {
       records,
       database,
@@ -87,6 +89,17 @@ describe('records', () => {
     expect(idsIn(database)).toEqual([1, 2])
     const next = await opened(database.afterCrash())
     expect([next.state, idsIn(next.database), next.add()]).toEqual([7, [1], 2])
+  })
+
+  test('that are written before the replica has started stay', async () => {
+    const database = new FakeDatabase()
+    const records = new Records(new CheckedDatabase(database), 'kv', 0)
+    records.open()
+    records.add(Uint8Array.of(1))
+    records.spill()
+    records.claim()
+    await records.writing
+    expect(idsIn(database)).toEqual([1])
   })
 
   test('are kept for each capture that began before they were freed, and no longer', async () => {

@@ -45,6 +45,8 @@ export class Twins {
     this.database = this.database.afterCrash()
     const records = new Records(new CheckedDatabase(this.database), 'kv', 0)
     this.shard = await DiskShard.open({ shard: 0, history }, records, new PageCache(cacheBytes))
+    this.shard.claim()
+    await records.writing
     this.durable = this.shard.durable()
     for (const [at, payload] of this.log.payloads.entries()) {
       if (at >= this.durable.appliedIndex) await this.durable.apply([{ index: at + 1, payload }])
