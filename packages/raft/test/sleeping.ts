@@ -38,6 +38,29 @@ function restarted(
   expect(asleep(group)).toBe(true)
 }
 
+/** Lets time pass until the heartbeats that begin hibernation are on their way. */
+function untilDrowsy(group: Group): void {
+  const isDrowsy = (): boolean =>
+    group.messages.some(({ message }) => message.type === 'heartbeat' && message.hibernate)
+  for (let passed = 0; passed < 3_000 && !isDrowsy(); passed += 10) {
+    group.stabilize()
+    group.advance(10)
+  }
+  expect(isDrowsy()).toBe(true)
+}
+
+/** A read at a replica is forwarded before the last heartbeat arrives of a leader whose loss is not reported. */
+function readBeforeSleep(context: ScenarioContext, members: MembershipTarget, id: NodeId): void {
+  const group = groupOf(context, members, sleepy)
+  elect(group, 'a')
+  untilDrowsy(group)
+  const read = group.read(id)
+  for (const flight of group.matching({ from: 'a' })) group.deliver(flight)
+  group.crash('a')
+  live(group, 8_000)
+  expect(group.calls.get(read).state).toBe('done')
+}
+
 const MEMBERS_DELAY_MS = 20
 
 /** Many groups of one set of hosts, in the same time; messages take 20 ms. */
@@ -133,6 +156,9 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     live(group, 4_000)
     put(group, group.leader() as NodeId, 'y')
   },
+
+  'a follower whose read waits stays awake, and has a lost leader replaced': (context) =>
+    readBeforeSleep(context, abc, 'b'),
 
   'a leader that sleeps holds the others for there, whatever happens meanwhile'(context) {
     const group = groupOf(context, abc, sleepy)

@@ -400,4 +400,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A group keeps the zones that were checked.',
     killedBy: [{ file: `${tests}/options.test.ts`, name: 'keeps its zones' }],
   },
+  {
+    id: 'raft-membership-sleeps-with-a-read',
+    file: `${src}/follower/heartbeats.ts`,
+    find: 'm.hibernate && r.reads.size === 0',
+    replace: 'm.hibernate',
+    breaks: 'A read at a follower has a lost leader replaced, also right before hibernation.',
+    killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'whose read waits stays awake' }],
+  },
 ]

@@ -379,8 +379,8 @@ export const mutants: readonly Mutant[] = [
     also: [
       {
         file: `${src}/follower/heartbeats.ts`,
-        find: 'if (m.hibernate && r.commitIndex === r.log.lastIndex && m.leaderCommit === r.commitIndex) {',
-        replace: 'if (m.hibernate) {',
+        find: 'if (sleeps && r.commitIndex === r.log.lastIndex && m.leaderCommit === r.commitIndex) {',
+        replace: 'if (sleeps) {',
       },
     ],
     breaks: 'A group sleeps once every member holds everything and knows it.',

@@ -22,7 +22,9 @@ export function handleHeartbeat(r: RaftState, from: NodeId, m: Heartbeat): void 
   if (r.refill === undefined && needsSnapshot(r)) beginRefill(r, undefined)
   // The leader counts entries as stored here that a damaged disk has lost, and would not send them again.
   if (m.commit > r.log.lastIndex) r.out.send(from, { type: 'wake', term: r.term })
-  if (m.hibernate && r.commitIndex === r.log.lastIndex && m.leaderCommit === r.commitIndex) {
+  // A read that waits may never reach this leader, and only the election timer would notice its loss.
+  const sleeps = m.hibernate && r.reads.size === 0
+  if (sleeps && r.commitIndex === r.log.lastIndex && m.leaderCommit === r.commitIndex) {
     r.hibernating = true
     r.electionDeadline = Number.POSITIVE_INFINITY
   }
