@@ -457,6 +457,8 @@ describe('a replica that does not know the members of a hibernating group', () =
     for (const peer of ['d', 'e']) group.step('c', { type: 'peerReachable', peer })
     group.step('c', { type: 'receive', from: 'd', message: late?.message as RaftMessage })
     expect(group.replica('c').running.status().leader).toBe('d')
+    // Only the leader can be asked.
+    group.crash('e')
     group.persist('c')
     for (const flight of group.matching()) group.drop(flight)
     live(group, 4_000)

@@ -370,7 +370,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
   },
 
   'asked to campaign while it may not, a replica stays where it is'({ tracer }) {
-    const bench = new Bench(tracer)
+    const bench = new Bench(tracer, { hibernateAfterMs: 0 })
     const learner = membershipOf({ voters: ['b', 'c'], learners: ['a'] }, 2)
     const meta = { ...snapshotAt(5, 1), membership: learner }
     bench.from('b', { type: 'snapshotOffer', term: 1, id: 1, snapshot: meta, others: [] })

@@ -159,7 +159,7 @@ export const elections: readonly Exploration[] = [
       persistAtOnce: true,
       statesMax: statesMax(50_000),
     },
-    expected: { states: 50_000, transitions: 125_156, depth: 8, complete: false },
+    expected: { states: 50_000, transitions: 125_466, depth: 8, complete: false },
   },
 ]
 
@@ -218,7 +218,7 @@ export const changes: readonly Exploration[] = [
       targets: [{ voters: ['a', 'c'] }],
       persistAtOnce: true,
     },
-    expected: { states: 15_863, transitions: 47_921, depth: 34, complete: true },
+    expected: { states: 15_905, transitions: 48_006, depth: 34, complete: true },
   },
   {
     name: 'a snapshot fetched while the leader changes',
@@ -257,6 +257,6 @@ export const changes: readonly Exploration[] = [
       persistAtOnce: true,
       statesMax: statesMax(50_000),
     },
-    expected: { states: 50_006, transitions: 136_807, depth: 7, complete: false },
+    expected: { states: 50_000, transitions: 136_776, depth: 7, complete: false },
   },
 ]

@@ -264,7 +264,8 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   },
 
   'a witness votes and acknowledges without what was written'(context) {
-    const group = groupOf(context, { voters: ['a', 'b', 'w'], witnesses: ['w'] })
+    const members = { voters: ['a', 'b', 'w'], witnesses: ['w'] }
+    const group = groupOf(context, members, { hibernateAfterMs: 0 })
     elect(group, 'a')
     group.partition(['a', 'w'], ['b'])
     const call = group.propose('a', encodeUtf8('x'))

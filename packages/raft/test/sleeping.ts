@@ -61,6 +61,17 @@ function readBeforeSleep(context: ScenarioContext, members: MembershipTarget, id
   expect(group.calls.get(read).state).toBe('done')
 }
 
+/** A group that sleeps, and whose leader `a` is lost without a report. */
+function orphaned(context: ScenarioContext, members: MembershipTarget): Group {
+  const group = groupOf(context, members, sleepy)
+  elect(group, 'a')
+  put(group, 'a', 'x')
+  live(group, 3_000)
+  expect(asleep(group)).toBe(true)
+  group.crash('a')
+  return group
+}
+
 const MEMBERS_DELAY_MS = 20
 
 /** Many groups of one set of hosts, in the same time; messages take 20 ms. */
@@ -159,6 +170,30 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
 
   'a follower whose read waits stays awake, and has a lost leader replaced': (context) =>
     readBeforeSleep(context, abc, 'b'),
+
+  'so does a learner whose read waits': (context) =>
+    readBeforeSleep(context, { ...abc, learners: ['l'] }, 'l'),
+
+  'a read at a learner has the lost leader of a sleeping group replaced'(context) {
+    const group = orphaned(context, { ...abc, learners: ['l'] })
+    const read = group.read('l')
+    live(group, 8_000)
+    expect(group.calls.get(read).state).toBe('done')
+  },
+
+  'a write at a witness has the lost leader of a sleeping group replaced'(context) {
+    const group = orphaned(context, { voters: ['a', 'b', 'w'], witnesses: ['w'] })
+    expect(group.rejection(group.propose('w', new Uint8Array(1)))).toBe('NOT_LEADER')
+    live(group, 8_000)
+    expect(group.replica('w').running.status().leader).toBe('b')
+  },
+
+  'a refill of a voter has the lost leader of a sleeping group replaced'(context) {
+    const group = orphaned(context, abc)
+    const refill = group.refill('c')
+    live(group, 8_000)
+    expect(group.calls.get(refill).state).toBe('done')
+  },
 
   'a leader that sleeps holds the others for there, whatever happens meanwhile'(context) {
     const group = groupOf(context, abc, sleepy)

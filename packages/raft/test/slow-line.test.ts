@@ -29,9 +29,10 @@ function withoutC(commandBytes: number): Group {
 /**
  * Lets time pass, while the messages to one replica arrive one after the other. A write is durable a step later.
  *
+ * @param begin - called once the line is slow
  * @returns how many commands were sent to it
  */
-function liveBehindLine(group: Group, slow: NodeId, ms: number): number {
+function liveBehindLine(group: Group, slow: NodeId, ms: number, begin?: () => void): number {
   const arrivals = new Map<number, number>()
   let busyUntil = 0
   let sent = 0
@@ -45,6 +46,7 @@ function liveBehindLine(group: Group, slow: NodeId, ms: number): number {
     busyUntil = Math.max(busyUntil, group.now) + bytes / BYTES_PER_MS
     arrivals.set(id, busyUntil)
   }
+  begin?.()
   for (let passed = 0; passed < ms; passed += STEP_MS) {
     group.advance(STEP_MS)
     for (const id of group.ids) if (group.replica(id).up) group.persist(id)
@@ -66,6 +68,17 @@ test('a new voter gets each command once, and joins', () => {
     ['a', 'b', 'c', 'd'],
     COMMANDS,
   ])
+})
+
+test('a learner that misses heartbeats behind entries gets each command once', () => {
+  const members = { voters: ['a', 'b'], learners: ['l'] }
+  const group: Group = new CoreCluster({ consensus: raft(), members })
+  group.campaign('a')
+  group.stabilize()
+  const sent = liveBehindLine(group, 'l', 40_000, () => {
+    for (let n = 0; n < COMMANDS; n++) group.propose('a', new Uint8Array(500_000).fill(n))
+  })
+  expect([group.replica('l').appliedIndex, sent]).toEqual([COMMANDS + 1, COMMANDS])
 })
 
 test('a removed replica gets each command once, and its removal', () => {

@@ -408,4 +408,29 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read at a follower has a lost leader replaced, also right before hibernation.',
     killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'whose read waits stays awake' }],
   },
+  {
+    id: 'raft-membership-learner-trusts-lost-leader',
+    file: `${src}/follower/election-timer.ts`,
+    find: '  if (r.contacts.length > 0) return true\n',
+    replace:
+      '  if (r.contacts.length > 0) return true\n  if (r.leader !== undefined) return false\n',
+    breaks: 'A request at a replica that cannot campaign has a lost leader replaced.',
+    killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'a read at a learner has the lost' }],
+  },
+  {
+    id: 'raft-membership-slow-leader-is-woken',
+    file: `${src}/follower/election-timer.ts`,
+    find: ' && id !== spared',
+    replace: '',
+    breaks: 'A learner behind a slow line gets each command once.',
+    killedBy: [{ file: `${tests}/slow-line.test.ts`, name: 'misses heartbeats behind entries' }],
+  },
+  {
+    id: 'raft-membership-repair-spares-leader',
+    file: `${src}/follower/election-timer.ts`,
+    find: 'r.contacts.length > 0 ? r.id : r.leader',
+    replace: 'r.leader',
+    breaks: 'An empty or damaged replica also asks the leader that it knows.',
+    killedBy: [{ file: `${tests}/damage.test.ts`, name: 'after a late heartbeat' }],
+  },
 ]

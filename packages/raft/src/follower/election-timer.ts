@@ -101,13 +101,13 @@ export function upToDate(
 
 /**
  * Whether the replica has to ask for its leader: in a group that hibernates, no leader would
- * contact a replica that cannot campaign, such as a learner that has just started.
+ * contact a replica that cannot campaign, such as a learner that has just started, and no voter
+ * would notice the loss of the leader that this replica waits for.
  */
 function seeks(r: RaftState): boolean {
   const { membership, options } = r
   if (options.hibernateAfterMs === 0) return false
   if (r.contacts.length > 0) return true
-  if (r.leader !== undefined) return false
   // One that is no member would get no answer. The entry that made it one may be among
   // those that a damaged log has lost.
   return isMember(membership, r.id) || (r.lostIndex > 0 && membership.voters.length > 0)
@@ -123,8 +123,10 @@ export function seekAt(r: RaftState, peer: NodeId): void {
 /** Asks all that may be members to wake their leader, or to become it. */
 function seekLeader(r: RaftState): void {
   r.mark('raft/hibernation/leader-sought')
+  // A leader that is only behind a slow line would send its entries again. During a repair it may hibernate instead.
+  const spared = r.contacts.length > 0 ? r.id : r.leader
   for (const id of new Set([...membersOf(r.membership), ...r.contacts])) {
-    if (id !== r.id) r.out.send(id, { type: 'wake', term: r.term })
+    if (id !== r.id && id !== spared) r.out.send(id, { type: 'wake', term: r.term })
   }
 }
 
