@@ -18,6 +18,7 @@ test.each<[string, RaftOptions]>([
   ['a priority over 100', { priority: 101 }],
   ['a flag that is none', { preVote: 1 as unknown as boolean }],
   ['zones that are none', { zones: 'x' as unknown as Record<string, string> }],
+  ['zones in a Map', { zones: new Map([['a', 'x']]) as unknown as Record<string, string> }],
   ['a zone of something that is no member', { zones: { 'a b': 'x' } }],
   ['no commit zone', { commitZones: 0 }],
   ['a negative slack', { commitSlack: -1 }],

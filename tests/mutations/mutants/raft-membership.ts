@@ -433,4 +433,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An empty or damaged replica also asks the leader that it knows.',
     killedBy: [{ file: `${tests}/damage.test.ts`, name: 'after a late heartbeat' }],
   },
+  {
+    id: 'raft-membership-zones-in-a-map',
+    file: `${src}/options.ts`,
+    find: ' || Symbol.iterator in value',
+    replace: '',
+    breaks: 'Zones that would be ignored are refused.',
+    killedBy: [{ file: `${tests}/options.test.ts`, name: 'zones in a Map' }],
+  },
 ]
