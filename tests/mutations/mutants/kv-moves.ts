@@ -396,4 +396,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/survivors.test.ts', name: 'no merge is planned' },
     ],
   },
+  {
+    id: 'kv-moves-begun-merge-refused',
+    file: 'packages/kv/src/placement/range-transfer.ts',
+    find: '=== id ? hasMappedRange : isAsMapped',
+    replace: '=== -1 ? hasMappedRange : isAsMapped',
+    breaks: 'A merge ends that an earlier release has begun with a survivor of the right range.',
+    killedBy: [{ file: 'packages/kv/test/placement/survivors.test.ts', name: 'a merge ends' }],
+  },
 ]

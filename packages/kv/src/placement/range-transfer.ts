@@ -151,7 +151,9 @@ class RangeTransfer {
     this.#toEpoch = target.epoch
     stalled.forget(to)
     if (target.ownership.received === id) return 'handed'
-    if (!isAsMapped(target.ownership, receiver)) throw notAsMapped(to)
+    // An earlier release begins a merge unchecked, and no shard serves its keys once they are yielded.
+    const fits = target.ownership.incoming?.handover === id ? hasMappedRange : isAsMapped
+    if (!fits(target.ownership, receiver)) throw notAsMapped(to)
     const receive = { type: 'receive', handover: id, ...this.#range } as const
     const { revision: token } = await router.propose(receive, router.routes.route(to), CALL)
     this.#token = token

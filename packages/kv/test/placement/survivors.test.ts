@@ -276,6 +276,19 @@ test.each([
   expect(shards.machines[1]?.info().keys).toBe(KEYS.length)
 })
 
+test('a merge ends that an earlier release has begun with such a survivor', async () => {
+  const shards = await missed(1)
+  const attempt = shards.plan('merge m')
+  const { epoch, handover } = shards.map.shards[2]!
+  const step = { handover: handover!.id, start: bytes('m'), end: bytes('') }
+  shards.step({ type: 'receive', ...step }, 1)
+  shards.step({ type: 'yield', ...step, to: 1, next: epoch + 1 }, 2)
+  await shards.poll()
+  await attempt()
+  await shards.poll()
+  expect(shards.found()).toEqual(KEYS)
+})
+
 test('an old map makes no shard delete the keys of a current split', async () => {
   const shards = await Shards.after('split m')
   const { map } = shards
