@@ -404,4 +404,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A merge ends that an earlier release has begun with a survivor of the right range.',
     killedBy: [{ file: 'packages/kv/test/placement/survivors.test.ts', name: 'a merge ends' }],
   },
+  {
+    id: 'kv-moves-read-map-not-followed',
+    file: 'packages/kv/src/placement/managed.ts',
+    find: 'map.version > store.routes.version',
+    replace: 'map.version < 0',
+    breaks: 'A backup after a read of the placement takes each key from the shard that it names.',
+    killedBy: [{ file: 'packages/kv/test/placement/missed-ranges.test.ts', name: 'has just read' }],
+  },
 ]

@@ -1,14 +1,15 @@
 // Composes a managed placement on a host: the replica of the map's group where this host has one,
 // what follows the map, and what changes it.
 import { QuorateError, isId } from '@quorate/core'
-import type { AbortOptions, ConsensusFactory, NodeId, Replica } from '@quorate/core'
+import type { AbortOptions, CallOptions, ConsensusFactory, NodeId, Replica } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import type { OptionNames } from '../options.ts'
 import type { Route } from '../routing/routes.ts'
 import type { StartingAdministration } from '../store/administration.ts'
 import { hostsOf } from '../store/store.ts'
 import type { Store } from '../store/store.ts'
-import type { MapReader } from './map-reader.ts'
+import { encodeAnswerJson } from './admin.ts'
+import type { AskLeader } from './admin.ts'
 import { Reconciler, initialShardMap } from './reconciler.ts'
 import type { ReconcilerContext } from './reconciler.ts'
 import { HostMark } from './host-mark.ts'
@@ -16,7 +17,8 @@ import { Loss } from './loss.ts'
 import { Rebalancer } from './rebalancer.ts'
 import type { MoverOptions } from './rebalancer.ts'
 import type { RangeOptions } from './range-planner.ts'
-import { shardMapMachine } from './shard-map-machine.ts'
+import type { ShardMap } from './shard-map.ts'
+import { decodeShardMap, shardMapMachine } from './shard-map-machine.ts'
 import type { ShardMapMachine } from './shard-map-machine.ts'
 import { hostZones } from './zones.ts'
 import type { HostZones } from './zones.ts'
@@ -65,8 +67,8 @@ export const RANGES: OptionNames<RangeOptions> = {
 /** A host's part in a managed placement. */
 export interface ManagedPlacement {
   readonly mapRoute: Route
-  /** Reads the map, and keeps a large one. */
-  readonly reader: MapReader
+  /** Reads the map for a caller; this host routes by it, or by a newer one, from then on. */
+  readonly readMap: (ask: AskLeader, options: CallOptions) => Promise<ShardMap>
   /** The zones that this host plans moves with. */
   readonly zones: HostZones
   /** Stops looking after the placement. */
@@ -160,7 +162,13 @@ export async function managedPlacement(
   }
   return {
     mapRoute: reconciler.mapRoute,
-    reader: reconciler.reader,
+    async readMap(ask, within) {
+      const map = await reconciler.reader.readFor(ask, within, host.clock)
+      // A recovered shard does not correct an old route. The caller may change its own copy.
+      const isNewer = map.version > store.routes.version
+      if (isNewer) reconciler.install(decodeShardMap(encodeAnswerJson(map)))
+      return map
+    },
     zones,
     async stop() {
       await held?.rebalancer?.close()

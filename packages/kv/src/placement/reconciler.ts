@@ -167,8 +167,8 @@ export class Reconciler implements Administration {
   followMap(): void {
     const { machine } = this.#context.map() ?? {}
     if (machine === undefined) return
-    machine.onChange(() => this.#install(machine.placement))
-    this.#install(machine.placement)
+    machine.onChange(() => this.install(machine.placement))
+    this.install(machine.placement)
   }
 
   /** Reads the map again from a quorum. */
@@ -249,7 +249,7 @@ export class Reconciler implements Administration {
     const askedMs = this.#context.store.host.clock.now()
     const placement = await this.reader.read(options)
     this.#context.loss.confirmed(placement)
-    this.#install(placement, retries || placement.version !== this.#placement.version)
+    this.install(placement, retries || placement.version !== this.#placement.version)
     this.#users.confirmed(placement, askedMs)
     // Only a confirmed map is a reason to remove this replica of it, not the state of a lagging
     // replica.
@@ -341,7 +341,8 @@ export class Reconciler implements Administration {
     return leader !== undefined && (voters.includes(replica.id) || learners.includes(replica.id))
   }
 
-  #install(placement: ShardMap, reconciles = true): void {
+  /** Follows a committed map, unless a newer one is known. */
+  install(placement: ShardMap, reconciles = true): void {
     const { initial, store } = this.#context
     // The options may have changed since the store was founded: their version says nothing about its map.
     const isOlder = placement === initial || placement.version < this.#placement.version

@@ -339,8 +339,7 @@ class EmbeddedKv extends LockingOperations implements Kv {
       ),
       replicas: () => store.partitioner.replicas,
       zones: managed?.zones,
-      readMap:
-        managed && ((ask, options) => managed.reader.readFor(ask, options, store.host.clock)),
+      readMap: managed?.readMap,
       mapRoute() {
         if (managed !== undefined) return Promise.resolve(managed.mapRoute)
         const message = 'the placement of this store is not managed: see the option "managed"'

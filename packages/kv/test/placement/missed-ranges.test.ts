@@ -88,3 +88,18 @@ test('a survivor that has missed a split is not merged, and gets no epoch by a m
   await rests(kv)
   await expect(kv.put('k', 'w', { timeoutMs: 500 })).rejects.toMatchObject({ code: 'TIMEOUT' })
 }, 20_000)
+
+test('a host that has just read the placement backs up the keys of a missed split', async () => {
+  await using cluster = await clusterOf()
+  // It has no replica and does not poll, so it keeps the first map.
+  const { kv } = await cluster.start('d', { managed: { ...managed, intervalMs: 3_600_000 } })
+  await kv.get('k')
+  await miss(cluster, 0, ({ admin }) => admin.split('m'))
+  await kv.admin.placement()
+  const chunks = await backupOf(kv)
+  await using other = await testCluster()
+  await other.kv('a').restore(async function* () {
+    yield* chunks
+  })
+  expect(await valuesOf(other.kv('a').scan())).toEqual(['old', 'new'])
+}, 20_000)
