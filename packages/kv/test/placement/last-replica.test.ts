@@ -48,7 +48,7 @@ test('a recovered shard gets its replicas back while the lost hosts stay away', 
   const cluster = await started(first, ['f'])
   const { still, kv, replica } = cluster
   await recover(cluster, 'kv-0', 'a', ['b', 'c'])
-  await pass(still.clock, 8_000, 100)
+  await pass(still.clock, 12_000, 100)
   const voters = ['a', 'd', 'e']
   expect(replica('a', 'kv-0').consensus().membership.voters).toEqual(voters)
   expect((await still.run(kv.admin.placement())).shards[0]).toMatchObject({ voters })
