@@ -89,7 +89,7 @@ test('a shard keeps its keys if it returns to the leader of the map before its o
     return take()
   }
   await still.run(a.admin.move(0, 'a', 'b'))
-  await pass(still.clock, 5_000, 100)
+  await pass(still.clock, 9_000, 100)
   await still.run(a.admin.move(0, 'b', 'a'))
   await pass(still.clock, 35_000, 100)
   expect((await still.run(a.admin.placement())).shards[0]?.voters).toEqual(['a'])
