@@ -174,16 +174,17 @@ async function main() {
     width: Number(values.jobs ?? availableParallelism()),
     secondsMax: Number(values.seconds ?? 180),
     isFirstBare: values.baseline === true,
-    isWritten: values.write === true,
+    // Canaries run every time. They are written only when chosen, since every change would touch their files.
+    written: values.write === true ? [...new Set(chosen.map(({ list }) => list))] : [],
   })
 }
 
 /**
  * @param {import('./lists.mjs').List[]} lists
  * @param {Job[]} jobs
- * @param {{ width: number, secondsMax: number, isFirstBare: boolean, isWritten: boolean }} options
+ * @param {{ width: number, secondsMax: number, isFirstBare: boolean, written: import('./lists.mjs').List[] }} options
  */
-async function runAll(lists, jobs, { width, secondsMax, isFirstBare, isWritten }) {
+async function runAll(lists, jobs, { width, secondsMax, isFirstBare, written }) {
   if (isFirstBare) await baseline(jobs, secondsMax)
   /** @type {string[]} */
   const wrong = []
@@ -202,7 +203,7 @@ async function runAll(lists, jobs, { width, secondsMax, isFirstBare, isWritten }
       wrong.push(`${mutant.id} is ${outcome} by ${name}`)
       if (outcome === 'broken') console.log(trial.detail.replace(/^/gm, '    | '))
     }
-    if (!isWritten) return
+    if (!written.includes(list)) return
     const results = readResults(list.name)
     const kept = (results[mutant.id] ?? []).filter(
       (known) =>
@@ -217,7 +218,7 @@ async function runAll(lists, jobs, { width, secondsMax, isFirstBare, isWritten }
     }
     writeResults(list, { ...results, [mutant.id]: [...kept, known] })
   })
-  if (isWritten) {
+  if (written.length > 0) {
     for (const list of lists) writeFileSync(join(root, pageOf(list.name)), renderPage(list))
   }
   for (const line of wrong) console.error(`wrong: ${line}`)
