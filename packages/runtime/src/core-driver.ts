@@ -213,6 +213,11 @@ export class CoreDriver
     return index
   }
 
+  /** Resolves once all writes so far are durable; does not wait for room on a full disk. */
+  durable(): Promise<void> {
+    return this.#storage.durable({}, false)
+  }
+
   /** Takes a snapshot that a peer needs, unless one is being taken or has just failed: the peer asks again. */
   orderSnapshot(): void {
     const { clock } = this.#context

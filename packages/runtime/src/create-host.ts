@@ -281,7 +281,8 @@ class RunningHost implements Host {
       throw new Failure('CONFLICT', `host ${this.id} already has a replica of group "${group}"`)
     }
     const members = this.#mayHaveLost(options) ? undefined : options.members
-    return this.#occupy(group, () => this.#openReplica(group, { ...options, members }))
+    const opened = this.#occupy(group, () => this.#openReplica(group, { ...options, members }))
+    return this.#options.rejoin && options.isNew !== true ? rejoined(await opened) : opened
   }
 
   /** Whether other members may rely on votes that a repair of the storage has dropped with their group. */
@@ -514,6 +515,17 @@ class RunningHost implements Host {
   #onMalformed(from: NodeId, error: unknown): void {
     if (!isQuorateError(error)) throw error
     this.logger.warn({ from, code: error.code, reason: error.message }, 'a frame could not be read')
+  }
+}
+
+/** The next start may lack `rejoin` and be given members: only the replica's first write then tells of the loss. */
+async function rejoined(replica: HostedReplica): Promise<HostedReplica> {
+  try {
+    await replica.firstWrites()
+    return replica
+  } catch (error) {
+    await replica.release().catch(ignore)
+    throw error
   }
 }
 

@@ -171,6 +171,8 @@ export interface Host extends Closeable, EventSource<HostEvents> {
    * Starts a replica of a group on this host and recovers it from storage; it takes part as soon as
    * the promise resolves. It may then still be applying its log, so a `local` read can see an earlier state.
    * It may also have stopped already: its `status` is then not `open`, and only the host's `replicaFailed` has reported it.
+   * On a host that rejoins, without `isNew`, it resolves only once the replica has stored that it lacks its past; if the
+   * disk refuses that, it rejects with `NO_SPACE` or `STORAGE_FAILED`.
    *
    * @throws QuorateError `CONFLICT` where the host already has one of that group,
    * `INVALID_OPTIONS`, also for `members` on a host that rejoins, `STORAGE_ALGORITHM_MISMATCH`,

@@ -87,6 +87,8 @@ export interface ReplicaStart {
   readonly contained: { readonly entries: number; readonly bytes: number } | undefined
   /** Its newest snapshot. */
   readonly newest: SnapshotMeta | undefined
+  /** Whether its core has never stored its state. */
+  readonly isFresh: boolean
 }
 
 /** A replica as its host sees it. */
@@ -100,6 +102,8 @@ export interface HostedReplica extends Replica {
   readonly failure: QuorateError | undefined
   /** Whether its disk is full and refuses writes. */
   readonly full: boolean
+  /** For a replica that began empty: resolves once what it has written is durable, and rejects if the disk refuses. */
+  firstWrites(): Promise<void>
   /** A peer requests a chunk of a snapshot; throws `SNAPSHOT_UNAVAILABLE` for one that is not to be sent. */
   snapshotRequested(from: NodeId, id: string, offset: number): void
   /** Its log could not read a snapshot that a peer has requested. */

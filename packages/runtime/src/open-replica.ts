@@ -40,6 +40,7 @@ export async function openReplica(
     appliedIndex,
     contained: containedOf(recovered, appliedIndex),
     newest: snapshot,
+    isFresh: recovered.hardState === undefined,
   })
   replica.start(recovered.faulty.length > 0)
   return replica

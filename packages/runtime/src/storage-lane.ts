@@ -25,6 +25,7 @@ export interface StorageLaneHandlers {
 /** A caller that waits until earlier batches are durable. */
 interface Waiter {
   readonly seq: number
+  readonly waitsForRoom: boolean
   settle(error?: QuorateError): void
 }
 
@@ -71,15 +72,21 @@ export class StorageLane {
     return this.#unfinished.some((batch) => batch.snapshot?.id === id)
   }
 
-  /** Resolves once all batches so far are durable, and rejects if they may never be. */
-  durable({ signal }: AbortOptions = {}): Promise<void> {
+  /**
+   * Resolves once all batches so far are durable, and rejects if they may never be.
+   *
+   * @param waitsForRoom - `false`: it rejects with `NO_SPACE` when the disk is full
+   */
+  durable({ signal }: AbortOptions = {}, waitsForRoom = true): Promise<void> {
     const seq = this.lastSeq
     if (this.durableSeq >= seq) return Promise.resolve()
     if (this.#closed) return Promise.reject(new QuorateError('CLOSED', 'the replica is closed'))
     if (signal?.aborted === true) return Promise.reject(abortError(signal, 'the write'))
+    if (this.#full && !waitsForRoom) return Promise.reject(noSpace())
     return new Promise((resolve, reject) => {
       const waiter: Waiter = {
         seq,
+        waitsForRoom,
         settle: (error) => {
           this.#waiters.delete(waiter)
           if (signal) offAbort(signal, aborted)
@@ -144,6 +151,7 @@ export class StorageLane {
     if (!this.#full) this.#handlers.onFull(true)
     this.#full = true
     this.#refusedSeq = seq
+    for (const waiter of this.#waiters) if (!waiter.waitsForRoom) waiter.settle(noSpace())
     this.#retry?.cancel()
     this.#retry = this.#clock.setTimer(FULL_RETRY_MS, () => {
       this.#retry = undefined
@@ -151,4 +159,8 @@ export class StorageLane {
       for (const batch of this.#unfinished) if (batch.seq >= this.#refusedSeq) this.#submit(batch)
     })
   }
+}
+
+function noSpace(): QuorateError {
+  return new QuorateError('NO_SPACE', 'the disk is full; free space, then try again')
 }

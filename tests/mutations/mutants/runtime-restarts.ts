@@ -208,4 +208,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host that is closed with `signal: null` releases everything.',
     killedBy: [{ file: 'packages/runtime/test/wrong-types.test.ts', name: 'a host closes with' }],
   },
+  {
+    id: 'runtime-restarts-rejoined-before-stored',
+    file: 'packages/runtime/src/create-host.ts',
+    find: 'await replica.firstWrites()',
+    replace: 'await Promise.resolve()',
+    breaks: 'A host that has started with `rejoin` does not vote after a crash.',
+    killedBy: [{ file: 'tests/integration/test/rejoin-crash.test.ts', name: 'loses power' }],
+  },
+  {
+    id: 'runtime-restarts-rejoin-waits-for-room',
+    file: 'packages/runtime/src/core-driver.ts',
+    find: 'durable({}, false)',
+    replace: 'durable({}, true)',
+    breaks: 'On a host that rejoins, `createReplica` does not hang on a full disk.',
+    killedBy: [{ file: 'tests/integration/test/rejoin-crash.test.ts', name: 'NO_SPACE' }],
+  },
 ]
