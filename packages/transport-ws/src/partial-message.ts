@@ -31,7 +31,9 @@ export class PartialMessage {
       const rest = Math.max(0, this.#bytes + chunk.length - this.#whole)
       // Behind a whole message there is only what its chunk held more, however many fragments it had.
       this.#bytes = this.#messages > 0 ? Math.min(rest, chunk.length) : rest
-      this.#chunks = this.#bytes > 0 ? before + 1 : 0
+      // Pings are not kept. A message of several fragments leaves their headers in `#bytes` for good.
+      const added = this.#messages === 0 && chunk.length === this.#whole ? 0 : 1
+      this.#chunks = this.#bytes > 0 ? before + added : 0
       this.#messages = 0
       this.#whole = 0
       onChange()

@@ -306,4 +306,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/connection-limits.test.ts', name: 'to two addresses' },
     ],
   },
+  {
+    id: 'transport-faults-pings-count-as-held',
+    file: `${ws}/partial-message.ts`,
+    find: 'before + added',
+    replace: 'before + Math.max(1, added)',
+    breaks: 'An idle client is not disconnected for memory that it does not hold.',
+    killedBy: ['packages/transport-ws/test/held-bytes.test.ts'],
+  },
 ]
