@@ -242,4 +242,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start that does not find the root of a shard deletes none of its records.',
     killedBy: [{ file: refusedStarts, name: 'keeps its records' }],
   },
+  {
+    id: 'kv-disk-number-used-twice',
+    file: 'packages/kv/src/disk/records.ts',
+    find: '    writes.push(sealedPut(this.#nextKey, next.view()))\n',
+    replace: '',
+    breaks: 'A damaged key does not make a read return a record that was deleted.',
+    killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'never taken for those' }],
+  },
 ]

@@ -48,6 +48,11 @@ export class Records {
   onFailure: (() => void) | undefined
   readonly #database: CheckedDatabase
   readonly #rootKey: string
+  /**
+   * Has the next number, which outlives a crash and {@link destroy}. With one damaged key LevelDB can find the deleted
+   * record of a number that was used twice, and its checksum is right.
+   */
+  readonly #nextKey: string
   readonly #prefix: string
   #nextId = 1
   #staged: KvDatabaseWrite[] = []
@@ -68,6 +73,7 @@ export class Records {
   constructor(database: CheckedDatabase, store: string, shard: number) {
     this.#database = database
     this.#rootKey = `${rootPrefix(store)}${shard}`
+    this.#nextKey = `${store}/next/${shard}`
     this.#prefix = recordPrefix(store, shard)
   }
 
@@ -76,6 +82,8 @@ export class Records {
     const root = this.#database.get(this.#rootKey)
     const state = root === undefined || root.length === 0 ? undefined : this.#readRoot(root)
     const firstUnused = this.#key(this.#nextId)
+    const next = this.#database.get(this.#nextKey)
+    if (next !== undefined) this.#nextId = Math.max(this.#nextId, new ByteReader(next).varint())
     this.#claim = async () => {
       await this.#database.clear(firstUnused, this.#prefix + AFTER_DIGITS)
       // By its root a shard is found again, should its log be dropped before the first commit.
@@ -93,7 +101,7 @@ export class Records {
     this.#claim = undefined
   }
 
-  /** Deletes all records. The log of the shard must be gone, and they must not be in use. */
+  /** Deletes all numbered records and the root. The log of the shard must be gone, and they must not be in use. */
   async destroy(): Promise<void> {
     await this.#database.clear(this.#prefix, this.#prefix + AFTER_DIGITS)
     await this.#database.write([{ type: 'del', key: this.#rootKey }])
@@ -249,6 +257,9 @@ export class Records {
   #write(writes: KvDatabaseWrite[]): void {
     if (writes.length === 0) return
     this.claim()
+    const next = new ByteWriter(8)
+    next.varint(this.#nextId)
+    writes.push(sealedPut(this.#nextKey, next.view()))
     this.#queue(async () => {
       await this.#database.write(writes)
       for (const { type, key } of writes) if (type === 'put') this.#unwritten.delete(key)

@@ -88,7 +88,30 @@ describe('records', () => {
     await records.writing
     expect(idsIn(database)).toEqual([1, 2])
     const next = await opened(database.afterCrash())
-    expect([next.state, idsIn(next.database), next.add()]).toEqual([7, [1], 2])
+    expect([next.state, idsIn(next.database), next.add()]).toEqual([7, [1], 3])
+  })
+
+  // LevelDB does not verify keys and filters: with a wrong bit in one it finds what the key held earlier, if anything.
+  test.each(['crash', 'drop'])('are never taken for those from before a %s', async (event) => {
+    const { records, database, add, commit } = await opened()
+    add()
+    records.spill()
+    await records.writing
+    const earlier = database.afterCrash()
+    if (event === 'drop') await commit().then(() => records.destroy())
+    const next = await opened(database)
+    const id = next.records.add(bytes('new'))
+    await next.commit()
+    vi.spyOn(database, 'getSync').mockImplementation((key) => earlier.getSync(key))
+    expect(() => next.records.read(id)).toThrow(/is missing/)
+  })
+
+  test('go on after the root of a database that has no next number', async () => {
+    const { database, add, commit } = await opened()
+    add()
+    await commit()
+    database.values.delete('kv/next/0')
+    expect((await opened(database)).add()).toBe(2)
   })
 
   test('that are written before the replica has started stay', async () => {
@@ -155,6 +178,7 @@ describe('records', () => {
     add()
     await commit()
     await records.destroy()
+    database.values.delete('kv/next/1')
     expect(database.values).toEqual(before)
   })
 
@@ -330,7 +354,7 @@ describe('the shards of a store', () => {
     await (await filled(await started({ database }), 100)).flush(2)
     const logs = Object.assign(new Set<string>(), { has: (group: string) => group === 'kv-0' })
     await started({ database, rejoin: true }, logs)
-    expect(database.under('kv/')).toEqual(['kv/owner'])
+    expect(database.under('kv/')).toEqual(['kv/next/0', 'kv/owner'])
   })
 })
 

@@ -105,7 +105,7 @@ describe('hosts', () => {
     // Closing waits for the end of the deletion.
     await eventually(() => cluster.hosts.get('c')?.host.stores('kv-0') === false)
     await cluster.kv('c').close()
-    expect(databases.get('c')?.under('kv/')).toEqual(['kv/owner'])
+    expect(databases.get('c')?.under('kv/')).toEqual(['kv/next/0', 'kv/owner'])
   })
 
   test('ranges are split and merged', async () => {
