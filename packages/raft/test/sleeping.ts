@@ -3,6 +3,7 @@
 import type { MembershipTarget, NodeId } from '@quorate/core'
 import { expect } from 'vitest'
 import type { RaftOptions } from '../src/index.ts'
+import { liveWithout } from './refills.ts'
 import type { Group, Scenario, ScenarioContext } from './scenarios.ts'
 import { elect, groupOf, live, put } from './scenarios.ts'
 
@@ -193,6 +194,32 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     const refill = group.refill('c')
     live(group, 8_000)
     expect(group.calls.get(refill).state).toBe('done')
+  },
+
+  'a refill whose long fetch fails in an idle group is asked for again'(context) {
+    const group = groupOf(context, abc)
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    const refill = group.refill('c')
+    liveWithout(group, 25_000)
+    group.failFetch('c')
+    live(group, 1_000)
+    expect(group.rejection(refill)).toBeUndefined()
+    expect(group.calls.get(refill).state).toBe('done')
+    live(group, 12_000)
+    expect(asleep(group)).toBe(true)
+  },
+
+  'a refill whose long fetch ends in an idle group deposes no leader'(context) {
+    const group = groupOf(context, abc, { ...sleepy, preVote: false })
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    const refill = group.refill('c')
+    liveWithout(group, 3_000)
+    live(group, 5_000)
+    expect(group.calls.get(refill).state).toBe('done')
+    expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch: 1 })
+    expect(asleep(group)).toBe(true)
   },
 
   'a leader that sleeps holds the others for there, whatever happens meanwhile'(context) {

@@ -441,4 +441,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Zones that would be ignored are refused.',
     killedBy: [{ file: `${tests}/options.test.ts`, name: 'zones in a Map' }],
   },
+  {
+    id: 'raft-membership-sleeps-during-a-refill',
+    file: `${src}/follower/heartbeats.ts`,
+    find: 'r.reads.size === 0 && r.refill === undefined',
+    replace: 'r.reads.size === 0',
+    breaks: 'A refill in an idle group is not rejected while the leader lives.',
+    killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'a refill whose long fetch fails' }],
+  },
 ]

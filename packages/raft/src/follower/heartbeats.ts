@@ -23,7 +23,8 @@ export function handleHeartbeat(r: RaftState, from: NodeId, m: Heartbeat): void 
   // The leader counts entries as stored here that a damaged disk has lost, and would not send them again.
   if (m.commit > r.log.lastIndex) r.out.send(from, { type: 'wake', term: r.term })
   // A read that waits may never reach this leader, and only the election timer would notice its loss.
-  const sleeps = m.hibernate && r.reads.size === 0
+  // A refill needs heartbeats too: it is given up without them, and its end starts that timer.
+  const sleeps = m.hibernate && r.reads.size === 0 && r.refill === undefined
   if (sleeps && r.commitIndex === r.log.lastIndex && m.leaderCommit === r.commitIndex) {
     r.hibernating = true
     r.electionDeadline = Number.POSITIVE_INFINITY
