@@ -48,8 +48,8 @@ export interface PaxosOptions {
   readonly quorumReads?: boolean | undefined
   /**
    * Stop heartbeats after this many milliseconds without requests; 0: never. The driver must then
-   * report `peerUnreachable`: that, or a call at any follower, wakes a group whose leader is down.
-   * Group. Default 10,000.
+   * report `peerUnreachable`: that, or a proposal or read at any follower, wakes a group whose
+   * leader is down. Group. Default 10,000.
    */
   readonly hibernateAfterMs?: number | undefined
   /**

@@ -314,6 +314,25 @@ export const sleeping: Readonly<Record<string, Scenario>> = {
     expect(group.rejection(call)).toBe('OUTCOME_UNKNOWN')
   },
 
+  'a leader that was replaced while it slept wakes for a candidate that it does not know'(context) {
+    const group = groupOf(context, abc, sleepy)
+    for (const id of ['d', 'e']) group.join(id)
+    elect(group, 'a')
+    live(group, 3_000)
+    group.partition(['a'], ['b', 'c', 'd', 'e'])
+    for (const id of ['b', 'c']) group.step(id, { type: 'peerUnreachable', peer: 'a' })
+    live(group, 5_000)
+    const call = group.changeMembership(group.leader() as NodeId, { voters: ['a', 'd', 'e'] })
+    live(group, 3_000)
+    expect(group.calls.get(call).state).toBe('done')
+    for (const id of ['b', 'c', 'e']) group.crash(id)
+    live(group, 3_000)
+    expect(asleep(group, ['a'])).toBe(true)
+    group.heal()
+    live(group, 8_000)
+    put(group, 'd', 'x')
+  },
+
   'a replica that joins and knows no member stays silent, and is found'(context) {
     const group = groupOf(context, abc, sleepy)
     group.join('d')

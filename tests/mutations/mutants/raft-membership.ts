@@ -449,4 +449,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A refill in an idle group is not rejected while the leader lives.',
     killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'a refill whose long fetch fails' }],
   },
+  {
+    id: 'raft-membership-sleeps-through-unknown-candidate',
+    file: `${src}/receive.ts`,
+    find: 'if (r.hibernating) stirred(r)',
+    replace: 'if (r.hibernating && isMember(r.membership, m.candidate)) stirred(r)',
+    breaks: 'A leader that was replaced while it slept votes for a member that was added since.',
+    killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'a candidate that it does not know' }],
+  },
 ]
