@@ -117,6 +117,22 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/watch-cut-off.test.ts', name: 'leaves' }],
   },
   {
+    id: 'kv-calls-watch-stays-stalled',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'if (from === after) this.#stall.missed',
+    replace: 'if (false) this.#stall.missed',
+    breaks: 'A watch shows nothing for as long as the disk of its nearest replica is full.',
+    killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'a watch leaves' }],
+  },
+  {
+    id: 'kv-calls-read-stays-stalled',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'this.#stall.holds(true)',
+    replace: 'false',
+    breaks: 'Each read of a session waits at a nearest replica whose disk is full.',
+    killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'short reads' }],
+  },
+  {
     id: 'kv-calls-watch-compacted-cut-off',
     file: 'packages/kv/src/routing/router.ts',
     find: 'if (!mayHavePage) break',

@@ -44,7 +44,7 @@ export class StillHosts {
     if (known !== undefined) return known
     const metrics = prometheusMetrics()
     const storage = memoryStorage({
-      fault: ({ type }) => (type === 'write' && this.full.has(id) ? 'NO_SPACE' : undefined),
+      fault: ({ type }) => (type.endsWith('write') && this.full.has(id) ? 'NO_SPACE' : undefined),
     })
     const parts = { storage, transport: this.#transport(), metrics }
     const random = createRandom(1).fork(id)

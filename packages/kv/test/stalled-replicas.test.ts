@@ -1,0 +1,104 @@
+// Calls whose nearest replica hears its leader, but applies nothing because its disk is full.
+import { createRandom } from '@quorate/core'
+import type { Replica } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { connect, serveKv } from '../src/index.ts'
+import type { Kv } from '../src/index.ts'
+import { outcomeOf, pass } from './support/outcome.ts'
+import { StillHosts } from './support/still-hosts.ts'
+
+const IDS = ['a', 'b', 'c'] as const
+
+/** A client, its nearest replica with its host, and the store of the leader, which is on another host. */
+async function started() {
+  const hosts = new StillHosts(...IDS)
+  const { clock, network } = hosts
+  const stores = new Map<string, Kv>()
+  for (const id of IDS) {
+    const kv = await hosts.store(id, { snapshots: { everyEntries: 8, keepEntries: 0 } })
+    stores.set(id, kv)
+    await hosts.run(serveKv({ kv, listener: network.listener(id), advertise: id }))
+  }
+  const options = { addresses: IDS, dialer: network.dialer(), clock, random: createRandom(1) }
+  const client = await hosts.run(connect(options))
+  const [nearest = '', other = ''] = (await hosts.run(client.status())).shards[0]?.owners ?? []
+  const leader = stores.get(other) as Kv
+  await hosts.run(client.put('first', 'v'))
+  await hosts.run(leader.admin.transferLeader(0, other))
+  await pass(clock, 100, 25)
+  const stalled = stores.get(nearest)?.replica(0) as Replica
+  return { hosts, clock, client, nearest, stalled, leader }
+}
+
+test('a watch leaves a replica whose disk is full', async () => {
+  const { hosts, clock, client, nearest, leader } = await started()
+  const events = client.watch()[Symbol.asyncIterator]()
+  const first = outcomeOf(events.next())
+  await pass(clock, 100, 25)
+
+  hosts.full.add(nearest)
+  await hosts.run(leader.put('k', 'v'))
+  await pass(clock, 12_000, 50)
+  expect(first.value?.value?.keyText()).toBe('k')
+
+  // Later polls do not wait there again.
+  const second = outcomeOf(events.next())
+  await hosts.run(leader.put('later', 'v'))
+  await pass(clock, 200, 10)
+  expect(second.value?.value?.keyText()).toBe('later')
+})
+
+test('a watch leaves a replica that has no room for the snapshot that it needs', async () => {
+  const { hosts, clock, client, nearest, stalled, leader } = await started()
+  hosts.network.cut(nearest)
+  await pass(clock, 1_000, 50)
+  for (let at = 0; at < 40; at++) await hosts.run(client.put(`missed/${at}`, 'v'))
+  await hosts.run(leader.replica(0)?.takeSnapshot() as Promise<number>)
+  await pass(clock, 1_000, 50)
+  hosts.full.add(nearest)
+  hosts.network.heal()
+  await pass(clock, 3_000, 50)
+  const { commitIndex, appliedIndex } = stalled.consensus()
+  expect(commitIndex).toBe(appliedIndex)
+
+  const first = outcomeOf(client.watch()[Symbol.asyncIterator]().next())
+  await pass(clock, 3_000, 50)
+  await hosts.run(leader.put('k', 'v'))
+  await pass(clock, 12_000, 50)
+  expect(first.value?.value?.keyText()).toBe('k')
+})
+
+test.each([
+  ['follower', 'leader'],
+  [{ maxStalenessMs: 100 }, 'leader'],
+  ['session', 'client'],
+] as const)(
+  'short reads at the level %j leave a replica whose disk is full',
+  async (consistency, writer) => {
+    const all = await started()
+    const { hosts, clock, client, nearest } = all
+    hosts.full.add(nearest)
+    await hosts.run(all[writer].put('k', 'v'))
+    await pass(clock, 200, 25)
+    const read = () => hosts.run(client.get('k', { consistency, timeoutMs: 500 }))
+    await expect(read()).rejects.toMatchObject({ code: 'TIMEOUT' })
+    await pass(clock, 50)
+    expect((await read())?.text()).toBe('v')
+  },
+)
+
+test('a replica that has caught up answers again', async () => {
+  const { hosts, clock, client, nearest, leader } = await started()
+  hosts.full.add(nearest)
+  await hosts.run(leader.put('k', 'v'))
+  await hosts.run(client.get('k', { consistency: 'follower' }))
+  hosts.full.delete(nearest)
+  await pass(clock, 12_000, 50)
+  const requests = async (): Promise<number> => {
+    const { replicas = [] } = (await hosts.run(leader.status())).shards[0] ?? {}
+    return replicas.reduce((sum, one) => sum + (one.requests ?? 0), 0)
+  }
+  const before = await requests()
+  await hosts.run(client.get('k', { consistency: 'follower' }))
+  expect(await requests()).toBe(before + 1)
+})
