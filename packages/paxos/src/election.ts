@@ -69,7 +69,8 @@ export function handleAnswer(r: PaxosState, from: NodeId, m: Answer): void {
   if (m.ballot > r.seen) r.seen = m.ballot
   if (r.watching) return successorAnswered(r, m)
   // The leader is unreachable, but not all peers: decided entries can be fetched from one of them.
-  if (m.decided > r.decided && r.role === 'follower' && !isContent(r)) startPull(r, from)
+  // One that does not campaign keeps a leader that others have: its entries may be on a slow line, which copies would fill.
+  if (m.decided > r.decided && !isContent(r) && !(r.leader && m.happy)) startPull(r, from)
   // An answer counts in the round in which it arrives: its way may take longer than a round.
   const isAwaited = r.asking && m.round >= r.firstAskRound && m.round <= r.askRound
   if (!isAwaited || !r.membership.voters.includes(from)) return

@@ -166,3 +166,32 @@ test('one lost message to a voter that has lost its disk repeats the later ones 
   pass(group, group.ids, { held: ['read'] })
   expect([statusOf(group, 'c').lastIndex, sent]).toEqual([2 * ENTRIES, ENTRIES])
 })
+
+/** A group with a learner `l`, to which a decided entry is on its way. */
+function withLateLearner(voters: readonly NodeId[]): Group {
+  const group: Group = new CoreCluster({ consensus: paxos(), members: { voters, learners: ['l'] } })
+  group.campaign('a')
+  live(group, 200)
+  group.propose('a', Uint8Array.of(1))
+  group.stabilize(voters)
+  return group
+}
+
+test('a learner whose heartbeats wait behind an entry does not fetch a copy of it', () => {
+  const group = withLateLearner(['a', 'b', 'c'])
+  // Each host has its own connection to `l`, and all of them share its line.
+  for (let passed = 0; passed < ENTRY_MS; passed += 50) {
+    group.advance(50)
+    group.stabilize(['a', 'b', 'c'])
+    pass(group, ['b', 'c', 'l'], { held: ['pulled'] })
+  }
+  expect(group.matching({ to: 'l', where: ({ type }) => type === 'pulled' })).toEqual([])
+})
+
+test('a learner fetches from a voter that has lost the leader too', () => {
+  const group = withLateLearner(['a', 'b'])
+  group.crash('a')
+  loseAll(group)
+  live(group, 3_000)
+  expect(group.replica('l').appliedIndex).toBe(1)
+})

@@ -501,4 +501,12 @@ export const mutants: readonly Mutant[] = [
       { file: unnoticed, name: 'a read that asks a quorum' },
     ],
   },
+  {
+    id: 'paxos-faults-learner-fetches-copies',
+    file: `${src}/election.ts`,
+    find: ' && !(r.leader && m.happy)',
+    replace: '',
+    breaks: 'A learner on a slow line gets each entry once.',
+    killedBy: [{ file: `${test}/slow-line.test.ts`, name: 'a learner whose heartbeats wait' }],
+  },
 ]
