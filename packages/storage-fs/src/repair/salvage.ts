@@ -28,13 +28,13 @@ import { ownSlot, replaceMeta, slotsOf } from '../format/meta-file.ts'
 import { markRepaired, uncertainGroups } from './repair-mark.ts'
 import type { FoundSegment, LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, UNKNOWN_EPOCH, hopeless } from './salvage-scan.ts'
+import { restoreSetAside, soundPath } from './set-aside-snapshots.ts'
 import { coverLostEntries, useUnrecordedSnapshot } from './unrecorded-snapshots.ts'
 import { interruptedSalvage, keptLogs, keptName } from '../recovery/kept-logs.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { offsetAt, positionAt, segmentReader } from '../format/segment.ts'
 import { createSegment } from '../format/segment-files.ts'
 import type { SegmentHeader } from '../format/segment-header.ts'
-import { checkSnapshot, snapshotPath } from '../format/snapshot-file.ts'
 import { decodeSegmentHeader } from '../format/segment-header.ts'
 
 const FRAME_PAYLOAD_BYTES = 262_144
@@ -103,7 +103,7 @@ function findSnapshots(
     const { number } = image
     const owner = { store, group: number }
     const isSound = (meta: SnapshotMeta): boolean =>
-      checkSnapshot(fs, snapshotPath(directory, number, meta.id), owner, meta) === undefined
+      soundPath(fs, directory, owner, meta) !== undefined
     if (useRecordedSnapshot(image, snapshots.get(number) ?? [], isSound)) {
       restoreEpochs(image)
       coverLostEntries(fs, directory, owner, image)
@@ -332,6 +332,7 @@ function rewrite(
   remove(fs, building, (seq) => seq === undefined || seq < firstSeq || seq > writer.seq)
   const { store } = last.header
   markRepaired(fs, directory, scan.uncertain())
+  restoreSetAside(fs, directory, store, scan.groups.byNumber)
   // Between the two renames there is no log, so the record of its existence must be readable. An old log with a loss
   // gets a position that it does not reach, and so does not open. For a whole one, a repetition would report that as a loss.
   const claimed = scan.lost.length > 0 ? durable : 0

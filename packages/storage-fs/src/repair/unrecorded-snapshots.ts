@@ -65,13 +65,15 @@ interface FoundFile {
   readonly sound: readonly SnapshotMeta[]
 }
 
-/** Checks the files of a group's finished snapshots. */
+/** Checks the files of a group's finished snapshots. One that was set aside counts only if it is sound. */
 function filesOf(fs: Fs, directory: string, owner: SnapshotFileOwner): readonly FoundFile[] {
   const folder = `${directory}/${SNAPSHOT_DIRECTORY}`
   return (namesIn(fs, folder) ?? []).flatMap((name) => {
     const { group, kind } = parseSnapshotName(name) ?? {}
+    if (group !== owner.group || kind === 'part') return []
     const path = `${folder}/${name}`
-    return group === owner.group && kind === 'snap' ? { path, sound: soundAt(fs, path, owner) } : []
+    const sound = soundAt(fs, path, owner)
+    return kind === 'snap' || sound.length > 0 ? { path, sound } : []
   })
 }
 

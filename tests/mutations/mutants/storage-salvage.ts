@@ -1,0 +1,24 @@
+// Bugs of a salvage: it gives up what is sound, or keeps quiet about a loss.
+import type { Mutant } from '../src/mutant.ts'
+
+const src = 'packages/storage-fs/src/repair'
+const setAside = 'packages/storage-fs/test/salvage-set-aside.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'storage-salvage-ignores-set-aside',
+    file: `${src}/unrecorded-snapshots.ts`,
+    find: "kind === 'part'",
+    replace: "kind !== 'snap'",
+    breaks: 'A salvage drops no group that has a sound snapshot under the name of a damaged one.',
+    killedBy: [{ file: setAside, name: 'uses a sound snapshot' }],
+  },
+  {
+    id: 'storage-salvage-leaves-used-snapshot-aside',
+    file: `${src}/salvage.ts`,
+    find: '  restoreSetAside(fs, directory, store, scan.groups.byNumber)\n',
+    replace: '',
+    breaks: 'A start finds the snapshot that a salvage has chosen.',
+    killedBy: [{ file: setAside, name: 'uses a sound snapshot' }],
+  },
+]
