@@ -84,7 +84,7 @@ export async function dumpStore(
  * this host had acknowledged after that position is lost to it.
  *
  * @throws QuorateError `STORAGE_LOCKED` where a process uses it, `INVALID_ARGUMENT` where the log
- * starts after the position, `NO_SPACE` or `STORAGE_FAILED` where the system refuses
+ * starts after the position or would be left with gaps, `NO_SPACE` or `STORAGE_FAILED` where the system refuses
  */
 export function repairStore(
   directory: string,

@@ -6,7 +6,9 @@ import type { CrashFs } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { repairStoreOn } from '../src/repair/cut.ts'
 import { verifyStoreOn } from '../src/repair/inspect.ts'
-import { ALGORITHM, entry, opened } from './fs/samples.ts'
+import { salvageStoreOn } from '../src/repair/salvage.ts'
+import { ALGORITHM, entry, opened, workOn } from './fs/samples.ts'
+import { damage, flip, positionOf, recordsIn, store, storeWith } from './fs/stores.ts'
 
 async function lastIndexOf(fs: CrashFs): Promise<number | string> {
   fs.endProcess()
@@ -73,4 +75,44 @@ it('can be made again after a crash', async () => {
     repairStoreOn(state, '/data', 26_000)
     expect(`${names}: ${await lastIndexOf(state)}`).toBe(`${names}: ${expected}`)
   }
+})
+
+/** Expects that a cut at the first finding of a check is refused, and changes nothing. */
+function expectRefusal(fs: CrashFs): void {
+  const [finding] = verifyStoreOn(fs, '/data').findings
+  const before = fs.signature()
+  expect(() => repairStoreOn(fs, '/data', finding!.position!)).toThrow(
+    expect.objectContaining({ code: 'INVALID_ARGUMENT' }),
+  )
+  expect([fs.signature(), fs.openFiles]).toEqual([before, 0])
+}
+
+it('is refused at an entry that a salvage has recorded as lost: sound groups follow it', async () => {
+  const host = await storeWith(1)
+  await host.storage.group('other', ALGORITHM).write({ seq: 1, append: [entry(1)] })
+  const fs = await (await host.append(2, 5)).closed()
+  flip(fs, positionOf(fs, 'entry', 4))
+  salvageStoreOn(fs, '/data', { dryRun: false })
+  expectRefusal(fs)
+})
+
+it('is refused before the only record that names a group', async () => {
+  const host = await store()
+  await workOn(host.log, 44)
+  const fs = await host.closed()
+  const [first] = recordsIn(fs)
+  const state = positionOf(fs, 'state')
+  const early = recordsIn(fs).findLast(({ type, position }) => type === 'entry' && position < state)
+  expect(early!.position).toBeGreaterThan(first!.position)
+  damage(fs, 'entry', early!.index)
+  expectRefusal(fs)
+})
+
+it('is made after earlier damage, which a salvage can then repair', async () => {
+  const fs = await filled()
+  const position = positionOf(fs, 'entry', 30)
+  flip(fs, positionOf(fs, 'entry', 5))
+  repairStoreOn(fs, '/data', position)
+  const { groups } = salvageStoreOn(fs, '/data', { dryRun: true })
+  expect(groups).toMatchObject([{ lastIndex: 29, faulty: [{ first: 5, last: 5 }] }])
 })

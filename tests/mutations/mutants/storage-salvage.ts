@@ -1,4 +1,4 @@
-// Bugs of a salvage: it gives up what is sound, or keeps quiet about a loss.
+// Bugs of a salvage or a cut: it gives up what is sound.
 import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/storage-fs/src/repair'
@@ -20,5 +20,13 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A start finds the snapshot that a salvage has chosen.',
     killedBy: [{ file: setAside, name: 'uses a sound snapshot' }],
+  },
+  {
+    id: 'storage-salvage-cut-leaves-gaps',
+    file: `${src}/cut.ts`,
+    find: '    refuseGaps(segments, position)\n',
+    replace: '',
+    breaks: 'A cut after a salvage removes no sound group for a log that does not open.',
+    killedBy: [{ file: 'packages/storage-fs/test/cut.test.ts', name: 'is refused' }],
   },
 ]

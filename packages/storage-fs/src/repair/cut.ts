@@ -1,6 +1,6 @@
 // The last resort for a damaged log: cuts it at a position. Each step leaves a log that the same cut can
 // be made of again, and nothing that was there before is written over.
-import { QuorateError, defined } from '@quorate/core'
+import { QuorateError, defined, isQuorateError } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
 import { readFully, writeAll } from '../files/fs.ts'
 import {
@@ -11,8 +11,9 @@ import {
 } from '../format/layout.ts'
 import { replaceMeta } from '../format/meta-file.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
-import { positionAt, segmentReader, walkFrames } from '../format/segment.ts'
+import { offsetAt, positionAt, segmentReader, walkFrames } from '../format/segment.ts'
 import { openSegments } from '../format/segment-files.ts'
+import { Groups, applyRecord } from '../recovery/replay.ts'
 import { markRepaired } from './repair-mark.ts'
 
 /** What {@link repairStore} did. */
@@ -42,6 +43,7 @@ export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): Re
     const position = positionAt(content.header, cut)
     const last = defined(segments.at(-1), 'a log has a segment')
     const removedBytes = positionAt(last.header, last.file.size()) - position
+    refuseGaps(segments, position)
     markRepaired(fs, directory)
     const kept = [copyAside(fs, folder, target)]
     // The last one first, so that the log never has a gap after an interruption.
@@ -74,6 +76,43 @@ function cutOffset(content: SegmentBytes, position: number): number {
     if (stays && positionAt(content.header, end) <= position) cut = end
   })
   return Math.min(cut, walk.offset)
+}
+
+/**
+ * Refuses a cut after which the log would not open. A collection and a salvage write old records again, so what follows
+ * a position may be the only copy of what was acknowledged before it.
+ */
+function refuseGaps(segments: readonly Segment[], position: number): void {
+  const images = groupsBefore(segments, position)?.byNumber.values() ?? []
+  for (const { identity, number, table } of images) {
+    if (identity !== undefined && table.missing().length === 0) continue
+    throw new QuorateError(
+      'INVALID_ARGUMENT',
+      `the log cannot be cut at position ${position}: older records of group ${identity?.id ?? number} were moved behind it, and it would not open without them; salvage it instead, or rebuild this host from its peers`,
+    )
+  }
+}
+
+/** The groups of the log up to a position; `undefined` where earlier damage hides them. */
+function groupsBefore(segments: readonly Segment[], position: number): Groups | undefined {
+  const groups = new Groups()
+  const read = segmentReader()
+  try {
+    for (const segment of segments.filter(({ header }) => header.start < position)) {
+      const { header, end = Number.POSITIVE_INFINITY } = segment
+      const content = read(segment)
+      const stop = Math.min(end, offsetAt(header, position))
+      const walk = walkFrames(content, Math.min(stop, content.end), ({ records }) => {
+        for (const record of records)
+          applyRecord(groups, content.bytes, record, positionAt(header, record.at))
+      })
+      if (walk.offset < stop) return undefined
+    }
+  } catch (error) {
+    if (isQuorateError(error, 'STORAGE_CORRUPT')) return undefined
+    throw error
+  }
+  return groups
 }
 
 /** Copies a segment as it is; returns the copy's path. */
