@@ -29,4 +29,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A cut after a salvage removes no sound group for a log that does not open.',
     killedBy: [{ file: 'packages/storage-fs/test/cut.test.ts', name: 'is refused' }],
   },
+  {
+    id: 'storage-salvage-drops-unknown-record',
+    file: `${src}/salvage-scan.ts`,
+    find: '      applyRecord(this.groups, bytes, record, position)\n',
+    replace: '',
+    breaks: 'A salvage does not silently drop a record that a newer version has written.',
+    killedBy: ['packages/storage-fs/test/salvage-versions.test.ts'],
+  },
 ]

@@ -25,7 +25,7 @@ import {
 } from '../format/layout.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
 import { lostGroups } from '../recovery/lost-groups.ts'
-import { Groups, isOfNobody } from '../recovery/replay.ts'
+import { Groups, applyRecord, isOfNobody } from '../recovery/replay.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { positionAt, segmentReader } from '../format/segment.ts'
 
@@ -295,6 +295,9 @@ export class SalvageScan {
         image.setSnapshot(meta)
         this.#note(record.group, meta)
       }
+    } else {
+      // One of a newer version is refused as at a start, unless it is optional.
+      applyRecord(this.groups, bytes, record, position)
     }
   }
 
