@@ -9,7 +9,7 @@ import type { FsStorageOptions } from '../src/options.ts'
 import { contextWith, storageOver } from './fs/crash-run.ts'
 import { snapshotAt } from './fs/samples.ts'
 import { SteppedClock } from './fs/stepped-clock.ts'
-import { FRAME_BYTES, Store, failing, failingAt } from './fs/stores.ts'
+import { FRAME_BYTES, Store, failing, failingAt, storeWith } from './fs/stores.ts'
 import { Watch } from './fs/watch.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
@@ -224,4 +224,17 @@ describe('the metrics', () => {
     expect(watch.sum('quorate_storage_written_bytes_total')).toBeGreaterThan(60 * (PAYLOAD + 80))
     await storage.close()
   })
+})
+
+it.each(['seg', 'snap'])('the scrubber goes on after a failed close: %s', async (kind) => {
+  const one = await storeWith(20, { scrubBytesPerSecond: 1_048_576 })
+  await one.write({ snapshot: await snapshotAt(one.log, 1) })
+  failing(one.fs, 'close', 'EIO', new RegExp(`\\.${kind}$`))
+  await one.clock.pass(2000)
+  const scrubbed = one.watch.sum('quorate_storage_scrubbed_bytes_total')
+  await one.clock.pass(2000)
+  expect(one.watch.sum('quorate_storage_scrubbed_bytes_total')).toBeGreaterThan(scrubbed)
+  one.fs.hook = undefined
+  await one.storage.close()
+  expect(one.fs.openFiles).toBe(0)
 })

@@ -367,4 +367,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A reserve on the disk is given up when the disk is full.',
     killedBy: [{ file: `${tests}/unfinished-files.test.ts`, name: 'leaves no reserve behind' }],
   },
+  {
+    id: 'storage-faults-scrubber-fails-at-close',
+    file: `${src}/scrub/scrub-segment.ts`,
+    find: 'closeQuietly(this.#file)',
+    replace: 'this.#file.close()',
+    breaks: 'A segment that the scrubber cannot close does not end the process.',
+    killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'after a failed close: seg' }],
+  },
+  {
+    id: 'storage-faults-scrubber-fails-at-close-of-a-snapshot',
+    file: `${src}/format/snapshot-file.ts`,
+    find: 'close: () => closeQuietly(file)',
+    replace: 'close: () => file.close()',
+    breaks: 'A snapshot that the scrubber cannot close does not end the process.',
+    killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'after a failed close: snap' }],
+  },
 ]

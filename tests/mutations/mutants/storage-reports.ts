@@ -96,8 +96,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-reports-writer-after-close',
     file: `${src}/snapshots/snapshot-writer.ts`,
-    find: 'if (this.#isOrphaned()) this.#file.close()',
-    replace: 'if (false) this.#file.close()',
+    find: 'if (this.#isOrphaned()) closeQuietly(this.#file)',
+    replace: 'if (false) closeQuietly(this.#file)',
     breaks: 'A snapshot writer changes no file when it is closed after its storage.',
     killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'outlives its storage' }],
   },

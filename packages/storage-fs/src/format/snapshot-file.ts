@@ -13,7 +13,7 @@ import {
   systemCode,
 } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
-import { isRefused, lacksResources, readFully, writeAll } from '../files/fs.ts'
+import { closeQuietly, isRefused, lacksResources, readFully, writeAll } from '../files/fs.ts'
 import { SNAPSHOT_DIRECTORY } from './layout.ts'
 
 /** Bytes of the snapshot in each chunk but the last. */
@@ -229,10 +229,10 @@ export function openSnapshot(fs: Fs, path: string, owner: SnapshotFileOwner): Op
         if (chunk?.length !== expected) throw corrupt(path, `chunk ${at} is damaged`)
         return chunk
       },
-      close: () => file.close(),
+      close: () => closeQuietly(file),
     }
   } catch (error) {
-    file.close()
+    closeQuietly(file)
     throw error
   }
 }

@@ -4,6 +4,7 @@ import type { Clock } from '@quorate/core'
 import { tryEntry } from '../log/entry-reader.ts'
 import { payloadIsSound, readFrameHeader, readRecords, segmentSeed } from '../format/frame.ts'
 import type { FsFile } from '../files/fs.ts'
+import { closeQuietly } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import type { Journal } from '../log/journal.ts'
 import { FRAME_HEADER_BYTES, SEGMENT_HEADER_BYTES } from '../format/layout.ts'
@@ -22,7 +23,7 @@ const ENTRIES_PER_TURN = 64
 export interface Scrub {
   /** Reads and checks the next stretch. Only this allocates buffers, so that `close` follows a failure. */
   step(): Promise<{ readonly bytes: number; readonly done: boolean }>
-  /** Closes the file; called once, at the end. */
+  /** Closes the file; called once, at the end, and never throws. */
   close(): void
 }
 
@@ -130,6 +131,6 @@ export class SegmentScrub implements Scrub {
   }
 
   close(): void {
-    this.#file.close()
+    closeQuietly(this.#file)
   }
 }

@@ -3,7 +3,7 @@
 import type { SnapshotMeta, SnapshotPosition, SnapshotWriter } from '@quorate/core'
 import { QuorateError, assert, crc32c, isQuorateError, snapshotId } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
-import { isNoSpace, namesIn } from '../files/fs.ts'
+import { closeQuietly, isNoSpace, namesIn } from '../files/fs.ts'
 import { noSpace } from '../log/journal-errors.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
@@ -74,7 +74,7 @@ export class FsSnapshotWriter implements SnapshotWriter {
       return writer
     } catch (error) {
       // The directory may be another process's by now.
-      if (isQuorateError(error, 'CLOSED')) file.close()
+      if (isQuorateError(error, 'CLOSED')) closeQuietly(file)
       else discard(fs, path, file)
       throw error
     }
@@ -146,7 +146,7 @@ export class FsSnapshotWriter implements SnapshotWriter {
         this.#home.failed(meta)
         throw error
       })
-      this.#file.close()
+      closeQuietly(this.#file)
     } catch (error) {
       discard(fs, this.#path, this.#file)
       throw error instanceof QuorateError ? error : (noSpace(error) ?? snapshotFailed(error))
@@ -183,7 +183,7 @@ export class FsSnapshotWriter implements SnapshotWriter {
     this.#open = false
     try {
       // The directory may be another process's by now, and the part that of its writer.
-      if (this.#isOrphaned()) this.#file.close()
+      if (this.#isOrphaned()) closeQuietly(this.#file)
       else if (options.keep === true && this.#target.id !== undefined) await this.#keep()
       else discard(this.#home.fs, this.#path, this.#file)
     } finally {
@@ -208,7 +208,7 @@ export class FsSnapshotWriter implements SnapshotWriter {
     } catch (error) {
       if (!isQuorateError(error, 'NO_SPACE')) throw error
     } finally {
-      this.#file.close()
+      closeQuietly(this.#file)
     }
   }
 
