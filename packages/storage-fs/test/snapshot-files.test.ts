@@ -355,3 +355,25 @@ describe('a snapshot that cannot be removed', () => {
     expect(snapshots(fs)).toEqual([])
   })
 })
+
+it.each([300_000, undefined])(
+  'a transfer does not rely on a part whose sync has failed, with a size of %s',
+  async (sizeBytes) => {
+    const one = await storeWith(1)
+    const bytes = new Uint8Array(300_000).fill(7)
+    const position = { index: 9, epoch: 1, membership: MEMBERSHIP, id: 'theirs' }
+    const fetch = async (): Promise<void> => {
+      const writer = await one.log.snapshotWriter({ ...position, ...(sizeBytes && { sizeBytes }) })
+      await writer.write(bytes.subarray(writer.offset))
+      await one.write({ snapshot: await writer.finish(), compactTo: 9 })
+    }
+    one.fs.hook = ({ name }) => {
+      if (name === 'sync' || name === 'unlink') throw failure('EIO')
+    }
+    await expect(fetch()).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
+    one.fs.hook = undefined
+    await fetch()
+    const again = await store({}, one.crashed())
+    expect((await again.log.load()).snapshot?.checksum).toBe(crc32c(bytes))
+  },
+)

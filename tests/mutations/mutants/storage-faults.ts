@@ -383,4 +383,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot that the scrubber cannot close does not end the process.',
     killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'after a failed close: snap' }],
   },
+  {
+    id: 'storage-faults-transfer-resumed-after-failed-sync',
+    file: `${src}/snapshots/snapshot-writer.ts`,
+    find: ' && !hasFooter(file, target.sizeBytes)',
+    replace: '',
+    breaks: 'A received snapshot is on the disk, also if an earlier sync of its file has failed.',
+    killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'whose sync has failed' }],
+  },
 ]

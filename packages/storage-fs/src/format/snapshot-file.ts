@@ -180,6 +180,12 @@ function footerOffset(sizeBytes: number): number {
   return HEADER_BYTES + sizeBytes + Math.ceil(sizeBytes / CHUNK_BYTES) * CHUNK_HEADER_BYTES
 }
 
+/** Whether an unfinished file has got its footer. With the snapshot's size, also one that can no longer be read counts. */
+export function hasFooter(file: FsFile, sizeBytes: number | undefined): boolean {
+  if (sizeBytes === undefined) return readFooter(file) !== undefined
+  return file.size() > footerOffset(sizeBytes)
+}
+
 function readFooter(file: FsFile): SnapshotMeta | undefined {
   const size = file.size()
   const trailer = new Uint8Array(TRAILER_BYTES)

@@ -11,6 +11,7 @@ import { discard } from '../format/segment-files.ts'
 import type { SnapshotFileOwner } from '../format/snapshot-file.ts'
 import {
   CHUNK_BYTES,
+  hasFooter,
   parseSnapshotName,
   partialPath,
   readPartial,
@@ -69,7 +70,8 @@ export class FsSnapshotWriter implements SnapshotWriter {
     const file = await place(home, () => fs.open(path, resumes ? 'r+' : 'wx+'))
     try {
       const writer = new FsSnapshotWriter(home, target, path, file)
-      if (resumes) await writer.#resume()
+      // A sync follows the footer. If it has failed, pages that can be read may never reach the disk.
+      if (resumes && !hasFooter(file, target.sizeBytes)) await writer.#resume()
       if (writer.offset === 0) await writer.#writeHeader()
       return writer
     } catch (error) {
