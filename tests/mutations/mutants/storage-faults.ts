@@ -391,4 +391,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A received snapshot is on the disk, also if an earlier sync of its file has failed.',
     killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'whose sync has failed' }],
   },
+  {
+    id: 'storage-faults-sound-snapshot-stays-aside',
+    file: `${src}/snapshots/snapshot-sweep.ts`,
+    find: 'if (reason === undefined) return undefined',
+    replace: "if (reason !== '') return reason",
+    breaks: 'A host starts after reads of its newest snapshot have failed for a while.',
+    killedBy: [
+      { file: `${tests}/snapshots-set-aside.test.ts`, name: 'brings a sound snapshot back' },
+    ],
+  },
 ]

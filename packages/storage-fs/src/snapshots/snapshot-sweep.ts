@@ -1,12 +1,12 @@
 // What becomes of snapshot files at a start: those in force are checked, a bad one gives way to
 // the one before it, and files that nothing refers to are removed.
-import type { GroupId } from '@quorate/core'
+import type { GroupId, SnapshotMeta } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
 import { namesIn } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
-import type { SnapshotName } from '../format/snapshot-file.ts'
+import type { SnapshotFileOwner, SnapshotName } from '../format/snapshot-file.ts'
 import { checkSnapshot, parseSnapshotName, snapshotPath } from '../format/snapshot-file.ts'
 
 /** A group that starts from an older snapshot, because the newest is damaged. */
@@ -54,12 +54,12 @@ export function checkSnapshots(
     if (snapshot === undefined || identity === undefined) continue
     const owner = { store, group: number }
     const path = snapshotPath(directory, number, snapshot.id)
-    const reason = checkSnapshot(fs, path, owner, snapshot)
+    const reason = checkOrBringBack(fs, path, owner, snapshot)
     if (reason === undefined) continue
     const older =
       previous === undefined
         ? 'there is none'
-        : checkSnapshot(fs, snapshotPath(directory, number, previous.id), owner, previous)
+        : checkOrBringBack(fs, snapshotPath(directory, number, previous.id), owner, previous)
     if (older !== undefined || !image.fallBack()) {
       throw new QuorateError(
         'STORAGE_CORRUPT',
@@ -70,6 +70,23 @@ export function checkSnapshots(
     fallbacks.push({ group: identity.id, damaged: snapshot.id, used: previous?.id ?? '', reason })
   }
   return fallbacks
+}
+
+/**
+ * Returns the fault of a snapshot. One that was set aside and is sound gets its name back: its reads have failed only
+ * for a while. That need not be durable, since the next start would do the same.
+ */
+function checkOrBringBack(
+  fs: Fs,
+  path: string,
+  owner: SnapshotFileOwner,
+  expected: SnapshotMeta,
+): string | undefined {
+  const reason = checkSnapshot(fs, path, owner, expected)
+  if (reason === undefined) return undefined
+  if (checkSnapshot(fs, `${path}.corrupt`, owner, expected) !== undefined) return reason
+  fs.rename(`${path}.corrupt`, path)
+  return undefined
 }
 
 /**

@@ -1,0 +1,63 @@
+// Reads can fail for a while. A snapshot that was set aside for that reason may be the only one that a start can use.
+import { describe, expect, it } from 'vitest'
+import { ALGORITHM, failure, snapshotAt, workOn } from './fs/samples.ts'
+import type { Store } from './fs/stores.ts'
+import { failing, flipIn, store, storeWith } from './fs/stores.ts'
+
+/** A group with snapshots at 5 and 20, and the paths of their files. */
+async function inUse(): Promise<{ one: Store; older: string; newer: string }> {
+  const one = await storeWith(20, { scrubBytesPerSecond: 1_048_576 })
+  const take = async (index: number): Promise<string> => {
+    const snapshot = await snapshotAt(one.log, index, 500)
+    await one.write({ snapshot, compactTo: index })
+    return `/data/snapshots/1.${snapshot.id}.snap`
+  }
+  return { one, older: await take(5), newer: await take(20) }
+}
+
+/** Lets the scrubber meet a file that cannot be read. */
+async function setAside({ fs, clock }: Store, file: string, takesWrites = true): Promise<void> {
+  fs.hook = ({ name, path }) => {
+    if (name === 'read' ? path === file : name === 'writev' && !takesWrites) throw failure('EIO')
+  }
+  await clock.pass(2000)
+  fs.hook = undefined
+  expect(fs.readdir('/data/snapshots').map((name) => `/data/snapshots/${name}`)).toContain(
+    `${file}.corrupt`,
+  )
+}
+
+/** The index of the snapshot that a start uses, and can read. */
+async function startedFrom(one: Store): Promise<number | undefined> {
+  const again = await store({}, await one.closed())
+  const { snapshot } = await again.log.load()
+  for await (const chunk of again.log.readSnapshot(snapshot!.id)) expect(chunk).toHaveLength(500)
+  await again.storage.close()
+  return snapshot?.index
+}
+
+describe('a start brings a sound snapshot back', () => {
+  it('where the one before it is damaged', async () => {
+    const { one, older, newer } = await inUse()
+    await setAside(one, newer)
+    flipIn(one.fs, older, 200)
+    expect(await startedFrom(one)).toBe(20)
+  })
+
+  it('where failed reads have also cost entries that the one before it needs', async () => {
+    const { one, newer } = await inUse()
+    await setAside(one, newer)
+    failing(one.fs, 'read', 'EIO', /0{9}1\.seg/)
+    await workOn(one.storage.group('busy', ALGORITHM), 90)
+    one.fs.hook = undefined
+    expect(one.fs.readdir('/data/log')).not.toContain('0000000001.seg')
+    expect(await startedFrom(one)).toBe(20)
+  })
+
+  it('where the log still names it as the fallback of a damaged one', async () => {
+    const { one, older, newer } = await inUse()
+    await setAside(one, older, false)
+    flipIn(one.fs, newer, 200)
+    expect(await startedFrom(one)).toBe(5)
+  })
+})
