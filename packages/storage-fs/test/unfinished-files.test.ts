@@ -1,7 +1,7 @@
 // The reserve and the next segment are made in the background. A failure there leaves no file that only takes space.
 import { describe, expect, it } from 'vitest'
-import { failure } from './fs/samples.ts'
-import { Store, failing } from './fs/stores.ts'
+import { failure, settled, snapshotAt } from './fs/samples.ts'
+import { Store, failing, storeWith } from './fs/stores.ts'
 
 const BYTES = 16_384
 
@@ -37,5 +37,16 @@ it('leaves no reserve behind that a full disk would not give up', async () => {
   await one.open()
   const bytes = one.fs.readdir('/data').includes('ballast') ? BYTES : 0
   expect(one.watch.last('quorate_storage_ballast_bytes')).toBe(bytes)
+  await one.storage.close()
+})
+
+it('gives the reserve up at the next attempt, where it could not be removed', async () => {
+  const one = await storeWith(1, { ballastBytes: 16_384 })
+  await settled()
+  one.fs.freeBytes = 0
+  failing(one.fs, 'unlink', 'EIO', /ballast$/)
+  await expect(snapshotAt(one.log, 1)).rejects.toMatchObject({ code: 'NO_SPACE' })
+  one.fs.hook = undefined
+  expect((await snapshotAt(one.log, 1)).index).toBe(1)
   await one.storage.close()
 })

@@ -401,4 +401,12 @@ export const mutants: readonly Mutant[] = [
       { file: `${tests}/snapshots-set-aside.test.ts`, name: 'brings a sound snapshot back' },
     ],
   },
+  {
+    id: 'storage-faults-reserve-left-for-good',
+    file: `${src}/log/ballast.ts`,
+    find: ' && !this.#isLeft',
+    replace: '',
+    breaks: 'A reserve that could not be removed once is given up at the next attempt.',
+    killedBy: [{ file: `${tests}/unfinished-files.test.ts`, name: 'at the next attempt' }],
+  },
 ]

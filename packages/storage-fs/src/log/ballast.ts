@@ -1,5 +1,6 @@
 // Space that is kept in reserve: a file of zeros that is given up when the disk is full, so that
 // the log can still be changed, compacted and read back into less.
+import { systemCode } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
 import { closeQuietly, isNoSpace, namesIn } from '../files/fs.ts'
 import { BALLAST_FILE } from '../format/layout.ts'
@@ -36,6 +37,8 @@ export class Ballast {
   readonly #context: BallastContext
   readonly #path: string
   #held: boolean
+  /** Whether its removal has failed, so that the file may still take space. */
+  #isLeft = false
   #work: Promise<unknown> = Promise.resolve()
   #busy = false
   #closed = false
@@ -88,8 +91,8 @@ export class Ballast {
   async release(): Promise<boolean> {
     const { pipe, directory } = this.#context
     await this.#work
-    if (!this.#held) return false
-    this.#held = false
+    if (!this.#held && !this.#isLeft) return false
+    this.#held = this.#isLeft = false
     this.#context.changed(0)
     try {
       // The system gives blocks away again only once their release is durable.
@@ -97,7 +100,8 @@ export class Ballast {
         { op: 'unlink', path: this.#path },
         { op: 'syncDir', path: directory },
       ])
-    } catch {
+    } catch (error) {
+      this.#isLeft = systemCode(error) !== 'ENOENT'
       return false
     }
     return true
