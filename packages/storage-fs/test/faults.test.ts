@@ -7,7 +7,7 @@ import type { CrashFs, FsCall } from '@quorate/sim'
 import { crashFs } from '@quorate/sim'
 import { HandClock, contextWith, storageOver } from './fs/crash-run.ts'
 import { opened, segmentCount, settled, snapshotAt } from './fs/samples.ts'
-import { failing, storeWith } from './fs/stores.ts'
+import { codeOf, failing, storeWith } from './fs/stores.ts'
 
 const ALGORITHM = { name: 'test', format: 1 }
 const ENTRIES = 24
@@ -267,6 +267,25 @@ describe('a process without a free file descriptor', () => {
     expect(host.logged('warn', /descriptor/)).not.toEqual([])
     const storage = await opened(host.crashed())
     expect(await storage.group('g', ALGORITHM).load()).toMatchObject({ lastIndex: 40 })
+    await Promise.all([storage.close(), host.storage.close()])
+  })
+
+  // The server of a FUSE file system reports its own lack in any call.
+  it.each([
+    ['writev', 'written'],
+    ['rename', 'written'],
+    ['datasync', 'STORAGE_FAILED'],
+  ] as const)('skips no step of a change of segments: %s', async (call, outcome) => {
+    const host = await storeWith(5)
+    failing(host.fs, call, 'EMFILE', /spare/)
+    const written = codeOf(host.write({ append: [{ ...entry(6), payload: new Uint8Array(8000) }] }))
+    await settled()
+    host.fs.hook = undefined
+    await host.clock.pass(1000)
+    expect(await written).toBe(outcome)
+    const storage = await opened(host.crashed())
+    const { lastIndex } = await storage.group('g', ALGORITHM).load()
+    expect(lastIndex).toBe(outcome === 'written' ? 6 : 5)
     await Promise.all([storage.close(), host.storage.close()])
   })
 

@@ -409,4 +409,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A reserve that could not be removed once is given up at the next attempt.',
     killedBy: [{ file: `${tests}/unfinished-files.test.ts`, name: 'at the next attempt' }],
   },
+  {
+    id: 'storage-faults-step-skipped-without-a-descriptor',
+    file: `${src}/log/descriptor-wait.ts`,
+    find: 'ops.slice(from)',
+    replace: 'ops.slice(from === 0 ? 0 : -1)',
+    breaks: 'A segment has its header and its name before a write to it is acknowledged.',
+    killedBy: [{ file: `${tests}/faults.test.ts`, name: 'skips no step' }],
+  },
+  {
+    id: 'storage-faults-sync-repeated-without-a-descriptor',
+    file: `${src}/log/descriptor-wait.ts`,
+    find: " || step === 'datasync'",
+    replace: '',
+    breaks: 'A failed sync of a new segment is not repeated.',
+    killedBy: [{ file: `${tests}/faults.test.ts`, name: 'skips no step' }],
+  },
 ]

@@ -25,13 +25,18 @@ export class DescriptorWait {
     )
   }
 
-  /** Runs a job of the pipe that ends with the sync of a directory, the only step that opens something. */
+  /**
+   * Runs a job of the pipe with one step of each kind at most, and continues it at a step that lacked a descriptor. With
+   * FUSE or virtiofs any step can, since the server opens files too. A failed sync of a file is never repeated.
+   */
   async job(on: 'run' | 'background', ops: readonly FsOp[]): Promise<void> {
-    for (let rest = ops; ; rest = ops.slice(-1)) {
+    for (let from = 0; ;) {
       try {
-        return await this.#context.pipe[on](rest)
+        return await this.#context.pipe[on](ops.slice(from))
       } catch (error) {
-        if (!(await this.waits(error))) throw error
+        const { step } = error as { readonly step?: string }
+        from = ops.findIndex(({ op }) => op === step)
+        if (from < 0 || step === 'datasync' || !(await this.waits(error))) throw error
       }
     }
   }
