@@ -110,6 +110,20 @@ test('a host joins, and replaces another', async () => {
   expect([shards[0]?.voters, map?.hosts]).toEqual(Array(2).fill(['a', 'b', 'd']))
 })
 
+test.each([
+  [550, FIRST],
+  [1_100, ['a']],
+])(
+  'at a round trip of %i ms, a host reads the map from %s and opens its replica',
+  async (ms, mapHosts) => {
+    const ids = [...FIRST, 'd']
+    const partitioner = hashRing({ members: ids, shards: 1, replicas: ids.length })
+    const { still, kv } = await distant(ids, ms, { partitioner, managed: { mapHosts } })
+    expect(kv.replica(0)).toBeDefined()
+    await still.run(kv.put('k', 'v'))
+  },
+)
+
 /** One range that `a` leads, with the map on `b`. */
 function ranged(): Partial<KvOptions> {
   return {

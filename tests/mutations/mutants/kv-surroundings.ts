@@ -58,4 +58,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A running store that refuses a request is not taken for a closed one.',
     killedBy: [{ file: 'packages/kv/test/placement/failures.test.ts', name: 'a running store' }],
   },
+  {
+    id: 'kv-surroundings-unanswered-route-not-slow',
+    file: 'packages/kv/src/routing/routed-call.ts',
+    find: '++this.#unansweredCount > 1',
+    replace: '++this.#unansweredCount < 0',
+    breaks: 'A distant host that does not hold the map reads it.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'reads the map from' }],
+  },
 ]

@@ -129,6 +129,8 @@ export class RoutedCall<T> implements Expiring {
   #renewed = false
   /** How often its session was full. */
   #fullCount = 0
+  /** How many attempts got no answer. */
+  #unansweredCount = 0
   #redirects = 0
   #delays = 0
   #cursor: number
@@ -277,6 +279,12 @@ export class RoutedCall<T> implements Expiring {
     else if (isDone && route.isSlow === true) route.isSlow = false
   }
 
+  /** Where every answer comes after its attempt, none is measured. One missing answer is more likely a failed leader. */
+  #noteUnanswered(): void {
+    const { route, anyReplica } = this.#spec
+    if (!anyReplica && ++this.#unansweredCount > 1) route.isSlow = true
+  }
+
   /** A late success of an abandoned attempt is valid; a late refusal is ignored. */
   #onLateReply(reply: KvReply): void {
     if (!reply.ok) return
@@ -344,6 +352,7 @@ export class RoutedCall<T> implements Expiring {
         if (error.message.startsWith(EXCEEDS_FRAME)) return this.#end(errorOf(error))
         // With the same sequence number a repeated command is applied once in any case.
         this.#mayHaveRun = this.#spec.write
+        this.#noteUnanswered()
         return this.#elsewhere(target, error)
       case 'UNAVAILABLE':
       case 'CLOSED':
