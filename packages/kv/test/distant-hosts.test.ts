@@ -20,7 +20,7 @@ async function distant(
   ids: readonly string[],
   roundTripMs: number,
   options: Partial<KvOptions> = {},
-): Promise<{ readonly still: StillHosts; readonly kv: Kv }> {
+): Promise<{ readonly still: StillHosts; readonly kv: Kv; readonly stores: readonly Kv[] }> {
   const still = new StillHosts(...ids)
   still.roundTripMs = roundTripMs
   const partitioner = hashRing({ members: FIRST, shards: 1, replicas: 3 })
@@ -32,7 +32,7 @@ async function distant(
   }
   await pass(still.clock, 20_000, 50)
   expect(stores[0]?.replica(0)?.consensus().role).toBe('leader')
-  return { still, kv: stores.at(-1) as Kv }
+  return { still, kv: stores.at(-1) as Kv, stores }
 }
 
 test('a write is done that has time for its round trips', async () => {
@@ -131,6 +131,21 @@ function ranged(): Partial<KvOptions> {
     managed: { mapHosts: ['b'], replaceAfterMs: 10_000, ranges: false },
   }
 }
+
+test('a move ends whose fence got no answer, although routes take over two seconds', async () => {
+  const managed = { mapHosts: ['c'], balanceLeaders: false, ranges: false } as const
+  const { still, kv, stores } = await distant([...FIRST, 'd'], 1_100, { ...ranged(), managed })
+  const [a, , c] = stores as [Kv, Kv, Kv]
+  await still.run(c.admin.join('d'))
+  await still.run(c.admin.move(0, 'c', 'd'))
+  while (storeOf(a).routes.route(0).epoch === 1) await pass(still.clock, 50)
+  still.network.cut('c')
+  await pass(still.clock, 10_000, 50)
+  still.network.heal()
+  await pass(still.clock, 60_000, 50)
+  expect((await still.run(kv.admin.placement())).shards[0]?.voters).toEqual(['a', 'b', 'd'])
+  await still.run(c.put('k', 'v'))
+})
 
 test('a split is abandoned whose new shard does not open', async () => {
   const { still, kv } = await distant(FIRST, 600, ranged())

@@ -66,4 +66,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A distant host that does not hold the map reads it.',
     killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'reads the map from' }],
   },
+  {
+    id: 'kv-surroundings-late-routes-dropped',
+    file: 'packages/kv/src/store/late-reads.ts',
+    find: " || request.kind === 'map'",
+    replace: '',
+    breaks: 'A host follows the new epoch of a range although routes take over two seconds.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'whose fence' }],
+  },
 ]

@@ -28,7 +28,7 @@ export function withLateReads(
   const openMax = Math.floor(limits.pendingCallsMax * SHARE)
   let open = 0
   return (to, request, respond, attempts) => {
-    const isRemoteRead = request.kind === 'query' && to !== id
+    const isRemoteRead = (request.kind === 'query' || request.kind === 'map') && to !== id
     if (!isRemoteRead || attempts === undefined || open >= openMax)
       return forward(to, request, respond)
     const waitMs = Math.min(attempts.untilMs - clock.now(), WAIT_MAX_MS)
