@@ -87,6 +87,12 @@ test('only a few reads wait for late answers, and not for ever: other calls need
   expect([waits, responses]).toEqual([[10_000, 60_000, undefined, 7_500], 2])
 })
 
+test('a lifetime is changed where a round trip takes more than a second', async () => {
+  const { still, kv } = await distant(FIRST, 1_100)
+  await still.run(kv.put('k', 'v'))
+  expect(await still.run(kv.touch('k', { ttlMs: 60_000 }))).toBe(true)
+})
+
 test('a lock is kept', async () => {
   const { still, kv } = await distant(FIRST, 600)
   const lock = await still.run(kv.lock('job'))

@@ -74,4 +74,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host follows the new epoch of a range although routes take over two seconds.',
     killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'whose fence' }],
   },
+  {
+    id: 'kv-surroundings-distant-features-unknown',
+    file: 'packages/kv/src/store/features.ts',
+    find: 'EARLY_TIMEOUT_MS = 2_500',
+    replace: 'EARLY_TIMEOUT_MS = 1_000',
+    breaks: 'Hosts learn the features of distant hosts.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'a lifetime is changed' }],
+  },
 ]

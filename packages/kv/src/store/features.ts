@@ -34,6 +34,8 @@ const FEATURES: readonly Feature[] = [
 ]
 
 const TIMEOUT_MAX_MS = 1_000
+/** No call waits for an early request, so a distant host has time to answer it. */
+const EARLY_TIMEOUT_MS = 2_500
 const LOOK_EVERY_MS = 250
 /** Between the features of a host and its name, where another one reports them. */
 const OF = '@'
@@ -86,19 +88,20 @@ export class HostFeatures {
 
   /** Asks each host as soon as it can be reached, so that its features are known once it is down. */
   learnEarly({ host, hosts }: FeatureLook): Unsubscribe {
-    const current = new Set<NodeId>()
+    const asked = new Set<NodeId>()
     // It can come back with another release.
     const stop = host.on('peer', ({ peer, state }) => {
-      if (state !== 'reachable') current.delete(peer)
+      if (state !== 'reachable') asked.delete(peer)
     })
     let timer: Timer
     const look = (): void => {
       for (const id of hosts()) {
-        if (current.has(id) || !host.reachable(id)) continue
-        this.#learn(id, TIMEOUT_MAX_MS).then(
-          (hasAnswered) => void (hasAnswered && current.add(id)),
+        if (asked.has(id) || !host.reachable(id)) continue
+        asked.add(id)
+        this.#read(id, EARLY_TIMEOUT_MS).then(
+          (hasAnswered) => void (hasAnswered || asked.delete(id)),
           // An answer that cannot be read: it is asked again.
-          () => undefined,
+          () => void asked.delete(id),
         )
       }
       timer = host.clock.setTimer(LOOK_EVERY_MS, look)
