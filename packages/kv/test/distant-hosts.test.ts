@@ -116,6 +116,15 @@ test('a host joins, and replaces another', async () => {
   expect([shards[0]?.voters, map?.hosts]).toEqual(Array(2).fill(['a', 'b', 'd']))
 })
 
+test('a replica is replaced whose host reports its failure after more than a second', async () => {
+  const managed = { mapHosts: ['a'], replaceAfterMs: 10_000, balanceLeaders: false }
+  const { still, kv, stores } = await distant([...FIRST, 'd'], 1_100, { managed })
+  await still.run(kv.admin.join('d'))
+  await still.run((stores[2] as Kv).close())
+  await pass(still.clock, 120_000, 50)
+  expect((await still.run(kv.admin.placement())).shards[0]?.voters).toEqual(['a', 'b', 'd'])
+})
+
 test.each([
   [550, FIRST],
   [1_100, ['a']],

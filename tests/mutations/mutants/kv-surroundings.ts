@@ -82,4 +82,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Hosts learn the features of distant hosts.',
     killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'a lifetime is changed' }],
   },
+  {
+    id: 'kv-surroundings-distant-failures-unknown',
+    file: 'packages/kv/src/placement/failures.ts',
+    find: 'ASK_MS = 2_500',
+    replace: 'ASK_MS = 1_000',
+    breaks: 'A failed replica on a distant host is replaced.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'reports its failure' }],
+  },
 ]

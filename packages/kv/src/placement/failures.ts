@@ -7,7 +7,8 @@ import { THE_MAP, encodeAdmin } from './admin.ts'
 import type { FailedReplicas } from './admin.ts'
 import type { ShardMap } from './shard-map.ts'
 
-const ASK_MS = 1_000
+/** As long as an attempt on a slow route. */
+const ASK_MS = 2_500
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
 
 /** The known failed replicas. */
