@@ -90,4 +90,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A failed replica on a distant host is replaced.',
     killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'reports its failure' }],
   },
+  {
+    id: 'kv-surroundings-slow-routes-without-map',
+    file: 'packages/kv/src/placement/without-map.ts',
+    find: 'ASK_AGAIN_MS = 12_000',
+    replace: 'ASK_AGAIN_MS = 3_000',
+    breaks: 'A host without the map gets routes over a slow line.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'take four seconds' },
+    ],
+  },
 ]

@@ -10,6 +10,8 @@ import { SHARD_NUMBERS_MAX } from './range-changes.ts'
 import type { ShardMap } from './shard-map.ts'
 
 const ASK_TIMEOUT_MS = 3_000
+/** For a host whose routes have not come in that time: as long as for a large map on a slow line. */
+const ASK_AGAIN_MS = 12_000
 
 /** What a host works with while it has no confirmed map. */
 export interface WithoutMapContext {
@@ -31,6 +33,8 @@ export class WithoutMap {
   readonly #hosts = new Set<NodeId>()
   /** The states, by {@link stateOf}, of shards that have been merged into others since. */
   readonly #absorbed = new Set<string>()
+  /** The hosts whose routes have not come in time. */
+  readonly #late = new Set<NodeId>()
   #isLooking = false
 
   constructor(context: WithoutMapContext) {
@@ -79,8 +83,10 @@ export class WithoutMap {
   async #askRoutes(host: NodeId): Promise<void> {
     const { store, isOver } = this.#context
     if (isOver()) return
-    const reply = await store.ask(host, { kind: 'map', timeoutMs: ASK_TIMEOUT_MS })
+    const timeoutMs = this.#late.has(host) ? ASK_AGAIN_MS : ASK_TIMEOUT_MS
+    const reply = await store.ask(host, { kind: 'map', timeoutMs })
     if (reply.ok) this.#merge(decodeMap(reply.body).shards)
+    else if (reply.error.code === 'OUTCOME_UNKNOWN') this.#late.add(host)
   }
 
   /** Asks each shard whose range overlaps another: the epochs of two shards do not say which route is older. */

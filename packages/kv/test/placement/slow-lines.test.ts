@@ -140,6 +140,28 @@ test('a host answers with its routes after a split while a large map is still on
   expect([b.routes.all[8]?.range?.start, routes.value?.ok]).toEqual(['m', true])
 })
 
+test('a host without the map finds a shard that has moved, by routes that take four seconds', async () => {
+  const still = new StillHosts('a', 'b', 'c')
+  const options = {
+    partitioner: rangeTable({ members: ['a'], splits: [], replicas: 1 }),
+    managed: { mapHosts: ['a'], ranges: false },
+  } as const
+  const host = behindLine(await still.host('b'), async (request) => {
+    if (readRequest(request.subarray(4)).kind === 'map') await pause(still.clock, 4_000)
+  })
+  const a = await still.store('a', options)
+  await still.store('b', { ...options, host })
+  await still.run(a.put('k', 'v'))
+  await still.run(a.admin.join('b'))
+  await still.run(a.admin.move(0, 'a', 'b'))
+  await pass(still.clock, 10_000, 25)
+  expect(a.replica(0)).toBeUndefined()
+  still.network.cut('a')
+  const c = await still.store('c', options)
+  await pass(still.clock, 30_000, 100)
+  expect((await still.run(c.get('k')))?.text()).toBe('v')
+})
+
 describe('the administration of a host, with a map that takes three seconds', () => {
   /** Host b once it has the map, which has changed just now. `line.losses` whole maps get no answer. */
   async function afterChange(): Promise<{
