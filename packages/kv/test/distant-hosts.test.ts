@@ -12,6 +12,7 @@ import { refusal } from './support/asked-router.ts'
 import { ManualClock } from './support/manual-clock.ts'
 import { outcomeOf, pass } from './support/outcome.ts'
 import { StillHosts } from './support/still-hosts.ts'
+import { ROOT } from './support/users.ts'
 
 const FIRST = ['a', 'b', 'c']
 
@@ -138,6 +139,17 @@ test.each([
     await still.run(kv.put('k', 'v'))
   },
 )
+
+test('a host keeps its users confirmed where each read of the map takes three seconds', async () => {
+  const { still, kv, stores } = await distant([...FIRST, 'd'], 1_000, { managed: {} })
+  await still.run(kv.admin.join('d'))
+  await still.run((stores[0] as Kv).admin.changeUsers(ROOT))
+  await pass(still.clock, 30_000, 50)
+  for (let look = 0; look < 12; look++) {
+    await pass(still.clock, 10_000, 50)
+    expect(kv.access.has('root')).toBe(true)
+  }
+})
 
 /** One range that `a` leads, with the map on `b`. */
 function ranged(): Partial<KvOptions> {

@@ -100,4 +100,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'take four seconds' },
     ],
   },
+  {
+    id: 'kv-surroundings-short-map-reads-only',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'if (this.mapRoute.isSlow === true)',
+    replace: 'if (this.#closed)',
+    breaks: 'A distant host reads the map although each read waits for an earlier one.',
+    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'users confirmed' }],
+  },
 ]

@@ -71,8 +71,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-lines-routes-wait-for-whole-map',
     file: 'packages/kv/src/placement/reconciler.ts',
-    find: 'await this.#waitFor(this.#asking, MAP_TIMEOUT_MS)',
-    replace: 'await this.#asking',
+    find: 'await this.#waitFor(this.#tryFetch(MAP_TIMEOUT_MS), MAP_TIMEOUT_MS)',
+    replace: 'await this.#tryFetch(MAP_TIMEOUT_MS)',
     breaks: 'A host answers with its routes while it reads a large shard map.',
     killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'on its way to it' }],
   },

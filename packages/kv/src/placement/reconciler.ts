@@ -19,6 +19,7 @@ import { answerForGroup } from './group-requests.ts'
 import type { Loss } from './loss.ts'
 import { MapReader, briefAnswer } from './map-reader.ts'
 import { repeatMissedSteps } from './missed-epochs.ts'
+import { shared } from './shared-work.ts'
 import { hostTable } from './shard-map-machine.ts'
 import { UserKeeper } from './user-keeper.ts'
 import type { HostMark } from './host-mark.ts'
@@ -28,6 +29,8 @@ import type { ShardMapMachine } from './shard-map-machine.ts'
 import { WithoutMap } from './without-map.ts'
 
 const FETCH_TIMEOUT_MS = 3_000
+/** Its attempts last five seconds: a read takes up to four round trips, if it waits for an earlier one. */
+const SLOW_FETCH_TIMEOUT_MS = 20_000
 const MAP_TIMEOUT_MS = 1_000
 /** After this many checks a host of the map also asks a quorum. */
 const ASK_ANYWAY_EVERY = 8
@@ -102,7 +105,7 @@ export class Reconciler implements Administration {
   #isQueued = false
   #fetching = false
   #polls = 1
-  #asking: Promise<void> | undefined
+  readonly #tryFetch = shared((timeoutMs: number) => this.fetch({ timeoutMs }))
   /** Whether what was left of earlier replicas is being dropped, or has been. */
   #clearing = false
   #closed = false
@@ -179,6 +182,7 @@ export class Reconciler implements Administration {
       .then(
         () => {},
         () => {
+          if (this.mapRoute.isSlow === true) this.#tryFetch(SLOW_FETCH_TIMEOUT_MS).catch(() => {})
           this.#serveWithoutMap()
           return this.#findMap()
         },
@@ -300,16 +304,8 @@ export class Reconciler implements Administration {
     const { shards } = this.#placement
     const newer = all.some(({ shard, epoch }) => epoch > (shards[shard]?.epoch ?? 0))
     if (!ranged || (!newer && shards.every(({ handover }) => handover === undefined))) return
-    this.#asking ??= this.fetch({ timeoutMs: MAP_TIMEOUT_MS })
-      .then(
-        () => {},
-        () => {},
-      )
-      .finally(() => {
-        this.#asking = undefined
-      })
     // A large map may take longer than the caller waits.
-    await this.#waitFor(this.#asking, MAP_TIMEOUT_MS)
+    await this.#waitFor(this.#tryFetch(MAP_TIMEOUT_MS), MAP_TIMEOUT_MS)
   }
 
   #poll(): void {
