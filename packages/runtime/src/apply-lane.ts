@@ -11,7 +11,7 @@ import type {
   StateMachine,
 } from '@quorate/core'
 import { assert, entryBytes, QuorateError } from '@quorate/core'
-import { restoreState } from './checkpoint.ts'
+import { flushRestored } from './checkpoint.ts'
 import type { Origin } from './envelope.ts'
 import { unwrapCommand } from './envelope.ts'
 import type { Meters } from './metrics.ts'
@@ -240,8 +240,10 @@ export class ApplyLane {
   #restore(snapshot: SnapshotMeta, bytes: AsyncIterable<Uint8Array>): Promise<void> {
     this.isRestoring = true
     this.restores++
-    return restoreState(this.#stateMachine, snapshot, bytes).then(
-      () => {
+    return this.#stateMachine.restore(bytes).then(
+      async () => {
+        const flushed = flushRestored(this.#stateMachine, snapshot)
+        if (isPromise(flushed)) await flushed
         if (this.#stopped) return
         this.appliedIndex = snapshot.index
         this.isRestoring = false

@@ -1,6 +1,6 @@
 // A checkpoint is a snapshot without state: it records that a durable state machine has flushed beyond its index.
 // Cores and storages treat it like any other snapshot. It is never restored and never sent.
-import type { SnapshotMeta, StateMachine } from '@quorate/core'
+import type { MaybePromise, SnapshotMeta, StateMachine } from '@quorate/core'
 import { isDurableStateMachine } from '@quorate/core'
 
 /** The whole content of every checkpoint. */
@@ -15,12 +15,7 @@ export function isCheckpoint(id: string): boolean {
   return id.endsWith(ID_SUFFIX)
 }
 
-/** Restores a state machine. A durable one is flushed, so that its next start need not restore it again. */
-export function restoreState(
-  machine: StateMachine,
-  { index }: SnapshotMeta,
-  bytes: AsyncIterable<Uint8Array>,
-): Promise<void> {
-  const restored = machine.restore(bytes)
-  return isDurableStateMachine(machine) ? restored.then(() => machine.flush(index)) : restored
+/** Flushes a durable state machine after a restore, so that its next start need not restore it again. */
+export function flushRestored(machine: StateMachine, { index }: SnapshotMeta): MaybePromise<void> {
+  return isDurableStateMachine(machine) ? machine.flush(index) : undefined
 }

@@ -1,7 +1,7 @@
 // How a replica starts: what storage holds becomes a core and a state machine that agree.
 import type { DurableState, LogIndex, LogStorage, SnapshotMeta, StateMachine } from '@quorate/core'
 import { isDurableStateMachine, membershipOf, QuorateError } from '@quorate/core'
-import { isCheckpoint, restoreState } from './checkpoint.ts'
+import { flushRestored, isCheckpoint } from './checkpoint.ts'
 import type { ReplicaOptions } from './host.ts'
 import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import { RunningReplica } from './replica.ts'
@@ -18,7 +18,8 @@ export async function openReplica(
   const { snapshot } = recovered
   checkDurable(options.group, stateMachine, snapshot)
   if (snapshot !== undefined && appliedIndex < snapshot.index) {
-    await restoreState(stateMachine, snapshot, log.readSnapshot(snapshot.id))
+    await stateMachine.restore(log.readSnapshot(snapshot.id))
+    await flushRestored(stateMachine, snapshot)
     appliedIndex = snapshot.index
   }
   const random = context.incarnation(options.group)

@@ -1,6 +1,13 @@
 // The lanes of one replica, where simulated faults once found them wrong.
 import { describe, expect, it } from 'vitest'
-import type { Clock, Entry, SnapshotMeta, StateMachine, WriteBatch } from '@quorate/core'
+import type {
+  Clock,
+  DurableStateMachine,
+  Entry,
+  SnapshotMeta,
+  StateMachine,
+  WriteBatch,
+} from '@quorate/core'
 import { QuorateError, membershipOf } from '@quorate/core'
 import { ApplyLane } from '../src/apply-lane.ts'
 import { wrapCommand } from '../src/envelope.ts'
@@ -138,6 +145,32 @@ describe('the apply lane', () => {
     finish()
     await settle()
     expect(order).toEqual(['apply', 'applied', 'restore', 'installed', 'job'])
+  })
+
+  it('stops if the flush after a restore fails, also with a newer snapshot to restore', async () => {
+    const events: unknown[] = []
+    const stateMachine: DurableStateMachine = {
+      snapshots: 'on-demand',
+      appliedIndex: 0,
+      apply: () => [],
+      query: (query) => query,
+      snapshot: () => [],
+      restore: async () => void events.push('restore'),
+      flush(index) {
+        if (index === 10) throw new Error('the sync failed')
+      },
+    }
+    const lane = new ApplyLane(context(), stateMachine, 0, {
+      onResult: () => {},
+      onApplied: () => {},
+      onInstalled: ({ index }) => void events.push(index),
+      onFailed: ({ code }) => void events.push(code),
+    })
+    lane.install(snapshot(10), 1, () => one(10))
+    lane.install(snapshot(20), 2, () => one(20))
+    lane.durable(2)
+    await settle()
+    expect(events).toEqual(['restore', 'STATE_MACHINE_FAILED'])
   })
 
   it('stops where a snapshot that nothing replaces cannot be read', async () => {

@@ -224,4 +224,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'On a host that rejoins, `createReplica` does not hang on a full disk.',
     killedBy: [{ file: 'tests/integration/test/rejoin-crash.test.ts', name: 'NO_SPACE' }],
   },
+  {
+    id: 'runtime-restarts-failed-flush-skipped',
+    file: 'packages/runtime/src/apply-lane.ts',
+    find: '      async () => {\n        const flushed = flushRestored(this.#stateMachine, snapshot)\n        if (isPromise(flushed)) await flushed\n',
+    replace:
+      '      async () => {\n        try {\n          await flushRestored(this.#stateMachine, snapshot)\n        } catch (error) {\n          if (this.#skipToNextInstall()) return\n          throw error\n        }\n',
+    breaks: 'A replica stops if the flush after a restore fails.',
+    killedBy: [{ file: 'packages/runtime/test/lanes.test.ts', name: 'flush after a restore' }],
+  },
 ]
