@@ -170,6 +170,24 @@ test('a peer without an address is never dialed, and a removed one no more', () 
   expect([dials.length, clock.timers]).toEqual([1, 0])
 })
 
+test('a peer is dialed however often its address is set', () => {
+  const { clock, dials, link } = rig('b', 'a')
+  link.start()
+  for (let round = 0; round < 10; round++) {
+    clock.advance(100)
+    link.redirect('ws://peer')
+  }
+  expect(dials).toEqual([300])
+})
+
+test('a peer that loses its address before an attempt is not dialed', () => {
+  const { clock, dials, link } = rig('b', 'a')
+  link.start()
+  link.redirect('')
+  clock.advance(60_000)
+  expect(dials).toEqual([])
+})
+
 describe('after attempts that failed', () => {
   /** A link whose next wait is at its bound of ten seconds. */
   function tired(host: string, peer: string) {

@@ -314,4 +314,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An idle client is not disconnected for memory that it does not hold.',
     killedBy: ['packages/transport-ws/test/held-bytes.test.ts'],
   },
+  {
+    id: 'transport-faults-set-peer-puts-off-dial',
+    file: `${ws}/link.ts`,
+    find: 'this.#dueAt > this.#context.clock.now() + this.#firstMs',
+    replace: 'this.#dueAt >= 0',
+    breaks: 'A peer is dialed however often `setPeer` is called.',
+    killedBy: [{ file: 'packages/transport-ws/test/link.test.ts', name: 'however often' }],
+  },
 ]
