@@ -98,6 +98,14 @@ describe('the memberships of a log', () => {
     })
   })
 
+  test('stay unknown before the snapshot, also if the log is compacted to there', () => {
+    const position = { index: 4, epoch: 1, membership: membersAt(4) }
+    const snapshot = { ...position, id: 's', sizeBytes: 0, checksum: 0 }
+    const history = configHistory(recovered({ snapshot, lastIndex: 6 }), membersAt(0), 6)
+    history.compactTo(2)
+    expect(history.firstIndex).toBe(4)
+  })
+
   test('follow each other', () => {
     const history = configHistory(recovered({}), membersAt(0), 0)
     history.append(entryAt(3))

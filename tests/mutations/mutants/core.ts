@@ -155,4 +155,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The heartbeats of all groups of a host are due at the same times.',
     killedBy: [`${test}/idle-leader.test.ts`],
   },
+  {
+    id: 'core-compaction-backdates-the-members',
+    file: `${src}/config-history.ts`,
+    find: 'if (index < this.firstIndex) return',
+    replace: '',
+    breaks: 'A witness gets the commands from before it became one, for which a read may wait.',
+    killedBy: [`${test}/config-history.test.ts`, `${raft}/witness-compaction.test.ts`],
+  },
 ]

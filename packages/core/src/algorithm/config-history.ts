@@ -102,8 +102,10 @@ export class ConfigHistory {
     return this.#configs.length < before
   }
 
-  /** Makes the one at an index the base. */
+  /** Makes the one at an index the base, unless the base is later. */
   compactTo(index: LogIndex): void {
+    // A recovered log may begin before its snapshot, whose members need not be those of earlier entries.
+    if (index < this.firstIndex) return
     const base: Config = { index, membership: this.at(index).membership }
     this.#configs = [base, ...this.#configs.filter((config) => config.index > index)]
   }
