@@ -21,13 +21,26 @@ async function started() {
   }
   const options = { addresses: IDS, dialer: network.dialer(), clock, random: createRandom(1) }
   const client = await hosts.run(connect(options))
-  const [nearest = '', other = ''] = (await hosts.run(client.status())).shards[0]?.owners ?? []
+  const { owners = [] } = (await hosts.run(client.status())).shards[0] ?? {}
+  const [nearest = '', other = '', third = ''] = owners
   const leader = stores.get(other) as Kv
   await hosts.run(client.put('first', 'v'))
   await hosts.run(leader.admin.transferLeader(0, other))
   await pass(clock, 100, 25)
-  const stalled = stores.get(nearest)?.replica(0) as Replica
-  return { hosts, clock, client, nearest, stalled, leader }
+  const own = stores.get(nearest) as Kv
+  const stalled = own.replica(0) as Replica
+  return { hosts, clock, client, nearest, third, own, stalled, leader }
+}
+
+/** The nearest replica has no room for the term of a new leader, which therefore tells it of no commit. */
+async function missTerm(all: Awaited<ReturnType<typeof started>>): Promise<void> {
+  const { hosts, clock, nearest, third, stalled, leader } = all
+  hosts.full.add(nearest)
+  await hosts.run(leader.admin.transferLeader(0, third))
+  await hosts.run(leader.put('k', 'v'))
+  await pass(clock, 200, 25)
+  const { commitIndex, appliedIndex } = stalled.consensus()
+  expect(commitIndex).toBe(appliedIndex)
 }
 
 test('a watch leaves a replica whose disk is full', async () => {
@@ -66,6 +79,35 @@ test('a watch leaves a replica that has no room for the snapshot that it needs',
   await hosts.run(leader.put('k', 'v'))
   await pass(clock, 12_000, 50)
   expect(first.value?.value?.keyText()).toBe('k')
+})
+
+test('a watch leaves a replica that has no room for a new term', async () => {
+  const all = await started()
+  const first = outcomeOf(all.client.watch()[Symbol.asyncIterator]().next())
+  await pass(all.clock, 100, 25)
+  await missTerm(all)
+  await pass(all.clock, 12_000, 50)
+  expect(first.value?.value?.keyText()).toBe('k')
+})
+
+test('reads of a bounded age leave a replica that has no room for a new term', async () => {
+  const all = await started()
+  const { hosts, clock, client, nearest } = all
+  await missTerm(all)
+  const options = { consistency: { maxStalenessMs: 100 }, timeoutMs: 500 }
+  const read = () => hosts.run(client.get('k', options))
+  await expect(read()).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await pass(clock, 50)
+  expect((await read())?.text()).toBe('v')
+
+  // With room it answers again, also where no other replica can, and a tighter bound fails.
+  hosts.full.delete(nearest)
+  await pass(clock, 5_000, 50)
+  for (const id of IDS) hosts.network.cut(id)
+  await pass(clock, 1_000, 50)
+  await expect(hosts.run(all.own.get('k', options))).rejects.toMatchObject({ code: 'TIMEOUT' })
+  const old = { consistency: { maxStalenessMs: 60_000 }, timeoutMs: 100 }
+  expect((await hosts.run(all.own.get('k', old)))?.text()).toBe('v')
 })
 
 test.each([

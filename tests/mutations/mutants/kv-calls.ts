@@ -133,6 +133,22 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'short reads' }],
   },
   {
+    id: 'kv-calls-watch-stays-without-term',
+    file: 'packages/kv/src/store/store.ts',
+    find: 'isDiskFull: this.#isDiskFull',
+    replace: 'isDiskFull: undefined',
+    breaks: 'A watch shows nothing while its nearest replica has no room for a new term.',
+    killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'a new term' }],
+  },
+  {
+    id: 'kv-calls-read-stays-without-term',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'this.#stall.holdsAge(mode.maxStalenessMs)',
+    replace: 'this.#stall.holds(false)',
+    breaks: 'Each read of a bounded age waits at a replica that has no room for a new term.',
+    killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'a bounded age' }],
+  },
+  {
     id: 'kv-calls-watch-compacted-cut-off',
     file: 'packages/kv/src/routing/router.ts',
     find: 'if (!mayHavePage) break',
