@@ -149,6 +149,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'a bounded age' }],
   },
   {
+    id: 'kv-calls-watch-ends-when-busy',
+    file: 'packages/kv/src/store/watching.ts',
+    find: 'this.#isRunning = true',
+    replace: 'this.#isRunning = false',
+    breaks: 'A burst of calls between two polls ends a watch with LIMIT_EXCEEDED.',
+    killedBy: [{ file: 'packages/kv/test/watch-busy-client.test.ts', name: 'a burst' }],
+  },
+  {
     id: 'kv-calls-watch-compacted-cut-off',
     file: 'packages/kv/src/routing/router.ts',
     find: 'if (!mayHavePage) break',

@@ -4,6 +4,7 @@ import { QuorateError, decodeUtf8, equalBytes, isQuorateError } from '@quorate/c
 import type { ShardId } from '@quorate/core'
 import type { KvEvent } from '../kv.ts'
 import type { ReadChange } from '../machine/change.ts'
+import { pause } from '../pause.ts'
 import { olderHost } from '../routing/router.ts'
 import type { Router } from '../routing/router.ts'
 import type { WatchFilter } from '../routing/wire.ts'
@@ -15,6 +16,9 @@ import { tokenOf } from './watch-token.ts'
 import type { Positions } from './watch-token.ts'
 
 const POLL_MS = 20_000
+const BUSY_PAUSE_MS = 50
+/** Polls of other watches may use up `callsMax` for ever: the owner then has to learn of it. */
+const BUSY_PAUSES_MAX = POLL_MS / BUSY_PAUSE_MS
 
 interface Polled {
   readonly shard: ShardId
@@ -41,6 +45,8 @@ export class Watching {
   readonly #held = new Map<ShardId, Polled[]>()
   #failure: { readonly error: unknown } | undefined
   #wake = (): void => {}
+  /** Until a poll was answered, the watch is refused like any other call. */
+  #isRunning = false
 
   constructor(router: Router, positions: Positions, watched: Watched, signal: AbortSignal) {
     this.#router = router
@@ -113,6 +119,7 @@ export class Watching {
   #start(shard: ShardId): void {
     this.#poll(shard).then(
       (page) => {
+        this.#isRunning = true
         this.#ready.push({ shard, page, shown: 0 })
         this.#wake()
       },
@@ -127,7 +134,7 @@ export class Watching {
     const router = this.#router
     const after = this.#positions.get(shard) as number
     const { prefix, exact, before } = this.#watched
-    for (;;) {
+    for (let pauses = 0; ;) {
       await this.#known(shard)
       try {
         const options = { signal: this.#signal, timeoutMs: POLL_MS, exact, before }
@@ -140,7 +147,10 @@ export class Watching {
         return { ...page, changes: page.changes.filter(isShown) }
       } catch (error) {
         // A watch outlasts any time without a replica; it ends when its owner ends it.
-        if (!isQuorateError(error, 'TIMEOUT')) throw error
+        if (isQuorateError(error, 'TIMEOUT')) continue
+        const isBusy = isQuorateError(error, 'LIMIT_EXCEEDED') && error.retryable
+        if (!isBusy || !this.#isRunning || ++pauses > BUSY_PAUSES_MAX) throw error
+        await pause(router.clock, BUSY_PAUSE_MS, this.#signal)
       }
     }
   }
