@@ -170,6 +170,16 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: redis, name: 'is refused in a transaction' }],
   },
   {
+    id: 'kv-users-sessions-asked-for-once',
+    file: `${access}/session-owners.ts`,
+    find: 'isWorthRepeating(reply.error)',
+    replace: 'reply.error.retryable',
+    breaks: 'A host learns whose sessions are although an answer is lost.',
+    killedBy: [
+      { file: 'packages/kv/test/access/session-owners.test.ts', name: 'the first answer is lost' },
+    ],
+  },
+  {
     id: 'kv-users-opening-waits-for-all',
     file: 'packages/kv/src/access/session-owners.ts',
     find: 'let missing = Math.ceil(hosts.length / 2)',

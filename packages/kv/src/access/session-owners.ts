@@ -4,9 +4,12 @@ import type { NodeId, ShardId } from '@quorate/core'
 import { decodeUtf8 } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
 import { encodeAdmin } from '../placement/admin.ts'
-import type { KvReply, KvRequest } from '../routing/wire.ts'
+import { EXCEEDS_FRAME } from '../routing/wire.ts'
+import type { KvReply, KvRequest, ReplyError } from '../routing/wire.ts'
 
 const TIMEOUT_MS = 1_000
+/** No call waits for all sessions of a host, and they take seconds on a slow line. */
+const LEARN_TIMEOUT_MS = 12_000
 /** Most sessions that a host names at once: as many as fit into an answer. */
 const KNOWN_MAX = 10_000
 
@@ -80,9 +83,9 @@ export class SessionOwners {
         if (reply.ok) {
           const known = JSON.parse(decodeUtf8(reply.body)) as readonly Owned[]
           for (const one of known) this.add(...one)
-        } else if (reply.error.retryable) this.#asked.delete(host)
+        } else if (isWorthRepeating(reply.error)) this.#asked.delete(host)
       }
-      ask(host, { kind: 'admin', timeoutMs: TIMEOUT_MS, payload }).then(hear, () => {
+      ask(host, { kind: 'admin', timeoutMs: LEARN_TIMEOUT_MS, payload }).then(hear, () => {
         this.#asked.delete(host)
       })
     }
@@ -131,6 +134,11 @@ export class SessionOwners {
       Promise.all(asked).then(() => resolve(undefined), reject)
     })
   }
+}
+
+/** A read can be repeated also where its answer was lost. */
+function isWorthRepeating({ code, message, retryable }: ReplyError): boolean {
+  return retryable || (code === 'OUTCOME_UNKNOWN' && !message.startsWith(EXCEEDS_FRAME))
 }
 
 function ownerOf(answer: Uint8Array): string | null {

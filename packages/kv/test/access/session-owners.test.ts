@@ -5,8 +5,11 @@ import { expect, test } from 'vitest'
 import { SessionOwners } from '../../src/access/session-owners.ts'
 import { connect, serveKv } from '../../src/index.ts'
 import { kvLimits } from '../../src/limits.ts'
-import { errorReply, okReply } from '../../src/routing/wire.ts'
+import { pause } from '../../src/pause.ts'
+import { EXCEEDS_FRAME, errorReply, okReply } from '../../src/routing/wire.ts'
+import type { KvReply } from '../../src/routing/wire.ts'
 import { decodeAdmin } from '../../src/placement/admin.ts'
+import { storeOf } from '../../src/store/create-kv.ts'
 import { outcomeOf, pass, settled } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 import { ROOT, root } from '../support/users.ts'
@@ -64,6 +67,39 @@ test('a host that has restarted learns of all sessions before the others restart
   await Promise.resolve()
   expect(asked).toEqual(['b', 'b'])
   expect([after.of(0, 1), after.of(3, 9)]).toEqual(['ada', 'eve'])
+})
+
+test('a host learns of sessions although the first answer is lost, and the next takes seconds', async () => {
+  const hosts = new StillHosts('a', 'b')
+  const host = await hosts.host('a')
+  const serve = host.serve.bind(host)
+  const delaysMs = [600_000]
+  host.serve = (service, handler) =>
+    serve(service, async (request, from) => {
+      const isForOwners = Buffer.from(request).includes('session-owners')
+      if (isForOwners) await pause(hosts.clock, delaysMs.shift() ?? 2_000)
+      return handler(request, from)
+    })
+  const options = { managed: {} }
+  const [a, b] = [await hosts.store('a', options), await hosts.store('b', options)]
+  storeOf(a).owners.add(0, 1, 'ada')
+  await hosts.run(a.admin.changeUsers(ROOT))
+  await pass(hosts.clock, 30_000, 100)
+  expect(storeOf(b).owners.of(0, 1)).toBe('ada')
+})
+
+test('a host is not asked again for sessions that exceed a frame', async () => {
+  let count = 0
+  const reply = errorReply(1, new QuorateError('OUTCOME_UNKNOWN', EXCEEDS_FRAME))
+  const ask = (): Promise<KvReply> => {
+    count++
+    return Promise.resolve(reply)
+  }
+  const owners = new SessionOwners({ others: () => [], all: () => ['b'], ask })
+  owners.learn()
+  await settled()
+  owners.learn()
+  expect(count).toBe(1)
 })
 
 test.each([
