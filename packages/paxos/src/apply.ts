@@ -21,5 +21,5 @@ export function entriesReadToApply(r: PaxosState, entries: readonly Entry[] | un
 /** Entries up to `index` are applied. */
 export function handleApplied(r: PaxosState, index: LogIndex): void {
   noteApplied(r, index)
-  if (r.refill !== undefined) refilled(r)
+  refilled(r)
 }

@@ -1,6 +1,6 @@
 // Read barriers of this replica's callers: answered here where a lease or enough freshness allows it, and
 // otherwise by the leader or by a quorum.
-import type { CallId, ReadMode } from '@quorate/core'
+import type { CallId, LogIndex, ReadMode } from '@quorate/core'
 import { expireReads, forwardRead, forwardedWakeAt, tickForwarded } from '@quorate/core/algorithm'
 import { briefingAnswered } from './follower/briefing.ts'
 import { askLeader, nextToken } from './follower/forwarded-reads.ts'
@@ -16,7 +16,11 @@ export function readBarrier(r: PaxosState, id: CallId, mode: ReadMode): void {
     r.out.read(id, r.applied)
     return
   }
-  if (typeof mode === 'object' && mode.maxStalenessMs >= staleness(r)) {
+  if (
+    typeof mode === 'object' &&
+    mode.maxStalenessMs >= staleness(r) &&
+    mayPass(r, r.fresh.index)
+  ) {
     r.mark('paxos/read/fresh-enough')
     r.out.read(id, readableFrom(r, r.fresh.index))
     return
@@ -38,6 +42,11 @@ function staleness(r: PaxosState): number {
   return r.role === 'leader' ? Number.POSITIVE_INFINITY : r.now - r.fresh.at
 }
 
+/** Whether the entry for which a read would wait is decided. If not, the read is sent to the leader until it is. */
+function mayPass(r: PaxosState, index: LogIndex): boolean {
+  return readableFrom(r, index) <= Math.max(index, r.decided)
+}
+
 /** Handles the leader's answer. */
 export function handleReadReply(r: PaxosState, m: ReadReply): void {
   if (briefingAnswered(r, m)) return
@@ -46,6 +55,7 @@ export function handleReadReply(r: PaxosState, m: ReadReply): void {
     r.mark('paxos/read/late-reply')
     return
   }
+  if (!mayPass(r, m.index)) return
   r.reads.forwarded.delete(m.token)
   // The index is only the one to wait for: entries of this log up to it need not be decided.
   r.out.read(read.id, readableFrom(r, m.index))

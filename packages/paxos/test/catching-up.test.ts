@@ -356,10 +356,11 @@ describe('a state transfer', () => {
   test.each(['quorum', 'lease', { maxStalenessMs: 9 }] as const)(
     'holds back reads of %j',
     (mode) => {
-      const r = follower({ paxos: { quorumReads: true } }, 3, 3)
+      const r = follower({ paxos: { quorumReads: true } }, 4, 3)
       r.from('b', beat())
       r.from('b', beat({ decided: 3, echo: r.sent('heartbeatReply')[0]!.stamp }))
       r.refill()
+      r.from('b', beat({ decided: 4 }))
       const read = r.read(mode)
       const head = { config: 1, ballot: b1 }
       for (const { token } of r.sent('read')) {

@@ -509,4 +509,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A learner on a slow line gets each entry once.',
     killedBy: [{ file: `${test}/slow-line.test.ts`, name: 'a learner whose heartbeats wait' }],
   },
+  {
+    id: 'paxos-faults-read-waits-for-no-entry',
+    file: `${src}/reads.ts`,
+    find: 'readableFrom(r, index) <= Math.max(index, r.decided)',
+    replace: 'index >= 0',
+    breaks: 'A read in an idle group ends after a failed state transfer.',
+    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'a read that asks' }],
+  },
+  {
+    id: 'paxos-faults-inspection-outlasts-a-refill',
+    file: `${src}/follower/refill.ts`,
+    find: 'r.inspectedFrom = 0',
+    replace: '',
+    breaks: 'A read that asks a quorum ends after a failed state transfer.',
+    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'a read that asks a quorum' }],
+  },
 ]

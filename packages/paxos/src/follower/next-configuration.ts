@@ -27,7 +27,6 @@ export function watchSuccessors(r: PaxosState, before: Membership, led: boolean)
  * to them.
  */
 export function askSuccessors(r: PaxosState): void {
-  if (!r.watching) return
   r.askRound += 1
   r.actAt = r.now + r.options.heartbeatIntervalMs
   for (const id of r.membership.voters) sendAsk(r, id)

@@ -69,7 +69,8 @@ export function handleInspected(r: PaxosState, from: NodeId, m: Inspected): void
 
 /** Answers a read if a quorum has answered, and the reported entries are decided here. */
 function settle(r: PaxosState, { id, token, lengths }: Inspection): void {
-  const index = shownBy(lengths, inspectQuorum(r.membership.voters.length, r.options))
+  const shown = shownBy(lengths, inspectQuorum(r.membership.voters.length, r.options))
+  const index = readableFrom(r, shown)
   if (index > r.decided) {
     r.inspectedFrom = Math.min(r.inspectedFrom, index)
     return
@@ -78,7 +79,7 @@ function settle(r: PaxosState, { id, token, lengths }: Inspection): void {
   r.inspections.delete(token)
   // Not the reported index: a voter of this configuration may not have all decided entries of the
   // previous one on disk yet. Every member of this configuration knows that they are decided.
-  r.out.read(id, readableFrom(r, r.decided))
+  r.out.read(id, r.decided)
 }
 
 /** The smallest length that any quorum shows: every quorum has all decided entries. */

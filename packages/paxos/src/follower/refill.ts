@@ -56,6 +56,8 @@ export function tickRefill(r: PaxosState): void {
   if (leader === undefined && r.now >= refill.deadline) {
     r.mark('paxos/refill/gave-up')
     r.refill = undefined
+    // Reads that ask a quorum may have waited for the snapshot alone.
+    r.inspectedFrom = 0
     actLater(r)
     r.out.reject(refill.id, 'UNAVAILABLE', 'no replica to be refilled from', undefined)
     return
@@ -100,7 +102,10 @@ export function refillsFrom(r: PaxosState, { index, epoch }: SnapshotMeta): bool
   return index > r.decided || r.log.matches(index, epoch)
 }
 
-/** What must be applied before a read may pass: a state that is to be replaced answers none. */
+/**
+ * What must be applied before a read may pass: a state that is to be replaced answers none. No read is given an index
+ * that is not known to be decided: if the state transfer fails, an idle group may never have that entry.
+ */
 export function readableFrom(r: PaxosState, index: LogIndex): LogIndex {
   const { refill } = r
   if (refill === undefined) return index

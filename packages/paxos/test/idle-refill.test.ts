@@ -1,0 +1,71 @@
+// State transfers in a group without writes: no further entry comes, and heartbeats stop.
+import { CoreCluster } from '@quorate/sim'
+import { expect, test } from 'vitest'
+import type { PaxosOptions } from '../src/index.ts'
+import { paxos } from '../src/index.ts'
+import type { Group } from './group.ts'
+import { live, pass, statusOf } from './group.ts'
+
+/** A group that `a` leads, with one entry that all have applied. */
+function idle(options: PaxosOptions = {}): Group {
+  const group: Group = new CoreCluster({
+    consensus: paxos(options),
+    members: { voters: ['a', 'b', 'c'] },
+  })
+  group.campaign('a')
+  live(group, 200)
+  group.propose('a', Uint8Array.of(1))
+  live(group, 500)
+  return group
+}
+
+/** Lets time pass while snapshots are taken, and none is fetched. */
+function liveFetching(group: Group, ms: number): void {
+  for (let passed = 0; passed < ms; passed += 50) {
+    group.advance(50)
+    pass(group, group.ids)
+    for (const id of group.ids) if (group.replica(id).asked) group.snapshot(id)
+  }
+}
+
+test.each([
+  ['the leader', 'lease'],
+  ['its own freshness', { maxStalenessMs: 60_000 }],
+  ['a quorum', 'quorum'],
+] as const)('a read that asks %s ends after a state transfer has failed', (_, mode) => {
+  const group = idle({ quorumReads: true, readTimeoutMs: 30_000 })
+  const refill = group.refill('c')
+  for (const flight of group.matching({ from: 'c' })) group.drop(flight)
+  const read = group.read('c', mode)
+  group.stabilize()
+  expect(group.calls.get(read).state).not.toBe('done')
+  group.partition(['a', 'b'], ['c'])
+  live(group, 12_000)
+  expect(group.rejection(refill)).toBe('UNAVAILABLE')
+  group.heal()
+  live(group, 2_000)
+  expect(group.calls.get(read)).toMatchObject({
+    state: 'done',
+    index: group.replica('c').appliedIndex,
+  })
+})
+
+test('a long fetch that fails while the group hibernates is repeated', () => {
+  const group = idle()
+  const refill = group.refill('c')
+  liveFetching(group, 25_000)
+  expect(group.replica('a').running.wakeAt).toBe(Number.POSITIVE_INFINITY)
+  group.failFetch('c')
+  live(group, 1_000)
+  expect(group.calls.get(refill).state).toBe('done')
+})
+
+test('a long fetch that ends while the group hibernates deposes no leader', () => {
+  const group = idle()
+  const { epoch } = statusOf(group, 'a')
+  const refill = group.refill('c')
+  liveFetching(group, 25_000)
+  live(group, 5_000)
+  expect(group.calls.get(refill).state).toBe('done')
+  expect(statusOf(group, 'a')).toMatchObject({ role: 'leader', epoch })
+})
