@@ -69,3 +69,17 @@ test('a long fetch that ends while the group hibernates deposes no leader', () =
   expect(group.calls.get(refill).state).toBe('done')
   expect(statusOf(group, 'a')).toMatchObject({ role: 'leader', epoch })
 })
+
+test('a long fetch that fails during an election is repeated', () => {
+  const group = idle({ hibernateAfterMs: 0 })
+  const refill = group.refill('c')
+  liveFetching(group, 25_000)
+  group.partition(['a'], ['b'], ['c'])
+  liveFetching(group, 1_500)
+  group.failFetch('c')
+  live(group, 500)
+  group.heal()
+  live(group, 5_000)
+  expect(group.rejection(refill)).toBeUndefined()
+  expect(group.calls.get(refill).state).toBe('done')
+})

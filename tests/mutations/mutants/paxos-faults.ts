@@ -525,4 +525,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read that asks a quorum ends after a failed state transfer.',
     killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'a read that asks a quorum' }],
   },
+  {
+    id: 'paxos-faults-fetch-uses-up-patience',
+    file: `${src}/follower/refill.ts`,
+    find: 'if (leader !== undefined) refill.deadline',
+    replace: 'if (leader !== undefined && r.fetch === undefined) refill.deadline',
+    breaks: 'A state transfer fails only after ten election timeouts without a leader.',
+    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'fails during an election' }],
+  },
 ]

@@ -44,16 +44,20 @@ export function requestSnapshot(r: PaxosState, id: CallId): void {
 }
 
 /**
- * Repeats the request until a snapshot is being fetched: to the leader or, without one, to one
+ * Repeats the request while no snapshot is being fetched: to the leader or, without one, to one
  * member after the other.
  */
 export function tickRefill(r: PaxosState): void {
   const { refill } = r
-  if (refill === undefined || r.now < refillWakeAt(r)) return
+  if (refill === undefined || r.now < refill.askAt) return
+  refill.askAt = r.now + 3 * r.options.heartbeatIntervalMs
   // The leader may have died while the group slept.
-  wakeFollower(r)
+  if (r.fetch === undefined) wakeFollower(r)
   const leader = r.now < r.contentUntil ? r.leader : undefined
-  if (leader === undefined && r.now >= refill.deadline) {
+  // Also during a fetch, which may fail in the middle of an election.
+  if (leader !== undefined) refill.deadline = patience(r)
+  if (r.fetch !== undefined) return
+  if (r.now >= refill.deadline) {
     r.mark('paxos/refill/gave-up')
     r.refill = undefined
     // Reads that ask a quorum may have waited for the snapshot alone.
@@ -62,8 +66,6 @@ export function tickRefill(r: PaxosState): void {
     r.out.reject(refill.id, 'UNAVAILABLE', 'no replica to be refilled from', undefined)
     return
   }
-  refill.askAt = r.now + 3 * r.options.heartbeatIntervalMs
-  if (leader !== undefined) refill.deadline = patience(r)
   const to = leader ?? nextDonor(r, refill)
   if (to === undefined) return
   const index = replacedUpTo(r, refill)
@@ -83,13 +85,6 @@ function nextDonor(r: PaxosState, refill: PendingRefill): NodeId | undefined {
   const donors = membersOf(r.membership).filter((id) => id !== r.id)
   refill.asked += 1
   return donors[refill.asked % Math.max(1, donors.length)]
-}
-
-/** The time of its next tick. */
-export function refillWakeAt(r: PaxosState): number {
-  const { refill } = r
-  if (refill === undefined || r.fetch !== undefined) return Number.POSITIVE_INFINITY
-  return refill.askAt
 }
 
 /**

@@ -307,7 +307,7 @@ export class PaxosState {
 
   /** Whether what is applied here is to be replaced by a snapshot, which has not come yet. */
   get refilling(): boolean {
-    return this.refill !== undefined && this.refill.installed === 0
+    return this.refill?.installed === 0
   }
 
   /** Whether a stop-sign is in the log that is not decided: nothing may follow it. */
