@@ -425,4 +425,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A failed sync of a new segment is not repeated.',
     killedBy: [{ file: `${tests}/faults.test.ts`, name: 'skips no step' }],
   },
+  {
+    id: 'storage-faults-segment-unlinked-twice',
+    file: `${src}/log/segment-chain.ts`,
+    find: "if (stepOf(error) !== 'syncDir') this.removing = undefined",
+    replace: 'this.removing = undefined',
+    breaks: 'A refused sync after the removal of a segment does not end the storage.',
+    killedBy: [{ file: `${tests}/refused-removal.test.ts`, name: 'could not be synced' }],
+  },
 ]

@@ -2,6 +2,7 @@
 // nothing about the disk. The log needs one for each new segment, and for each sync of its directory.
 import { systemCode } from '@quorate/core'
 import type { FsOp } from '../pipe/log-pipe.ts'
+import { stepOf } from '../pipe/log-pipe.ts'
 import type { JournalContext } from './journal-context.ts'
 import type { RoomTimer } from './room-timer.ts'
 
@@ -34,7 +35,7 @@ export class DescriptorWait {
       try {
         return await this.#context.pipe[on](ops.slice(from))
       } catch (error) {
-        const { step } = error as { readonly step?: string }
+        const step = stepOf(error)
         from = ops.findIndex(({ op }) => op === step)
         if (from < 0 || step === 'datasync' || !(await this.waits(error))) throw error
       }

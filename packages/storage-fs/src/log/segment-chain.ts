@@ -22,7 +22,7 @@ import { clearFrom, extend } from '../format/segment-files.ts'
 import { encodeSegmentHeader } from '../format/segment-header.ts'
 import type { JournalContext } from './journal-context.ts'
 import { exceptFull, noSpace } from './journal-errors.ts'
-import { isFullJob } from '../pipe/log-pipe.ts'
+import { isFullJob, stepOf } from '../pipe/log-pipe.ts'
 import type { RecoveredLog } from '../recovery/recovery.ts'
 import type { Groups } from '../recovery/replay.ts'
 import type { SpareSegments } from './spare-segments.ts'
@@ -36,7 +36,7 @@ export interface ChainWriter {
 
 /** The segments of one log. */
 export class SegmentChain {
-  /** The segment that is being removed. */
+  /** The segment that is being removed, also while only the sync of its removal is left for another attempt. */
   removing: Segment | undefined
   readonly #context: JournalContext
   readonly #writer: ChainWriter
@@ -196,20 +196,22 @@ export class SegmentChain {
 
   /** Returns whether it is gone. One that cannot be removed stays, and all later ones with it: a log has no gaps. */
   async removeOldest(): Promise<boolean> {
+    const isUnlinked = this.removing !== undefined
     this.removing = defined(this.#segments[0], 'a segment is there to be removed')
     const { file, path } = this.removing
+    const sync = { op: 'syncDir', path: `${this.#context.directory}/${LOG_DIRECTORY}` } as const
     try {
-      await this.#descriptors.job('background', [
-        { op: 'unlink', path },
-        { op: 'syncDir', path: `${this.#context.directory}/${LOG_DIRECTORY}` },
-      ])
+      await this.#descriptors.job(
+        'background',
+        isUnlinked ? [sync] : [{ op: 'unlink', path }, sync],
+      )
     } catch (error) {
+      if (stepOf(error) !== 'syncDir') this.removing = undefined
       if (!isRefused(error)) throw error
       this.#context.events.kept(path, error)
       return false
-    } finally {
-      this.removing = undefined
     }
+    this.removing = undefined
     this.#segments.shift()
     file.close()
     this.#spares.expectRoom()

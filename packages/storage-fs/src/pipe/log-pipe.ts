@@ -70,12 +70,17 @@ export function atStep(error: unknown, { op }: { readonly op: string }): Error {
   return Object.assign(error instanceof Error ? error : new Error(String(error)), { step: op })
 }
 
+/** The step at which an error has ended a job. */
+export function stepOf(error: unknown): string | undefined {
+  return (error as { readonly step?: string }).step
+}
+
 /**
  * Whether a job ended because of a full disk, and before a sync failed: after a failed sync the
  * system's reports are not reliable, for any reason.
  */
 export function isFullJob(error: unknown): boolean {
-  const { step } = error as { readonly step?: string }
+  const step = stepOf(error)
   return isNoSpace(error) && ['write', 'zero', 'rename'].includes(step ?? '')
 }
 
