@@ -60,4 +60,18 @@ describe('a start brings a sound snapshot back', () => {
     flipIn(one.fs, newer, 200)
     expect(await startedFrom(one)).toBe(5)
   })
+
+  it('with the reserve, on a disk that has no room for its name', async () => {
+    const { one, newer } = await inUse()
+    await setAside(one, newer)
+    const fs = await one.closed()
+    fs.open('/data/ballast', 'wx+').close()
+    let isFull = true
+    fs.hook = ({ name, path }) => {
+      if (name === 'unlink' && path === '/data/ballast') isFull = false
+      if (name === 'rename' && isFull) throw failure('ENOSPC')
+    }
+    const { log } = await store({}, fs)
+    expect((await log.load()).snapshot?.index).toBe(20)
+  })
 })

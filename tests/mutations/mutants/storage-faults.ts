@@ -433,4 +433,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A refused sync after the removal of a segment does not end the storage.',
     killedBy: [{ file: `${tests}/refused-removal.test.ts`, name: 'could not be synced' }],
   },
+  {
+    id: 'storage-faults-snapshot-brought-back-without-reserve',
+    file: `${src}/snapshots/snapshot-sweep.ts`,
+    find: 'sparingly(fs, directory, () => fs.rename(`${path}.corrupt`, path))',
+    replace: 'fs.rename(`${path}.corrupt`, path)',
+    breaks: 'A host with a snapshot that was set aside starts on a full disk, with its reserve.',
+    killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'no room for its name' }],
+  },
 ]

@@ -8,6 +8,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { SnapshotFileOwner, SnapshotName } from '../format/snapshot-file.ts'
 import { checkSnapshot, parseSnapshotName, snapshotPath } from '../format/snapshot-file.ts'
+import { sparingly } from '../log/ballast.ts'
 
 /** A group that starts from an older snapshot, because the newest is damaged. */
 export interface SnapshotFallback {
@@ -54,12 +55,10 @@ export function checkSnapshots(
     if (snapshot === undefined || identity === undefined) continue
     const owner = { store, group: number }
     const path = snapshotPath(directory, number, snapshot.id)
-    const reason = checkOrBringBack(fs, path, owner, snapshot)
+    const reason = checkOrBringBack(fs, directory, owner, snapshot)
     if (reason === undefined) continue
     const older =
-      previous === undefined
-        ? 'there is none'
-        : checkOrBringBack(fs, snapshotPath(directory, number, previous.id), owner, previous)
+      previous === undefined ? 'there is none' : checkOrBringBack(fs, directory, owner, previous)
     if (older !== undefined || !image.fallBack()) {
       throw new QuorateError(
         'STORAGE_CORRUPT',
@@ -78,14 +77,15 @@ export function checkSnapshots(
  */
 function checkOrBringBack(
   fs: Fs,
-  path: string,
+  directory: string,
   owner: SnapshotFileOwner,
   expected: SnapshotMeta,
 ): string | undefined {
+  const path = snapshotPath(directory, owner.group, expected.id)
   const reason = checkSnapshot(fs, path, owner, expected)
   if (reason === undefined) return undefined
   if (checkSnapshot(fs, `${path}.corrupt`, owner, expected) !== undefined) return reason
-  fs.rename(`${path}.corrupt`, path)
+  sparingly(fs, directory, () => fs.rename(`${path}.corrupt`, path))
   return undefined
 }
 
