@@ -74,4 +74,18 @@ describe('a start brings a sound snapshot back', () => {
     const { log } = await store({}, fs)
     expect((await log.load()).snapshot?.index).toBe(20)
   })
+
+  it('that the log still names as the fallback, before the newest is set aside for it', async () => {
+    const { one, older, newer } = await inUse()
+    await setAside(one, older, false)
+    const again = await store({}, await one.closed())
+    const { snapshot } = await again.log.load()
+    flipIn(again.fs, newer, 200)
+    const chunks = again.log.readSnapshot(snapshot!.id)[Symbol.asyncIterator]()
+    await expect(chunks.next()).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+    await again.append(21, 21)
+    // No batch records this one.
+    await snapshotAt(again.log, 21)
+    expect(await startedFrom(again)).toBe(5)
+  })
 })

@@ -441,4 +441,15 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host with a snapshot that was set aside starts on a full disk, with its reserve.',
     killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'no room for its name' }],
   },
+  {
+    id: 'storage-faults-fallback-stays-aside',
+    file: `${src}/snapshots/snapshot-sweep.ts`,
+    find: 'if (previous !== undefined) bringBackFallback(fs, directory, owner, previous)',
+    replace: '',
+    breaks:
+      'A sound fallback that was set aside before a restart is not removed for a damaged snapshot.',
+    killedBy: [
+      { file: `${tests}/snapshots-set-aside.test.ts`, name: 'before the newest is set aside' },
+    ],
+  },
 ]

@@ -56,7 +56,10 @@ export function checkSnapshots(
     const owner = { store, group: number }
     const path = snapshotPath(directory, number, snapshot.id)
     const reason = checkOrBringBack(fs, directory, owner, snapshot)
-    if (reason === undefined) continue
+    if (reason === undefined) {
+      if (previous !== undefined) bringBackFallback(fs, directory, owner, previous)
+      continue
+    }
     const older =
       previous === undefined ? 'there is none' : checkOrBringBack(fs, directory, owner, previous)
     if (older !== undefined || !image.fallBack()) {
@@ -71,10 +74,7 @@ export function checkSnapshots(
   return fallbacks
 }
 
-/**
- * Returns the fault of a snapshot. One that was set aside and is sound gets its name back: its reads have failed only
- * for a while. That need not be durable, since the next start would do the same.
- */
+/** Returns the fault of a snapshot, unless it can be brought back. */
 function checkOrBringBack(
   fs: Fs,
   directory: string,
@@ -84,9 +84,37 @@ function checkOrBringBack(
   const path = snapshotPath(directory, owner.group, expected.id)
   const reason = checkSnapshot(fs, path, owner, expected)
   if (reason === undefined) return undefined
-  if (checkSnapshot(fs, `${path}.corrupt`, owner, expected) !== undefined) return reason
+  return bringBack(fs, directory, owner, expected) ? undefined : reason
+}
+
+/** The storage relies on a fallback that the log names: it may set the newest aside, and remove what was there before. */
+function bringBackFallback(
+  fs: Fs,
+  directory: string,
+  owner: SnapshotFileOwner,
+  previous: SnapshotMeta,
+): void {
+  try {
+    bringBack(fs, directory, owner, previous)
+  } catch {
+    // This start does not need it, and the scrubber reports it as missing.
+  }
+}
+
+/**
+ * Gives a snapshot its name back if it was set aside and is sound: its reads have failed only for a while. That need
+ * not be durable, since the next start would do the same. Returns whether it did.
+ */
+function bringBack(
+  fs: Fs,
+  directory: string,
+  owner: SnapshotFileOwner,
+  expected: SnapshotMeta,
+): boolean {
+  const path = snapshotPath(directory, owner.group, expected.id)
+  if (checkSnapshot(fs, `${path}.corrupt`, owner, expected) !== undefined) return false
   sparingly(fs, directory, () => fs.rename(`${path}.corrupt`, path))
-  return undefined
+  return true
 }
 
 /**
