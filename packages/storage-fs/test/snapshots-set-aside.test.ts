@@ -1,5 +1,6 @@
 // Reads can fail for a while. A snapshot that was set aside for that reason may be the only one that a start can use.
 import { describe, expect, it } from 'vitest'
+import { verifyStoreOn } from '../src/repair/inspect.ts'
 import { ALGORITHM, failure, snapshotAt, workOn } from './fs/samples.ts'
 import type { Store } from './fs/stores.ts'
 import { failing, flipIn, store, storeWith } from './fs/stores.ts'
@@ -87,5 +88,29 @@ describe('a start brings a sound snapshot back', () => {
     // No batch records this one.
     await snapshotAt(again.log, 21)
     expect(await startedFrom(again)).toBe(5)
+  })
+})
+
+describe('a check', () => {
+  it('takes a sound snapshot that was set aside as a start does, and renames nothing', async () => {
+    const { one, older, newer } = await inUse()
+    await setAside(one, newer)
+    const fs = await one.closed()
+    const names = fs.readdir('/data/snapshots')
+    expect(verifyStoreOn(fs, '/data').findings).toEqual([])
+    flipIn(fs, older, 200)
+    expect(verifyStoreOn(fs, '/data').findings).toMatchObject([
+      { message: expect.stringContaining(older) as string },
+    ])
+    expect(fs.readdir('/data/snapshots')).toEqual(names)
+  })
+
+  it('reports a damaged one that was set aside', async () => {
+    const { one, newer } = await inUse()
+    await setAside(one, newer)
+    flipIn(one.fs, `${newer}.corrupt`, 200)
+    expect(verifyStoreOn(await one.closed(), '/data').findings).toMatchObject([
+      { kind: 'damage', message: expect.stringContaining(newer) as string },
+    ])
   })
 })

@@ -452,4 +452,12 @@ export const mutants: readonly Mutant[] = [
       { file: `${tests}/snapshots-set-aside.test.ts`, name: 'before the newest is set aside' },
     ],
   },
+  {
+    id: 'storage-faults-check-misses-snapshot-set-aside',
+    file: `${src}/repair/inspect.ts`,
+    find: 'checkSnapshot(fs, `${path}.corrupt`, owner, meta) === undefined',
+    replace: 'false',
+    breaks: 'A check reports no damage for a snapshot that a start brings back.',
+    killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'as a start does' }],
+  },
 ]

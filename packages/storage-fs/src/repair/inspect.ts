@@ -225,12 +225,15 @@ function verifyGroups(
       const message = `entries ${lost.first} to ${lost.last} of group ${identity?.id ?? number} are lost`
       findings.push({ kind: 'damage', message, position: table.position(lost.first) })
     }
-    const owner = store.segments[0]?.header.store
+    const header = store.segments[0]?.header
     for (const meta of [image.snapshot, image.previous]) {
-      if (meta === undefined || owner === undefined) continue
+      if (meta === undefined || header === undefined) continue
+      const owner = { store: header.store, group: number }
       const path = snapshotPath(directory, number, meta.id)
-      const wrong = checkSnapshot(fs, path, { store: owner, group: number }, meta)
+      const wrong = checkSnapshot(fs, path, owner, meta)
       if (wrong === undefined) continue
+      // A start brings it back.
+      if (checkSnapshot(fs, `${path}.corrupt`, owner, meta) === undefined) continue
       const message = `snapshot ${path}: ${wrong}${wayOut(image, meta)}`
       findings.push({ kind: 'damage', message })
     }
