@@ -1,6 +1,7 @@
-// Calls whose nearest replica hears its leader, but applies nothing because its disk is full.
+// Calls whose nearest replica hears its leader, but applies nothing because its disk is full or hangs.
 import { createRandom } from '@quorate/core'
-import type { Replica } from '@quorate/core'
+import type { ConsensusFactory, Replica } from '@quorate/core'
+import { raft } from '@quorate/raft'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../src/index.ts'
 import type { Kv } from '../src/index.ts'
@@ -32,10 +33,13 @@ async function started() {
   return { hosts, clock, client, nearest, third, own, stalled, leader }
 }
 
-/** The nearest replica has no room for the term of a new leader, which therefore tells it of no commit. */
-async function missTerm(all: Awaited<ReturnType<typeof started>>): Promise<void> {
+/** The nearest replica cannot store the term of a new leader, which therefore tells it of no commit. */
+async function missTerm(
+  all: Awaited<ReturnType<typeof started>>,
+  disk: 'full' | 'hanging' = 'full',
+): Promise<void> {
   const { hosts, clock, nearest, third, stalled, leader } = all
-  hosts.full.add(nearest)
+  hosts[disk].add(nearest)
   await hosts.run(leader.admin.transferLeader(0, third))
   await hosts.run(leader.put('k', 'v'))
   await pass(clock, 200, 25)
@@ -81,12 +85,31 @@ test('a watch leaves a replica that has no room for the snapshot that it needs',
   expect(first.value?.value?.keyText()).toBe('k')
 })
 
-test('a watch leaves a replica that has no room for a new term', async () => {
-  const all = await started()
-  const first = outcomeOf(all.client.watch()[Symbol.asyncIterator]().next())
-  await pass(all.clock, 100, 25)
-  await missTerm(all)
-  await pass(all.clock, 12_000, 50)
+test.each(['full', 'hanging'] as const)(
+  'a watch leaves a replica that cannot store a new term on a %s disk',
+  async (disk) => {
+    const all = await started()
+    const first = outcomeOf(all.client.watch()[Symbol.asyncIterator]().next())
+    await pass(all.clock, 100, 25)
+    await missTerm(all, disk)
+    await pass(all.clock, 12_000, 50)
+    expect(first.value?.value?.keyText()).toBe('k')
+  },
+)
+
+test('a watch that has seen nothing newer leaves a replica that waits for a snapshot', async () => {
+  const { hosts, clock, client, nearest, stalled, leader } = await started()
+  const first = outcomeOf(client.watch({ key: 'k' })[Symbol.asyncIterator]().next())
+  await pass(clock, 100, 25)
+  hosts.network.cut(nearest)
+  await pass(clock, 1_000, 50)
+  for (let at = 0; at < 40; at++) await hosts.run(leader.put(`missed/${at}`, 'v'))
+  await hosts.run(leader.replica(0)?.takeSnapshot() as Promise<number>)
+  await hosts.run(leader.put('k', 'v'))
+  hosts.hanging.add(nearest)
+  hosts.network.heal()
+  await pass(clock, 12_000, 50)
+  expect(stalled.consensus().appliedIndex).toBeLessThan(40)
   expect(first.value?.value?.keyText()).toBe('k')
 })
 
@@ -143,4 +166,23 @@ test('a replica that has caught up answers again', async () => {
   const before = await requests()
   await hosts.run(client.get('k', { consistency: 'follower' }))
   expect(await requests()).toBe(before + 1)
+})
+
+test('an idle watch lets the group hibernate', async () => {
+  const hosts = new StillHosts(...IDS)
+  const sound = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25, hibernateAfterMs: 300 })
+  const marks: string[] = []
+  const mark = (name: string): void => void marks.push(name)
+  const consensus: ConsensusFactory = {
+    ...sound,
+    create: (init) => sound.create({ ...init, tracer: { ...init.tracer, mark } }),
+  }
+  const stores: Kv[] = []
+  for (const id of IDS) stores.push(await hosts.store(id, { consensus }))
+  await hosts.run((stores[0] as Kv).put('first', 'v'))
+  for (const kv of stores) outcomeOf(kv.watch()[Symbol.asyncIterator]().next())
+  await pass(hosts.clock, 3_000, 50)
+  expect(marks.splice(0)).toContain('raft/hibernation/asleep')
+  await pass(hosts.clock, 20_000, 50)
+  expect(marks).not.toContain('raft/hibernation/leader-woken')
 })

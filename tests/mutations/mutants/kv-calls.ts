@@ -134,10 +134,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-watch-stays-without-term',
-    file: 'packages/kv/src/store/store.ts',
-    find: 'isDiskFull: this.#isDiskFull',
-    replace: 'isDiskFull: undefined',
-    breaks: 'A watch shows nothing while its nearest replica has no room for a new term.',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'this.#leader.isAhead',
+    replace: 'false',
+    breaks: 'A watch shows nothing while its nearest replica cannot store a new term.',
     killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'a new term' }],
   },
   {

@@ -1,10 +1,8 @@
 // Notices a replica that is behind and applies nothing, as on a disk that is full or hangs. It still hears its
 // leader, so it is not cut off, and callers would wait there again and again for what the other replicas have.
 import type { ConsensusStatus, LogIndex, Replica } from '@quorate/core'
-import type { Host } from '@quorate/runtime'
 
 const PROBE_MS = 3_600_000
-const HEALTH_VALID_MS = 500
 
 /**
  * Whether waits at one replica are in vain. `mayLack` is a sign from outside that it is behind, such as a caller that
@@ -58,17 +56,4 @@ export class Stall {
 /** A leader never is: no other replica is a better choice. */
 function isBehind(status: ConsensusStatus, mayLack: boolean): boolean {
   return status.role !== 'leader' && (mayLack || status.commitIndex > status.appliedIndex)
-}
-
-/** Makes a test whether the disk of a host refuses writes. It keeps a result for a moment, since it looks at all replicas. */
-export function fullDiskTest(host: Pick<Host, 'clock' | 'health'>): () => boolean {
-  let isFull = false
-  let untilMs = Number.NEGATIVE_INFINITY
-  return () => {
-    const now = host.clock.now()
-    if (now < untilMs) return isFull
-    untilMs = now + HEALTH_VALID_MS
-    isFull = host.health().reasons.some(({ code }) => code === 'DISK_FULL')
-    return isFull
-  }
 }

@@ -45,7 +45,6 @@ import type { HostReport } from './report.ts'
 import { isCutOff, watchRedundancy } from './redundancy.ts'
 import { RequestTimes } from './request-times.ts'
 import { ShardReplica } from './shard-replica.ts'
-import { fullDiskTest } from './stall.ts'
 import { Suspicion } from './suspicion.ts'
 import { sendable } from './watch-page.ts'
 
@@ -103,7 +102,6 @@ export class Store {
   readonly #suspicion: Suspicion
   readonly #guard: HostGuard
   readonly #times: RequestTimes
-  readonly #isDiskFull: () => boolean
   readonly #cleanup: Unsubscribe[] = []
   #learning: Promise<void> | undefined
 
@@ -115,7 +113,6 @@ export class Store {
     this.commandBytesMax = host.limits.commandBytesMax - COMMAND_OVERHEAD_BYTES
     this.pageBytesMax = Math.floor(host.limits.frameBytesMax / 2)
     this.events = createEmitter(host.logger)
-    this.#isDiskFull = fullDiskTest(host)
     const { clock, logger } = host
     this.access = new Access({ clock, logger, timeMs: () => this.timeMs() })
     const ask = this.ask.bind(this)
@@ -212,7 +209,6 @@ export class Store {
       time: this.#time,
       send: (to, request, respond) => this.#send(to, request, respond),
       isCutOff: () => isCutOff(this.host, replica),
-      isDiskFull: this.#isDiskFull,
       commandBytesMax: this.commandBytesMax,
       sampled: this.routes.ranged,
       mapVersion: () => this.routes.version,

@@ -22,6 +22,8 @@ export class StillHosts {
   roundTripMs = 0
   /** Hosts whose disk refuses writes for lack of space. */
   readonly full = new Set<string>()
+  /** Hosts whose disk takes an hour for each sync. */
+  readonly hanging = new Set<string>()
   readonly #ids: readonly string[]
 
   constructor(...ids: readonly string[]) {
@@ -45,6 +47,7 @@ export class StillHosts {
     const metrics = prometheusMetrics()
     const storage = memoryStorage({
       fault: ({ type }) => (type.endsWith('write') && this.full.has(id) ? 'NO_SPACE' : undefined),
+      syncMs: () => (this.hanging.has(id) ? 3_600_000 : 0),
     })
     const parts = { storage, transport: this.#transport(), metrics }
     const random = createRandom(1).fork(id)
