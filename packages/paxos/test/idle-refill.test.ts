@@ -83,3 +83,22 @@ test('a long fetch that fails during an election is repeated', () => {
   expect(group.rejection(refill)).toBeUndefined()
   expect(group.calls.get(refill).state).toBe('done')
 })
+
+test('a voter that learns late of a stop-sign accepts in the next membership during its fetch', () => {
+  const group = idle()
+  const refill = group.refill('c')
+  liveFetching(group, 1_000)
+  expect(group.replica('c').wish).toBeDefined()
+  const change = group.changeMembership('a', { voters: ['a', 'c'] })
+  // No message is lost: `b` only answers first, so the leader has left the membership when `c` does.
+  pass(group, ['a', 'b'])
+  liveFetching(group, 5_000)
+  expect(group.calls.get(change).state).toBe('done')
+  const write = group.propose('a', Uint8Array.of(2))
+  liveFetching(group, 200)
+  expect(group.calls.get(write).state).toBe('done')
+  expect(group.calls.get(refill).state).not.toBe('done')
+  live(group, 500)
+  expect(group.calls.get(refill).state).toBe('done')
+  expect(group.replica('c').appliedIndex).toBe(group.replica('a').appliedIndex)
+})

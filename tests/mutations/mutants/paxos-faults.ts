@@ -533,4 +533,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A state transfer fails only after ten election timeouts without a leader.',
     killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'fails during an election' }],
   },
+  {
+    id: 'paxos-faults-refill-holds-up-a-stop-sign',
+    file: `${src}/follower/pull.ts`,
+    find: '(r.fetch?.snapshot.index ?? 0) > r.decided',
+    replace: 'r.fetch !== undefined',
+    breaks: 'A voter remains an acceptor during its state transfer, also in the next membership.',
+    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'learns late of a stop-sign' }],
+  },
 ]
