@@ -412,4 +412,15 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A backup after a read of the placement takes each key from the shard that it names.',
     killedBy: [{ file: 'packages/kv/test/placement/missed-ranges.test.ts', name: 'has just read' }],
   },
+  {
+    id: 'kv-moves-map-hosts-stay-unlisted',
+    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    find: 'planned.to.some(isUnlisted)',
+    replace: 'planned.to.every(isUnlisted)',
+    breaks:
+      'A failed host of the map is replaced although the partitioner does not name the others.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'failed host a' },
+    ],
+  },
 ]

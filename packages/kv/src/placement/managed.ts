@@ -30,7 +30,8 @@ export interface ManagedOptions extends MoverOptions {
   /**
    * The hosts of the group that holds the map, an odd number of those that the partitioner names.
    * Default: the first five in order of name, or three, or one, as many as there are; it then grows
-   * to three and five as hosts join, which it does not where they are named.
+   * to three and five as hosts join, which it does not where they are named. Where the partitioner does
+   * not name them, the map moves off a single such host; several are added to the store as cordoned hosts.
    */
   readonly mapHosts?: readonly NodeId[] | undefined
   /**

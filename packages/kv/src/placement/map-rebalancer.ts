@@ -54,7 +54,25 @@ export async function rebalanceMap(
   const away = { dead, suspects, stopped, unsound, full }
   const planned = paused ? undefined : planMap(placement, { ...away, asked, zones })
   if (planned === undefined) return removeStrays(context)
+  const isUnlisted = (id: NodeId): boolean => placement.hosts[id] === undefined
+  if (planned.to.some(isUnlisted)) return cordon(context, map?.hosts.filter(isUnlisted) ?? [])
   await context.change({ type: 'map-plan', ...planned })
+}
+
+/**
+ * Lists hosts that only `mapHosts` names, since the map refuses a plan that keeps one. Cordoned, they keep the map and get
+ * no shards. One that is not reached stays unlisted, and is replaced like a drained one.
+ */
+async function cordon(
+  { reconciler, replica, reachable }: MapRebalancerContext,
+  hosts: readonly NodeId[],
+): Promise<void> {
+  // As an operator's order: where there are users, the host has to promise to check its clients.
+  const order = (id: NodeId): Promise<unknown> => {
+    const command = { type: 'host', id, state: 'cordoned' } as const
+    return reconciler.ask(replica.id, { op: 'change', command }, STEP_TIMEOUT_MS)
+  }
+  await Promise.all(hosts.filter(reachable).map(order))
 }
 
 /** A learner that joined after its move was abandoned belongs to no move. */
