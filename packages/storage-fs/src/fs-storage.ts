@@ -310,6 +310,7 @@ class DirectoryStorage implements FsStorage {
       isDropped: (group) => this.#dropping.has(group),
     })
     this.#lostSnapshots = lostSnapshots
+    await lostSnapshots.recordSound(this.#images.values())
     this.#scrubber = new Scrubber({
       fs,
       pipe,

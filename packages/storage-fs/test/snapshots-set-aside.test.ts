@@ -91,6 +91,43 @@ describe('a start brings a sound snapshot back', () => {
   })
 })
 
+describe('a snapshot that was brought back', () => {
+  it.each([1, 2])('is the fallback of the next one, after %i starts', async (starts) => {
+    const { one, older, newer } = await inUse()
+    await setAside(one, newer)
+    flipIn(one.fs, older, 200)
+    let again = await store({}, await one.closed())
+    if (starts > 1) again = await store({}, again.crashed())
+    await again.append(21, 21)
+    const snapshot = await snapshotAt(again.log, 21, 500)
+    await again.write({ snapshot, compactTo: 21 })
+    flipIn(again.fs, `/data/snapshots/1.${snapshot.id}.snap`, 200)
+    expect(await startedFrom(again)).toBe(20)
+  })
+
+  it('needs no write to the log at a start that is short of space', async () => {
+    const { one, newer } = await inUse()
+    await setAside(one, newer)
+    const fs = await one.closed()
+    failing(fs, 'writev', 'EIO', /\.seg$/)
+    const { log } = await store({ lowWaterBytes: 2 ** 50 }, fs)
+    expect((await log.load()).snapshot?.index).toBe(20)
+  })
+
+  it('is used where the record of that is refused', async () => {
+    const { one, newer } = await inUse()
+    await setAside(one, newer)
+    const fs = await one.closed()
+    let refused = 0
+    fs.hook = ({ name, path }) => {
+      if (name === 'writev' && path.endsWith('.seg') && refused++ === 0) throw failure('ENOSPC')
+    }
+    const { log } = await store({}, fs)
+    expect(refused).toBeGreaterThan(0)
+    expect((await log.load()).snapshot?.index).toBe(20)
+  })
+})
+
 describe('a check', () => {
   it('takes a sound snapshot that was set aside as a start does, and renames nothing', async () => {
     const { one, older, newer } = await inUse()

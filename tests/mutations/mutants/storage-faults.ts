@@ -460,4 +460,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A check reports no damage for a snapshot that a start brings back.',
     killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'as a start does' }],
   },
+  {
+    id: 'storage-faults-brought-back-stays-lost',
+    file: `${src}/fs-storage.ts`,
+    find: '    await lostSnapshots.recordSound(this.#images.values())\n',
+    replace: '',
+    breaks: 'A snapshot that was brought back becomes the fallback of the next one.',
+    killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'fallback of the next one' }],
+  },
 ]

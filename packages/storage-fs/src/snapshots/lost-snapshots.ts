@@ -1,12 +1,13 @@
 // Handles a snapshot that is found damaged while its group is in use: the file is renamed, the log
 // records it, and the previous one is kept until there is another, as at a start.
 import type { GroupId, Logger, SnapshotMeta } from '@quorate/core'
+import { isQuorateError } from '@quorate/core'
 import type { FsLog } from '../log/fs-log.ts'
 import type { RecordDraft } from '../format/frame.ts'
 import type { Fs } from '../files/fs.ts'
 import type { GroupImage } from '../groups/group-image.ts'
-import { encodeLostSnapshot } from '../groups/group-state.ts'
-import { TYPE_SNAPSHOT_LOST } from '../format/layout.ts'
+import { encodeGroupState, encodeLostSnapshot } from '../groups/group-state.ts'
+import { TYPE_SNAPSHOT_LOST, TYPE_STATE } from '../format/layout.ts'
 import type { DamagedSnapshot } from './snapshot-sweep.ts'
 import { setAside } from './snapshot-sweep.ts'
 import type { StorageMeters } from '../storage-meters.ts'
@@ -43,6 +44,25 @@ export class LostSnapshots {
   /** Those in force. */
   get damaged(): readonly DamagedSnapshot[] {
     return [...this.#damaged.values()]
+  }
+
+  /**
+   * Takes back the loss of the snapshots that this start has found sound, so that each becomes the fallback of the
+   * next. A start does not depend on it: without room it is left to a later one.
+   */
+  async recordSound(images: Iterable<GroupImage>): Promise<void> {
+    const { meters, submit } = this.#context
+    for (const image of images) {
+      if (!image.snapshotLost || meters.spaceLow) continue
+      const payload = encodeGroupState({ ...image.state(), snapshotLost: false })
+      const small = { kind: 0, flags: 0, group: image.number, index: 0, epoch: 0 }
+      await submit([{ ...small, type: TYPE_STATE, payload }], (position) => {
+        image.snapshotLost = false
+        image.stateAt = position
+      }).catch((error: unknown) => {
+        if (!isQuorateError(error, 'NO_SPACE')) throw error
+      })
+    }
   }
 
   /** A snapshot is damaged: the one in force, or the one that is kept for its sake. */
