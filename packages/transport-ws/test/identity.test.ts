@@ -1,4 +1,5 @@
 // Identity over real sockets: wiped disks, old copies, doubles, messages of other connections.
+import { once } from 'node:events'
 import { WebSocket } from 'ws'
 import { afterEach, expect, test } from 'vitest'
 import { drawInstance, Handshake } from '../src/handshake.ts'
@@ -97,6 +98,25 @@ test('of two processes under one name, one connection stands at a time', async (
   expect(news.every((line, at) => line === (at % 2 === 0 ? 'b reachable' : 'b unreachable'))).toBe(
     true,
   )
+})
+
+test.each([
+  ['an earlier start', { store: 'second', epoch: 1 }],
+  ['an earlier storage', { store: 'first', epoch: 7 }],
+])('a late handshake of %s does not replace the connection of a host', async (_, earlier) => {
+  const a = await host('a', { peers: { b: '' } })
+  const identity = { context: context('b', earlier), instance: drawInstance(), keys: () => [] }
+  const handshake = new Handshake(identity, 'a', { checkPeer() {}, admit() {} })
+  const ws = new WebSocket(a.url)
+  await once(ws, 'open')
+  ws.send(handshake.start())
+  const [hello] = await once(ws, 'message')
+  const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'second', epoch: 2 })
+  await b.inbox.until('a reachable')
+  for (const proof of handshake.receive(hello as Buffer).send) ws.send(proof)
+  ws.close()
+  await once(ws, 'close')
+  expect(a.inbox.lines).toEqual(['b reachable'])
 })
 
 const secret = 'a secret of thirty-two characters'

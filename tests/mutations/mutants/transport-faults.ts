@@ -322,4 +322,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A peer is dialed however often `setPeer` is called.',
     killedBy: [{ file: 'packages/transport-ws/test/link.test.ts', name: 'however often' }],
   },
+  {
+    id: 'transport-faults-late-handshake-of-earlier-run',
+    file: `${ws}/transport.ts`,
+    find: ' || isOutdated || ',
+    replace: ' || ',
+    breaks: 'A late handshake of an earlier run of a peer does not replace its connection.',
+    killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'a late handshake' }],
+  },
 ]
