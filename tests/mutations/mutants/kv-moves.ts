@@ -423,4 +423,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'failed host a' },
     ],
   },
+  {
+    id: 'kv-moves-unlisted-map-host-not-drained',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'isKnown ? command :',
+    replace: 'isKnown && isThere ? command :',
+    breaks: 'A host of the map can be drained although the partitioner does not name it.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'after their drain' },
+    ],
+  },
 ]

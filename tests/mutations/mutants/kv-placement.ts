@@ -443,7 +443,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-placement-drain-adds-host',
     file: 'packages/kv/src/placement/user-keeper.ts',
-    find: "isThere ? command : { ...command, state: 'gone' }",
+    find: "isKnown ? command : { ...command, state: 'gone' }",
     replace: 'command',
     breaks: 'The drain of a host that has left does not add it again.',
     killedBy: [{ file: 'packages/kv/test/placement/orders.test.ts', name: 'adds none' }],

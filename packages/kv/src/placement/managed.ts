@@ -32,6 +32,7 @@ export interface ManagedOptions extends MoverOptions {
    * Default: the first five in order of name, or three, or one, as many as there are; it then grows
    * to three and five as hosts join, which it does not where they are named. Where the partitioner does
    * not name them, the map moves off a single such host; several are added to the store as cordoned hosts.
+   * Drain those that have failed before that: they can keep other hosts of the map from being replaced.
    */
   readonly mapHosts?: readonly NodeId[] | undefined
   /**

@@ -61,7 +61,7 @@ export async function rebalanceMap(
 
 /**
  * Lists hosts that only `mapHosts` names, since the map refuses a plan that keeps one. Cordoned, they keep the map and get
- * no shards. One that is not reached stays unlisted, and is replaced like a drained one.
+ * no shards. One that is not reached stays unlisted, and is replaced like a drained one; no plan that keeps it is made.
  */
 async function cordon(
   { reconciler, replica, reachable }: MapRebalancerContext,

@@ -289,8 +289,10 @@ export class UserKeeper {
       const isThere = machine.placement.hosts[command.id] !== undefined
       if (command.state === 'draining') {
         checkEpoch()
+        // `mapHosts` can name hosts that are not listed.
+        const isKnown = isThere || machine.placement.map?.hosts.includes(command.id) === true
         // Decided here, since replicas of all releases must apply a command alike. Its idempotency key is recorded.
-        return propose(leftMs, isThere ? command : { ...command, state: 'gone' })
+        return propose(leftMs, isKnown ? command : { ...command, state: 'gone' })
       }
       // A cordon adds a host too, and replicas can be moved to it. One of the map may be down.
       const joins = command.state === 'active' || !isThere
