@@ -92,6 +92,9 @@ export const refills: Readonly<Record<string, Scenario>> = {
     const before = group.read('b')
     const refill = group.refill('b')
     const reads = [before, group.read('b'), group.read('b', { maxStalenessMs: 5_000 })]
+    // The entry for the snapshot is committed, and no heartbeat has named it yet.
+    liveWithout(group, 10)
+    reads.push(group.read('b', { maxStalenessMs: 5_000 }))
     liveWithout(group, 500)
     for (const read of reads) {
       const { state, index } = group.calls.get(read)
@@ -100,6 +103,27 @@ export const refills: Readonly<Record<string, Scenario>> = {
     live(group, 2_000)
     expect(group.calls.get(refill).state).toBe('done')
     for (const read of reads) expect(group.calls.get(read).state).toBe('done')
+  },
+
+  'a read in an idle group ends after a refill has failed'(context) {
+    for (const mode of ['quorum', 'lease', { maxStalenessMs: 60_000 }] as const) {
+      const group = groupOf(context, abc, { readTimeoutMs: 30_000 })
+      elect(group, 'a')
+      put(group, 'a', 'x')
+      live(group, 500)
+      const refill = group.refill('c')
+      // The leader never learns of it, and appends no entry for a snapshot.
+      for (const flight of group.matching({ from: 'c' })) group.drop(flight)
+      const read = group.read('c', mode)
+      group.stabilize()
+      group.partition(['a', 'b'], ['c'])
+      live(group, 12_000)
+      expect(group.rejection(refill)).toBe('UNAVAILABLE')
+      group.heal()
+      live(group, 2_000)
+      const index = group.replica('c').appliedIndex
+      expect(group.calls.get(read)).toMatchObject({ state: 'done', index })
+    }
   },
 
   'a follower under load is refilled, and counts all the while'(context) {

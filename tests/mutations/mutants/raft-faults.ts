@@ -534,4 +534,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A new leader, or one that slept, does not take a voter for up that it has not heard.',
     killedBy: returning('though the leader misses none yet'),
   },
+  {
+    id: 'raft-faults-read-waits-for-no-entry',
+    file: `${src}/leader/reads.ts`,
+    find: '  if (!mayPass(r, m.index)) return\n',
+    replace: '',
+    breaks: 'A read in an idle group ends after a failed refill.',
+    killedBy: [{ file: `${tests}/refills.test.ts`, name: 'ends after a refill has failed' }],
+  },
+  {
+    id: 'raft-faults-bounded-read-waits-for-no-entry',
+    file: `${src}/leader/reads.ts`,
+    find: 'mayPass(r, r.fresh.index)',
+    replace: 'true',
+    breaks: 'A read with `maxStalenessMs` in an idle group ends after a failed refill.',
+    killedBy: [{ file: `${tests}/refills.test.ts`, name: 'ends after a refill has failed' }],
+  },
 ]

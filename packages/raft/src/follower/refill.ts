@@ -109,6 +109,14 @@ export function readableFrom(r: RaftState, index: LogIndex): LogIndex {
   return Math.max(index, refilling(r) ? r.applying + 1 : refill.installed)
 }
 
+/**
+ * Whether the entry for which a read would wait is known to be committed. If the state transfer fails, an idle group may
+ * never have the one that the leader adds for the snapshot.
+ */
+export function mayPass(r: RaftState, index: LogIndex): boolean {
+  return !refilling(r) || Math.max(index, r.commitIndex) > r.applying
+}
+
 /** A snapshot is being installed, for this or another reason. */
 export function refillInstalled(r: RaftState, index: LogIndex): void {
   if (r.refill !== undefined) r.refill.installed = index
