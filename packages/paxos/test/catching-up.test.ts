@@ -393,6 +393,27 @@ describe('a state transfer', () => {
     expect(r.outcome(call)).toBeUndefined()
   })
 
+  test('does not alternate between the snapshots of donors with different ballots', () => {
+    const r = donor()
+    r.refill()
+    const fetched = [b1, c2, b1, c2].map((ballot, at) => {
+      const from = ballot === b1 ? 'b' : 'c'
+      return r.from(from, offer(snapshotAt(7 + at, b1), [], ballot)).fetchSnapshot?.snapshot.index
+    })
+    expect(fetched).toEqual([7, 8, undefined, undefined])
+  })
+
+  test('does not take a donor that answers with a snapshot for a silent one', () => {
+    const r = donor()
+    r.refill()
+    for (let n = 0; n < 5; n++) {
+      r.now += 300
+      r.from('b', beat({ config: 2 }))
+      r.from('b', { ...offer(snapshotAt(7, b1)), config: 2 })
+    }
+    expect(r.sent('pull')).toHaveLength(5)
+  })
+
   test('applies no old entries that were being read when it began', () => {
     const r = follower({ limits: { logWindowBytesMax: 1 } }, 2)
     const [read] = r.from('b', beat({ decided: 2 })).readEntries

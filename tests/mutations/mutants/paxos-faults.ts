@@ -536,9 +536,34 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-faults-refill-holds-up-a-stop-sign',
     file: `${src}/follower/pull.ts`,
-    find: '(r.fetch?.snapshot.index ?? 0) > r.decided',
+    find: '!r.refilling && (r.fetch?.snapshot.index ?? 0) > r.decided',
     replace: 'r.fetch !== undefined',
     breaks: 'A voter remains an acceptor during its state transfer, also in the next membership.',
     killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'learns late of a stop-sign' }],
+  },
+  {
+    id: 'paxos-faults-refill-holds-up-missing-entries',
+    file: `${src}/follower/pull.ts`,
+    find: '!r.refilling && ',
+    replace: '',
+    breaks:
+      'A voter catches up during its state transfer, also with entries that the snapshot has.',
+    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'lacks entries of its snapshot' }],
+  },
+  {
+    id: 'paxos-faults-donors-of-snapshots-take-turns',
+    file: `${src}/follower/snapshot.ts`,
+    find: 'fetch.ballot >= m.ballot',
+    replace: 'fetch.ballot === m.ballot',
+    breaks: 'A snapshot arrives although donors with different ballots offer theirs.',
+    killedBy: [{ file: `${test}/catching-up.test.ts`, name: 'does not alternate' }],
+  },
+  {
+    id: 'paxos-faults-offer-is-no-answer',
+    file: `${src}/follower/snapshot.ts`,
+    find: 'pullGoesOn(r, from) && !asks',
+    replace: '!asks && pullGoesOn(r, from)',
+    breaks: 'The wait for a donor does not grow while it answers.',
+    killedBy: [{ file: `${test}/catching-up.test.ts`, name: 'for a silent one' }],
   },
 ]

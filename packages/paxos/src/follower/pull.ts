@@ -23,8 +23,8 @@ const BACKOFF_BEATS_MAX = 768
  * @param isSender - whether that member has just sent a message, and so is known to be up
  */
 export function startPull(r: PaxosState, from: NodeId, isSender: boolean = true): void {
-  // The snapshot of a state transfer may add nothing to this log, whose replica remains an acceptor.
-  if ((r.fetch?.snapshot.index ?? 0) > r.decided || isDiskBehind(r)) return
+  // A state transfer fetches a snapshot even if the others have all entries, and its replica remains an acceptor.
+  if ((!r.refilling && (r.fetch?.snapshot.index ?? 0) > r.decided) || isDiskBehind(r)) return
   // The leader may have sent the requested entries meanwhile, and there may be no request for the
   // rest.
   if (r.pulling !== undefined) settle(r, r.pulling)

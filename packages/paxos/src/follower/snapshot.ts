@@ -18,7 +18,7 @@ export function handleOffer(r: PaxosState, from: NodeId, m: Offer): void {
   // earlier entry.
   if (epoch > m.ballot || (index > r.decided && membership.version < r.config)) return
   const asks = refillsFrom(r, m.snapshot)
-  if (!asks && pullGoesOn(r, from)) return
+  if (pullGoesOn(r, from) && !asks) return
   if (m.config < r.config || (r.role === 'leader' && m.config === r.config)) return
   if (index <= r.decided && !asks) {
     r.mark('paxos/snapshot/already-there')
@@ -29,8 +29,8 @@ export function handleOffer(r: PaxosState, from: NodeId, m: Offer): void {
   const { fetch } = r
   if (fetch?.snapshot.id === m.snapshot.id) return
   // A current fetch is not replaced by a newer snapshot: if snapshots are taken faster than they
-  // are transferred, none would ever arrive.
-  if (fetch?.ballot === m.ballot && (fetch.snapshot.index > r.decided || r.refilling)) {
+  // are transferred, none would ever arrive. Nor by that of a smaller ballot: two donors could take turns.
+  if (fetch && fetch.ballot >= m.ballot && (fetch.snapshot.index > r.decided || r.refilling)) {
     r.mark('paxos/snapshot/fetch-goes-on')
     return
   }

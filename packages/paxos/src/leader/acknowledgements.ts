@@ -31,7 +31,7 @@ export function handleAccepted(r: PaxosState, p: Progress, m: Accepted): void {
   else if (p.next <= p.match) p.next = p.match + 1
   if (moved) maybeDecide(r)
   if (r.role !== 'leader') return
-  if (r.transfer !== undefined && r.transfer.to === p.id) transfer.proceed(r, p)
+  if (r.transfer?.to === p.id) transfer.proceed(r, p)
   sendAccept(r, p)
   tellDecided(r, p)
 }
@@ -121,6 +121,6 @@ function goOn(r: PaxosState, p: Progress): void {
     p.movedAt = r.now
     sendProbe(r, p)
   }
-  if (r.transfer !== undefined && r.transfer.to === p.id) transfer.proceed(r, p)
+  if (r.transfer?.to === p.id) transfer.proceed(r, p)
   if (r.change !== undefined) sealWhenReady(r)
 }
