@@ -217,6 +217,29 @@ describe('a watch on an engine', () => {
     ])
   })
 
+  test('lets its stream release what it holds, also where it is left at a change', async () => {
+    const { engine, store } = open()
+    let streams = 0
+    const watch = engine.watch.bind(engine)
+    engine.watch = async function* (options) {
+      streams++
+      try {
+        yield* watch(options)
+      } finally {
+        streams--
+      }
+    }
+    const events = store.watch()[Symbol.asyncIterator]()
+    const first = events.next()
+    await turn()
+    await store.put('k', 'v')
+    await first
+    expect(streams).toBe(1)
+    await events.return?.()
+    await turn()
+    expect(streams).toBe(0)
+  })
+
   test('ends with the error of its stream', async () => {
     const { engine, store } = open()
     let stream: AbortSignal | undefined

@@ -107,4 +107,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The repetition of a batch raises the floor of its session past the failed attempt.',
     killedBy: [{ file: streams, name: 'repeats a batch only after' }],
   },
+  {
+    id: 'kv-streams-left-at-a-change',
+    file: feeds,
+    find: '    this.#changes.return?.().catch(() => {})\n',
+    replace: '',
+    breaks: 'A watch on an engine that is left at a change keeps no memory.',
+    killedBy: [{ file: engine, name: 'release what it holds' }],
+  },
 ]

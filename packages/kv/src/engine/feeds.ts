@@ -118,6 +118,8 @@ class Feed {
     if (this.hasEnded) return
     offAbort(this.owner, this.#end)
     this.#stop.abort()
+    // A generator that has just yielded does not see the signal, and would never release what it holds.
+    this.#changes.return?.().catch(() => {})
     this.unpark?.()
   }
 }
