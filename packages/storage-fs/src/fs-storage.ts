@@ -311,6 +311,7 @@ class DirectoryStorage implements FsStorage {
     })
     this.#lostSnapshots = lostSnapshots
     await lostSnapshots.recordSound(this.#images.values())
+    journal.started()
     this.#scrubber = new Scrubber({
       fs,
       pipe,

@@ -468,4 +468,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot that was brought back becomes the fallback of the next one.',
     killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'fallback of the next one' }],
   },
+  {
+    id: 'storage-faults-start-waits-for-room',
+    file: `${src}/log/journal.ts`,
+    find: '      if (this.#isStarting) this.#giveBack()\n',
+    replace: '',
+    breaks: 'A start does not wait for room in the log.',
+    killedBy: [`${tests}/start-without-room.test.ts`],
+  },
+  {
+    id: 'storage-faults-start-never-ends',
+    file: `${src}/fs-storage.ts`,
+    find: '    journal.started()\n',
+    replace: '',
+    breaks: 'No part of a batch that was refused returns after a crash.',
+    killedBy: [{ file: `${tests}/start-without-room.test.ts`, name: 'refuses no write' }],
+  },
 ]
