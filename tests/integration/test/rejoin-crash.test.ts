@@ -8,9 +8,7 @@ import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { expect, test } from 'vitest'
 import { listMachine } from '../../../packages/runtime/test/fixtures/list-machine.ts'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
-import { scriptedStorage } from '../../../packages/runtime/test/fixtures/scripted-storage.ts'
 import { createWires } from '../../../packages/runtime/test/fixtures/wires.ts'
-import { watch } from '../../../packages/runtime/test/fixtures/world.ts'
 
 const timing = { electionTimeoutMs: 3_000, heartbeatIntervalMs: 1_000 }
 
@@ -60,23 +58,29 @@ test.each([
   ['STORAGE_FAILED', 5],
 ] as const)('a replica does not rejoin if its write ends in %s after %i ms', async (code, ms) => {
   const clock = manualClock()
-  const storage = scriptedStorage()
+  const storage = memoryStorage()
   const transport = createWires(clock).transport('a')
   let refuses = true
-  const group: HostStorage['group'] = (id, algorithm) => ({
-    ...storage.group(id, algorithm),
-    async write() {
-      if (!refuses) return
+  const group: HostStorage['group'] = storage.group.bind(storage)
+  storage.group = (id, algorithm) => {
+    const log = group(id, algorithm)
+    const write = log.write.bind(log)
+    log.write = async (...batch) => {
+      if (!refuses) return write(...batch)
       if (ms > 0) await new Promise<void>((resolve) => void clock.setTimer(ms, resolve))
       throw new QuorateError(code, 'refused')
-    },
-  })
-  const parts = { clock, transport, storage: { ...storage, group } }
-  const host = await createHost({ id: 'a', ...parts, rejoin: true })
+    }
+    return log
+  }
+  const host = await createHost({ id: 'a', clock, transport, storage, rejoin: true })
   const options = { group: 'g', consensus: raft(timing), stateMachine: listMachine() }
-  const first = watch(host.createReplica(options))
+  let outcome: unknown = 'pending'
+  host.createReplica(options).then(
+    () => (outcome = 'resolved'),
+    (error: unknown) => (outcome = error),
+  )
   await clock.advance(10)
-  expect(first.state).toBe(code)
+  expect(outcome).toMatchObject({ code })
   refuses = false
   expect((await host.createReplica(options)).status).toBe('open')
   await host.close()
