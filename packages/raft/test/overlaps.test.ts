@@ -240,6 +240,10 @@ describe('during a refill', () => {
   test('reads wait for the snapshot, and for a later index of the leader', () => {
     const a = follower()
     a.refill()
+    // No read waits for entry 4 before it is known to be committed.
+    expect([passes(a, 3), passes(a, 20)]).toEqual([undefined, 20])
+    a.from('b', append(1, [3, 1], entriesOf(4, 1)))
+    a.from('b', heartbeat({ commit: 4 }))
     expect([passes(a, 3), passes(a, 20)]).toEqual([4, 20])
     a.from('b', offer(9))
     a.step({ type: 'snapshotFetched', snapshot: snapshotAt(9, 1) })

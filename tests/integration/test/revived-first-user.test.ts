@@ -30,6 +30,8 @@ test('a host that is cut off checks its clients after a first user that is decid
     mapHosts.find((id) => id !== except && mapOf(id).consensus().role === 'leader') as NodeId
   const wait = (ms: number): Promise<void> => pass(still.clock, ms, 100)
   await still.run(kvOf('d').put('k', 'v'))
+  // Otherwise the second leader proposes to replace the first, and that entry is adopted in place of the user.
+  await still.run(kvOf('d').admin.pause())
   await wait(1_000)
 
   // The user stays in the log of the first leader.
