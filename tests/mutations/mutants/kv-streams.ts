@@ -115,4 +115,13 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A watch on an engine that is left at a change keeps no memory.',
     killedBy: [{ file: engine, name: 'release what it holds' }],
   },
+  {
+    id: 'kv-streams-batch-goes-on-after-a-failed-part',
+    file: 'packages/kv/src/store/operations.ts',
+    find: '      if (!(cause instanceof QuorateError)) continue\n',
+    replace: '      if (cause !== undefined) continue\n',
+    breaks:
+      'A write that a batch reports as done is not overwritten by an earlier one of that batch.',
+    killedBy: ['packages/kv/test/batch-parts.test.ts'],
+  },
 ]

@@ -3,6 +3,7 @@
 import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Codec, Key, ShardId } from '@quorate/core'
 import { boundBytes, keyBytes, prefixEnd, rawKey, shownKey } from '../key.ts'
+import { isUncertain } from '../locks/failures.ts'
 import type {
   BatchOptions,
   CompareAndSetResult,
@@ -262,14 +263,25 @@ export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
     throw new QuorateError(code, message, { cause: failure, retryable, details: { results } })
   }
 
-  /** Writes the items of one shard in their order. */
+  /** Writes the items of one shard in their order, up to the first part that fails. */
   async #writeParts(
     shard: ShardId,
     parts: readonly { readonly part: readonly number[]; readonly body: TransactionBody }[],
     results: (KvWriteResult | QuorateError)[],
     options: CallOptions,
   ): Promise<void> {
-    for (const { part, body } of parts) await this.#writePart(shard, part, body, results, options)
+    for (const [at, { part, body }] of parts.entries()) {
+      await this.#writePart(shard, part, body, results, options)
+      const cause = results[part[0] as number]
+      if (!(cause instanceof QuorateError)) continue
+      // The failed part may yet be applied, or be repeated: either would overwrite later items.
+      const message = 'the write was not sent: an earlier part of the batch got no answer'
+      const unsent = isUncertain(cause)
+        ? new QuorateError('UNAVAILABLE', message, { cause, retryable: true })
+        : cause
+      for (const later of parts.slice(at + 1)) for (const item of later.part) results[item] = unsent
+      return
+    }
   }
 
   /**
