@@ -484,4 +484,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'No part of a batch that was refused returns after a crash.',
     killedBy: [{ file: `${tests}/start-without-room.test.ts`, name: 'refuses no write' }],
   },
+  {
+    id: 'storage-faults-header-without-ballast',
+    file: `${src}/log/segment-chain.ts`,
+    find: '(await this.#context.ballast.release())',
+    replace: 'false',
+    breaks: 'The reserve keeps the log writable, also with copy-on-write.',
+    killedBy: [`${tests}/copy-on-write.test.ts`],
+  },
+  {
+    id: 'storage-faults-spare-takes-ballast',
+    file: `${src}/log/segment-chain.ts`,
+    find: 'if (!keepsRoom) this.#spares.prepare()',
+    replace: 'this.#spares.prepare()',
+    breaks: 'The reserve keeps the log writable, also with copy-on-write.',
+    killedBy: [`${tests}/copy-on-write.test.ts`],
+  },
 ]

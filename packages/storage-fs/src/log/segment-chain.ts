@@ -126,8 +126,14 @@ export class SegmentChain {
    * Continues in another segment, with space for a frame of this size, from the current end of the
    * log. Later bytes in the previous segment are invalid from then on. Returns an error if the disk
    * is full.
+   *
+   * @param keepsRoom - whether no further segment is prepared: with copy-on-write it would take the room for writes
    */
-  async advance(bytes: number, seal: boolean): Promise<QuorateError | undefined> {
+  async advance(
+    bytes: number,
+    seal: boolean,
+    keepsRoom = false,
+  ): Promise<QuorateError | undefined> {
     const old = this.current
     const spare = await this.#spares.take(SEGMENT_HEADER_BYTES + bytes + 2 * FRAME_HEADER_BYTES)
     if (spare instanceof QuorateError) {
@@ -156,7 +162,9 @@ export class SegmentChain {
     } catch (error) {
       this.#spares.discard(spare)
       if (!isFullJob(error)) throw error
-      return noSpace(error)
+      return (await this.#context.ballast.release())
+        ? this.advance(bytes, seal, true)
+        : noSpace(error)
     }
     try {
       // Only now, so that a sealed segment without a successor means that one was lost.
@@ -175,7 +183,7 @@ export class SegmentChain {
     this.#end = { offset: SEGMENT_HEADER_BYTES, lsn: header.lsn, crc: header.previousCrc }
     this.#size = spare.bytes
     this.#seed = segmentSeed(header.store, header.seq)
-    this.#spares.prepare()
+    if (!keepsRoom) this.#spares.prepare()
     this.#context.events.space(true)
     return undefined
   }
