@@ -122,3 +122,23 @@ test('a voter that lacks entries of its snapshot accepts in the next membership 
   live(group, 500)
   expect(group.calls.get(refill).state).toBe('done')
 })
+
+test('a voter that has the entries of an offered snapshot accepts during its fetch', () => {
+  const group = idle()
+  group.cut('c', 'a')
+  const refill = group.refill('c')
+  group.propose('a', Uint8Array.of(2))
+  live(group, 200)
+  const { index } = group.snapshot('a')
+  expect(statusOf(group, 'c').commitIndex).toBe(index)
+  group.heal()
+  // The acknowledgement was lost with the connection, so the leader takes `c` to lack a compacted entry.
+  group.step('a', { type: 'peerReachable', peer: 'c' })
+  group.crash('b')
+  const write = group.propose('a', Uint8Array.of(3))
+  liveFetching(group, 5_000)
+  expect(group.calls.get(write).state).toBe('done')
+  expect(group.calls.get(refill).state).not.toBe('done')
+  live(group, 500)
+  expect(group.calls.get(refill).state).toBe('done')
+})

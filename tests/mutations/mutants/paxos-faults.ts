@@ -566,4 +566,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The wait for a donor does not grow while it answers.',
     killedBy: [{ file: `${test}/catching-up.test.ts`, name: 'for a silent one' }],
   },
+  {
+    id: 'paxos-faults-refill-hides-a-complete-log',
+    file: `${src}/follower/snapshot.ts`,
+    find: 'if (r.leader === from) report(r, from)',
+    replace: 'if (r.leader === from && !asks) report(r, from)',
+    breaks: 'A voter whose log needs no snapshot gets entries during its state transfer.',
+    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'has the entries of an offered' }],
+  },
 ]

@@ -73,7 +73,7 @@ function give(
     ballot: r.promised,
     prev,
     decided: r.decided,
-    base: base !== undefined && base.version > 0 ? base : undefined,
+    base: base?.version ? base : undefined,
     entries,
   })
 }

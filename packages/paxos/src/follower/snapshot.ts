@@ -20,10 +20,10 @@ export function handleOffer(r: PaxosState, from: NodeId, m: Offer): void {
   const asks = refillsFrom(r, m.snapshot)
   if (pullGoesOn(r, from) && !asks) return
   if (m.config < r.config || (r.role === 'leader' && m.config === r.config)) return
-  if (index <= r.decided && !asks) {
-    r.mark('paxos/snapshot/already-there')
+  if (index <= r.decided) {
+    // Also during a state transfer: the leader may send no entries until it knows that this log needs no snapshot.
     if (r.leader === from) report(r, from)
-    return
+    if (!asks) return r.mark('paxos/snapshot/already-there')
   }
   if (r.adoption?.from === from) giveWay(r)
   const { fetch } = r
