@@ -157,6 +157,15 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/watch-busy-client.test.ts', name: 'a burst' }],
   },
   {
+    id: 'kv-calls-watch-pages-always-late',
+    file: 'packages/kv/src/store/watching.ts',
+    find: 'Math.max(POLL_MS, neededMs)',
+    replace: 'Math.min(POLL_MS, POLL_MS + neededMs)',
+    breaks:
+      'On a slow line a watch that is behind shows nothing more, and fills the line for ever.',
+    killedBy: [{ file: 'packages/kv/test/watch-slow-line.test.ts', name: 'through 1 Mbit' }],
+  },
+  {
     id: 'kv-calls-watch-compacted-cut-off',
     file: 'packages/kv/src/routing/router.ts',
     find: 'if (!mayHavePage) break',

@@ -16,6 +16,9 @@ import { tokenOf } from './watch-token.ts'
 import type { Positions } from './watch-token.ts'
 
 const POLL_MS = 20_000
+const POLL_MAX_MS = 600_000
+/** Below 2, since a poll without news may take half of its time. */
+const POLL_GROWTH = 1.5
 const BUSY_PAUSE_MS = 50
 /** Polls of other watches may use up `callsMax` for ever: the owner then has to learn of it. */
 const BUSY_PAUSES_MAX = POLL_MS / BUSY_PAUSE_MS
@@ -43,6 +46,8 @@ export class Watching {
   readonly #ready: Polled[] = []
   /** Pages that wait until another shard has shown all that it had, by that shard. */
   readonly #held = new Map<ShardId, Polled[]>()
+  /** How long the last poll of each shard took, with or without an answer. */
+  readonly #tookMs = new Map<ShardId, number>()
   #failure: { readonly error: unknown } | undefined
   #wake = (): void => {}
   /** Until a poll was answered, the watch is refused like any other call. */
@@ -111,6 +116,7 @@ export class Watching {
     }
     if (!last) return false
     this.#positions.delete(shard)
+    this.#tookMs.delete(shard)
     this.#ready.push(...(this.#held.get(shard) ?? []))
     this.#held.delete(shard)
     return true
@@ -131,14 +137,11 @@ export class Watching {
   }
 
   async #poll(shard: ShardId): Promise<WatchPage> {
-    const router = this.#router
-    const after = this.#positions.get(shard) as number
     const { prefix, exact, before } = this.#watched
     for (let pauses = 0; ;) {
       await this.#known(shard)
       try {
-        const options = { signal: this.#signal, timeoutMs: POLL_MS, exact, before }
-        const page = decodeWatchPage(await router.watch(shard, after, prefix, options))
+        const page = decodeWatchPage(await this.#ask(shard))
         if (before === true && page.changes.some(lacksBefore)) throw olderHost('a watch')
         if (exact !== true) return page
         // Hosts of the first release send all keys that begin with it.
@@ -150,8 +153,26 @@ export class Watching {
         if (isQuorateError(error, 'TIMEOUT')) continue
         const isBusy = isQuorateError(error, 'LIMIT_EXCEEDED') && error.retryable
         if (!isBusy || !this.#isRunning || ++pauses > BUSY_PAUSES_MAX) throw error
-        await pause(router.clock, BUSY_PAUSE_MS, this.#signal)
+        await pause(this.#router.clock, BUSY_PAUSE_MS, this.#signal)
       }
+    }
+  }
+
+  /**
+   * One poll, with more time than the last one took. On a slow line its page waits behind those of other shards:
+   * if all of them came too late, their repetitions would fill the line for ever.
+   */
+  async #ask(shard: ShardId): Promise<Uint8Array> {
+    const router = this.#router
+    const { prefix, exact, before } = this.#watched
+    const neededMs = Math.ceil(POLL_GROWTH * (this.#tookMs.get(shard) ?? 0))
+    const timeoutMs = Math.min(Math.max(POLL_MS, neededMs), POLL_MAX_MS)
+    const options = { signal: this.#signal, timeoutMs, exact, before }
+    const beganMs = router.clock.now()
+    try {
+      return await router.watch(shard, this.#positions.get(shard) as number, prefix, options)
+    } finally {
+      this.#tookMs.set(shard, router.clock.now() - beganMs)
     }
   }
 
