@@ -11,6 +11,11 @@ import { StillHosts } from './support/still-hosts.ts'
 
 /** As for WebSockets. */
 const QUEUE_BYTES_MAX = 8_388_608
+const consensus = raft({
+  electionTimeoutMs: 2_000,
+  heartbeatIntervalMs: 500,
+  hibernateAfterMs: 3_000,
+})
 
 /** Makes listeners whose answers share one line. */
 function slowLine(clock: Clock, bytesPerMs: number) {
@@ -46,28 +51,13 @@ function slowLine(clock: Clock, bytesPerMs: number) {
   }
 }
 
-test.each([
-  { ids: ['a'], mbits: 1 },
-  { ids: ['a', 'b', 'c'], mbits: 4 },
-])('a watch catches up through $mbits Mbit/s from the hosts $ids', async ({ ids, mbits }) => {
-  const hosts = new StillHosts(...ids)
-  const { clock, network } = hosts
-  const onLine = slowLine(clock, mbits * 125)
-  const partitioner = hashRing({ members: ids, shards: 16, replicas: ids.length })
-  const consensus = raft({
-    electionTimeoutMs: 2_000,
-    heartbeatIntervalMs: 500,
-    hibernateAfterMs: 3_000,
-  })
-  const stores: Kv[] = []
-  for (const id of ids) {
-    const kv = await hosts.store(id, { partitioner, consensus })
-    stores.push(kv)
-    await hosts.run(serveKv({ kv, listener: onLine(network.listener(id)), advertise: id }))
-  }
-  const kv = stores[0] as Kv
-  const options = { addresses: ids, dialer: network.dialer(), clock, random: createRandom(1) }
-  const client = await hosts.run(connect(options))
+/** Writes 20 MB, and reads them by a watch from before. */
+async function expectToCatchUp(
+  hosts: StillHosts,
+  kv: Kv,
+  watcher: Pick<Kv, 'watch'>,
+): Promise<void> {
+  const { clock } = hosts
   const first = kv.watch()[Symbol.asyncIterator]().next()
   await pass(clock, 8_000, 100)
   await hosts.run(kv.put('first', 'v'))
@@ -77,7 +67,7 @@ test.each([
 
   const seen: string[] = []
   const read = async (): Promise<void> => {
-    for await (const event of client.watch({ after })) {
+    for await (const event of watcher.watch({ after })) {
       if (seen.push(event.keyText()) === keys.length) return
     }
   }
@@ -86,4 +76,55 @@ test.each([
     await pass(clock, 60_000, 500)
   }
   expect(seen.toSorted()).toEqual(keys.toSorted())
+}
+
+test.each([
+  { ids: ['a'], mbits: 1 },
+  { ids: ['a', 'b', 'c'], mbits: 4 },
+])('a watch catches up through $mbits Mbit/s from the hosts $ids', async ({ ids, mbits }) => {
+  const hosts = new StillHosts(...ids)
+  const { clock, network } = hosts
+  const onLine = slowLine(clock, mbits * 125)
+  const partitioner = hashRing({ members: ids, shards: 16, replicas: ids.length })
+  const stores: Kv[] = []
+  for (const id of ids) {
+    const kv = await hosts.store(id, { partitioner, consensus })
+    stores.push(kv)
+    await hosts.run(serveKv({ kv, listener: onLine(network.listener(id)), advertise: id }))
+  }
+  const kv = stores[0] as Kv
+  const options = { addresses: ids, dialer: network.dialer(), clock, random: createRandom(1) }
+  const client = await hosts.run(connect(options))
+  await expectToCatchUp(hosts, kv, client)
+})
+
+test('a watch on a host without replicas catches up through 4 Mbit/s', async () => {
+  const members = ['a', 'b', 'c']
+  const hosts = new StillHosts(...members, 'far')
+  const { clock, network } = hosts
+  const makeTransport = network.transport.bind(network)
+  let freeMs = 0
+  network.transport = () => {
+    const transport = makeTransport()
+    const send = transport.send.bind(transport)
+    let queued = 0
+    transport.send = (to, frame, lane) => {
+      if (to !== 'far') return send(to, frame, lane)
+      const { length } = frame
+      if (queued + length > QUEUE_BYTES_MAX) return 'dropped'
+      const copy = frame.slice()
+      queued += length
+      freeMs = Math.max(freeMs, clock.now()) + length / 500
+      clock.setTimer(freeMs - clock.now(), () => {
+        queued -= length
+        send(to, copy, lane)
+      })
+      return 'queued'
+    }
+    return transport
+  }
+  const options = { partitioner: hashRing({ members, shards: 16, replicas: 3 }), consensus }
+  const kv = await hosts.store('a', options)
+  for (const id of ['b', 'c']) await hosts.store(id, options)
+  await expectToCatchUp(hosts, kv, await hosts.store('far', options))
 })

@@ -166,6 +166,15 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/watch-slow-line.test.ts', name: 'through 1 Mbit' }],
   },
   {
+    id: 'kv-calls-watch-late-page-of-host',
+    file: 'packages/kv/src/store/late-reads.ts',
+    find: " || request.kind === 'watch'",
+    replace: '',
+    breaks:
+      'A watch on a distant host without replicas discards every page, since each comes late.',
+    killedBy: [{ file: 'packages/kv/test/watch-slow-line.test.ts', name: 'without replicas' }],
+  },
+  {
     id: 'kv-calls-watch-compacted-cut-off',
     file: 'packages/kv/src/routing/router.ts',
     find: 'if (!mayHavePage) break',

@@ -20,16 +20,19 @@ export type Forward = (
   waitMs?: number,
 ) => void
 
-/** Sends the requests of a host's router, and passes on late answers to reads. */
+/** Sends the requests of a host's router, and passes on late answers to reads and polls. */
 export function withLateReads(
   { id, clock, limits }: Pick<Host, 'id' | 'clock' | 'limits'>,
   forward: Forward,
 ): Exchange['send'] {
   const openMax = Math.floor(limits.pendingCallsMax * SHARE)
-  let open = 0
+  // Polls are counted apart: those of idle watches are always open.
+  const open = { reads: 0, polls: 0 }
   return (to, request, respond, attempts) => {
-    const isRemoteRead = (request.kind === 'query' || request.kind === 'map') && to !== id
-    if (!isRemoteRead || attempts === undefined || open >= openMax)
+    const kind = request.kind === 'watch' ? 'polls' : 'reads'
+    const isRead = request.kind === 'query' || request.kind === 'map' || request.kind === 'watch'
+    const isRemoteRead = isRead && to !== id
+    if (!isRemoteRead || attempts === undefined || open[kind] >= openMax)
       return forward(to, request, respond)
     const waitMs = Math.min(attempts.untilMs - clock.now(), WAIT_MAX_MS)
     if (waitMs <= request.timeoutMs) return forward(to, request, respond)
@@ -40,11 +43,11 @@ export function withLateReads(
       respond(errorReply(0, error))
     })
     const onReply = (reply: KvReply): void => {
-      open--
+      open[kind]--
       timer.cancel()
       if (reply.ok || !isLate) respond(reply)
     }
-    open++
+    open[kind]++
     forward(to, request, onReply, waitMs)
   }
 }
