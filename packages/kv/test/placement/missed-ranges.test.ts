@@ -81,7 +81,12 @@ test('a backup names the keys of a missed merge, and a scan reads the others', a
 test('a survivor that has missed a split is not merged, and gets no epoch by a move', async () => {
   await using cluster = await clusterOf()
   const kv = await miss(cluster, 0, ({ admin }) => admin.split('m'))
+  // The leader of the map plans an order unchecked if a shard does not answer it soon, as during an election.
+  for (const key of ['k', 'z']) await cluster.kv('c').get(key)
   await expect(kv.admin.merge('k')).rejects.toMatchObject({ code: 'CONFLICT' })
+  // Otherwise the map may plan a move to the new host before the order.
+  await kv.admin.pause()
+  await rests(kv)
   await cluster.start('d')
   await kv.admin.join('d')
   await kv.admin.move(0, 'c', 'd')
