@@ -331,11 +331,11 @@ export function membershipCommitted(r: RaftState): void {
     }
     return
   }
-  if (change?.stage === 'learn') {
+  if (change !== undefined && change.stage === 'learn') {
     membershipCaughtUp(r)
     return
   }
-  if (change?.stage === 'change') {
+  if (change !== undefined && change.stage === 'change') {
     r.change = undefined
     r.out.complete(change.id)
   }
