@@ -34,6 +34,28 @@ export function liveWithout(group: Group, ms: number): void {
 }
 
 export const refills: Readonly<Record<string, Scenario>> = {
+  'a voter that has the entries of an offered snapshot counts during its fetch'(context) {
+    const group = groupOf(context, abc)
+    elect(group, 'a')
+    put(group, 'a', 'x')
+    group.cut('c', 'a')
+    const refill = group.refill('c')
+    group.propose('a', encodeUtf8('y'))
+    live(group, 200)
+    group.snapshot('a')
+    group.heal()
+    // The acknowledgement was lost with the connection, so the leader takes `c` to lack a compacted entry.
+    group.step('a', { type: 'peerUnreachable', peer: 'c' })
+    group.step('a', { type: 'peerReachable', peer: 'c' })
+    group.crash('b')
+    const write = group.propose('a', encodeUtf8('z'))
+    liveWithout(group, 5_000)
+    expect(group.calls.get(write).state).toBe('done')
+    expect(group.calls.get(refill).state).not.toBe('done')
+    live(group, 500)
+    expect(group.calls.get(refill).state).toBe('done')
+  },
+
   'a leader does not transfer leadership to a preferred voter that is being refilled'(context) {
     const own = { b: { priority: 2 } }
     const group = groupOf(context, abc, {}, { own })

@@ -550,4 +550,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read with `maxStalenessMs` in an idle group ends after a failed refill.',
     killedBy: [{ file: `${tests}/refills.test.ts`, name: 'ends after a refill has failed' }],
   },
+  {
+    id: 'raft-faults-refill-hides-a-complete-log',
+    file: 'packages/raft/src/follower/snapshot.ts',
+    find: '    acknowledge(r, from, m.id, r.commitIndex)\n',
+    replace: '    if (!refills) acknowledge(r, from, m.id, r.commitIndex)\n',
+    breaks: 'A voter whose log needs no snapshot gets entries during its refill.',
+    killedBy: [{ file: 'packages/raft/test/refills.test.ts', name: 'entries of an offered' }],
+  },
 ]

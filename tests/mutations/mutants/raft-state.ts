@@ -89,8 +89,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-state-offer-acknowledged-unfetched',
     file: `${src}/follower/snapshot.ts`,
-    find: 'if (r.log.matches(index, epoch) && !refills) {',
-    replace: 'if (index <= r.log.lastIndex && !refills) {',
+    find: 'else if (r.log.matches(index, epoch)) {',
+    replace: 'else if (index <= r.log.lastIndex) {',
     breaks: 'A snapshot is acknowledged once it is there.',
     killedBy: [
       {

@@ -348,11 +348,13 @@ module raft {
   pure def onOffer(r: Replica, o: Snapshot): Replica = {
     pure val index = o.log.length()
     pure val s = { ...r, commit: max(r.commit, index) }
-    if (o.log.isPrefixOf(r.log) and not(r.refilling and index > r.applied))
-      s.acknowledge(o.seq, true, s.commit)
+    pure val complete = o.log.isPrefixOf(r.log)
+    // A log that needs no snapshot is acknowledged at once, also if a refill fetches the snapshot.
+    pure val answered = if (complete) s.acknowledge(o.seq, true, s.commit) else s
+    if (complete and not(r.refilling and index > r.applied)) answered
     else acknowledge({
-      ...s, log: r.log.merge(o.log), base: index, snapshot: index, refilling: false, dirty: true,
-      initial: if (o.log.isPrefixOf(r.log)) r.initial else o.initial,
+      ...answered, log: r.log.merge(o.log), base: index, snapshot: index, refilling: false, dirty: true,
+      initial: if (complete) r.initial else o.initial,
     }, o.seq, true, index)
   }
 

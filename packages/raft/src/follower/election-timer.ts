@@ -155,7 +155,7 @@ export function retryMs(r: RaftState): number {
 
 /** Whether what is applied waits to be replaced. */
 export function refilling(r: RaftState): boolean {
-  return r.refill !== undefined && r.refill.installed === 0
+  return r.refill?.installed === 0
 }
 
 /** The current leadership priority of this replica: 0 if it cannot or should not lead. */

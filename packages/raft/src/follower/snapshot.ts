@@ -15,24 +15,23 @@ export function handleOffer(r: RaftState, from: NodeId, m: SnapshotOffer): void 
   // No leader has an entry of a later term than its own, and indexes have a limit.
   if (epoch > m.term || index > INDEX_MAX) return
   const refills = refillsFrom(r, m.snapshot)
-  if (index <= r.commitIndex && !refills) {
-    r.mark('raft/snapshot/already-there')
-    acknowledge(r, from, m.id, r.commitIndex)
-    return
-  }
-  if (r.log.matches(index, epoch) && !refills) {
+  if (index <= r.commitIndex) r.mark('raft/snapshot/already-there')
+  else if (r.log.matches(index, epoch)) {
     // The log holds the snapshot's last entry, and so all that the snapshot contains.
     r.mark('raft/snapshot/log-suffices')
     r.commitIndex = index
-    acknowledge(r, from, m.id, index)
-    return
+  }
+  if (index <= r.commitIndex) {
+    // Also during a refill: the leader may send no entries until it knows that this log needs no snapshot.
+    acknowledge(r, from, m.id, r.commitIndex)
+    if (!refills) return
   }
   const { fetch } = r
   const same = fetch?.snapshot.id === m.snapshot.id
   // A current fetch is not replaced by a newer snapshot: if snapshots are taken faster than they
   // are transferred, none would ever arrive. The same holds for leaders without a quorum, which step
   // down before they repeat an offer: only the second offer of a later leader replaces it.
-  if (!same && fetch !== undefined && (fetch.term === r.term || fetch.declinedIn !== r.term)) {
+  if (!same && fetch && (fetch.term === r.term || fetch.declinedIn !== r.term)) {
     r.mark('raft/snapshot/fetch-goes-on')
     r.fetch = { ...fetch, declinedIn: r.term }
     return

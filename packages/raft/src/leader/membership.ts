@@ -331,11 +331,11 @@ export function membershipCommitted(r: RaftState): void {
     }
     return
   }
-  if (change !== undefined && change.stage === 'learn') {
+  if (change?.stage === 'learn') {
     membershipCaughtUp(r)
     return
   }
-  if (change !== undefined && change.stage === 'change') {
+  if (change?.stage === 'change') {
     r.change = undefined
     r.out.complete(change.id)
   }

@@ -177,7 +177,7 @@ export function entriesReadFor(
     r.mark('raft/replication/read-useless')
     // The entries were compacted meanwhile, or the peer no longer needs them.
     if (p.next < r.log.firstIndex) offerSnapshot(r, p)
-    else if (entries !== undefined && entries.length > 0) sendAppend(r, p)
+    else if (entries?.length) sendAppend(r, p)
     return
   }
   let at = 0
