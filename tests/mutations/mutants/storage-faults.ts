@@ -436,8 +436,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-snapshot-brought-back-without-reserve',
     file: `${src}/snapshots/snapshot-sweep.ts`,
-    find: 'sparingly(fs, directory, () => fs.rename(`${path}.corrupt`, path))',
-    replace: 'fs.rename(`${path}.corrupt`, path)',
+    find: 'sparingly(fs, directory, () => fs.rename(sound, path))',
+    replace: 'fs.rename(sound, path)',
     breaks: 'A host with a snapshot that was set aside starts on a full disk, with its reserve.',
     killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'no room for its name' }],
   },
@@ -455,7 +455,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-check-misses-snapshot-set-aside',
     file: `${src}/repair/inspect.ts`,
-    find: 'checkSnapshot(fs, `${path}.corrupt`, owner, meta) === undefined',
+    find: 'soundSetAsidePath(fs, directory, owner, meta) !== undefined',
     replace: 'false',
     breaks: 'A check reports no damage for a snapshot that a start brings back.',
     killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'as a start does' }],

@@ -11,6 +11,7 @@ import { LOG_DIRECTORY, META_FILE, TYPE_COPY, TYPE_ENTRY } from '../format/layou
 import type { MetaSlot } from '../format/meta-file.ts'
 import { ownSlot, slotsOf } from '../format/meta-file.ts'
 import { isRepaired } from './repair-mark.ts'
+import { soundSetAsidePath } from './set-aside-snapshots.ts'
 import { lostGroups } from '../recovery/lost-groups.ts'
 import { Groups, PARTS, applyRecord } from '../recovery/replay.ts'
 import type { FrameView, Segment, SegmentBytes } from '../format/segment.ts'
@@ -233,7 +234,7 @@ function verifyGroups(
       const wrong = checkSnapshot(fs, path, owner, meta)
       if (wrong === undefined) continue
       // A start brings it back.
-      if (checkSnapshot(fs, `${path}.corrupt`, owner, meta) === undefined) continue
+      if (soundSetAsidePath(fs, directory, owner, meta) !== undefined) continue
       const message = `snapshot ${path}: ${wrong}${wayOut(image, meta)}`
       findings.push({ kind: 'damage', message })
     }

@@ -9,6 +9,7 @@ import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { SnapshotFileOwner, SnapshotName } from '../format/snapshot-file.ts'
 import { checkSnapshot, parseSnapshotName, snapshotPath } from '../format/snapshot-file.ts'
 import { sparingly } from '../log/ballast.ts'
+import { soundSetAsidePath } from '../repair/set-aside-snapshots.ts'
 
 /** A group that starts from an older snapshot, because the newest is damaged. */
 export interface SnapshotFallback {
@@ -111,9 +112,10 @@ function bringBack(
   owner: SnapshotFileOwner,
   expected: SnapshotMeta,
 ): boolean {
+  const sound = soundSetAsidePath(fs, directory, owner, expected)
+  if (sound === undefined) return false
   const path = snapshotPath(directory, owner.group, expected.id)
-  if (checkSnapshot(fs, `${path}.corrupt`, owner, expected) !== undefined) return false
-  sparingly(fs, directory, () => fs.rename(`${path}.corrupt`, path))
+  sparingly(fs, directory, () => fs.rename(sound, path))
   return true
 }
 
