@@ -250,4 +250,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A damaged key does not make a read return a record that was deleted.',
     killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'never taken for those' }],
   },
+  {
+    id: 'kv-disk-damaged-next-refuses',
+    file: 'packages/kv/src/disk/records.ts',
+    find: '    } catch {\n      return UNREACHED_ID',
+    replace: '    } catch (error) {\n      throw error',
+    breaks: 'A damaged record of the next number does not keep a shard from a host.',
+    killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'next number is damaged' }],
+  },
 ]

@@ -6,6 +6,8 @@ import type { CheckedDatabase, KvDatabaseWrite } from './database.ts'
 
 const ROOT_VERSION = 1
 const ID_DIGITS = 12
+/** Half of what the digits hold: no shard gets there by counting. */
+const UNREACHED_ID = 2 ** 47
 /** Follows every digit. */
 const AFTER_DIGITS = '~'
 /** A commit takes no further list once it deletes so many listed records: a capture can hold millions. */
@@ -82,8 +84,7 @@ export class Records {
     const root = this.#database.get(this.#rootKey)
     const state = root === undefined || root.length === 0 ? undefined : this.#readRoot(root)
     const firstUnused = this.#key(this.#nextId)
-    const next = this.#database.get(this.#nextKey)
-    if (next !== undefined) this.#nextId = Math.max(this.#nextId, new ByteReader(next).varint())
+    this.#nextId = Math.max(this.#nextId, this.#readNext())
     this.#claim = async () => {
       await this.#database.clear(firstUnused, this.#prefix + AFTER_DIGITS)
       // By its root a shard is found again, should its log be dropped before the first commit.
@@ -252,6 +253,16 @@ export class Records {
     if (replaced > 0) this.#replaced = { id: replaced, commits: 0 }
     this.#lists = readIds(reader).map((id) => ({ id, commits: 0 }))
     return reader.raw(reader.remaining)
+  }
+
+  /** Damage to it must not keep a shard from this host for good: no state needs it, and the next write replaces it. */
+  #readNext(): number {
+    try {
+      const next = this.#database.get(this.#nextKey)
+      return next === undefined ? 0 : new ByteReader(next).varint()
+    } catch {
+      return UNREACHED_ID
+    }
   }
 
   #write(writes: KvDatabaseWrite[]): void {

@@ -114,6 +114,27 @@ describe('records', () => {
     expect((await opened(database)).add()).toBe(2)
   })
 
+  test.each(['crash', 'drop'])(
+    'go on with unused numbers after a %s if the next number is damaged',
+    async (event) => {
+      const { records, database, add, commit } = await opened()
+      add()
+      await commit(7)
+      const last = add()
+      records.spill()
+      await records.writing
+      if (event === 'drop') await records.destroy()
+      database.values.get('kv/next/0')![0]! ^= 1
+      const next = await opened(database)
+      expect(next.state).toBe(event === 'drop' ? undefined : 7)
+      const id = next.records.add(bytes('new'))
+      expect(id).toBeGreaterThan(last)
+      await next.commit()
+      const later = await opened(database)
+      expect([later.records.read(id), later.add()]).toEqual([bytes('new'), id + 1])
+    },
+  )
+
   test('that are written before the replica has started stay', async () => {
     const database = new FakeDatabase()
     const records = new Records(new CheckedDatabase(database), 'kv', 0)
