@@ -1,11 +1,12 @@
 // Identity over real sockets: wiped disks, old copies, doubles, messages of other connections.
 import { once } from 'node:events'
+import type { TransportContext } from '@quorate/core'
 import { WebSocket } from 'ws'
 import { afterEach, expect, test } from 'vitest'
 import { drawInstance, Handshake } from '../src/handshake.ts'
 import { sharedKeys, TAG_BYTES } from '../src/secret.ts'
 import { kind, SEALED } from '../src/wire.ts'
-import { bytes, closeHosts, context, host, type TestHost } from './rig.ts'
+import { bytes, closeHosts, context, host, ManualClock, type TestHost } from './rig.ts'
 
 afterEach(closeHosts)
 
@@ -100,23 +101,83 @@ test('of two processes under one name, one connection stands at a time', async (
   )
 })
 
-test.each([
-  ['an earlier start', { store: 'second', epoch: 1 }],
-  ['an earlier storage', { store: 'first', epoch: 7 }],
-])('a late handshake of %s does not replace the connection of a host', async (_, earlier) => {
-  const a = await host('a', { peers: { b: '' } })
-  const identity = { context: context('b', earlier), instance: drawInstance(), keys: () => [] }
+/** A handshake of `b` as far as its last message, which `end` sends; `end` resolves with the answer. */
+async function begin(
+  a: TestHost,
+  run: Partial<TransportContext>,
+): Promise<{ ws: WebSocket; end: () => Promise<unknown> }> {
+  const identity = { context: context('b', run), instance: drawInstance(), keys: () => [] }
   const handshake = new Handshake(identity, 'a', { checkPeer() {}, admit() {} })
   const ws = new WebSocket(a.url)
+  const closed = once(ws, 'close')
   await once(ws, 'open')
   ws.send(handshake.start())
   const [hello] = await once(ws, 'message')
+  const end = (): Promise<unknown> => {
+    for (const proof of handshake.receive(hello as Buffer).send) ws.send(proof)
+    return Promise.race([once(ws, 'message'), closed])
+  }
+  return { ws, end }
+}
+
+/** No handshake and no connection of this host ends by time. */
+const patient = (): Promise<TestHost> =>
+  host('a', { peers: { b: '' } }, { clock: new ManualClock() })
+
+/** Starts `b` on its second storage, and tells whether `a` accepts it. */
+async function acceptsSecond(a: TestHost): Promise<boolean> {
   const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'second', epoch: 2 })
-  await b.inbox.until('a reachable')
-  for (const proof of handshake.receive(hello as Buffer).send) ws.send(proof)
-  ws.close()
-  await once(ws, 'close')
+  await Promise.race([
+    b.log.until(mentions(/another storage than before/)),
+    b.inbox.until('a reachable'),
+  ])
+  return b.inbox.lines.includes('a reachable')
+}
+
+test.each([
+  ['an earlier start', { store: 'second', epoch: 1 }],
+  ['an earlier storage', { store: 'first', epoch: 7 }],
+  ['an earlier storage with rejoin', { store: 'first', epoch: 7, rejoin: true }],
+])('a late handshake of %s does not replace the connection of a host', async (_, earlier) => {
+  const a = await patient()
+  const late = await begin(a, earlier)
+  expect(await acceptsSecond(a)).toBe(true)
+  await late.end()
   expect(a.inbox.lines).toEqual(['b reachable'])
+})
+
+test('a host that is named anew during the handshake of a dead run may come with another storage', async () => {
+  const a = await patient()
+  const late = await begin(a, { store: 'first', epoch: 7 })
+  a.transport.setPeer('b', '')
+  await late.end()
+  late.ws.terminate()
+  await a.inbox.until('b unreachable')
+  expect(await acceptsSecond(a)).toBe(true)
+})
+
+test('a host that is named anew during its handshake connects, and its storage is kept', async () => {
+  const a = await patient()
+  const slow = await begin(a, { store: 'first', epoch: 7 })
+  a.transport.setPeer('b', '')
+  await slow.end()
+  expect(a.inbox.lines).toEqual(['b reachable'])
+  slow.ws.close()
+  await a.inbox.until('b unreachable')
+  expect(await acceptsSecond(a)).toBe(false)
+})
+
+test('a handshake is not affected when another host connects or is named', async () => {
+  const a = await patient()
+  const slow = await begin(a, { store: 'first', epoch: 7 })
+  a.transport.setPeer('c', '')
+  await host('c', { peers: { a: a.url }, ...quick })
+  await a.inbox.until('c reachable')
+  await slow.end()
+  expect(a.inbox.lines).toEqual(['c reachable', 'b reachable'])
+  slow.ws.terminate()
+  await a.inbox.until('b unreachable')
+  expect(await acceptsSecond(a)).toBe(false)
 })
 
 const secret = 'a secret of thirty-two characters'

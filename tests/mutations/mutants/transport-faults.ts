@@ -325,9 +325,27 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'transport-faults-late-handshake-of-earlier-run',
     file: `${ws}/transport.ts`,
-    find: ' || isOutdated || ',
+    find: ' || isOvertaken || ',
     replace: ' || ',
     breaks: 'A late handshake of an earlier run of a peer does not replace its connection.',
     killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'a late handshake' }],
+  },
+  {
+    id: 'transport-faults-late-handshake-undoes-set-peer',
+    file: `${ws}/transport.ts`,
+    find: 'pending.isNamed = true',
+    replace: 'pending.isNamed = false',
+    breaks: 'A host that is named anew during the handshake of a dead run may have another disk.',
+    killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'of a dead run' }],
+  },
+  {
+    id: 'transport-faults-set-peer-ends-handshakes',
+    file: `${ws}/transport.ts`,
+    find: 'pending.isNamed = true',
+    replace: "pending.giveUp('named anew')",
+    breaks: 'A peer on a slow line connects however often setPeer is called.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/identity.test.ts', name: 'during its handshake' },
+    ],
   },
 ]
