@@ -518,7 +518,7 @@ class RunningHost implements Host {
   }
 }
 
-/** The next start may lack `rejoin` and be given members: only the replica's first write then tells of the loss. */
+/** The next start may lack `rejoin` and be given members: only the replica's first write then records the loss. */
 async function rejoined(replica: HostedReplica): Promise<HostedReplica> {
   try {
     await replica.firstWrites()
