@@ -98,7 +98,8 @@ test.each([
   await expectToCatchUp(hosts, kv, client)
 })
 
-test('a watch on a host without replicas catches up through 4 Mbit/s', async () => {
+/** Three hosts with 16 shards, and one without replicas that gets their frames through 4 Mbit/s. */
+async function withFarHost() {
   const members = ['a', 'b', 'c']
   const hosts = new StillHosts(...members, 'far')
   const { clock, network } = hosts
@@ -126,5 +127,18 @@ test('a watch on a host without replicas catches up through 4 Mbit/s', async () 
   const options = { partitioner: hashRing({ members, shards: 16, replicas: 3 }), consensus }
   const kv = await hosts.store('a', options)
   for (const id of ['b', 'c']) await hosts.store(id, options)
-  await expectToCatchUp(hosts, kv, await hosts.store('far', options))
+  return { hosts, kv, far: await hosts.store('far', options) }
+}
+
+test('a watch on a host without replicas catches up through 4 Mbit/s', async () => {
+  const { hosts, kv, far } = await withFarHost()
+  await expectToCatchUp(hosts, kv, far)
+})
+
+test('a watch that such a host passes on for a client catches up too', async () => {
+  const { hosts, kv, far } = await withFarHost()
+  const { clock, network } = hosts
+  await hosts.run(serveKv({ kv: far, listener: network.listener('far') }))
+  const options = { addresses: ['far'], dialer: network.dialer(), clock, random: createRandom(1) }
+  await expectToCatchUp(hosts, kv, await hosts.run(connect(options)))
 })

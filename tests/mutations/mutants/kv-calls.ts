@@ -248,4 +248,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A call that is refused for its signal does not count towards `callsMax`.',
     killedBy: [{ file: 'packages/kv/test/options.test.ts', name: 'leaves room for others' }],
   },
+  {
+    id: 'kv-calls-watch-late-page-passed-on',
+    file: 'packages/kv/src/store/late-reads.ts',
+    find: 'forward(to, request, onReply, WAIT_MAX_MS)',
+    replace: 'forward(to, request, onReply)',
+    breaks: 'A distant host discards every page of the watch of a client, since each comes late.',
+    killedBy: [{ file: 'packages/kv/test/watch-slow-line.test.ts', name: 'passes on' }],
+  },
 ]

@@ -21,7 +21,7 @@ export function handleFor(
 ): void {
   const go = (then: Respond): void => {
     if (target === '') store.handle(request, then)
-    else store.forward(target, request, then)
+    else store.passOn(target, request, then)
   }
   const { access } = store
   if (!access.isOn) respond = checkedLater(store, caller, request, respond)

@@ -51,3 +51,22 @@ export function withLateReads(
     forward(to, request, onReply, waitMs)
   }
 }
+
+/**
+ * Passes requests of clients on. A poll stays open for longer than its attempt: its client uses a late page, and
+ * cannot be given a longer time limit like other calls.
+ */
+export function withLatePolls({ limits }: Pick<Host, 'limits'>, forward: Forward): Forward {
+  const openMax = Math.floor(limits.pendingCallsMax * SHARE)
+  let open = 0
+  return (to, request, respond) => {
+    const isPoll = request.kind === 'watch' && request.after !== undefined
+    if (!isPoll || open >= openMax) return forward(to, request, respond)
+    const onReply = (reply: KvReply): void => {
+      open--
+      respond(reply)
+    }
+    open++
+    forward(to, request, onReply, WAIT_MAX_MS)
+  }
+}

@@ -38,7 +38,8 @@ import { ClusterTime } from '../time/cluster-time.ts'
 import type { Administration } from './administration.ts'
 import { HostFeatures } from './features.ts'
 import type { Feature } from './features.ts'
-import { withLateReads } from './late-reads.ts'
+import { withLatePolls, withLateReads } from './late-reads.ts'
+import type { Forward } from './late-reads.ts'
 import { neededFeature } from './needed-feature.ts'
 import { decodeReport, encodeJson, replicaReport, statusOf } from './report.ts'
 import type { HostReport } from './report.ts'
@@ -84,6 +85,8 @@ export class Store {
   readonly access: Access
   /** Which user has opened which session. */
   readonly owners: SessionOwners
+  /** Does a request of a client on another host. */
+  readonly passOn: Forward
   /** Most bytes of one command. */
   readonly commandBytesMax: number
   /** Most bytes of a page of entries that is sure to fit into a frame. */
@@ -115,6 +118,7 @@ export class Store {
     this.events = createEmitter(host.logger)
     const { clock, logger } = host
     this.access = new Access({ clock, logger, timeMs: () => this.timeMs() })
+    this.passOn = withLatePolls(host, this.forward.bind(this))
     const ask = this.ask.bind(this)
     this.#guard = new HostGuard({ access: this.access, host, ask })
     this.#cleanup.push(() => this.#guard.close())

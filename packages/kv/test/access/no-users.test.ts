@@ -10,8 +10,8 @@ import type { Store } from '../../src/store/store.ts'
 test('what a later release can read is passed on to it, as long as there are no users', () => {
   const access = new Access({ clock: systemClock(), logger: silentLogger, timeMs: () => 0 })
   const done = okReply(1, encodeUtf8('true'))
-  const forward: Store['forward'] = (_to, _request, respond) => respond(done)
-  const store = { access, routes: { version: 1 }, forward } as unknown as Store
+  const passOn: Store['passOn'] = (_to, _request, respond) => respond(done)
+  const store = { access, routes: { version: 1 }, passOn } as unknown as Store
   const payload = encodeUtf8('{"op": "of a later release"}')
   const request: KvRequest = { kind: 'admin', timeoutMs: 1, payload }
   const replies: KvReply[] = []
