@@ -143,7 +143,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-calls-read-stays-without-term',
     file: 'packages/kv/src/store/shard-replica.ts',
-    find: 'this.#stall.holdsAge(mode.maxStalenessMs)',
+    find: 'this.#stall.blocksRead(mode.maxStalenessMs)',
     replace: 'this.#stall.holds(false)',
     breaks: 'Each read of a bounded age waits at a replica that has no room for a new term.',
     killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'a bounded age' }],

@@ -1,6 +1,8 @@
 // Which failures of the store end work with locks, and which are worth another attempt.
 import { isQuorateError } from '@quorate/core'
 
+export { isUncertain } from '../uncertain.ts'
+
 /** Whether the error may be temporary, so that another attempt can succeed. */
 export function mayPass(error: unknown): boolean {
   if (!isQuorateError(error)) return false
@@ -8,9 +10,4 @@ export function mayPass(error: unknown): boolean {
     error.retryable ||
     ['TIMEOUT', 'OUTCOME_UNKNOWN', 'SESSION_EXPIRED', 'ABORTED'].includes(error.code)
   )
-}
-
-/** Whether a write that has failed may have been applied. */
-export function isUncertain(error: unknown): boolean {
-  return isQuorateError(error, 'OUTCOME_UNKNOWN') || isQuorateError(error, 'SESSION_EXPIRED')
 }

@@ -1,5 +1,5 @@
 // Finds out whether a replica lacks commands by asking the host of its leader. Its own status may not show that: a
-// replica that waits for a snapshot, or cannot store a new term, is told of no commit.
+// replica that waits for a snapshot, or cannot store a new term, learns of no commit.
 import type { NodeId, Replica } from '@quorate/core'
 import type { ShardMachine } from '../machine/shard-machine.ts'
 import type { KvReply, KvRequest } from '../routing/wire.ts'

@@ -3,7 +3,6 @@
 import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Codec, Key, ShardId } from '@quorate/core'
 import { boundBytes, keyBytes, prefixEnd, rawKey, shownKey } from '../key.ts'
-import { isUncertain } from '../locks/failures.ts'
 import type {
   BatchOptions,
   CompareAndSetResult,
@@ -38,6 +37,7 @@ import type { Op, TransactionBody } from '../machine/command.ts'
 import type { FoundValue, OpResult } from '../machine/result.ts'
 import type { DoneResult, Router } from '../routing/router.ts'
 import type { SessionCallOptions } from '../routing/session.ts'
+import { isUncertain } from '../uncertain.ts'
 import {
   BACKUP,
   BATCH,

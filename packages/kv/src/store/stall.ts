@@ -20,13 +20,13 @@ export class Stall {
   }
 
   /** Whether a read with this `maxStalenessMs` would wait behind one that has failed. */
-  holdsAge(maxStalenessMs: number): boolean {
+  blocksRead(maxStalenessMs: number): boolean {
     return this.#probe !== undefined && maxStalenessMs <= this.#probe.maxStalenessMs
   }
 
-  /** Such a read has failed. Its barrier is repeated: the status does not show all that a barrier waits for. */
-  missedAge(maxStalenessMs: number): void {
-    if (this.holdsAge(maxStalenessMs)) return
+  /** A read with this `maxStalenessMs` has failed. Its barrier is repeated: the status does not show all that a barrier waits for. */
+  noteFailedRead(maxStalenessMs: number): void {
+    if (this.blocksRead(maxStalenessMs)) return
     this.#probe?.stop.abort()
     const probe = { maxStalenessMs, stop: new AbortController() }
     this.#probe = probe
