@@ -152,6 +152,27 @@ test.each([
   },
 )
 
+test('short follower reads leave a replica that is cut off, until it is back', async () => {
+  const { hosts, clock, client, nearest, own, leader } = await started()
+  hosts.network.cut(nearest)
+  await pass(clock, 1_000, 50)
+  await hosts.run(leader.put('k', 'v'))
+  const options = { consistency: 'follower', timeoutMs: 500 } as const
+  await expect(hosts.run(client.get('k', options))).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await pass(clock, 50)
+  expect((await hosts.run(client.get('k', options)))?.text()).toBe('v')
+
+  hosts.network.heal()
+  await pass(clock, 3_000, 50)
+  const requests = async (): Promise<number> => {
+    const { replicas = [] } = (await hosts.run(leader.status())).shards[0] ?? {}
+    return replicas.reduce((sum, one) => sum + (one.requests ?? 0), 0)
+  }
+  const before = await requests()
+  expect((await hosts.run(own.get('k', options)))?.text()).toBe('v')
+  expect(await requests()).toBe(before + 1)
+})
+
 test('a replica that has caught up answers again', async () => {
   const { hosts, clock, client, nearest, leader } = await started()
   hosts.full.add(nearest)

@@ -256,4 +256,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A distant host discards every page of the watch of a client, since each comes late.',
     killedBy: [{ file: 'packages/kv/test/watch-slow-line.test.ts', name: 'passes on' }],
   },
+  {
+    id: 'kv-calls-follower-read-stays-cut-off',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'if (!reply.ok) this.#stall.noteFailedRead(0)',
+    replace: '',
+    breaks: 'Each short follower read times out at a nearest replica that is cut off.',
+    killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'that is cut off' }],
+  },
 ]
