@@ -1,8 +1,6 @@
 // Which failures of the store end work with locks, and which are worth another attempt.
 import { isQuorateError } from '@quorate/core'
 
-export { isUncertain } from '../uncertain.ts'
-
 /** Whether the error may be temporary, so that another attempt can succeed. */
 export function mayPass(error: unknown): boolean {
   if (!isQuorateError(error)) return false
