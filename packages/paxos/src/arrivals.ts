@@ -5,6 +5,7 @@ import { isMember } from '@quorate/core'
 import { adoptionArrived, adoptionSkips } from './adopt.ts'
 import { report } from './follower/accept.ts'
 import { raisePromise, sealedWithout } from './follower/become-follower.ts'
+import { isNeeded } from './follower/fetch.ts'
 import {
   goOn,
   hold,
@@ -15,7 +16,6 @@ import {
   stopPull,
   takeBase,
 } from './follower/pull.ts'
-import { refillsFrom } from './follower/refill.ts'
 import { install } from './follower/snapshot.ts'
 import { wellFormed } from './state/log.ts'
 import type { PaxosState } from './state/state.ts'
@@ -55,8 +55,7 @@ export function snapshotFetched(r: PaxosState, snapshot: SnapshotMeta): void {
   const { ballot } = fetch
   r.fetch = undefined
   sealedWithout(r, snapshot.membership.version)
-  const overtaken = snapshot.index <= r.decided && !refillsFrom(r, snapshot)
-  if (overtaken || r.role === 'leader') {
+  if (!isNeeded(r, snapshot) || r.role === 'leader') {
     r.mark('paxos/snapshot/overtaken')
     return
   }

@@ -1,0 +1,32 @@
+// Bugs of Paxos while a snapshot is fetched: what waits for it, and what replaces it.
+import type { Mutant } from '../src/mutant.ts'
+
+const src = 'packages/paxos/src'
+const test = 'packages/paxos/test'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'paxos-fetches-dead-donor-kept',
+    file: `${src}/follower/fetch.ts`,
+    find: 'fetch.lostAt ??= now',
+    replace: 'fetch.lostAt = now',
+    breaks: 'A donor that stays unreachable is given up for another.',
+    killedBy: [{ file: `${test}/lost-donor.test.ts`, name: 'from a dead donor' }],
+  },
+  {
+    id: 'paxos-fetches-live-donor-given-up',
+    file: `${src}/receive.ts`,
+    find: '  donorHeard(r, from)\n',
+    replace: '',
+    breaks: 'A donor that has sent a message is not taken for lost.',
+    killedBy: [{ file: `${test}/lost-donor.test.ts`, name: 'if its donor sends messages' }],
+  },
+  {
+    id: 'paxos-fetches-own-outage-ends-fetch',
+    file: `${src}/follower/fetch.ts`,
+    find: '  if (r.fetch?.lostAt !== undefined) r.fetch.lostAt = r.now\n',
+    replace: '',
+    breaks: 'A fetch resumes after an outage of its own host.',
+    killedBy: [{ file: `${test}/lost-donor.test.ts`, name: 'after an outage' }],
+  },
+]
