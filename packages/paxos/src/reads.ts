@@ -1,7 +1,13 @@
 // Read barriers of this replica's callers: answered here where a lease or enough freshness allows it, and
 // otherwise by the leader or by a quorum.
 import type { CallId, LogIndex, ReadMode } from '@quorate/core'
-import { expireReads, forwardRead, forwardedWakeAt, tickForwarded } from '@quorate/core/algorithm'
+import {
+  expireReads,
+  forwardRead,
+  forwardedWakeAt,
+  leaderFound,
+  tickForwarded,
+} from '@quorate/core/algorithm'
 import { briefingAnswered } from './follower/briefing.ts'
 import { askLeader, nextToken } from './follower/forwarded-reads.ts'
 import { inspect, inspectionsWakeAt, tickInspections } from './follower/quorum-read.ts'
@@ -45,6 +51,19 @@ function staleness(r: PaxosState): number {
 /** Whether the entry for which a read would wait is decided. If not, the read is sent to the leader until it is. */
 function mayPass(r: PaxosState, index: LogIndex): boolean {
   return readableFrom(r, index) <= Math.max(index, r.decided)
+}
+
+/**
+ * Repeats forwarded reads at once if this step has decided the entry that a state transfer waits for: their answers may have
+ * been dropped.
+ *
+ * @param before - the decided index before the step
+ */
+export function repeatHeldReads(r: PaxosState, before: LogIndex): void {
+  const { refill } = r
+  if (refill === undefined || before > refill.after || r.decided <= refill.after) return
+  for (const read of r.reads.forwarded.values()) read.sentAt = Number.NEGATIVE_INFINITY
+  leaderFound(r)
 }
 
 /** Handles the leader's answer. */

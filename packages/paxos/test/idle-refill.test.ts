@@ -50,6 +50,24 @@ test.each([
   })
 })
 
+test.each(['quorum', 'lease', { maxStalenessMs: 60_000 }] as const)(
+  'a read of %j at the start of a state transfer waits for no repetition',
+  (mode) => {
+    const group = idle({ readTimeoutMs: 250 })
+    group.refill('c')
+    const read = group.read('c', mode)
+    // The leader's answer arrives before the entry that it adds is decided.
+    pass(group, group.ids, { held: ['accept'] })
+    liveFetching(group, 1_000)
+    expect(group.rejection(read)).toBeUndefined()
+    live(group, 500)
+    expect(group.calls.get(read)).toMatchObject({
+      state: 'done',
+      index: group.replica('c').appliedIndex,
+    })
+  },
+)
+
 test('a long fetch that fails while the group hibernates is repeated', () => {
   const group = idle()
   const refill = group.refill('c')

@@ -29,4 +29,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A fetch resumes after an outage of its own host.',
     killedBy: [{ file: `${test}/lost-donor.test.ts`, name: 'after an outage' }],
   },
+  {
+    id: 'paxos-fetches-read-waits-for-repetition',
+    file: `${src}/core.ts`,
+    find: '    repeatHeldReads(r, this.#before.decided)\n',
+    replace: '',
+    breaks: 'A read during a state transfer waits no longer than for the entry of its snapshot.',
+    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'waits for no repetition' }],
+  },
 ]
