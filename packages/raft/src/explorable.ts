@@ -56,7 +56,7 @@ function cloneState(r: RaftState): RaftState {
     reads: r.reads.clone(),
     transfer: r.transfer === undefined ? undefined : { ...r.transfer },
     change: r.change === undefined ? undefined : { ...r.change },
-    refill: r.refill === undefined ? undefined : { ...r.refill },
+    refill: r.refill === undefined ? undefined : { ...r.refill, reads: [...r.refill.reads] },
     failedFetch: { ...r.failedFetch },
   })
 }
@@ -127,6 +127,7 @@ function writeReads(writer: ByteWriter, r: RaftState): void {
     writer.text(`${from} ${id} ${index} ${round}`)
   writer.varint(r.reads.forwarded.size)
   for (const { id, token } of r.reads.forwarded.values()) writer.text(`${id} ${token}`)
+  for (const { id, index } of r.refill?.reads ?? []) writer.text(`${id} ${index}`)
 }
 
 function writeLeader(writer: ByteWriter, r: RaftState): void {

@@ -5,6 +5,7 @@ import { membershipPayload } from '@quorate/core/algorithm'
 import { describe, expect, test } from 'vitest'
 import type { AppendReply, RaftMessage, SnapshotOffer } from '../src/index.ts'
 import { hardStateCodec } from '../src/state/hard-state.ts'
+import type { Call } from './driven.ts'
 import { abc, Driven, follower, heartbeat, leader, stored, vote } from './driven.ts'
 import { append, entriesOf, snapshotAt } from './edge-bench.ts'
 
@@ -231,23 +232,30 @@ describe('a replica that does not campaign', () => {
 })
 
 describe('during a refill', () => {
-  function passes(a: Driven, index: number): unknown {
+  function confirmed(a: Driven, index: number): Call {
     const read = a.read('quorum')
     a.from('b', { type: 'readReply', term: 1, token: a.take('read')[0]?.token ?? 0, index })
-    return read.outcome
+    return read
   }
 
   test('reads wait for the snapshot, and for a later index of the leader', () => {
     const a = follower()
     a.refill()
-    // No read waits for entry 4 before it is known to be committed.
-    expect([passes(a, 3), passes(a, 20)]).toEqual([undefined, 20])
-    a.from('b', append(1, [3, 1], entriesOf(4, 1)))
-    a.from('b', heartbeat({ commit: 4 }))
-    expect([passes(a, 3), passes(a, 20)]).toEqual([4, 20])
+    const reads = [confirmed(a, 3), confirmed(a, 20)]
     a.from('b', offer(9))
     a.step({ type: 'snapshotFetched', snapshot: snapshotAt(9, 1) })
-    expect([passes(a, 3), passes(a, 20)]).toEqual([9, 20])
+    reads.push(confirmed(a, 3))
+    expect(reads).toEqual([{}, {}, {}])
+    a.step({ type: 'applied', index: 9 })
+    expect(reads.map(({ outcome }) => outcome)).toEqual([9, 20, 9])
+  })
+
+  test('the oldest read makes room where too many wait', () => {
+    const a = follower({ limits: { pendingCallsMax: 2 } })
+    a.refill()
+    const reads = [confirmed(a, 1), confirmed(a, 2), confirmed(a, 3)]
+    a.runTo(11_000)
+    expect(reads.map(({ outcome }) => outcome)).toEqual(['LIMIT_EXCEEDED', 2, 3])
   })
 
   test('a snapshot is passed over after three failures', () => {

@@ -148,6 +148,23 @@ export const refills: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  'a confirmed read ends with the refill that it waited for'(context) {
+    for (const mode of ['quorum', 'lease', { maxStalenessMs: 60_000 }] as const) {
+      // Shorter than the refill, and than the time after which a read is sent again.
+      const group = groupOf(context, abc, { readTimeoutMs: 250 })
+      elect(group, 'a')
+      put(group, 'a', 'x')
+      live(group, 500)
+      const refill = group.refill('c')
+      const read = group.read('c', mode)
+      liveWithout(group, 1_000)
+      expect(group.calls.get(read).state).toBe('open')
+      group.stabilize()
+      expect(group.calls.get(refill).state).toBe('done')
+      expect(group.calls.get(read).state).toBe('done')
+    }
+  },
+
   'a follower under load is refilled, and counts all the while'(context) {
     const group = groupOf(context, abc)
     elect(group, 'a')

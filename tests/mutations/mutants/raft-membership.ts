@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-membership-bounded-read-before-role',
     file: `${src}/leader/reads.ts`,
-    find: 'knowsRole(r) &&',
+    find: ' && knowsRole(r)',
     replace: '',
     breaks: 'A former witness answers no bounded read from a state without commands.',
     killedBy: witnesses('a founding witness that lost its disk answers no read'),

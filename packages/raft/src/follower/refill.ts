@@ -1,9 +1,9 @@
 // State transfer: a replica whose applied state may be damaged requests a snapshot that replaces
-// it. Its log and its votes are valid, so it still counts; it only applies nothing before the
-// snapshot is installed.
+// it. Its log and its votes are valid, so it still counts; it only does not use or change
+// that state before the snapshot is installed.
 import type { CallId, LogIndex, SnapshotMeta } from '@quorate/core'
 import { sameMembers } from '@quorate/core'
-import type { RaftState } from '../state/state.ts'
+import type { PendingRefill, RaftState } from '../state/state.ts'
 import { lacksCommands, needsSnapshot } from '../state/witness.ts'
 import { becomeFollower } from './become-follower.ts'
 import { refilling, resetElectionDeadline, retryMs, wakeFollower } from './election-timer.ts'
@@ -34,7 +34,7 @@ export function requestSnapshot(r: RaftState, id: CallId): void {
 export function beginRefill(r: RaftState, id: CallId | undefined): void {
   // What is being read back to be applied is not applied any more.
   r.applyReading = 0
-  r.refill = { id, since: r.now, askAt: r.now, installed: 0 }
+  r.refill = { id, since: r.now, askAt: r.now, installed: 0, reads: [] }
   if (r.role === 'follower') resetElectionDeadline(r)
   else becomeFollower(r, r.term, undefined)
   tickRefill(r)
@@ -50,15 +50,13 @@ export function tickRefill(r: RaftState): void {
   if (refill.id === undefined && !needsSnapshot(r)) {
     // It has become a witness again, or left the group.
     r.mark('raft/refill/not-needed')
-    r.refill = undefined
-    resetElectionDeadline(r)
+    endRefill(r, refill)
     return
   }
   const heardAt = Math.max(refill.since, r.heardAt)
   if (refill.id !== undefined && r.now >= heardAt + PATIENCE * r.options.electionTimeoutMs) {
     r.mark('raft/refill/gave-up')
-    r.refill = undefined
-    resetElectionDeadline(r)
+    endRefill(r, refill)
     r.out.reject(refill.id, 'UNAVAILABLE', 'no leader to be refilled from', undefined)
     return
   }
@@ -101,20 +99,19 @@ function lastChange({ configs, membership }: RaftState): LogIndex {
   return index
 }
 
-/** What must be applied before a read may pass: a state that is to be replaced answers none. */
-export function readableFrom(r: RaftState, index: LogIndex): LogIndex {
-  const { refill } = r
-  if (refill === undefined) return index
-  // The snapshot will be later than all entries that were delivered.
-  return Math.max(index, refilling(r) ? r.applying + 1 : refill.installed)
+/** Holds a confirmed read until the refill ends: a state that is to be replaced answers none. */
+export function holdRead(r: RaftState, refill: PendingRefill, id: CallId, index: LogIndex): void {
+  refill.reads.push({ id, index })
+  // The core does not learn of callers that stop waiting; that of the oldest read is the most likely.
+  const oldest = refill.reads.length > r.limits.pendingCallsMax ? refill.reads.shift() : undefined
+  if (oldest) r.out.reject(oldest.id, 'LIMIT_EXCEEDED', 'too many reads wait', r.leader)
 }
 
-/**
- * Whether the entry for which a read would wait is known to be committed. If the state transfer fails, an idle group may
- * never have the one that the leader adds for the snapshot.
- */
-export function mayPass(r: RaftState, index: LogIndex): boolean {
-  return !refilling(r) || Math.max(index, r.commitIndex) > r.applying
+/** Every end of a refill, with or without a snapshot. */
+function endRefill(r: RaftState, { reads, installed }: PendingRefill): void {
+  r.refill = undefined
+  resetElectionDeadline(r)
+  for (const { id, index } of reads) r.out.read(id, Math.max(index, installed))
 }
 
 /** A snapshot is being installed, for this or another reason. */
@@ -127,8 +124,7 @@ export function refilled(r: RaftState, index: LogIndex): void {
   const { refill } = r
   if (refill === undefined || refill.installed === 0 || index < refill.installed) return
   r.mark('raft/refill/done')
-  r.refill = undefined
-  resetElectionDeadline(r)
+  endRefill(r, refill)
   if (refill.id !== undefined) r.out.complete(refill.id)
 }
 

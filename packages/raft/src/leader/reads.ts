@@ -4,7 +4,7 @@
 import type { CallId, LogIndex, NodeId, ReadMode } from '@quorate/core'
 import { expireReads, forwardRead, forwardedWakeAt, tickForwarded } from '@quorate/core/algorithm'
 import { askLeader, nextToken } from '../follower/forwarded-reads.ts'
-import { mayPass, readableFrom } from '../follower/refill.ts'
+import { holdRead } from '../follower/refill.ts'
 import type { RaftState } from '../state/state.ts'
 import { knowsRole, lacksCommands } from '../state/witness.ts'
 import type { ReadReply, ReadRequest } from '../wire/messages.ts'
@@ -22,12 +22,7 @@ export function readBarrier(r: RaftState, id: CallId, mode: ReadMode): void {
     r.out.reject(id, 'NOT_SUPPORTED', WITHOUT_COMMANDS, r.leader)
     return
   }
-  if (
-    typeof mode === 'object' &&
-    mode.maxStalenessMs >= staleness(r) &&
-    knowsRole(r) &&
-    mayPass(r, r.fresh.index)
-  ) {
+  if (typeof mode === 'object' && mode.maxStalenessMs >= staleness(r) && knowsRole(r)) {
     r.mark('raft/read/fresh-enough')
     pass(r, id, r.fresh.index)
     return
@@ -64,9 +59,8 @@ export function handleReadReply(r: RaftState, m: ReadReply): void {
     r.mark('raft/read/late-reply')
     return
   }
-  // The request is repeated until both hold.
+  // The request is repeated until it does.
   if (!knowsRole(r)) return
-  if (!mayPass(r, m.index)) return
   r.reads.forwarded.delete(m.token)
   if (lacksCommands(r)) {
     // The read was sent before the replica knew that it is a witness.
@@ -80,7 +74,8 @@ export function handleReadReply(r: RaftState, m: ReadReply): void {
 /** Passes a read with an index that a leader has named. */
 function pass(r: RaftState, id: CallId, index: LogIndex): void {
   r.readIndex = Math.max(r.readIndex, index)
-  r.out.read(id, readableFrom(r, index))
+  if (r.refill === undefined) r.out.read(id, index)
+  else holdRead(r, r.refill, id, index)
 }
 
 /** Repeats overdue requests, and rejects reads whose deadline has passed. */

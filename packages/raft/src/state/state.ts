@@ -71,6 +71,8 @@ export interface PendingRefill {
   askAt: number
   /** The snapshot that the state machine is being restored from; 0 before there is one. */
   installed: LogIndex
+  /** The confirmed reads that wait for its end, oldest first. */
+  readonly reads: { readonly id: CallId; readonly index: LogIndex }[]
 }
 
 /** What a replica is given. */
