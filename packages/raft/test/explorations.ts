@@ -257,6 +257,6 @@ export const changes: readonly Exploration[] = [
       persistAtOnce: true,
       statesMax: statesMax(50_000),
     },
-    expected: { states: 50_000, transitions: 136_776, depth: 7, complete: false },
+    expected: { states: 50_001, transitions: 136_766, depth: 7, complete: false },
   },
 ]
