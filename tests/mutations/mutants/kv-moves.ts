@@ -415,8 +415,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-moves-map-hosts-stay-unlisted',
     file: 'packages/kv/src/placement/map-rebalancer.ts',
-    find: 'planned.to.some(isUnlisted)',
-    replace: 'planned.to.every(isUnlisted)',
+    find: 'if (leaving.length < 2)',
+    replace: 'if (leaving.length < 9)',
     breaks:
       'A failed host of the map is replaced although the partitioner does not name the others.',
     killedBy: [
@@ -431,6 +431,50 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host of the map can be drained although the partitioner does not name it.',
     killedBy: [
       { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'after their drain' },
+    ],
+  },
+  {
+    id: 'kv-moves-unlisted-map-host-before-drained',
+    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    find: "(hosts[id] ?? 'draining') === 'draining'",
+    replace: 'hosts[id] === undefined',
+    breaks:
+      'A running host that only `mapHosts` names does not take the successor of a drained one.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts',
+        name: 'leave the successors',
+      },
+    ],
+  },
+  {
+    id: 'kv-moves-single-unlisted-map-host-stays',
+    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    find: 'leaving.length < 2',
+    replace: 'leaving.length < 1',
+    breaks: 'The map moves off a single host that the partitioner does not name.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'a single such host' },
+    ],
+  },
+  {
+    id: 'kv-moves-refused-cordon-blocks-map',
+    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    find: "results.some(({ status }) => status === 'fulfilled')",
+    replace: 'results.length > 0',
+    breaks: 'A host of the map that cannot be cordoned is replaced.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'gives no promise' },
+    ],
+  },
+  {
+    id: 'kv-moves-cordon-undoes-drain',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'if (ifUnlisted && !isUnlisted)',
+    replace: 'if (ifUnlisted && !isUnlisted && !isThere)',
+    breaks: 'The cordon by the leader of the map does not undo an order of an operator.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'does not undo' },
     ],
   },
 ]

@@ -28,11 +28,11 @@ const MAP_HOSTS = 5
 /** How a store places its shards itself. */
 export interface ManagedOptions extends MoverOptions {
   /**
-   * The hosts of the group that holds the map, an odd number of those that the partitioner names.
-   * Default: the first five in order of name, or three, or one, as many as there are; it then grows
-   * to three and five as hosts join, which it does not where they are named. Where the partitioner does
-   * not name them, the map moves off a single such host; several are added to the store as cordoned hosts.
-   * Drain those that have failed before that: they can keep other hosts of the map from being replaced.
+   * The first hosts of the group that holds the map, an odd number. Default: the first five of the partitioner's hosts in
+   * order of name, or three, or one, as many as there are; only this default grows to three and five as hosts join.
+   *
+   * A host that the partitioner does not name is replaced if no other host of the map has to be. Otherwise it is added to
+   * the store as a cordoned host once it is reached. Drain one that has failed before that: it can keep others from being replaced.
    */
   readonly mapHosts?: readonly NodeId[] | undefined
   /**

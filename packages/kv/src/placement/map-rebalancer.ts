@@ -52,27 +52,37 @@ export async function rebalanceMap(
   if (map?.move !== undefined) return step(context, map.hosts, map.move, dead)
   const { asked, stopped, unsound, full, zones } = context
   const away = { dead, suspects, stopped, unsound, full }
+  if (!paused && (await cordonUnlisted(context, placement, dead))) return
   const planned = paused ? undefined : planMap(placement, { ...away, asked, zones })
   if (planned === undefined) return removeStrays(context)
-  const isUnlisted = (id: NodeId): boolean => placement.hosts[id] === undefined
-  if (planned.to.some(isUnlisted)) return cordon(context, map?.hosts.filter(isUnlisted) ?? [])
+  if (planned.to.some((id) => placement.hosts[id] === undefined)) return
   await context.change({ type: 'map-plan', ...planned })
 }
 
 /**
- * Lists hosts that only `mapHosts` names, since the map refuses a plan that keeps one. Cordoned, they keep the map and get
- * no shards. One that is not reached stays unlisted, and is replaced like a drained one; no plan that keeps it is made.
+ * A host that only `mapHosts` names is replaced like a drained one, and the map refuses a plan that keeps it. So wherever more
+ * than one host would leave, the unlisted ones that are reached are cordoned first: they keep the map and get no shards.
+ *
+ * @returns whether the map lists one of them now
  */
-async function cordon(
-  { reconciler, replica, reachable }: MapRebalancerContext,
-  hosts: readonly NodeId[],
-): Promise<void> {
+async function cordonUnlisted(
+  { reconciler, replica, reachable, stopped }: MapRebalancerContext,
+  { map, hosts }: ShardMap,
+  dead: ReadonlySet<NodeId>,
+): Promise<boolean> {
+  const leaves = (id: NodeId): boolean =>
+    (hosts[id] ?? 'draining') === 'draining' || dead.has(id) || stopped?.has(id) === true
+  const leaving = map?.hosts.filter(leaves) ?? []
+  if (leaving.length < 2) return false
   // As an operator's order: where there are users, the host has to promise to check its clients.
   const order = (id: NodeId): Promise<unknown> => {
     const command = { type: 'host', id, state: 'cordoned' } as const
-    return reconciler.ask(replica.id, { op: 'change', command }, STEP_TIMEOUT_MS)
+    const request = { op: 'change', command, ifUnlisted: true } as const
+    return reconciler.ask(replica.id, request, STEP_TIMEOUT_MS)
   }
-  await Promise.all(hosts.filter(reachable).map(order))
+  const unlisted = leaving.filter((id) => hosts[id] === undefined && reachable(id))
+  const results = await Promise.allSettled(unlisted.map(order))
+  return results.some(({ status }) => status === 'fulfilled')
 }
 
 /** A learner that joined after its move was abandoned belongs to no move. */

@@ -25,7 +25,7 @@ import { UserKeeper } from './user-keeper.ts'
 import type { HostMark } from './host-mark.ts'
 import { isUserRequest } from '../access/requests.ts'
 import type { ShardMap } from './shard-map.ts'
-import type { ShardMapMachine } from './shard-map-machine.ts'
+import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
 import { WithoutMap } from './without-map.ts'
 
 const FETCH_TIMEOUT_MS = 3_000
@@ -546,9 +546,9 @@ export class Reconciler implements Administration {
         // The checks for a new command may fail by now.
         const known = request.operation && this.#context.map()?.machine.outcome(request.operation)
         if (known) return encodeAnswerJson(known)
-        return this.#users.admit(request.command, timeoutMs, (leftMs, command) =>
-          proposeOrder(this.#context.store, this.#map(), { ...request, command }, leftMs),
-        )
+        const propose = (leftMs: number, command: ShardMapChange): Promise<Uint8Array> =>
+          proposeOrder(this.#context.store, this.#map(), { ...request, command }, leftMs)
+        return this.#users.admit(request.command, timeoutMs, propose, request.ifUnlisted)
       }
       case 'outcome': {
         const { replica, machine } = this.#map()

@@ -272,12 +272,14 @@ export class UserKeeper {
    * Proposes a change of the placement: where there are users, a host that is added or is to get replicas has to check
    * its clients. The drain of a host that is not in the map adds none.
    *
+   * @param ifUnlisted - whether the change is only for a host that holds the map and is not listed in it
    * @throws QuorateError `NOT_SUPPORTED`
    */
   async admit(
     command: ShardMapChange,
     timeoutMs: number,
     propose: (timeoutMs: number, command: ShardMapChange) => Promise<Uint8Array>,
+    ifUnlisted = false,
   ): Promise<Uint8Array> {
     // These are worked out here, from what an admin asks for.
     if (command.type === 'users') throw new QuorateError('MALFORMED', 'users change in another way')
@@ -287,10 +289,12 @@ export class UserKeeper {
       if (command.state === 'gone') return propose(leftMs, command)
       const { machine, checkEpoch } = await this.#settled(leftMs)
       const isThere = machine.placement.hosts[command.id] !== undefined
+      // `mapHosts` can name hosts that are not listed.
+      const isUnlisted = !isThere && machine.placement.map?.hosts.includes(command.id) === true
+      if (ifUnlisted && !isUnlisted) return propose(leftMs, NO_CHANGE)
       if (command.state === 'draining') {
         checkEpoch()
-        // `mapHosts` can name hosts that are not listed.
-        const isKnown = isThere || machine.placement.map?.hosts.includes(command.id) === true
+        const isKnown = isThere || isUnlisted
         // Decided here, since replicas of all releases must apply a command alike. Its idempotency key is recorded.
         return propose(leftMs, isKnown ? command : { ...command, state: 'gone' })
       }

@@ -48,3 +48,72 @@ test.each([false, true])(
     expect([Object.keys(hosts), map]).toEqual([members, { hosts: members }])
   },
 )
+
+interface Started {
+  readonly still: StillHosts
+  readonly admin: Kv['admin']
+  readonly start: (id: string) => Promise<Kv>
+}
+
+/** Starts the hosts of a store, except those that are `down`; each letter is a host. */
+async function started(
+  named: string,
+  first: string,
+  down: string,
+  intervalMs: number,
+  roundTripMs = 0,
+): Promise<Started> {
+  const members = named.split('')
+  const mapHosts = first.split('')
+  const ids = [...new Set([...members, ...mapHosts])]
+  const still = new StillHosts(...ids)
+  still.roundTripMs = roundTripMs
+  const partitioner = hashRing({ members, shards: 1, replicas: 3 })
+  const managed = { mapHosts, intervalMs, balanceLeaders: false }
+  const start = (id: string): Promise<Kv> => still.store(id, { partitioner, managed })
+  const { admin } = await start('a')
+  for (const id of ids.slice(1)) if (!down.includes(id)) await start(id)
+  return { still, admin, start }
+}
+
+test.each([
+  ['count among the hosts that are reached', 'abc', 'apqxy', 'xy', 'abcpq'],
+  ['leave the successors to them', 'abcd', 'abxyz', 'yz', 'abcdx'],
+])('such hosts that run beside failed ones %s', async (_, members, first, down, expected) => {
+  const { still, admin } = await started(members, first, down, 1_000)
+  await still.run(admin.pause())
+  for (const id of down) await still.run(admin.drain(id))
+  await pass(still.clock, 1_000, 25)
+  await still.run(admin.resume())
+  await pass(still.clock, 12_000, 25)
+  expect((await still.run(admin.placement())).map).toEqual({ hosts: expected.split('') })
+})
+
+test('the map moves off a single such host', async () => {
+  const { still, admin } = await started('abc', 'abx', '', 200)
+  await pass(still.clock, 3_000, 25)
+  const { hosts, map } = await still.run(admin.placement())
+  expect([Object.keys(hosts), map?.hosts]).toEqual(['abc'.split(''), 'abc'.split('')])
+})
+
+test('such a host that gives no promise to check its clients is replaced', async () => {
+  const { still, admin } = await started('abcde', 'abcxy', 'xy', 200)
+  await still.run(admin.pause())
+  await still.run(admin.changeUsers(ROOT))
+  await still.run(admin.drain('y'))
+  // It is reached, but does not run the store.
+  await still.host('x')
+  await still.run(admin.resume())
+  await pass(still.clock, 5_000, 25)
+  expect((await still.run(admin.placement())).map).toEqual({ hosts: 'abcde'.split('') })
+})
+
+test('the cordon of such a host by the leader does not undo its drain', async () => {
+  const { still, admin, start } = await started('abcd', 'abcxy', 'xy', 10, 40)
+  await still.run(admin.pause())
+  for (const id of 'xy') await start(id)
+  await pass(still.clock, 1_000, 10)
+  await still.run(Promise.all([admin.resume(), admin.drain('x')]))
+  await pass(still.clock, 1_000, 10)
+  expect((await still.run(admin.placement())).hosts['x']).toBe('draining')
+})
