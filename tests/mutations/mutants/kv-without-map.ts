@@ -101,4 +101,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'another host asks for it' },
     ],
   },
+  {
+    id: 'kv-without-map-late-for-good',
+    file: 'packages/kv/src/placement/without-map.ts',
+    find: 'this.#late.delete(host)',
+    replace: 'this.#late.has(host)',
+    breaks: 'A host without the map waits longer only for hosts whose routes are still late.',
+    killedBy: [{ file: 'packages/kv/test/placement/late-routes.test.ts', name: 'in time again' }],
+  },
 ]

@@ -182,6 +182,7 @@ export class Reconciler implements Administration {
       .then(
         () => {},
         () => {
+          // It never rejects; the handler says that nothing waits for it.
           if (this.mapRoute.isSlow === true) this.#tryFetch(SLOW_FETCH_TIMEOUT_MS).catch(() => {})
           this.#serveWithoutMap()
           return this.#findMap()

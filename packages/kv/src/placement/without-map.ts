@@ -33,7 +33,7 @@ export class WithoutMap {
   readonly #hosts = new Set<NodeId>()
   /** The states, by {@link stateOf}, of shards that have been merged into others since. */
   readonly #absorbed = new Set<string>()
-  /** The hosts whose routes have not come in time. */
+  /** The hosts whose last routes have not come within {@link ASK_TIMEOUT_MS}. */
   readonly #late = new Set<NodeId>()
   #isLooking = false
 
@@ -84,7 +84,9 @@ export class WithoutMap {
     const { store, isOver } = this.#context
     if (isOver()) return
     const timeoutMs = this.#late.has(host) ? ASK_AGAIN_MS : ASK_TIMEOUT_MS
+    const dueMs = store.host.clock.now() + ASK_TIMEOUT_MS
     const reply = await store.ask(host, { kind: 'map', timeoutMs })
+    if (reply.ok && store.host.clock.now() < dueMs) this.#late.delete(host)
     if (reply.ok) this.#merge(decodeMap(reply.body).shards)
     else if (reply.error.code === 'OUTCOME_UNKNOWN') this.#late.add(host)
   }
