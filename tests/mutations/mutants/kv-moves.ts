@@ -477,4 +477,15 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'does not undo' },
     ],
   },
+  {
+    id: 'kv-moves-unlisted-map-host-blocks-others',
+    file: 'packages/kv/src/placement/map-group.ts',
+    find: 'unlisted.length > 0 ?',
+    replace: 'unlisted.length > 1 ?',
+    breaks:
+      'One failed host that only `mapHosts` names does not keep other hosts of the map from being replaced.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'before another' },
+    ],
+  },
 ]

@@ -31,8 +31,9 @@ export interface ManagedOptions extends MoverOptions {
    * The first hosts of the group that holds the map, an odd number. Default: the first five of the partitioner's hosts in
    * order of name, or three, or one, as many as there are; only this default grows to three and five as hosts join.
    *
-   * A host that the partitioner does not name is replaced if no other host of the map has to be. Otherwise it is added to
-   * the store as a cordoned host once it is reached. Drain one that has failed before that: it can keep others from being replaced.
+   * A host that the partitioner does not name is replaced like a drained one. Where other hosts have to leave the map too,
+   * it is instead added to the store as a cordoned host, if it is reached. If several of them have failed before that,
+   * drain them: no host of the map is replaced until then.
    */
   readonly mapHosts?: readonly NodeId[] | undefined
   /**

@@ -70,7 +70,7 @@ export interface MapPlanOptions {
 type Planned = Omit<MapChange & { readonly type: 'map-plan' }, 'type'>
 
 /**
- * The next change of the map's hosts, or `undefined`: first a lost host is replaced, then a drained
+ * The next change of the map's hosts, or `undefined`: first an unlisted host is replaced, then a lost one, then a drained
  * one, and then the group grows to the configured size.
  */
 export function planMap(placement: ShardMap, options: MapPlanOptions): Planned | undefined {
@@ -78,9 +78,12 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
   const { dead, suspects, stopped, unsound, full, zones, asked } = options
   if (map === undefined || map.move !== undefined || !isTrusted(placement, options))
     return undefined
-  const failed = map.hosts.find((id) => dead.has(id))
-  const lost = failed ?? map.hosts.find((id) => stopped?.has(id) === true)
-  const leaving = lost ?? map.hosts.find((id) => hosts[id] !== 'active' && hosts[id] !== 'cordoned')
+  // The map refuses a plan that keeps an unlisted host.
+  const unlisted = map.hosts.filter((id) => hosts[id] === undefined)
+  const first = unlisted.length > 0 ? unlisted : map.hosts
+  const failed = first.find((id) => dead.has(id))
+  const lost = failed ?? first.find((id) => stopped?.has(id) === true)
+  const leaving = lost ?? first.find((id) => hosts[id] !== 'active' && hosts[id] !== 'cordoned')
   const held = (id: NodeId): number =>
     placement.shards.filter(({ voters }) => voters.includes(id)).length
   const others = Object.keys(hosts)

@@ -117,3 +117,12 @@ test('the cordon of such a host by the leader does not undo its drain', async ()
   await pass(still.clock, 1_000, 10)
   expect((await still.run(admin.placement())).hosts['x']).toBe('draining')
 })
+
+test('such a host that has failed is replaced before another that has to leave', async () => {
+  const { still, admin } = await started('abcd', 'abz', 'z', 200)
+  await still.run(admin.pause())
+  await still.run(admin.drain('b'))
+  await still.run(admin.resume())
+  await pass(still.clock, 5_000, 25)
+  expect((await still.run(admin.placement())).map).toEqual({ hosts: ['a', 'c', 'd'] })
+})
