@@ -10,6 +10,7 @@ import type {
   Input,
   LogIndex,
   LogStorage,
+  NodeId,
   QuorateError,
   Random,
   ReplicaEvents,
@@ -304,6 +305,11 @@ export class CoreDriver
       (entries) => this.drive({ type: 'entriesRead', id, entries }),
       (error: QuorateError) => this.onFailed(error),
     )
+  }
+
+  /** Whether a host has offered the snapshot that is being fetched. */
+  isDonor(host: NodeId): boolean {
+    return this.#fetcher?.isDonor(host) === true
   }
 
   #fetcherOf(): SnapshotFetcher {

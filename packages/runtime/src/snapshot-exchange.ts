@@ -211,6 +211,8 @@ export interface SnapshotFetcherContext {
 export interface SnapshotFetcher {
   /** Replaces the current request. */
   want(fetch: SnapshotFetch): void
+  /** Whether a host has offered the snapshot that is being fetched. */
+  isDonor(host: NodeId): boolean
   /** Stops; what has been fetched stays for later. */
   close(): Promise<void>
 }
@@ -357,6 +359,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
       const abort = new AbortController()
       running = { abort, id: next.snapshot.id, done: run(next.snapshot, abort.signal) }
     },
+    isDonor: (host) => running !== undefined && wish?.from[0] === host,
     async close() {
       running?.abort.abort()
       await running?.done

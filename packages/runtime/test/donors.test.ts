@@ -23,6 +23,22 @@ it('requests a chunk again as soon as its donor is connected again', async () =>
   expect(a.inputs('snapshotFetched')).toHaveLength(1)
 })
 
+it('reports the connections of a donor that is no member, until the fetch ends', async () => {
+  const { member, wires, clock } = world()
+  const [a, b] = [await member('a'), await member('b')]
+  b.commit('x')
+  await Promise.all([b.replica.takeSnapshot(), clock.settle()])
+  const { snapshot } = b.inputs('snapshotTaken')[0]!
+  wires.lose = () => true
+  a.emit({ fetchSnapshot: { snapshot, from: ['x', 'y'] } })
+  for (const peer of ['x', 'y']) wires.tell('a', peer, 'unreachable')
+  await clock.advance(300_000)
+  expect(a.inputs('snapshotFetchFailed')).toHaveLength(1)
+  wires.tell('a', 'x', 'unreachable')
+  await clock.settle()
+  expect(a.inputs('peerUnreachable')).toEqual([{ type: 'peerUnreachable', peer: 'x' }])
+})
+
 it('waits five minutes for a disk that becomes full late in a transfer', async () => {
   const { member, clock } = world()
   const [a, b] = [await member('a'), await member('b')]

@@ -30,6 +30,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: `${test}/lost-donor.test.ts`, name: 'after an outage' }],
   },
   {
+    id: 'paxos-fetches-loss-of-a-later-member-unreported',
+    file: 'packages/runtime/src/replica.ts',
+    find: ' && !this.#driver.isDonor(peer)',
+    replace: '',
+    breaks: 'A lost donor is given up also if the log of the fetching replica does not name it.',
+    killedBy: ['tests/integration/test/lost-donor.test.ts'],
+  },
+  {
     id: 'paxos-fetches-read-waits-for-repetition',
     file: `${src}/core.ts`,
     find: '    repeatHeldReads(r, this.#before.decided)\n',
