@@ -5,7 +5,6 @@ import { isMember } from '@quorate/core'
 import { adoptionArrived, adoptionSkips } from './adopt.ts'
 import { report } from './follower/accept.ts'
 import { raisePromise, sealedWithout } from './follower/become-follower.ts'
-import { isNeeded } from './follower/fetch.ts'
 import {
   goOn,
   hold,
@@ -16,6 +15,7 @@ import {
   stopPull,
   takeBase,
 } from './follower/pull.ts'
+import { refillsFrom } from './follower/refill.ts'
 import { install } from './follower/snapshot.ts'
 import { wellFormed } from './state/log.ts'
 import type { PaxosState } from './state/state.ts'
@@ -55,7 +55,8 @@ export function snapshotFetched(r: PaxosState, snapshot: SnapshotMeta): void {
   const { ballot } = fetch
   r.fetch = undefined
   sealedWithout(r, snapshot.membership.version)
-  if (!isNeeded(r, snapshot) || r.role === 'leader') {
+  const overtaken = snapshot.index <= r.decided && !refillsFrom(r, snapshot)
+  if (overtaken || r.role === 'leader') {
     r.mark('paxos/snapshot/overtaken')
     return
   }

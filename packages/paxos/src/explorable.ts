@@ -103,12 +103,11 @@ function copyInspections(copy: PaxosState, r: PaxosState): void {
 }
 
 function copyUnderWay(copy: PaxosState, r: PaxosState): void {
-  const { adoption, repair, transfer, pulling, fetch, refill, change } = r
+  const { adoption, repair, transfer, pulling, refill, change } = r
   if (adoption !== undefined) copy.adoption = { ...adoption, entries: [...adoption.entries] }
   if (repair !== undefined) copy.repair = { ...repair, entries: [...repair.entries] }
   if (transfer !== undefined) copy.transfer = { ...transfer }
   if (pulling !== undefined) copy.pulling = clonePulling(pulling)
-  if (fetch !== undefined) copy.fetch = { ...fetch }
   if (refill !== undefined) copy.refill = { ...refill }
   if (change !== undefined) copy.change = { ...change, joiners: new Map(change.joiners) }
 }

@@ -7,7 +7,6 @@ import { handleAnswer, handleAsk, stirred } from './election.ts'
 import { handleAccept, handleDecide } from './follower/accept.ts'
 import { sendAnswer } from './follower/asking.ts'
 import { handlePull } from './follower/donate.ts'
-import { donorHeard } from './follower/fetch.ts'
 import { handleHeartbeat } from './follower/heartbeats.ts'
 import { follow, handlePrepare } from './follower/promise.ts'
 import { startPull } from './follower/pull.ts'
@@ -27,7 +26,6 @@ import type { PaxosMessage } from './wire/messages.ts'
 /** Handles a message. */
 export function receive(r: PaxosState, from: NodeId, m: PaxosMessage): void {
   if (from === r.id || roundOf(m.ballot) >= ROUND_MAX) return
-  donorHeard(r, from)
   // What is decided is decided under every membership.
   if (m.type === 'pull') return handlePull(r, from, m)
   if (m.type === 'pulled') return handlePulled(r, from, m)

@@ -10,7 +10,6 @@ import type {
   Input,
   LogIndex,
   LogStorage,
-  NodeId,
   QuorateError,
   Random,
   ReplicaEvents,
@@ -305,11 +304,6 @@ export class CoreDriver
       (entries) => this.drive({ type: 'entriesRead', id, entries }),
       (error: QuorateError) => this.onFailed(error),
     )
-  }
-
-  /** Whether a host has offered the snapshot that is being fetched. */
-  isDonor(host: NodeId): boolean {
-    return this.#fetcher?.isDonor(host) === true
   }
 
   #fetcherOf(): SnapshotFetcher {

@@ -35,6 +35,8 @@ const FULL_RETRY_MS = 5_000
 const FULL_WAIT_MS = 300_000
 /** More than a frame adds to the result of a call. */
 const RESULT_OVERHEAD_BYTES = 64
+/** How long a donor that is not connected has to return: by default the longest pause of a transport before it dials again. */
+const LOST_DONOR_MS = 10_000
 const ROUNDS_MAX = 8
 const READERS_MAX = 16
 /**
@@ -188,6 +190,8 @@ export interface SnapshotFetcherContext {
   readonly inWindow: InWindow
   /** Calls to other hosts. */
   readonly calls: Pick<Calls, 'call'>
+  /** The connected hosts. */
+  peers(): Iterable<NodeId>
   readonly clock: Clock
   /** Jitter. */
   readonly random: Random
@@ -211,8 +215,6 @@ export interface SnapshotFetcherContext {
 export interface SnapshotFetcher {
   /** Replaces the current request. */
   want(fetch: SnapshotFetch): void
-  /** Whether a host has offered the snapshot that is being fetched. */
-  isDonor(host: NodeId): boolean
   /** Stops; what has been fetched stays for later. */
   close(): Promise<void>
 }
@@ -270,6 +272,12 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     }
   }
 
+  /** Without any connection the outage may be one of this host, and no other could offer a snapshot. */
+  const isLost = (donor: NodeId | undefined): boolean => {
+    const peers = [...context.peers()]
+    return peers.length > 0 && !peers.some((peer) => peer === donor)
+  }
+
   const fetch = async (
     meta: SnapshotMeta,
     signal: AbortSignal,
@@ -277,6 +285,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
   ): Promise<boolean> => {
     const writer = await context.log.snapshotWriter(meta)
     let keep = true
+    let lostAt: number | undefined
     try {
       for (let round = 0; round < ROUNDS_MAX && !signal.aborted; round++) {
         const before = writer.offset
@@ -296,9 +305,11 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
             logger.info({ group, donor, error }, 'a snapshot transfer was interrupted')
           }
         }
+        lostAt = isLost(from[0]) ? (lostAt ?? clock.now()) : undefined
+        gone ||= lostAt !== undefined && clock.now() >= lostAt + LOST_DONOR_MS
         if (writer.offset > before) round = 0
-        // Other hosts may never have had it, but the one that offered it has a newer one now, which
-        // is fetched only after this request has ended.
+        // Other hosts may never have had it, and the one that offered it is lost or has a newer one. The core takes
+        // another offer only after this request has ended.
         else if (gone) return false
         await pause(clock, (100 + random.below(100)) * 2 ** Math.min(round, 5), signal)
       }
@@ -359,7 +370,6 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
       const abort = new AbortController()
       running = { abort, id: next.snapshot.id, done: run(next.snapshot, abort.signal) }
     },
-    isDonor: (host) => running !== undefined && wish?.from[0] === host,
     async close() {
       running?.abort.abort()
       await running?.done

@@ -23,20 +23,26 @@ it('requests a chunk again as soon as its donor is connected again', async () =>
   expect(a.inputs('snapshotFetched')).toHaveLength(1)
 })
 
-it('reports the connections of a donor that is no member, until the fetch ends', async () => {
+it.each([
+  { outage: 'of that donor', lost: ['b'], outageMs: 9_000 },
+  { outage: 'of its own host', lost: ['b', 'c'], outageMs: 25_000 },
+])('keeps to a donor during an outage $outage of $outageMs ms', async ({ lost, outageMs }) => {
   const { member, wires, clock } = world()
   const [a, b] = [await member('a'), await member('b')]
   b.commit('x')
   await Promise.all([b.replica.takeSnapshot(), clock.settle()])
   const { snapshot } = b.inputs('snapshotTaken')[0]!
   wires.lose = () => true
-  a.emit({ fetchSnapshot: { snapshot, from: ['x', 'y'] } })
-  for (const peer of ['x', 'y']) wires.tell('a', peer, 'unreachable')
-  await clock.advance(300_000)
-  expect(a.inputs('snapshotFetchFailed')).toHaveLength(1)
-  wires.tell('a', 'x', 'unreachable')
+  wires.tell('a', 'c', 'reachable')
+  for (const peer of lost) wires.tell('a', peer, 'unreachable')
   await clock.settle()
-  expect(a.inputs('peerUnreachable')).toEqual([{ type: 'peerUnreachable', peer: 'x' }])
+  a.emit({ fetchSnapshot: { snapshot, from: ['b'] } })
+  await clock.advance(outageMs)
+  wires.lose = () => false
+  wires.tell('a', 'b', 'reachable')
+  await clock.advance(10_000)
+  expect(a.inputs('snapshotFetchFailed')).toEqual([])
+  expect(a.inputs('snapshotFetched')).toHaveLength(1)
 })
 
 it('waits five minutes for a disk that becomes full late in a transfer', async () => {

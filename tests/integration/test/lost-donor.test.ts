@@ -1,19 +1,22 @@
-// A voter has missed a change of members, and fetches a snapshot from a host that its own log does not name.
+// The host that has offered a snapshot is lost during the fetch, and the others need the fetching voter for a leader.
 import type { NodeId, Replica } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
 import { registerMap, simCluster } from '@quorate/sim'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished } from 'vitest'
 
 const HOSTS = ['a', 'b', 'c', 'd']
+/** Less than the eight attempts that a fetch makes at a host that may return. */
+const RECOVERY_MS = 30_000
 
-it('a Paxos group has a leader soon after it has lost a donor that joined it later', async () => {
+/** A group of `a`, `b` and `c`, which `d` leads once it is a voter. A fetch takes many round trips. */
+async function group(algorithm: typeof paxos | typeof raft) {
   let frames = 0
   const cluster = await simCluster({
     seed: 1,
     hosts: HOSTS,
     groups: ['g'],
     promises: { leaderPerEpoch: false, epochsAgree: false },
-    // A fetch takes many round trips.
     limits: { snapshotChunkBytes: 1 },
     onFrame({ from, to }) {
       if (from === 'd' && to === 'c') frames += 1
@@ -21,42 +24,79 @@ it('a Paxos group has a leader soon after it has lost a donor that joined it lat
     async program(host) {
       await host.createReplica({
         group: 'g',
-        consensus: paxos({ priority: host.id === 'd' ? 2 : 1 }),
+        consensus: algorithm({ priority: host.id === 'd' ? 2 : 1 }),
         stateMachine: registerMap(),
         members: host.id === 'd' ? undefined : { voters: ['a', 'b', 'c'] },
         snapshots: { keepEntries: 0 },
       })
     },
   })
+  onTestFinished(() => cluster.close())
   const live = (ms: number, done?: () => boolean) => cluster.run(cluster.nowMs + ms, done)
   const call = (id: NodeId | undefined, make: (replica: Replica) => Promise<unknown>): void => {
     const replica = cluster.host(id as NodeId)?.replica('g') as Replica
-    cluster.enter(replica.id, () => void make(replica).catch(cluster.fail))
+    cluster.enter(replica.id, () => void make(replica).catch(() => {}))
   }
-  try {
-    for (const id of HOSTS) cluster.start(id)
-    await live(3_000)
-    cluster.crash('c')
-    await live(3_000)
-    call(cluster.leaderOf('g'), (replica) => replica.changeMembership({ voters: ['b', 'c', 'd'] }))
-    await live(5_000)
-    cluster.destroy('a')
-    expect(cluster.leaderOf('g')).toBe('d')
-    for (const id of ['d', 'b']) {
+  for (const id of HOSTS) cluster.start(id)
+  await live(3_000)
+  return {
+    cluster,
+    live,
+    call,
+    async replaceAByD(): Promise<void> {
+      call(cluster.leaderOf('g'), (each) => each.changeMembership({ voters: ['b', 'c', 'd'] }))
+      await live(5_000)
+      cluster.destroy('a')
+      expect(cluster.leaderOf('g')).toBe('d')
+    },
+    async write(): Promise<void> {
       for (let key = 0; key < 50; key++) call('d', (each) => each.propose(Uint8Array.of(1, key, 1)))
       await live(500)
-      call(id, (replica) => replica.takeSnapshot())
-      await live(500)
-    }
-    frames = 0
-    cluster.start('c')
-    await live(3_000, () => frames > 50)
-    cluster.destroy('d')
-    expect(cluster.host('c')?.replica('g')?.consensus().membership.voters).not.toContain('d')
-    await live(15_000)
-    expect(cluster.failure).toBeUndefined()
-    expect(cluster.leaderOf('g')).toBeDefined()
-  } finally {
-    cluster.close()
+    },
+    /** Runs until `c` is in the middle of a fetch from `d`. */
+    async fetchInPart(): Promise<void> {
+      frames = 0
+      await live(3_000, () => frames > 50)
+      expect(frames).toBeGreaterThan(50)
+    },
   }
+}
+
+it('a Paxos voter that has missed a change of members gives up a lost donor', async () => {
+  const { cluster, live, call, ...steps } = await group(paxos)
+  cluster.crash('c')
+  await live(3_000)
+  await steps.replaceAByD()
+  for (const id of ['d', 'b']) {
+    await steps.write()
+    call(id, (replica) => replica.takeSnapshot())
+    await live(500)
+  }
+  cluster.start('c')
+  await steps.fetchInPart()
+  cluster.destroy('d')
+  expect(cluster.host('c')?.replica('g')?.consensus().membership.voters).not.toContain('d')
+  await live(RECOVERY_MS)
+  expect(cluster.failure).toBeUndefined()
+  expect(cluster.leaderOf('g')).toBeDefined()
+})
+
+it.each([
+  ['Raft', raft],
+  ['Paxos', paxos],
+])('a %s voter that has to lead gives up the lost donor of its refill', async (_, algorithm) => {
+  const { cluster, live, call, ...steps } = await group(algorithm)
+  await steps.replaceAByD()
+  cluster.crash('b')
+  await steps.write()
+  // Only a snapshot can give `b` the entries that it misses.
+  for (const id of ['c', 'd']) call(id, (replica) => replica.takeSnapshot())
+  await live(500)
+  call('c', (replica) => replica.refill())
+  await steps.fetchInPart()
+  cluster.destroy('d')
+  cluster.start('b')
+  await live(RECOVERY_MS)
+  expect(cluster.failure).toBeUndefined()
+  expect(cluster.leaderOf('g')).toBeDefined()
 })

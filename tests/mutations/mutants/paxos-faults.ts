@@ -536,7 +536,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-faults-refill-holds-up-a-stop-sign',
     file: `${src}/follower/pull.ts`,
-    find: '!r.refilling && awaitedFetch(r) !== undefined',
+    find: '!r.refilling && (r.fetch?.snapshot.index ?? 0) > r.decided',
     replace: 'r.fetch !== undefined',
     breaks: 'A voter remains an acceptor during its state transfer, also in the next membership.',
     killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'learns late of a stop-sign' }],

@@ -9,7 +9,6 @@ import type { Pulling, Stretch } from '../state/under-way.ts'
 import type { Pulled } from '../wire/messages.ts'
 import { raisePromise, sealedWithout } from './become-follower.ts'
 import { actLater } from './election-timer.ts'
-import { awaitedFetch } from './fetch.ts'
 import { learn } from './learn.ts'
 
 // Each may have one message on its way, and its share of `inflightBytesMax` waiting, which bounds what is held in memory.
@@ -25,7 +24,7 @@ const BACKOFF_BEATS_MAX = 768
  */
 export function startPull(r: PaxosState, from: NodeId, isSender: boolean = true): void {
   // A state transfer fetches a snapshot even if the others have all entries, and its replica remains an acceptor.
-  if ((!r.refilling && awaitedFetch(r) !== undefined) || isDiskBehind(r)) return
+  if ((!r.refilling && (r.fetch?.snapshot.index ?? 0) > r.decided) || isDiskBehind(r)) return
   // The leader may have sent the requested entries meanwhile, and there may be no request for the
   // rest.
   if (r.pulling !== undefined) settle(r, r.pulling)

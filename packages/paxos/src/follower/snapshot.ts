@@ -7,7 +7,6 @@ import { decide } from '../leader/decide.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Offer } from '../wire/messages.ts'
 import { report } from './accept.ts'
-import { awaitedFetch } from './fetch.ts'
 import { advanceDecided, relearned } from './learn.ts'
 import { pullGoesOn, startPull } from './pull.ts'
 import { FAILURES_MAX, refillInstalled, refillsFrom } from './refill.ts'
@@ -27,11 +26,11 @@ export function handleOffer(r: PaxosState, from: NodeId, m: Offer): void {
     if (!asks) return r.mark('paxos/snapshot/already-there')
   }
   if (r.adoption?.from === from) giveWay(r)
-  const fetch = awaitedFetch(r)
+  const { fetch } = r
   if (fetch?.snapshot.id === m.snapshot.id) return
   // A current fetch is not replaced by a newer snapshot: if snapshots are taken faster than they
   // are transferred, none would ever arrive. Nor by that of a smaller ballot: two donors could take turns.
-  if (fetch && fetch.ballot >= m.ballot) {
+  if (fetch && fetch.ballot >= m.ballot && (fetch.snapshot.index > r.decided || r.refilling)) {
     r.mark('paxos/snapshot/fetch-goes-on')
     return
   }

@@ -93,8 +93,6 @@ export interface PendingFetch {
   /** The largest ballot that its donor has promised. */
   readonly ballot: Ballot
   readonly donor: NodeId
-  /** Since when its donor is unreachable. */
-  lostAt?: number | undefined
 }
 
 /** A part of the decided entries, requested from one donor. */

@@ -1,0 +1,42 @@
+// Bugs while a snapshot is fetched: what waits for it, and what replaces it.
+import type { Mutant } from '../src/mutant.ts'
+
+const exchange = 'packages/runtime/src/snapshot-exchange.ts'
+const donors = 'packages/runtime/test/donors.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'fetches-dead-donor-kept',
+    file: exchange,
+    find: '(lostAt ?? clock.now())',
+    replace: 'clock.now()',
+    breaks: 'A donor that stays unreachable is given up for another.',
+    killedBy: ['tests/integration/test/lost-donor.test.ts'],
+  },
+  {
+    id: 'fetches-donor-without-time-to-return',
+    file: exchange,
+    find: 'lostAt + LOST_DONOR_MS',
+    replace: 'lostAt',
+    breaks: 'A fetch resumes after a short outage of its donor.',
+    killedBy: [{ file: donors, name: 'keeps to a donor' }],
+  },
+  {
+    id: 'fetches-own-outage-ends-fetch',
+    file: exchange,
+    find: 'peers.length > 0 && ',
+    replace: '',
+    breaks: 'A fetch resumes after an outage of its own host.',
+    killedBy: [{ file: donors, name: 'keeps to a donor' }],
+  },
+  {
+    id: 'fetches-paxos-read-waits-for-repetition',
+    file: 'packages/paxos/src/core.ts',
+    find: '    repeatHeldReads(r, this.#before.decided)\n',
+    replace: '',
+    breaks: 'A read during a state transfer waits no longer than for the entry of its snapshot.',
+    killedBy: [
+      { file: 'packages/paxos/test/idle-refill.test.ts', name: 'waits for no repetition' },
+    ],
+  },
+]
