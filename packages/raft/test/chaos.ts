@@ -1,11 +1,12 @@
 // A group under everything that can happen to it, drawn from a seed: the simulator checks every
 // promise after every step, and afterwards the group must come to work again by itself.
 import type { Membership, MembershipTarget, NodeId, Random, ReadMode, Tracer } from '@quorate/core'
-import { createRandom, encodeUtf8, membersOf, noTracer } from '@quorate/core'
+import { createRandom, decode, encodeUtf8, membersOf, noTracer } from '@quorate/core'
 import type { FlightMessage } from '@quorate/sim'
 import { CoreCluster } from '@quorate/sim'
 import type { RaftMessage, RaftOptions } from '../src/index.ts'
 import { raft } from '../src/index.ts'
+import { hardStateCodec } from '../src/state/hard-state.ts'
 import { forget } from './scenarios.ts'
 
 export interface ChaosOptions {
@@ -216,11 +217,23 @@ class Chaos {
       this.#group.stabilize()
       if (until()) return
     }
-    if (this.#options.mayEnd === true) return
+    if (this.#options.mayEnd === true || this.#lostOneOfTwo()) return
     const status = this.#group.ids.map((id) =>
       JSON.stringify(this.#group.replica(id).running.status()),
     )
     throw new Error(`the group does not come to work again:\n${status.join('\n')}`)
+  }
+
+  /** Whether there is no leader after a change to the voters `a` and `c`, committed or not, and `c` has lost its disk. */
+  #lostOneOfTwo(): boolean {
+    const group = this.#group
+    if (this.#options.wiped === undefined || group.leader() !== undefined) return false
+    const halves = group.ids
+      .map((id) => group.replica(id).running.status().membership)
+      .flatMap(({ voters, outgoing }) => [voters.join(), outgoing.join()])
+    if (!halves.includes('a,c')) return false
+    const { hardState } = group.replica('c').durable
+    return hardState !== undefined && decode(hardStateCodec, hardState).amnesiac
   }
 
   #onMessage(act: (flight: FlightMessage<RaftMessage>) => void): void {
