@@ -1,8 +1,9 @@
 // Identity over real sockets: wiped disks, old copies, doubles, messages of other connections.
 import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
 import type { TransportContext } from '@quorate/core'
-import { WebSocket } from 'ws'
-import { afterEach, expect, test } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
+import { afterEach, expect, onTestFinished, test } from 'vitest'
 import { drawInstance, Handshake } from '../src/handshake.ts'
 import { sharedKeys, TAG_BYTES } from '../src/secret.ts'
 import { kind, SEALED } from '../src/wire.ts'
@@ -178,6 +179,50 @@ test('a handshake is not affected when another host connects or is named', async
   slow.ws.terminate()
   await a.inbox.until('b unreachable')
   expect(await acceptsSecond(a)).toBe(false)
+})
+
+/** A patient host that has dialed a run of `b`, whose last message `end` sends. It dials no more. */
+async function dialing(
+  id: string,
+  run: Partial<TransportContext>,
+): Promise<{ dialer: TestHost; ws: WebSocket; end: () => void }> {
+  const server = new WebSocketServer({ port: 0, host: '127.0.0.1' })
+  onTestFinished(() => server.close())
+  await once(server, 'listening')
+  const clock = new ManualClock()
+  const url = `ws://127.0.0.1:${(server.address() as AddressInfo).port}`
+  const dialer = await host(id, { peers: { b: url } }, { clock })
+  clock.advance(300)
+  const [ws] = (await once(server, 'connection')) as [WebSocket]
+  const identity = { context: context('b', run), instance: drawInstance(), keys: () => [] }
+  const handshake = new Handshake(identity, undefined, { checkPeer() {}, admit() {} })
+  const answer = (message: Buffer): void => {
+    for (const each of handshake.receive(message).send) ws.send(each)
+  }
+  const [hello] = await once(ws, 'message')
+  answer(hello as Buffer)
+  const [proof] = await once(ws, 'message')
+  return { dialer, ws, end: () => answer(proof as Buffer) }
+}
+
+test('the late answer to a dial does not replace the connection of a later run', async () => {
+  // The larger name, since the smaller one refuses other connections during its own handshake.
+  const { dialer, ws, end } = await dialing('c', { store: 'first', epoch: 7, rejoin: true })
+  await host('b', { peers: { c: dialer.url }, ...quick }, { store: 'second', epoch: 2 })
+  await dialer.inbox.until('b reachable')
+  end()
+  await Promise.race([once(ws, 'close'), dialer.inbox.until('b unreachable')])
+  expect(dialer.inbox.lines).toEqual(['b reachable'])
+})
+
+test('a host that is named anew while its dead run is dialed may come with another storage', async () => {
+  const { dialer, ws, end } = await dialing('a', { store: 'first', epoch: 7 })
+  dialer.transport.setPeer('b', '')
+  end()
+  await dialer.inbox.until('b reachable')
+  ws.terminate()
+  await dialer.inbox.until('b unreachable')
+  expect(await acceptsSecond(dialer)).toBe(true)
 })
 
 const secret = 'a secret of thirty-two characters'

@@ -348,4 +348,20 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-ws/test/identity.test.ts', name: 'during its handshake' },
     ],
   },
+  {
+    id: 'transport-faults-late-answer-to-dial',
+    file: `${ws}/transport.ts`,
+    find: 'other.isOvertaken = true',
+    replace: "other.isOvertaken = other.dialedBy === 'them'",
+    breaks: 'The late answer of an earlier run of a peer does not replace its connection.',
+    killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'the late answer' }],
+  },
+  {
+    id: 'transport-faults-dial-undoes-set-peer',
+    file: `${ws}/transport.ts`,
+    find: 'pending.isNamed = true',
+    replace: "pending.isNamed = pending.dialedBy === 'them'",
+    breaks: 'A host that is named anew while its dead run is dialed may have another disk.',
+    killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'run is dialed' }],
+  },
 ]
