@@ -173,6 +173,23 @@ test('short follower reads leave a replica that is cut off, until it is back', a
   expect(await requests()).toBe(before + 1)
 })
 
+test('a follower read with too little time sends no others away from a sound leader', async () => {
+  const hosts = new StillHosts(...IDS)
+  hosts.roundTripMs = 200
+  const stores: Kv[] = []
+  for (const id of IDS) stores.push(await hosts.store(id, { consensus: raft() }))
+  await hosts.run((stores[0] as Kv).put('k', 'v', { timeoutMs: 30_000 }))
+  // The group hibernates, so its leader has no lease.
+  await pass(hosts.clock, 20_000, 50)
+  const leader = stores.find((kv) => kv.replica(0)?.consensus().role === 'leader') as Kv
+  const read = (timeoutMs: number) =>
+    hosts.run(leader.get('k', { consistency: 'follower', timeoutMs }))
+  await expect(read(10)).rejects.toMatchObject({ code: 'TIMEOUT' })
+  await pass(hosts.clock, 10)
+  // By way of a follower it takes three round trips.
+  expect((await read(500))?.text()).toBe('v')
+})
+
 test('a replica that has caught up answers again', async () => {
   const { hosts, clock, client, nearest, leader } = await started()
   hosts.full.add(nearest)

@@ -264,4 +264,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Each short follower read times out at a nearest replica that is cut off.',
     killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'that is cut off' }],
   },
+  {
+    id: 'kv-calls-follower-read-leaves-sound-leader',
+    file: 'packages/kv/src/store/shard-replica.ts',
+    find: 'this.#stall.blocksRead(0) && this.#context.isCutOff()',
+    replace: 'this.#stall.blocksRead(0)',
+    breaks: 'After one follower read with too little time, a sound leader refuses the next ones.',
+    killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'a sound leader' }],
+  },
 ]
