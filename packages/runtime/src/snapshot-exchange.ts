@@ -8,6 +8,7 @@ import type {
   Limits,
   Logger,
   LogStorage,
+  Membership,
   NodeId,
   Random,
   SnapshotFetch,
@@ -15,7 +16,7 @@ import type {
   SnapshotWriter,
   Timer,
 } from '@quorate/core'
-import { ByteReader, ByteWriter, isQuorateError, QuorateError } from '@quorate/core'
+import { ByteReader, ByteWriter, isQuorateError, majority, QuorateError } from '@quorate/core'
 import type { Calls } from './calls.ts'
 import type { InWindow } from './chunk-windows.ts'
 import { isCheckpoint } from './checkpoint.ts'
@@ -190,8 +191,8 @@ export interface SnapshotFetcherContext {
   readonly inWindow: InWindow
   /** Calls to other hosts. */
   readonly calls: Pick<Calls, 'call'>
-  /** The connected hosts. */
-  peers(): Iterable<NodeId>
+  /** Whether a host is this one, or connected to it. */
+  reachable(peer: NodeId): boolean
   readonly clock: Clock
   /** Jitter. */
   readonly random: Random
@@ -272,11 +273,11 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     }
   }
 
-  /** Without any connection the outage may be one of this host, and no other could offer a snapshot. */
-  const isLost = (donor: NodeId | undefined): boolean => {
-    const peers = [...context.peers()]
-    return peers.length > 0 && !peers.some((peer) => peer === donor)
-  }
+  /** Without a majority the outage may be one of this host or its site, and no leader could offer another snapshot. */
+  const isLost = (donor: NodeId | undefined, { voters }: Membership): boolean =>
+    donor !== undefined &&
+    !context.reachable(donor) &&
+    voters.filter((voter) => context.reachable(voter)).length >= majority(voters.length)
 
   const fetch = async (
     meta: SnapshotMeta,
@@ -286,6 +287,10 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     const writer = await context.log.snapshotWriter(meta)
     let keep = true
     let lostAt: number | undefined
+    /** Called before each attempt too: attempts end with a connection, so their ends alone would miss its returns. */
+    const watchDonor = (): void => {
+      lostAt = isLost(wish?.from[0], meta.membership) ? (lostAt ?? clock.now()) : undefined
+    }
     try {
       for (let round = 0; round < ROUNDS_MAX && !signal.aborted; round++) {
         const before = writer.offset
@@ -293,6 +298,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
         const from = wish?.from.slice(0, isCheckpoint(meta.id) ? 1 : undefined) ?? []
         let gone = false
         for (const donor of from) {
+          watchDonor()
           try {
             await pull(donor, meta, writer, signal)
             keep = false
@@ -305,7 +311,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
             logger.info({ group, donor, error }, 'a snapshot transfer was interrupted')
           }
         }
-        lostAt = isLost(from[0]) ? (lostAt ?? clock.now()) : undefined
+        watchDonor()
         gone ||= lostAt !== undefined && clock.now() >= lostAt + LOST_DONOR_MS
         if (writer.offset > before) round = 0
         // Other hosts may never have had it, and the one that offered it is lost or has a newer one. The core takes

@@ -23,26 +23,52 @@ it('requests a chunk again as soon as its donor is connected again', async () =>
   expect(a.inputs('snapshotFetched')).toHaveLength(1)
 })
 
-it.each([
-  { outage: 'of that donor', lost: ['b'], outageMs: 9_000 },
-  { outage: 'of its own host', lost: ['b', 'c'], outageMs: 25_000 },
-])('keeps to a donor during an outage $outage of $outageMs ms', async ({ lost, outageMs }) => {
+/** `a` fetches from `b`, whose answers are lost; its connections to all `voters` are up. */
+async function fetching(voters: readonly string[]) {
   const { member, wires, clock } = world()
-  const [a, b] = [await member('a'), await member('b')]
+  const of = { members: { voters } }
+  const [a, b] = [await member('a', {}, of), await member('b', {}, of)]
   b.commit('x')
   await Promise.all([b.replica.takeSnapshot(), clock.settle()])
   const { snapshot } = b.inputs('snapshotTaken')[0]!
   wires.lose = () => true
-  wires.tell('a', 'c', 'reachable')
-  for (const peer of lost) wires.tell('a', peer, 'unreachable')
+  for (const peer of voters.slice(2)) wires.tell('a', peer, 'reachable')
   await clock.settle()
   a.emit({ fetchSnapshot: { snapshot, from: ['b'] } })
+  await clock.settle()
+  return {
+    wires,
+    clock,
+    /** Ends the outage; returns how often the fetch has failed and succeeded. */
+    async resume(): Promise<readonly number[]> {
+      wires.lose = () => false
+      wires.tell('a', 'b', 'reachable')
+      await clock.advance(10_000)
+      return [a.inputs('snapshotFetchFailed').length, a.inputs('snapshotFetched').length]
+    },
+  }
+}
+
+it.each([
+  { outage: 'of that donor', lost: ['b'], outageMs: 9_000 },
+  { outage: 'of its own host', lost: ['b', 'c', 'd', 'e'], outageMs: 25_000 },
+  { outage: 'of the line to the majority', lost: ['b', 'c', 'd'], outageMs: 25_000 },
+])('keeps to a donor during an outage $outage of $outageMs ms', async ({ lost, outageMs }) => {
+  const { wires, clock, resume } = await fetching(['a', 'b', 'c', 'd', 'e'])
+  for (const peer of lost) wires.tell('a', peer, 'unreachable')
   await clock.advance(outageMs)
-  wires.lose = () => false
-  wires.tell('a', 'b', 'reachable')
-  await clock.advance(10_000)
-  expect(a.inputs('snapshotFetchFailed')).toEqual([])
-  expect(a.inputs('snapshotFetched')).toHaveLength(1)
+  expect(await resume()).toEqual([0, 1])
+})
+
+it('keeps to a donor that returns at once after each lost connection', async () => {
+  const { wires, clock, resume } = await fetching(['a', 'b', 'c'])
+  for (let lost = 0; lost < 5; lost++) {
+    wires.tell('a', 'b', 'unreachable')
+    await clock.advance(50)
+    wires.tell('a', 'b', 'reachable')
+    await clock.advance(4_000)
+  }
+  expect(await resume()).toEqual([0, 1])
 })
 
 it('waits five minutes for a disk that becomes full late in a transfer', async () => {

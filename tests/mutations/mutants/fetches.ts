@@ -24,10 +24,18 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'fetches-own-outage-ends-fetch',
     file: exchange,
-    find: 'peers.length > 0 && ',
-    replace: '',
-    breaks: 'A fetch resumes after an outage of its own host.',
+    find: '>= majority(voters.length)',
+    replace: '> 1',
+    breaks: 'A fetch resumes after an outage of its own host or site.',
     killedBy: [{ file: donors, name: 'keeps to a donor' }],
+  },
+  {
+    id: 'fetches-return-of-donor-missed',
+    file: exchange,
+    find: '          watchDonor()\n          try {',
+    replace: '          try {',
+    breaks: 'Short outages of a donor do not add up to a long one.',
+    killedBy: [{ file: donors, name: 'returns at once' }],
   },
   {
     id: 'fetches-paxos-read-waits-for-repetition',
