@@ -36,7 +36,7 @@ const FULL_RETRY_MS = 5_000
 const FULL_WAIT_MS = 300_000
 /** More than a frame adds to the result of a call. */
 const RESULT_OVERHEAD_BYTES = 64
-/** How long a donor that is not connected has to return: by default the longest pause of a transport before it dials again. */
+/** How long a donor that is not connected has to return at first: by default the longest pause of a transport before it dials again. */
 const LOST_DONOR_MS = 10_000
 const ROUNDS_MAX = 8
 const READERS_MAX = 16
@@ -224,6 +224,8 @@ export interface SnapshotFetcher {
 export function createSnapshotFetcher(context: SnapshotFetcherContext): SnapshotFetcher {
   const { clock, group, limits, logger, random } = context
   let wish: SnapshotFetch | undefined
+  // A dead donor looks like a link with long outages. Each one that is given up doubles this, so that a fetch outlasts those too.
+  let patienceMs = LOST_DONOR_MS
   let running:
     | { readonly abort: AbortController; readonly id: string; done: Promise<void> }
     | undefined
@@ -312,11 +314,14 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
           }
         }
         watchDonor()
-        gone ||= lostAt !== undefined && clock.now() >= lostAt + LOST_DONOR_MS
         if (writer.offset > before) round = 0
-        // Other hosts may never have had it, and the one that offered it is lost or has a newer one. The core takes
-        // another offer only after this request has ended.
+        // Other hosts may never have had it, but the one that offered it has a newer one now, which
+        // is fetched only after this request has ended.
         else if (gone) return false
+        else if (lostAt !== undefined && clock.now() >= lostAt + patienceMs) {
+          patienceMs = 2 * (clock.now() - lostAt)
+          return false
+        }
         await pause(clock, (100 + random.below(100)) * 2 ** Math.min(round, 5), signal)
       }
       return false
@@ -363,6 +368,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     if (signal.aborted) {
       if (fetched) context.onUnwanted(meta)
     } else if (fetched) {
+      patienceMs = LOST_DONOR_MS
       context.meters.snapshotSecondsFetched.record((clock.now() - started) / 1_000)
       context.onFetched(meta)
     } else context.onFailed(meta)

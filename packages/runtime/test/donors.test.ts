@@ -39,6 +39,9 @@ async function fetching(voters: readonly string[]) {
   return {
     wires,
     clock,
+    /** Requests the snapshot again, as a core does after an offer. */
+    again: () => a.emit({ fetchSnapshot: { snapshot, from: ['b'] } }),
+    failures: () => a.inputs('snapshotFetchFailed').length,
     /** Ends the outage; returns how often the fetch has failed and succeeded. */
     async resume(): Promise<readonly number[]> {
       wires.lose = () => false
@@ -58,6 +61,23 @@ it.each([
   for (const peer of lost) wires.tell('a', peer, 'unreachable')
   await clock.advance(outageMs)
   expect(await resume()).toEqual([0, 1])
+})
+
+it('outlasts the outages that have ended earlier fetches, until one succeeds', async () => {
+  const { wires, clock, again, failures, resume } = await fetching(['a', 'b', 'c'])
+  const outage = async (): Promise<void> => {
+    wires.lose = () => true
+    again()
+    await clock.settle()
+    wires.tell('a', 'b', 'unreachable')
+    await clock.advance(15_000)
+  }
+  await outage()
+  expect(failures()).toBe(1)
+  await outage()
+  expect(await resume()).toEqual([1, 1])
+  await outage()
+  expect(failures()).toBe(2)
 })
 
 it('keeps to a donor that returns at once after each lost connection', async () => {

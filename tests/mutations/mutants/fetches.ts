@@ -16,7 +16,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'fetches-donor-without-time-to-return',
     file: exchange,
-    find: 'lostAt + LOST_DONOR_MS',
+    find: 'lostAt + patienceMs',
     replace: 'lostAt',
     breaks: 'A fetch resumes after a short outage of its donor.',
     killedBy: [{ file: donors, name: 'keeps to a donor' }],
@@ -36,6 +36,22 @@ export const mutants: readonly Mutant[] = [
     replace: '          try {',
     breaks: 'Short outages of a donor do not add up to a long one.',
     killedBy: [{ file: donors, name: 'returns at once' }],
+  },
+  {
+    id: 'fetches-same-outage-ends-each-fetch',
+    file: exchange,
+    find: '          patienceMs = 2 * (clock.now() - lostAt)\n',
+    replace: '',
+    breaks: 'A long fetch succeeds over a link with repeated long outages.',
+    killedBy: [{ file: donors, name: 'outlasts the outages' }],
+  },
+  {
+    id: 'fetches-patience-only-grows',
+    file: exchange,
+    find: '      patienceMs = LOST_DONOR_MS\n',
+    replace: '',
+    breaks: 'A lost donor is given up early again after a fetch has succeeded.',
+    killedBy: [{ file: donors, name: 'outlasts the outages' }],
   },
   {
     id: 'fetches-paxos-read-waits-for-repetition',
