@@ -289,6 +289,24 @@ describe('a process without a free file descriptor', () => {
     await Promise.all([storage.close(), host.storage.close()])
   })
 
+  it('makes a segment later for which it has given up the ballast', async () => {
+    const host = await storeWith(1, { ballastBytes: 32_768 })
+    host.fs.freeBytes = 0
+    host.fs.hook = ({ name }) => {
+      if (name === 'open' && host.fs.freeBytes > 16_384) throw failure('EMFILE')
+    }
+    const written = host.append(2, 35).catch((error: unknown) => error)
+    await settled()
+    await host.clock.pass(3000)
+    host.fs.hook = undefined
+    await host.clock.pass(1000)
+    expect(await written).toBe(host)
+    expect(host.logged('warn', /descriptor/)).not.toEqual([])
+    const storage = await opened(await host.closed())
+    expect(await storage.group('g', ALGORITHM).load()).toMatchObject({ lastIndex: 35 })
+    await storage.close()
+  })
+
   it('records a snapshot that it has finished', async () => {
     const host = await storeWith(2)
     const snapshot = await snapshotAt(host.log, 2)

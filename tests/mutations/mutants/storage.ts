@@ -467,10 +467,18 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-ballast-kept',
     file: `${src}/log/spare-segments.ts`,
-    find: 'return (await this.#ballast.release()) ? this.#build(bytes) : spare',
+    find: 'return (await this.#ballast.release()) ? this.#buildWithDescriptor(bytes) : spare',
     replace: 'return spare',
     breaks: 'On a full disk the reserve makes room for a segment.',
     killedBy: [space],
+  },
+  {
+    id: 'storage-no-descriptor-after-ballast',
+    file: `${src}/log/spare-segments.ts`,
+    find: '? this.#buildWithDescriptor(bytes) : spare',
+    replace: '? this.#build(bytes) : spare',
+    breaks: 'A lack of descriptors only delays the segment that takes the space of the reserve.',
+    killedBy: ['packages/storage-fs/test/faults.test.ts'],
   },
 ]
 

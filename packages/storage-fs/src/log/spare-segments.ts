@@ -123,11 +123,17 @@ export class SpareSegments {
   }
 
   async #reclaim(bytes: number): Promise<Spare | QuorateError> {
+    const spare = await this.#buildWithDescriptor(bytes)
+    if (!(spare instanceof QuorateError) || spare.code !== 'NO_SPACE') return spare
+    return (await this.#ballast.release()) ? this.#buildWithDescriptor(bytes) : spare
+  }
+
+  /** Builds one that a write waits for, as soon as the process has a free file descriptor. */
+  async #buildWithDescriptor(bytes: number): Promise<Spare | QuorateError> {
     let spare = await this.#build(bytes)
     while (spare instanceof Error && (await this.#descriptors.waits(spare.cause)))
       spare = await this.#build(bytes)
-    if (!(spare instanceof QuorateError) || spare.code !== 'NO_SPACE') return spare
-    return (await this.#ballast.release()) ? this.#build(bytes) : spare
+    return spare
   }
 
   async #build(bytes: number): Promise<Spare | QuorateError> {
