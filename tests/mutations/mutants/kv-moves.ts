@@ -488,4 +488,24 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'before another' },
     ],
   },
+  {
+    id: 'kv-moves-unlisted-map-host-misses-abandonment',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: "'abandoned-splits', withMapHosts(reconciler.placement)",
+    replace: "'abandoned-splits'",
+    breaks: 'A split is abandoned only once every host of the map knows that command.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'is abandoned only' },
+    ],
+  },
+  {
+    id: 'kv-moves-unlisted-map-host-misses-users',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'withMapHosts(machine.placement)',
+    replace: 'Object.keys(machine.placement.hosts)',
+    breaks: 'The first user comes only once every host of the map knows users.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'the first user' },
+    ],
+  },
 ]

@@ -33,7 +33,8 @@ export interface ManagedOptions extends MoverOptions {
    *
    * A host that the partitioner does not name is replaced like a drained one. Where other hosts have to leave the map too,
    * it is instead added to the store as a cordoned host, if it is reached. If several of them have failed before that,
-   * drain them: no host of the map is replaced until then.
+   * drain them: no host of the map is replaced until then. While such a host holds the map, the first user and the
+   * abandonment of a split wait for its answer too.
    */
   readonly mapHosts?: readonly NodeId[] | undefined
   /**

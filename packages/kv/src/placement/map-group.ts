@@ -22,6 +22,11 @@ export function isMapChange(change: { readonly type: string }): change is MapCha
   return ['map-plan', 'map-complete', 'map-cancel'].includes(change.type)
 }
 
+/** The hosts that have to know a command of the map: the listed ones, and those of the map that only `mapHosts` names. */
+export function withMapHosts({ hosts, map }: ShardMap): readonly NodeId[] {
+  return [...new Set([...Object.keys(hosts), ...(map?.hosts ?? [])])]
+}
+
 /** The placement after a change, or in words why it does not apply. */
 export function mapChanged(
   placement: ShardMap,

@@ -21,6 +21,7 @@ import { NO_CHANGE, decodeChangeResult, encodeChange } from './shard-map-machine
 import { Failures } from './failures.ts'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'
 import { isBusy } from './range-changes.ts'
+import { withMapHosts } from './map-group.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
 import { mayFence } from './as-mapped.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
@@ -275,7 +276,7 @@ export class Rebalancer {
 
   /** Continues range transfers that are not running here. */
   #transferRanges({ shards }: ShardMap): void {
-    const { store } = this.#context
+    const { store, reconciler } = this.#context
     const context = {
       router: store.router,
       timeMs: () => store.timeMs(),
@@ -288,8 +289,8 @@ export class Rebalancer {
         else await this.#limiter.wait(bytes, this.#stop.signal)
         this.#copied.add(bytes)
       },
-      refusesOutdated: () => this.#context.reconciler.allHave('outdated-yields'),
-      canAbandon: () => this.#context.reconciler.allHave('abandoned-splits'),
+      refusesOutdated: () => reconciler.allHave('outdated-yields'),
+      canAbandon: () => reconciler.allHave('abandoned-splits', withMapHosts(reconciler.placement)),
       stalled: this.#stalled,
       change: async (command: ShardMapChange) => {
         await this.#change(command)

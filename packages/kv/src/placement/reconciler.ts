@@ -284,10 +284,10 @@ export class Reconciler implements Administration {
     return reply.body
   }
 
-  /** Whether every host of the store is known to have a feature. */
-  async allHave(feature: Feature): Promise<boolean> {
-    const { features } = this.#context.store
-    return (await features.without(feature, Object.keys(this.#placement.hosts))) === undefined
+  /** Whether some hosts, by default the listed ones, are all known to have a feature. */
+  async allHave(feature: Feature, hosts?: readonly NodeId[]): Promise<boolean> {
+    const asked = hosts ?? Object.keys(this.#placement.hosts)
+    return (await this.#context.store.features.without(feature, asked)) === undefined
   }
 
   /** Stops following the map and waits for current work. */

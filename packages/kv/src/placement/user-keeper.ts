@@ -12,6 +12,7 @@ import type { Store } from '../store/store.ts'
 import { encodeAnswerJson } from './admin.ts'
 import type { AdminRequest } from './admin.ts'
 import type { HostMark } from './host-mark.ts'
+import { withMapHosts } from './map-group.ts'
 import type { ShardMap } from './shard-map.ts'
 import { NO_CHANGE, decodeChangeResult, encodeChange } from './shard-map-machine.ts'
 import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
@@ -355,7 +356,7 @@ export class UserKeeper {
       if (orders.includes(operation)) return base
       const records: UserRecords = changeUsers(new Map(users), change, this.#context.store.timeMs())
       if (users.length === 0) {
-        const hosts = Object.keys(machine.placement.hosts)
+        const hosts = withMapHosts(machine.placement)
         await Promise.all(hosts.map((host) => this.#askPromise(host, base)))
       }
       checkEpoch()

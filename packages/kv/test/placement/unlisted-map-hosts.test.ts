@@ -1,5 +1,5 @@
 // `mapHosts` can name hosts that the partitioner does not, and that the map therefore does not list.
-import { hashRing } from '@quorate/ring'
+import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
 import { StillHosts } from '../support/still-hosts.ts'
@@ -33,15 +33,18 @@ test.each([false, true])(
   async (hasUsers) => {
     const members = ['a', 'b', 'c', 'd', 'e']
     const mapHosts = ['a', 'b', 'c', 'x', 'y']
-    // The two never start.
-    const still = new StillHosts(...members)
+    const still = new StillHosts(...members, 'x', 'y')
     const partitioner = hashRing({ members, shards: 1, replicas: 5 })
     const managed = { mapHosts, intervalMs: 200, balanceLeaders: false }
     const stores = new Map<string, Kv>()
     for (const id of members) stores.set(id, await still.store(id, { partitioner, managed }))
     const { admin } = stores.get('c') as Kv
+    await still.run(admin.pause())
+    for (const id of ['x', 'y']) await still.store(id, { partitioner, managed })
     if (hasUsers) await still.run(admin.changeUsers(ROOT))
+    for (const id of ['x', 'y']) still.network.cut(id)
     for (const id of ['x', 'y']) await still.run(admin.drain(id))
+    await still.run(admin.resume())
     await pass(still.clock, 4_000, 25)
     for (const id of ['x', 'y']) await still.run(admin.leave(id))
     const { hosts, map } = await still.run(admin.placement())
@@ -97,12 +100,15 @@ test('the map moves off a single such host', async () => {
 })
 
 test('such a host that gives no promise to check its clients is replaced', async () => {
-  const { still, admin } = await started('abcde', 'abcxy', 'xy', 200)
+  const { still, admin, start } = await started('abcde', 'abcxy', 'xy', 200)
   await still.run(admin.pause())
+  const x = await start('x')
+  await start('y')
   await still.run(admin.changeUsers(ROOT))
+  still.network.cut('y')
   await still.run(admin.drain('y'))
   // It is reached, but does not run the store.
-  await still.host('x')
+  await still.run(x.close())
   await still.run(admin.resume())
   await pass(still.clock, 5_000, 25)
   expect((await still.run(admin.placement())).map).toEqual({ hosts: 'abcde'.split('') })
@@ -125,4 +131,30 @@ test('such a host that has failed is replaced before another that has to leave',
   await still.run(admin.resume())
   await pass(still.clock, 5_000, 25)
   expect((await still.run(admin.placement())).map).toEqual({ hosts: ['a', 'c', 'd'] })
+})
+
+test('the first user waits for such a host, which may not know that command', async () => {
+  const { still, admin, start } = await started('abcd', 'abcdx', 'x', 200)
+  await expect(still.run(admin.changeUsers(ROOT))).rejects.toThrow(/host x has not answered/)
+  await start('x')
+  await still.run(admin.changeUsers(ROOT))
+})
+
+test('a split is abandoned only once such a host is known to have that command', async () => {
+  const members = ['a', 'b']
+  const still = new StillHosts(...members, 'x')
+  const partitioner = rangeTable({ members, splits: [], replicas: 2 })
+  const managed = { mapHosts: [...members, 'x'], intervalMs: 200, replaceAfterMs: 1_000 }
+  const { admin } = await still.store('a', { partitioner, managed })
+  await still.store('b', { partitioner, managed })
+  await pass(still.clock, 1_000, 25)
+  for (const host of still.hosts.values()) {
+    host.createReplica = () => Promise.reject(new Error('the disk is full'))
+  }
+  await still.run(admin.split('t'))
+  await pass(still.clock, 15_000, 25)
+  expect((await still.run(admin.placement())).shards[1]?.voters).toEqual(members)
+  await still.store('x', { partitioner, managed })
+  await pass(still.clock, 15_000, 25)
+  expect((await still.run(admin.placement())).shards[1]?.voters).toEqual([])
 })
