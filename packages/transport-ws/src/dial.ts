@@ -1,7 +1,8 @@
 // Opens a WebSocket to another host, up to the point where the handshake can begin.
-import type { Socket } from 'node:net'
+import dns from 'node:dns'
+import { isIP, type Socket } from 'node:net'
 import type { PeerCertificate, SecureContextOptions } from 'node:tls'
-import type { Clock } from '@quorate/core'
+import type { Clock, Timer } from '@quorate/core'
 import { WebSocket, type ClientOptions } from 'ws'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
 
@@ -9,7 +10,7 @@ import { FRAGMENTS_MAX } from './paced-sender.ts'
 export interface DialOptions {
   readonly url: string
   readonly clock: Clock
-  /** Time until it must be open. */
+  /** Time until it must be open, from when its address is known. */
   readonly timeoutMs: number
   readonly payloadBytesMax: number
   /** Certificates, and the check of the other side's; for `wss:` only. */
@@ -29,7 +30,30 @@ export interface DialOptions {
 /** Begins to connect. The socket is returned so that the owner can track it. */
 export function dial(options: DialOptions): WebSocket {
   const secure = { ...options.tls, minVersion: 'TLSv1.3', rejectUnauthorized: true }
+  let socket: Socket | undefined
+  let timer: Timer | undefined
+  let over = false
+  const fail = (reason: string): void => {
+    if (over) return
+    over = true
+    timer?.cancel()
+    options.onFail(reason)
+  }
+  const startTimer = (): void => {
+    if (over) return
+    timer = options.clock.setTimer(options.timeoutMs, () => {
+      fail(`no answer within ${options.timeoutMs} ms`)
+      ws.terminate()
+    })
+  }
   const ws = new WebSocket(options.url, {
+    // A resolver has its own limit, and by default takes five seconds to pass over a name server that is down.
+    lookup(name, how, done) {
+      dns.lookup(name, how, (...result) => {
+        startTimer()
+        done(...result)
+      })
+    },
     perMessageDeflate: false,
     followRedirects: false,
     maxPayload: options.payloadBytesMax,
@@ -39,18 +63,7 @@ export function dial(options: DialOptions): WebSocket {
     // The types of `ws` give `checkServerIdentity` another result type than TLS requires.
     ...(options.tls === undefined ? {} : (secure as unknown as ClientOptions)),
   })
-  let socket: Socket | undefined
-  let over = false
-  const fail = (reason: string): void => {
-    if (over) return
-    over = true
-    timer.cancel()
-    options.onFail(reason)
-  }
-  const timer = options.clock.setTimer(options.timeoutMs, () => {
-    fail(`no answer within ${options.timeoutMs} ms`)
-    ws.terminate()
-  })
+  if (!needsLookup(options.url)) startTimer()
   ws.once('upgrade', (response) => {
     socket = response.socket
     socket.setNoDelay(true)
@@ -58,11 +71,16 @@ export function dial(options: DialOptions): WebSocket {
   ws.once('open', () => {
     if (over) return
     over = true
-    timer.cancel()
+    timer?.cancel()
     options.onOpen(ws, socket as Socket)
   })
   // Stays for good: an error without a listener would end the process.
   ws.on('error', (error) => fail(error.message))
   ws.once('close', (code) => fail(`closed with code ${code}`))
   return ws
+}
+
+function needsLookup(url: string): boolean {
+  const { hostname } = new URL(url)
+  return !hostname.startsWith('[') && isIP(hostname) === 0
 }

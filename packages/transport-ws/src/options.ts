@@ -42,7 +42,7 @@ export interface WebSocketsOptions {
    * Milliseconds between checks of a connection; three failed ones in a row end it. Default 3,000.
    */
   readonly checkIntervalMs?: number | undefined
-  /** Milliseconds from a socket to the end of its handshake. Default 5,000. */
+  /** Milliseconds from a socket to the end of its handshake, without the lookup of a name. Default 5,000. */
   readonly handshakeTimeoutMs?: number | undefined
   /** Most connections that it accepts at a time, in handshakes too. Default 256. */
   readonly connectionsMax?: number | undefined

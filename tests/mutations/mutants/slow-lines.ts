@@ -94,4 +94,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'a copy of the map' },
     ],
   },
+  {
+    id: 'slow-lines-lookup-within-deadline',
+    file: 'packages/transport-ws/src/dial.ts',
+    find: 'if (!needsLookup(options.url)) startTimer()',
+    replace: 'startTimer()',
+    breaks: 'Hosts with names connect while a name server is down.',
+    killedBy: ['packages/transport-ws/test/dial.test.ts'],
+  },
 ]

@@ -1,0 +1,67 @@
+// The time limit of a dial, for peers with an address and with a name.
+import dns from 'node:dns'
+import { once } from 'node:events'
+import { createServer, type AddressInfo } from 'node:net'
+import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { dial } from '../src/dial.ts'
+import { closeHosts, host, ManualClock } from './rig.ts'
+
+const TIMEOUT_MS = 5_000
+
+afterEach(closeHosts)
+
+/** Dials with a resolver that gives the loopback address for every name, once `answer` is called. */
+function dialing(url: string) {
+  const { lookup } = dns
+  const asked: (() => void)[] = []
+  const held = vi.spyOn(dns, 'lookup').mockImplementation((_name, ...rest: unknown[]) => {
+    asked.push(() => void Reflect.apply(lookup, dns, ['127.0.0.1', ...rest]))
+  })
+  const clock = new ManualClock()
+  const outcomes: string[] = []
+  const ws = dial({
+    url,
+    clock,
+    timeoutMs: TIMEOUT_MS,
+    payloadBytesMax: 1_000,
+    onOpen: () => outcomes.push('open'),
+    onFail: (reason) => outcomes.push(reason),
+  })
+  onTestFinished(() => {
+    held.mockRestore()
+    ws.terminate()
+  })
+  return { ws, clock, outcomes, answer: () => asked.splice(0).forEach((answer) => answer()) }
+}
+
+test('a dial opens after a lookup that takes longer than its time limit', async () => {
+  const { transport } = await host('b')
+  const { ws, clock, outcomes, answer } = dialing(`ws://peer.test:${transport.port}`)
+  clock.advance(2 * TIMEOUT_MS)
+  expect(outcomes).toEqual([])
+  answer()
+  await once(ws, 'open')
+  expect([outcomes, clock.timers]).toEqual([['open'], 0])
+})
+
+test.each(['127.0.0.1', 'peer.test'])('a dial of %s fails at a silent server', async (name) => {
+  const server = createServer((socket) => socket.on('error', () => {}).resume())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const { port } = server.address() as AddressInfo
+  const { clock, outcomes, answer } = dialing(`ws://${name}:${port}`)
+  answer()
+  await once(server, 'connection')
+  clock.advance(TIMEOUT_MS)
+  expect(outcomes).toEqual([`no answer within ${TIMEOUT_MS} ms`])
+})
+
+test('a dial that is given up during its lookup leaves no timer', async () => {
+  const { transport } = await host('b')
+  const { ws, clock, outcomes, answer } = dialing(`ws://peer.test:${transport.port}`)
+  ws.terminate()
+  await new Promise((resolve) => ws.once('close', resolve))
+  answer()
+  await new Promise((resolve) => setImmediate(resolve))
+  expect([outcomes.length, clock.timers]).toEqual([1, 0])
+})
