@@ -508,4 +508,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'the first user' },
     ],
   },
+  {
+    id: 'kv-moves-unlisted-map-host-asked-late',
+    file: 'packages/kv/src/placement/managed.ts',
+    find: 'hosts: unlisted }',
+    replace: 'hosts: () => unlisted().slice(1) }',
+    breaks: 'A host of the map that has run and failed does not delay the abandonment of a split.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'has run and failed' },
+    ],
+  },
 ]

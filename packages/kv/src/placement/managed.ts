@@ -14,6 +14,7 @@ import { Reconciler, initialShardMap } from './reconciler.ts'
 import type { ReconcilerContext } from './reconciler.ts'
 import { HostMark } from './host-mark.ts'
 import { Loss } from './loss.ts'
+import { unlistedMapHosts } from './map-group.ts'
 import { Rebalancer } from './rebalancer.ts'
 import type { MoverOptions } from './rebalancer.ts'
 import type { RangeOptions } from './range-planner.ts'
@@ -33,8 +34,8 @@ export interface ManagedOptions extends MoverOptions {
    *
    * A host that the partitioner does not name is replaced like a drained one. Where other hosts have to leave the map too,
    * it is instead added to the store as a cordoned host, if it is reached. If several of them have failed before that,
-   * drain them: no host of the map is replaced until then. While such a host holds the map, the first user and the
-   * abandonment of a split wait for its answer too.
+   * drain them: no host of the map is replaced until then. While such a host holds the map, the first user waits for its
+   * answer too, and so does the abandonment of a split unless a running host has had one.
    */
   readonly mapHosts?: readonly NodeId[] | undefined
   /**
@@ -164,6 +165,9 @@ export async function managedPlacement(
     await held?.replica.close()
     throw error
   }
+  // The store asks only the listed hosts.
+  const unlisted = (): readonly NodeId[] => unlistedMapHosts(reconciler.placement)
+  const stopLearning = store.features.learnEarly({ host, hosts: unlisted })
   return {
     mapRoute: reconciler.mapRoute,
     async readMap(ask, within) {
@@ -175,6 +179,7 @@ export async function managedPlacement(
     },
     zones,
     async stop() {
+      stopLearning()
       await held?.rebalancer?.close()
       await reconciler.close()
       await held?.rebalancer?.close()

@@ -22,6 +22,11 @@ export function isMapChange(change: { readonly type: string }): change is MapCha
   return ['map-plan', 'map-complete', 'map-cancel'].includes(change.type)
 }
 
+/** The hosts of the map that only `mapHosts` names. */
+export function unlistedMapHosts({ hosts, map }: ShardMap): readonly NodeId[] {
+  return map?.hosts.filter((id) => hosts[id] === undefined) ?? []
+}
+
 /** The hosts that have to know a command of the map: the listed ones, and those of the map that only `mapHosts` names. */
 export function withMapHosts({ hosts, map }: ShardMap): readonly NodeId[] {
   return [...new Set([...Object.keys(hosts), ...(map?.hosts ?? [])])]
@@ -84,7 +89,7 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
   if (map === undefined || map.move !== undefined || !isTrusted(placement, options))
     return undefined
   // The map refuses a plan that keeps an unlisted host.
-  const unlisted = map.hosts.filter((id) => hosts[id] === undefined)
+  const unlisted = unlistedMapHosts(placement)
   const first = unlisted.length > 0 ? unlisted : map.hosts
   const failed = first.find((id) => dead.has(id))
   const lost = failed ?? first.find((id) => stopped?.has(id) === true)

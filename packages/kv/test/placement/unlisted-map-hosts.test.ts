@@ -158,3 +158,20 @@ test('a split is abandoned only once such a host is known to have that command',
   await pass(still.clock, 15_000, 25)
   expect((await still.run(admin.placement())).shards[1]?.voters).toEqual([])
 })
+
+test('such a host that has run and failed does not keep a split from being abandoned', async () => {
+  const members = ['a', 'b']
+  const still = new StillHosts(...members, 'x')
+  const partitioner = rangeTable({ members, splits: [], replicas: 2 })
+  const managed = { mapHosts: [...members, 'x'], intervalMs: 200, replaceAfterMs: 1_000 }
+  const { admin } = await still.store('a', { partitioner, managed })
+  for (const id of 'bx') await still.store(id, { partitioner, managed })
+  await pass(still.clock, 1_000, 25)
+  still.network.cut('x')
+  for (const host of still.hosts.values()) {
+    host.createReplica = () => Promise.reject(new Error('the disk is full'))
+  }
+  await still.run(admin.split('t'))
+  await pass(still.clock, 20_000, 25)
+  expect((await still.run(admin.placement())).shards[1]?.voters).toEqual([])
+})
