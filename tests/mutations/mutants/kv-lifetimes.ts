@@ -79,6 +79,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: features, name: 'also to another host' }],
   },
   {
+    id: 'kv-lifetimes-kept-after-a-downgrade',
+    file: 'packages/kv/src/store/features.ts',
+    find: "if (!reply.ok && !isQuorateError(errorOf(reply.error), 'MALFORMED')) return false",
+    replace: "if (!reply.ok) return isQuorateError(errorOf(reply.error), 'MALFORMED')",
+    breaks: 'No new command is proposed after a host was set back to the first release.',
+    killedBy: ['packages/kv/test/store/returned-hosts.test.ts'],
+  },
+  {
     id: 'kv-lifetimes-history-of-removed',
     file: 'packages/kv/src/machine/history.ts',
     find: 'while (oldBytes > limits.bytesMax) strip()',

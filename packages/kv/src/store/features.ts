@@ -65,7 +65,7 @@ export interface HostFeaturesContext {
 /** The features of hosts, as they have reported them, or others that have asked them. */
 export class HostFeatures {
   readonly #context: HostFeaturesContext
-  /** Only the answers: none returns to an older release while the store runs. */
+  /** The last answer of each host; without one, what another host has reported of it. */
   readonly #known = new Map<NodeId, readonly string[]>()
   readonly #asking = new Map<NodeId, Promise<boolean>>()
 
@@ -89,10 +89,8 @@ export class HostFeatures {
   /** Asks each host as soon as it can be reached, so that its features are known once it is down. */
   learnEarly({ host, hosts }: FeatureLook): Unsubscribe {
     const asked = new Set<NodeId>()
-    // It can come back with another release.
-    const stop = host.on('peer', ({ peer, state }) => {
-      if (state !== 'reachable') asked.delete(peer)
-    })
+    // It can come back with another release, also on a connection that replaces its last one.
+    const stop = host.on('peer', ({ peer }) => void asked.delete(peer))
     let timer: Timer
     const look = (): void => {
       for (const id of hosts()) {
@@ -175,9 +173,9 @@ export class HostFeatures {
   async #read(host: NodeId, timeoutMs: number): Promise<boolean> {
     const payload = encodeAdmin({ op: 'features' })
     const reply = await this.#context.ask(host, { kind: 'admin', timeoutMs, payload })
-    // A host of the first release cannot read the request.
-    if (!reply.ok) return isQuorateError(errorOf(reply.error), 'MALFORMED')
-    const reported = JSON.parse(decodeUtf8(reply.body)) as readonly string[]
+    if (!reply.ok && !isQuorateError(errorOf(reply.error), 'MALFORMED')) return false
+    // A host of the first release cannot read the request, and has no features.
+    const reported = reply.ok ? (JSON.parse(decodeUtf8(reply.body)) as readonly string[]) : []
     this.#known.set(
       host,
       reported.filter((feature) => !feature.includes(OF)),
