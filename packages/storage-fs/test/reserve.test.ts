@@ -1,7 +1,7 @@
 // A disk that entries fill while a snapshot is written: its last segment is left for the compaction and the
 // collection that free it, and for entries again when there is neither.
 import { createRandom } from '@quorate/core'
-import type { LogStorage, SnapshotWriter, WriteBatch } from '@quorate/core'
+import type { LogStorage, SnapshotMeta, SnapshotWriter, WriteBatch } from '@quorate/core'
 import type { CrashFs } from '@quorate/sim'
 import { describe, expect, it } from 'vitest'
 import { ALGORITHM, entry, failure, snapshotAt } from './fs/samples.ts'
@@ -64,6 +64,15 @@ async function expectIdleGroup(host: Store, entries: number): Promise<void> {
   expect(tail).toEqual(Array.from({ length: entries }, (_, at) => entry(at + 1)))
 }
 
+/** Writes five waiting entries with the compaction behind them, and then more than the disk had room for. */
+async function expectFreed(host: Store, refused: number, snapshot: SnapshotMeta): Promise<void> {
+  const waiting = [0, 1, 2, 3, 4].map((at) => appending(refused + at))
+  const compaction = { seq: refused + 5, append: [], snapshot, compactTo: 72 }
+  expect(await outcomes(host.log, [...waiting, compaction])).not.toContain('NO_SPACE')
+  for (let index = refused + 5; index < refused + 35; index++)
+    expect(await isWrittenSoon(host, appending(index, index + 1))).toBe(true)
+}
+
 describe.each(['disk', 'quota'])('a %s that entries fill during a snapshot', (limit) => {
   it.each([3, 12, 30])('is freed behind %d entries of an idle group', async (entries) => {
     const host = await withIdleGroup(entries, limit)
@@ -94,6 +103,21 @@ describe.each(['disk', 'quota'])('a %s that entries fill during a snapshot', (li
     const { log } = await store({}, host.crashed())
     expect(await log.load()).toMatchObject({ firstIndex: 73, lastIndex: refused + 49 })
     await expectIdleGroup(host, entries)
+  })
+
+  it('is freed although there was no descriptor to try a next segment', async () => {
+    const host = await withIdleGroup(12, limit)
+    await host.append(1, 72)
+    const writer = await begin(host.log, 72)
+    let isStarved = false
+    host.fs.hook = ({ name }) => {
+      if (isStarved || name !== 'open' || host.fs.freeBytes >= SEGMENT) return
+      isStarved = true
+      throw failure('EMFILE')
+    }
+    const refused = await fill(host.log, 73)
+    expect(isStarved).toBe(true)
+    await expectFreed(host, refused, await writer.finish())
   })
 
   it('leaves the ballast to the snapshot, and tries no segment in vain', async () => {
@@ -234,6 +258,18 @@ describe('the last segment', () => {
     expect(await outcomes(host.log, [appending(refused)])).toEqual(['NO_SPACE'])
     await host.clock.pass(1000)
     expect(await outcomes(host.log, [appending(refused)])).toEqual(['written'])
+  })
+
+  it('stays kept if a full quota cannot be tried again for a lack of descriptors', async () => {
+    const host = await withIdleGroup(12, 'quota')
+    await host.append(1, 72)
+    const writer = await begin(host.log, 72)
+    const refused = await fill(host.log, 73)
+    failing(host.fs, 'open', 'EMFILE')
+    await host.clock.pass(30_000)
+    expect(await outcomes(host.log, [appending(refused)])).toEqual(['NO_SPACE'])
+    host.fs.hook = undefined
+    await expectFreed(host, refused, await writer.finish())
   })
 
   it('is not kept for a lack of file descriptors, nor for a wrong report of free space', async () => {

@@ -481,4 +481,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A quota that is raised during a snapshot ends the refusal of entries.',
     killedBy: test('reserve', 'a quota was last found full'),
   },
+  {
+    id: 'storage-upkeep-reserve-untried',
+    file: `${src}/log/reserve.ts`,
+    find: ' || this.#spares.isUntried',
+    replace: '',
+    breaks: 'An attempt without a descriptor is repeated before entries use the last segment.',
+    killedBy: test('reserve', 'no descriptor to try a next segment'),
+  },
+  {
+    id: 'storage-upkeep-reserve-forgotten',
+    file: `${src}/log/spare-segments.ts`,
+    find: 'this.#isMissing ||= isFull',
+    replace: 'this.#isMissing = isFull',
+    breaks: 'A lack of descriptors does not give the last segment to entries.',
+    killedBy: test('reserve', 'cannot be tried again'),
+  },
 ]

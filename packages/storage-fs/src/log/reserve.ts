@@ -32,7 +32,8 @@ export class Reserve {
 
   /** Whether a write must wait for `free` and then `decide`. */
   mustWait(write: JournalWrite): boolean {
-    if (!this.#spares.mayBeMissing || !this.#context.keepsReserve) return false
+    const mayBeLast = this.#spares.mayBeMissing || this.#spares.isUntried
+    if (!mayBeLast || !this.#context.keepsReserve) return false
     if (this.#admitted.has(write)) return false
     if (!write.records.some(({ type }) => type === TYPE_ENTRY)) return false
     return this.#reclaimer.isDue(0) || this.#context.expectsCompaction()

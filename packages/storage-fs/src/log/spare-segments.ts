@@ -6,7 +6,7 @@ import type { Fs, FsFile } from '../files/fs.ts'
 import type { Ballast } from './ballast.ts'
 import type { DescriptorWait } from './descriptor-wait.ts'
 import type { JournalContext } from './journal-context.ts'
-import { isNoSpace } from '../files/fs.ts'
+import { isNoSpace, lacksResources } from '../files/fs.ts'
 import { LOG_DIRECTORY } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
 import { discard } from '../format/segment-files.ts'
@@ -37,6 +37,7 @@ export class SpareSegments {
   #isReady = false
   /** Whether the file system reported no room for the one that is being built. */
   #isDoubtful = false
+  #isUntried = false
   /** Until when the room that the file system reports is no sign of any, because the last one had none. */
   #overQuotaUntil = Number.NEGATIVE_INFINITY
 
@@ -60,6 +61,11 @@ export class SpareSegments {
     return !this.#isReady && (this.#isMissing || this.#isDoubtful)
   }
 
+  /** Whether the process lacked a descriptor or memory for the next one, so that the attempt has shown nothing of the disk. */
+  get isUntried(): boolean {
+    return this.#isUntried
+  }
+
   /**
    * Waits for the next one, and builds it again if there is a sign of room: an attempt in vain fills the disk for a
    * moment, and may fail a snapshot.
@@ -67,7 +73,8 @@ export class SpareSegments {
   async retry(hasFailed: () => boolean): Promise<void> {
     await this.#building
     const isOverQuota = this.#clock.now() < this.#overQuotaUntil
-    if (this.mayBeMissing && !isOverQuota && !hasFailed() && this.#mayFit())
+    if (hasFailed()) return
+    if (this.#isUntried || (this.mayBeMissing && !isOverQuota && this.#mayFit()))
       await (this.#building = this.#buildNext())
   }
 
@@ -107,6 +114,7 @@ export class SpareSegments {
     const spare = await this.#build(this.#bytes)
     this.#isDoubtful = false
     this.#isReady = !(spare instanceof QuorateError)
+    this.#isUntried = spare instanceof QuorateError && lacksResources(spare.cause)
     return spare
   }
 
@@ -118,6 +126,7 @@ export class SpareSegments {
     this.#building = undefined
     const spare = await building
     this.#isReady = false
+    this.#isUntried = false
     // What failed a while ago may be possible now, and the reserve is for this.
     return spare instanceof Error ? this.#reclaim(this.#bytes) : spare
   }
@@ -149,10 +158,12 @@ export class SpareSegments {
       return { file, path, bytes }
     } catch (cause) {
       discard(this.#fs, path, file)
-      this.#isMissing = isNoSpace(cause)
-      const isOverQuota = this.#isMissing && this.#mayFit()
+      const isFull = isNoSpace(cause)
+      // Another failure, such as a lack of descriptors, is no sign of room.
+      this.#isMissing ||= isFull
+      const isOverQuota = isFull && this.#mayFit()
       this.#overQuotaUntil = this.#clock.now() + (isOverQuota ? QUOTA_RETRY_MS : 0)
-      const code = this.#isMissing ? 'NO_SPACE' : 'STORAGE_FAILED'
+      const code = isFull ? 'NO_SPACE' : 'STORAGE_FAILED'
       const reason = cause instanceof Error ? cause.message : String(cause)
       return new QuorateError(code, `no room for another segment of ${bytes} bytes: ${reason}`, {
         cause,
