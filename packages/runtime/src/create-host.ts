@@ -44,6 +44,7 @@ import type { FrameRecord } from './frame.ts'
 import { FRAME_VERSION, readRecord, writeMessage } from './frame.ts'
 import { answerForward, FORWARD_SERVICE } from './forwarding.ts'
 import type { Readiness } from './successor.ts'
+import { answerLeaderless, LEADERLESS_SERVICE } from './leaderless.ts'
 import { answerReadiness, SUCCESSOR_SERVICE } from './successor.ts'
 import { healthOf } from './health.ts'
 import type {
@@ -237,6 +238,9 @@ class RunningHost implements Host {
     )
     this.#calls.serve(SUCCESSOR_SERVICE, (request) =>
       answerReadiness(request, (group) => this.#canLead(group)),
+    )
+    this.#calls.serve(LEADERLESS_SERVICE, (request) =>
+      answerLeaderless(request, (group) => this.#lacksLeader(group)),
     )
     this.#calls.serve(FORWARD_SERVICE, (request, { signal }) =>
       answerForward(request, signal, (group) => {
@@ -465,6 +469,11 @@ class RunningHost implements Host {
   #canLead(group: GroupId): Readiness {
     if (this.#status !== 'open' || this.#draining !== undefined) return 'avoids'
     return this.#replicas.get(group)?.canLead() ?? 'no'
+  }
+
+  #lacksLeader(group: GroupId): boolean {
+    const status = this.#replicas.get(group)?.consensus()
+    return status !== undefined && (status.leader === undefined || !this.reachable(status.leader))
   }
 
   #checkOpen(): void {

@@ -8,7 +8,6 @@ import type {
   Limits,
   Logger,
   LogStorage,
-  Membership,
   NodeId,
   Random,
   SnapshotFetch,
@@ -16,10 +15,11 @@ import type {
   SnapshotWriter,
   Timer,
 } from '@quorate/core'
-import { ByteReader, ByteWriter, isQuorateError, majority, QuorateError } from '@quorate/core'
-import type { Calls } from './calls.ts'
+import { ByteReader, ByteWriter, isQuorateError, QuorateError } from '@quorate/core'
 import type { InWindow } from './chunk-windows.ts'
 import { isCheckpoint } from './checkpoint.ts'
+import type { LeaderlessContext } from './leaderless.ts'
+import { isLeaderless } from './leaderless.ts'
 import type { Meters } from './metrics.ts'
 import { ignore, pause } from './waiting.ts'
 
@@ -36,8 +36,6 @@ const FULL_RETRY_MS = 5_000
 const FULL_WAIT_MS = 300_000
 /** More than a frame adds to the result of a call. */
 const RESULT_OVERHEAD_BYTES = 64
-/** How long a donor that is not connected has to return at first: by default the longest pause of a transport before it dials again. */
-const LOST_DONOR_MS = 10_000
 const ROUNDS_MAX = 8
 const READERS_MAX = 16
 /**
@@ -182,17 +180,12 @@ export function createSnapshotServer(
 }
 
 /** What a fetcher needs. */
-export interface SnapshotFetcherContext {
-  readonly group: GroupId
+export interface SnapshotFetcherContext extends LeaderlessContext {
   readonly log: LogStorage
   /** The host's storage, for its free space. */
   readonly storage: Pick<HostStorage, 'spaceLow'>
   /** Limits the requests for chunks of all groups. */
   readonly inWindow: InWindow
-  /** Calls to other hosts. */
-  readonly calls: Pick<Calls, 'call'>
-  /** Whether a host is this one, or connected to it. */
-  reachable(peer: NodeId): boolean
   readonly clock: Clock
   /** Jitter. */
   readonly random: Random
@@ -224,8 +217,6 @@ export interface SnapshotFetcher {
 export function createSnapshotFetcher(context: SnapshotFetcherContext): SnapshotFetcher {
   const { clock, group, limits, logger, random } = context
   let wish: SnapshotFetch | undefined
-  // A dead donor looks like a link with long outages. Each one that is given up doubles this, so that a fetch outlasts those too.
-  let patienceMs = LOST_DONOR_MS
   let running:
     | { readonly abort: AbortController; readonly id: string; done: Promise<void> }
     | undefined
@@ -275,11 +266,12 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     }
   }
 
-  /** Without a majority the outage may be one of this host or its site, and no leader could offer another snapshot. */
-  const isLost = (donor: NodeId | undefined, { voters }: Membership): boolean =>
-    donor !== undefined &&
-    !context.reachable(donor) &&
-    voters.filter((voter) => context.reachable(voter)).length >= majority(voters.length)
+  /** A group without a leader may need this replica, whose core takes no other offer, and in a refill does not lead, until the fetch ends. */
+  const holdsUpGroup = async (meta: SnapshotMeta, signal: AbortSignal): Promise<boolean> => {
+    const donor = wish?.from[0]
+    if (donor === undefined || context.reachable(donor)) return false
+    return isLeaderless(context, meta.membership.voters, signal)
+  }
 
   const fetch = async (
     meta: SnapshotMeta,
@@ -288,11 +280,6 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
   ): Promise<boolean> => {
     const writer = await context.log.snapshotWriter(meta)
     let keep = true
-    let lostAt: number | undefined
-    /** Called before each attempt too: attempts end with a connection, so their ends alone would miss its returns. */
-    const watchDonor = (): void => {
-      lostAt = isLost(wish?.from[0], meta.membership) ? (lostAt ?? clock.now()) : undefined
-    }
     try {
       for (let round = 0; round < ROUNDS_MAX && !signal.aborted; round++) {
         const before = writer.offset
@@ -300,7 +287,6 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
         const from = wish?.from.slice(0, isCheckpoint(meta.id) ? 1 : undefined) ?? []
         let gone = false
         for (const donor of from) {
-          watchDonor()
           try {
             await pull(donor, meta, writer, signal)
             keep = false
@@ -313,15 +299,10 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
             logger.info({ group, donor, error }, 'a snapshot transfer was interrupted')
           }
         }
-        watchDonor()
         if (writer.offset > before) round = 0
         // Other hosts may never have had it, but the one that offered it has a newer one now, which
         // is fetched only after this request has ended.
-        else if (gone) return false
-        else if (lostAt !== undefined && clock.now() >= lostAt + patienceMs) {
-          patienceMs = 2 * (clock.now() - lostAt)
-          return false
-        }
+        else if (gone || (await holdsUpGroup(meta, signal))) return false
         await pause(clock, (100 + random.below(100)) * 2 ** Math.min(round, 5), signal)
       }
       return false
@@ -368,7 +349,6 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     if (signal.aborted) {
       if (fetched) context.onUnwanted(meta)
     } else if (fetched) {
-      patienceMs = LOST_DONOR_MS
       context.meters.snapshotSecondsFetched.record((clock.now() - started) / 1_000)
       context.onFetched(meta)
     } else context.onFailed(meta)

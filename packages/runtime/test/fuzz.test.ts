@@ -25,6 +25,7 @@ import {
   writeMessage,
   writeResult,
 } from '../src/frame.ts'
+import { LEADERLESS_SERVICE } from '../src/leaderless.ts'
 import { SUCCESSOR_SERVICE } from '../src/successor.ts'
 import { SNAPSHOT_SERVICE } from '../src/snapshot-exchange.ts'
 import { damaged } from './fixtures/damage.ts'
@@ -57,7 +58,13 @@ function frame(random: Random, lastId: { value: number }): Uint8Array {
   const writer = new ByteWriter(256)
   writer.uint8(FRAME_VERSION)
   for (let count = 1 + random.below(3); count > 0; count--) {
-    const service = pick(random, [SNAPSHOT_SERVICE, SUCCESSOR_SERVICE, FORWARD_SERVICE, 'unknown'])
+    const service = pick(random, [
+      SNAPSHOT_SERVICE,
+      SUCCESSOR_SERVICE,
+      FORWARD_SERVICE,
+      LEADERLESS_SERVICE,
+      'unknown',
+    ])
     switch (random.below(4)) {
       case 0:
         writeMessage(writer, pick(random, ['g', 'none']), tag, factory.codec, 'hello')

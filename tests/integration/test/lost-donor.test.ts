@@ -1,4 +1,4 @@
-// The host that has offered a snapshot is lost during the fetch, and the others need the fetching voter for a leader.
+// The host that has offered a snapshot is lost during the fetch: it is given up early only if the group has no leader.
 import type { NodeId, Replica } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
@@ -99,4 +99,32 @@ it.each([
   await live(RECOVERY_MS)
   expect(cluster.failure).toBeUndefined()
   expect(cluster.leaderOf('g')).toBeDefined()
+})
+
+it.each([
+  ['Raft', ['d'], raft],
+  ['Paxos', ['d'], paxos],
+  ['Raft', ['b', 'd'], raft],
+  ['Paxos', ['b', 'd'], paxos],
+])('a %s refill outlasts an outage of its links to %j', async (_, peers, algorithm) => {
+  const { cluster, live, call, ...steps } = await group(algorithm)
+  await steps.replaceAByD()
+  await steps.write()
+  let outcome = 'waits'
+  call('c', (replica) =>
+    replica.refill({ timeoutMs: 100_000 }).then(
+      () => (outcome = 'done'),
+      (error: unknown) => (outcome = String(error)),
+    ),
+  )
+  await steps.fetchInPart()
+  for (const peer of peers) {
+    cluster.setCut('c', peer, true)
+    cluster.setCut(peer, 'c', true)
+  }
+  await live(RECOVERY_MS)
+  expect(outcome).toBe('waits')
+  cluster.mend()
+  await live(RECOVERY_MS)
+  expect([outcome, cluster.failure]).toEqual(['done', undefined])
 })

@@ -1,57 +1,33 @@
 // Bugs while a snapshot is fetched: what waits for it, and what replaces it.
 import type { Mutant } from '../src/mutant.ts'
 
-const exchange = 'packages/runtime/src/snapshot-exchange.ts'
-const donors = 'packages/runtime/test/donors.test.ts'
+const src = 'packages/runtime/src'
+const lostDonor = 'tests/integration/test/lost-donor.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
     id: 'fetches-dead-donor-kept',
-    file: exchange,
-    find: '(lostAt ?? clock.now())',
-    replace: 'clock.now()',
-    breaks: 'A donor that stays unreachable is given up for another.',
-    killedBy: ['tests/integration/test/lost-donor.test.ts'],
+    file: `${src}/snapshot-exchange.ts`,
+    find: 'gone || (await holdsUpGroup(meta, signal))',
+    replace: 'gone',
+    breaks: 'A group without a leader does not wait for the fetch from a dead donor.',
+    killedBy: [{ file: lostDonor, name: 'gives up' }],
   },
   {
-    id: 'fetches-donor-without-time-to-return',
-    file: exchange,
-    find: 'lostAt + patienceMs',
-    replace: 'lostAt',
-    breaks: 'A fetch resumes after a short outage of its donor.',
-    killedBy: [{ file: donors, name: 'keeps to a donor' }],
+    id: 'fetches-dead-leader-counts',
+    file: `${src}/create-host.ts`,
+    find: ' || !this.reachable(status.leader)',
+    replace: '',
+    breaks: 'A replica that still names a dead leader reports that it has none.',
+    killedBy: [{ file: lostDonor, name: 'gives up' }],
   },
   {
     id: 'fetches-own-outage-ends-fetch',
-    file: exchange,
+    file: `${src}/leaderless.ts`,
     find: '>= majority(voters.length)',
-    replace: '> 1',
-    breaks: 'A fetch resumes after an outage of its own host or site.',
-    killedBy: [{ file: donors, name: 'keeps to a donor' }],
-  },
-  {
-    id: 'fetches-return-of-donor-missed',
-    file: exchange,
-    find: '          watchDonor()\n          try {',
-    replace: '          try {',
-    breaks: 'Short outages of a donor do not add up to a long one.',
-    killedBy: [{ file: donors, name: 'returns at once' }],
-  },
-  {
-    id: 'fetches-same-outage-ends-each-fetch',
-    file: exchange,
-    find: '          patienceMs = 2 * (clock.now() - lostAt)\n',
-    replace: '',
-    breaks: 'A long fetch succeeds over a link with repeated long outages.',
-    killedBy: [{ file: donors, name: 'outlasts the outages' }],
-  },
-  {
-    id: 'fetches-patience-only-grows',
-    file: exchange,
-    find: '      patienceMs = LOST_DONOR_MS\n',
-    replace: '',
-    breaks: 'A lost donor is given up early again after a fetch has succeeded.',
-    killedBy: [{ file: donors, name: 'outlasts the outages' }],
+    replace: '> 0',
+    breaks: 'A fetch resumes after an outage of its own links.',
+    killedBy: [{ file: lostDonor, name: 'outlasts an outage' }],
   },
   {
     id: 'fetches-paxos-read-waits-for-repetition',
