@@ -105,6 +105,43 @@ describe.each(['disk', 'quota'])('a %s that entries fill during a snapshot', (li
     await expectIdleGroup(host, entries)
   })
 
+  it('is freed behind whole segments of an idle group after the waiting entries', async () => {
+    const host = await withIdleGroup(30, limit)
+    await host.append(1, 72)
+    const writer = await begin(host.log, 72)
+    const refused = await fill(host.log, 73)
+    await expectFreed(host, refused, await writer.finish())
+    await expectIdleGroup(host, 30)
+  })
+
+  it.each(['refused', 'taken'])('takes votes again after freed space was %s', async (how) => {
+    const host = await withIdleGroup(30, limit)
+    await host.append(1, 72)
+    const writer = await begin(host.log, 72)
+    const refused = await fill(host.log, 73)
+    const snapshot = await writer.finish()
+    let isRemoved = false
+    host.fs.hook = ({ name, path }) => {
+      if (isRemoved) host.fs.freeBytes = 0
+      // The move out of this segment is the one that fills the last.
+      if (name !== 'unlink' || !path.endsWith('0000000002.seg')) return
+      if (how === 'refused') throw failure('EACCES')
+      isRemoved = true
+    }
+    const waiting = [0, 1, 2, 3, 4].map((at) => appending(refused + at))
+    const compaction = { seq: refused + 5, append: [], snapshot, compactTo: 72 }
+    expect(await outcomes(host.log, [...waiting, compaction])).not.toContain('NO_SPACE')
+    await fill(host.log, refused + 5, refused + 6)
+    const voter = host.storage.group('voter', ALGORITHM)
+    const vote = { seq: 1, append: [], hardState: Uint8Array.of(1) }
+    expect(await outcomes(voter, [vote])).toEqual(['NO_SPACE'])
+    await expectIdleGroup(host, 30)
+    host.fs.hook = undefined
+    if (how === 'taken') host.fs.freeBytes = SEGMENT
+    expect(await outcomes(voter, [vote])).toEqual(['written'])
+    await expectIdleGroup(host, 30)
+  })
+
   it('is freed although there was no descriptor to try a next segment', async () => {
     const host = await withIdleGroup(12, limit)
     await host.append(1, 72)

@@ -57,8 +57,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'storage-faults-moved-whole-or-not',
     file: `${src}/log/collector.ts`,
-    find: 'if (!(await move(log, drafted, waiting))) return',
-    replace: "if (drafted.rest !== 'all' || !(await move(log, drafted, waiting))) return",
+    find: 'if (!(await move(log, drafted, left))) return',
+    replace: "if (drafted.rest !== 'all' || !(await move(log, drafted, left))) return",
     breaks: 'What a quiet group keeps does not hold back the segments of all others.',
     killedBy: [quiet],
   },

@@ -497,4 +497,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A lack of descriptors does not give the last segment to entries.',
     killedBy: test('reserve', 'cannot be tried again'),
   },
+  {
+    id: 'storage-upkeep-whole-move-keeps-room',
+    file: `${src}/log/collector.ts`,
+    find: 'isLast && log.isUrgent === true ? 0 : waiting',
+    replace: 'waiting',
+    breaks: 'A segment that is all alive does not keep the dead ones behind it on a full disk.',
+    killedBy: test('reserve', 'behind whole segments'),
+  },
 ]

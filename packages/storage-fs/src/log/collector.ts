@@ -68,11 +68,13 @@ export async function collect(log: QuietLog, waiting: number): Promise<Collected
     const plan = planCollection(groups, segments, end, segmentBytes, log.isUrgent)
     if (plan === undefined) return 'done'
     const isLast = await log.isLast()
-    const bytesMax = isLast ? log.size() - log.offset() - waiting - 2 * FRAME_HEADER_BYTES : room
+    // A move of all frees a segment, so it may use the kept room: a segment that is all alive needs it. See ADR 47.
+    const left = isLast && log.isUrgent === true ? 0 : waiting
+    const bytesMax = isLast ? log.size() - log.offset() - left - 2 * FRAME_HEADER_BYTES : room
     const drafted = draftMoves(plan.moves, locate, bytesMax, isFresh && round === 0)
     if (drafted.rest === 'later') return 'later'
     if (isLast && drafted.rest !== 'all') return 'full'
-    if (!(await move(log, drafted, waiting))) return 'full'
+    if (!(await move(log, drafted, left))) return 'full'
     if (drafted.rest === 'unreadable') return 'done'
     if (drafted.rest === 'more') return round === 0 && drafted.bytes === 0 ? 'cramped' : 'more'
     room -= drafted.bytes
