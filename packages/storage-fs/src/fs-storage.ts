@@ -293,6 +293,7 @@ class DirectoryStorage implements FsStorage {
       log,
     )
     this.#journal = journal
+    if (this.#status === 'closing') journal.room.close()
     for (const image of log.groups.byNumber.values()) {
       if (image.identity !== undefined) this.#images.set(image.identity.id, image)
     }
@@ -515,6 +516,8 @@ class DirectoryStorage implements FsStorage {
   }
 
   async #close(signal: AbortSignal | undefined): Promise<void> {
+    // A start may wait for a file descriptor, which it might never get.
+    if (this.#status === 'opening') this.#journal?.room.close()
     if (this.#status !== 'closed') this.#status = 'closing'
     await this.#opening?.catch(() => undefined)
     const journal = this.#journal

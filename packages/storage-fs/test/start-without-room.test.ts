@@ -1,7 +1,7 @@
 // With copy-on-write, a full disk refuses a write within a segment, and has no room for another one either.
 import type { CrashFs } from '@quorate/sim'
 import { expect, it } from 'vitest'
-import { entry, settled, snapshotAt } from './fs/samples.ts'
+import { entry, failure, settled, snapshotAt } from './fs/samples.ts'
 import { Store, codeOf, failing, flipIn, store, storeWith } from './fs/stores.ts'
 
 /** A group with snapshots at 5 and 20, and the path of the newer one. */
@@ -32,6 +32,29 @@ it('fails a start that must record a fall-back, and the next one falls back', as
   flipIn(fs, newer, 200)
   const { again, outcome } = await started(fs)
   expect(outcome).toBe('NO_SPACE')
+  expect(again.clock.pending).toBe(0)
+  fs.hook = undefined
+  const { log } = await store({}, fs)
+  expect(await log.load()).toMatchObject({ snapshot: { index: 5 }, lastIndex: 20 })
+})
+
+it.each(['before', 'while'])('closes %s a start waits for a descriptor', async (when) => {
+  const { one, newer } = await inUse()
+  const fs = await one.closed()
+  flipIn(fs, newer, 200)
+  fs.hook = ({ name, path }) => {
+    if (name === 'writev' && path.includes('/log/')) throw failure('ENOSPC')
+    if (name === 'open' && path.includes('spare')) throw failure('EMFILE')
+  }
+  const again = new Store({}, fs)
+  const opened = codeOf(again.open().then(() => undefined))
+  if (when === 'while') for (let turn = 0; turn < 20; turn++) await settled()
+  let isClosed = false
+  void again.storage.close().then(() => (isClosed = true))
+  for (let turn = 0; turn < 20; turn++) await settled()
+  expect(again.logged('warn', /file descriptor/)).toHaveLength(1)
+  expect(isClosed).toBe(true)
+  expect(await opened).toBe('STORAGE_FAILED')
   expect(again.clock.pending).toBe(0)
   fs.hook = undefined
   const { log } = await store({}, fs)

@@ -500,4 +500,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The reserve keeps the log writable, also with copy-on-write.',
     killedBy: [`${tests}/copy-on-write.test.ts`],
   },
+  {
+    id: 'storage-faults-close-waits-for-start',
+    file: `${src}/fs-storage.ts`,
+    find: "    if (this.#status === 'opening') this.#journal?.room.close()\n",
+    replace: '',
+    breaks: 'A close ends the wait of a start for a file descriptor.',
+    killedBy: [{ file: `${tests}/start-without-room.test.ts`, name: 'closes while' }],
+  },
+  {
+    id: 'storage-faults-start-waits-after-close',
+    file: `${src}/fs-storage.ts`,
+    find: "    if (this.#status === 'closing') journal.room.close()\n",
+    replace: '',
+    breaks: 'A start that is being closed waits for no file descriptor.',
+    killedBy: [{ file: `${tests}/start-without-room.test.ts`, name: 'closes before' }],
+  },
 ]
