@@ -330,8 +330,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-asks-for-what-is-gone',
     file: `${src}/snapshot-exchange.ts`,
-    find: 'else if (gone) return false',
-    replace: '',
+    find: 'else if (gone || ',
+    replace: 'else if (',
     breaks: 'A snapshot that its donor has replaced is given up for the newer one.',
     killedBy: [hosts],
   },
