@@ -10,13 +10,19 @@ const TIMEOUT_MS = 5_000
 
 afterEach(closeHosts)
 
-/** Dials with a resolver that gives the loopback address for every name, once `answer` is called. */
-function dialing(url: string) {
+/** A resolver that gives the loopback address for every name, once the result is called. */
+function holdLookups(): () => void {
   const { lookup } = dns
   const asked: (() => void)[] = []
   const held = vi.spyOn(dns, 'lookup').mockImplementation((_name, ...rest: unknown[]) => {
     asked.push(() => void Reflect.apply(lookup, dns, ['127.0.0.1', ...rest]))
   })
+  onTestFinished(() => held.mockRestore())
+  return () => asked.splice(0).forEach((answer) => answer())
+}
+
+function dialing(url: string) {
+  const answer = holdLookups()
   const clock = new ManualClock()
   const outcomes: string[] = []
   const ws = dial({
@@ -27,11 +33,8 @@ function dialing(url: string) {
     onOpen: () => outcomes.push('open'),
     onFail: (reason) => outcomes.push(reason),
   })
-  onTestFinished(() => {
-    held.mockRestore()
-    ws.terminate()
-  })
-  return { ws, clock, outcomes, answer: () => asked.splice(0).forEach((answer) => answer()) }
+  onTestFinished(() => ws.terminate())
+  return { ws, clock, outcomes, answer }
 }
 
 test('a dial opens after a lookup that takes longer than its time limit', async () => {
@@ -64,4 +67,34 @@ test('a dial that is given up during its lookup leaves no timer', async () => {
   answer()
   await new Promise((resolve) => setImmediate(resolve))
   expect([outcomes.length, clock.timers]).toEqual([1, 0])
+})
+
+/** Host `a`, whose dial of `b` waits for the lookup of its name. */
+async function lookingUp() {
+  const clock = new ManualClock()
+  const a = await host('a', {}, { clock })
+  const b = await host('b', { peers: { a: '' } }, { clock })
+  const answer = holdLookups()
+  const named = `ws://peer.test:${b.transport.port}`
+  a.transport.setPeer('b', named)
+  clock.advance(0)
+  return { a, b, clock, named, answer }
+}
+
+test('a new address of a peer does not wait for the lookup of the previous one', async () => {
+  const { a, b, clock } = await lookingUp()
+  a.transport.setPeer('b', b.url)
+  clock.advance(TIMEOUT_MS)
+  await new Promise((resolve) => setImmediate(resolve))
+  expect(a.log.lines).toEqual([expect.stringContaining('a peer cannot be reached')])
+  clock.advance(100)
+  await a.inbox.until('b reachable')
+})
+
+test('a dial goes on when its address is set again', async () => {
+  const { a, named, answer } = await lookingUp()
+  a.transport.setPeer('b', named)
+  answer()
+  await Promise.race([a.inbox.until('b reachable'), a.log.until((lines) => lines.length > 0)])
+  expect(a.inbox.lines).toEqual(['b reachable'])
 })

@@ -102,4 +102,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Hosts with names connect while a name server is down.',
     killedBy: ['packages/transport-ws/test/dial.test.ts'],
   },
+  {
+    id: 'slow-lines-lookup-holds-new-address',
+    file: 'packages/transport-ws/src/link.ts',
+    find: 'url !== this.url && !this.handshaking',
+    replace: 'false',
+    breaks: 'A new address of a peer is dialed while the lookup of the previous one goes on.',
+    killedBy: ['packages/transport-ws/test/dial.test.ts'],
+  },
 ]
