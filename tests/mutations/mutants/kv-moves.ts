@@ -518,4 +518,14 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'has run and failed' },
     ],
   },
+  {
+    id: 'kv-moves-unlisted-map-host-not-awaited',
+    file: 'packages/kv/src/placement/user-keeper.ts',
+    find: 'withMapHosts(placement())',
+    replace: 'Object.keys(placement().hosts)',
+    breaks: 'A change of users ends once every host that is reached has it.',
+    killedBy: [
+      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'a change of users' },
+    ],
+  },
 ]

@@ -381,7 +381,7 @@ export class UserKeeper {
   /** Waits until hosts have a version; returns those that do not say so in time. */
   async #tell(version: number): Promise<readonly NodeId[]> {
     const { ask, placement, store } = this.#context
-    const hosts = Object.keys(placement().hosts)
+    const hosts = withMapHosts(placement())
     // Nothing is gained by waiting for the others.
     const there = hosts.filter((id) => id === store.host.id || store.host.reachable(id))
     const told = await Promise.allSettled(

@@ -175,3 +175,23 @@ test('such a host that has run and failed does not keep a split from being aband
   await pass(still.clock, 20_000, 25)
   expect((await still.run(admin.placement())).shards[1]?.voters).toEqual([])
 })
+
+test.each([
+  { isCut: false, behind: [] },
+  { isCut: true, behind: ['x'] },
+])('such a host has a change of users, or is reported as behind (cut: $isCut)', async (each) => {
+  const still = new StillHosts('a', 'b', 'x')
+  still.roundTripMs = 20
+  const partitioner = hashRing({ members: ['a', 'b'], shards: 1, replicas: 2 })
+  const managed = { mapHosts: ['a', 'b', 'x'], intervalMs: 200 }
+  const { admin } = await still.store('a', { partitioner, managed })
+  await still.store('b', { partitioner, managed })
+  const { access } = await still.store('x', { partitioner, managed })
+  await pass(still.clock, 1_000, 10)
+  for (const name of [ROOT.name, 'eve']) await still.run(admin.changeUsers({ ...ROOT, name }))
+  await pass(still.clock, 1_000, 10)
+  if (each.isCut) still.network.cut('x')
+  const { behind } = await still.run(admin.changeUsers({ type: 'remove', name: 'eve' }))
+  const refusal = access.refusal({ user: 'eve', credential: 'p1', address: '' }, 'get', [])
+  expect({ isCut: refusal === undefined, behind }).toEqual(each)
+})
