@@ -312,6 +312,7 @@ export class CoreDriver
       group: this.group,
       log: this.log,
       random: this.#random.fork('fetch'),
+      membership: () => this.status().membership,
       exclusive: (job) => this.exclusive(job),
       onFetched: (snapshot) => {
         this.drive({ type: 'snapshotFetched', snapshot })

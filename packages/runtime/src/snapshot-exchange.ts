@@ -8,6 +8,7 @@ import type {
   Limits,
   Logger,
   LogStorage,
+  Membership,
   NodeId,
   Random,
   SnapshotFetch,
@@ -195,6 +196,8 @@ export interface SnapshotFetcherContext extends LeaderlessContext {
   readonly logger: Logger
   /** Where sizes and durations are recorded. */
   readonly meters: Pick<Meters, 'snapshotBytesFetched' | 'snapshotSecondsFetched'>
+  /** The members as this replica knows them. */
+  membership(): Membership
   /** Prevents two concurrent writers of one group's snapshots. */
   exclusive<T>(job: () => Promise<T>): Promise<T>
   /** The snapshot is in storage. */
@@ -270,7 +273,10 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
   const holdsUpGroup = async (meta: SnapshotMeta, signal: AbortSignal): Promise<boolean> => {
     const donor = wish?.from[0]
     if (donor === undefined || context.reachable(donor)) return false
-    return isLeaderless(context, meta.membership.voters, signal)
+    // A removed voter reaches no leader either.
+    const own = context.membership()
+    const { voters } = own.version > meta.membership.version ? own : meta.membership
+    return isLeaderless(context, voters, signal)
   }
 
   const fetch = async (

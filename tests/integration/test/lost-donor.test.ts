@@ -5,7 +5,8 @@ import { raft } from '@quorate/raft'
 import { registerMap, simCluster } from '@quorate/sim'
 import { expect, it, onTestFinished } from 'vitest'
 
-const HOSTS = ['a', 'b', 'c', 'd']
+const FIRST = ['a', 'b', 'c']
+const HOSTS = [...FIRST, 'd', 'e']
 /** Less than the eight attempts that a fetch makes at a host that may return. */
 const RECOVERY_MS = 30_000
 
@@ -26,7 +27,7 @@ async function group(algorithm: typeof paxos | typeof raft) {
         group: 'g',
         consensus: algorithm({ priority: host.id === 'd' ? 2 : 1 }),
         stateMachine: registerMap(),
-        members: host.id === 'd' ? undefined : { voters: ['a', 'b', 'c'] },
+        members: FIRST.includes(host.id) ? { voters: FIRST } : undefined,
         snapshots: { keepEntries: 0 },
       })
     },
@@ -49,8 +50,9 @@ async function group(algorithm: typeof paxos | typeof raft) {
       cluster.destroy('a')
       expect(cluster.leaderOf('g')).toBe('d')
     },
-    async write(): Promise<void> {
-      for (let key = 0; key < 50; key++) call('d', (each) => each.propose(Uint8Array.of(1, key, 1)))
+    async write(keys = 50): Promise<void> {
+      for (let key = 0; key < keys; key++)
+        call('d', (each) => each.propose(Uint8Array.of(1, key, 1)))
       await live(500)
     },
     /** Runs until `c` is in the middle of a fetch from `d`. */
@@ -124,6 +126,41 @@ it.each([
   }
   await live(RECOVERY_MS)
   expect(outcome).toBe('waits')
+  cluster.mend()
+  await live(RECOVERY_MS)
+  expect([outcome, cluster.failure]).toEqual(['done', undefined])
+})
+
+it.each([
+  ['Raft', raft],
+  ['Paxos', paxos],
+])('a %s refill does not count a voter that was removed during its fetch', async (_, algorithm) => {
+  const { cluster, live, call, ...steps } = await group(algorithm)
+  await steps.replaceAByD()
+  await steps.write(127)
+  call('d', (replica) => replica.changeMembership({ voters: ['b', 'c', 'd'], learners: ['e'] }))
+  await live(3_000)
+  let outcome = 'waits'
+  call('c', (replica) =>
+    replica.refill({ timeoutMs: 100_000 }).then(
+      () => (outcome = 'done'),
+      (error: unknown) => (outcome = String(error)),
+    ),
+  )
+  await steps.fetchInPart()
+  call('d', (replica) => replica.changeMembership({ voters: ['c', 'd', 'e'] }))
+  const voters = () => cluster.host('c')?.replica('g')?.consensus().membership.voters
+  await live(3_000, () => voters()?.includes('b') === false)
+  await live(200)
+  expect([outcome, voters()]).toEqual(['waits', ['c', 'd', 'e']])
+  for (const here of ['b', 'c']) {
+    for (const there of ['d', 'e']) {
+      cluster.setCut(here, there, true)
+      cluster.setCut(there, here, true)
+    }
+  }
+  await live(RECOVERY_MS)
+  expect([outcome, cluster.leaderOf('g')]).toEqual(['waits', 'd'])
   cluster.mend()
   await live(RECOVERY_MS)
   expect([outcome, cluster.failure]).toEqual(['done', undefined])

@@ -30,6 +30,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: lostDonor, name: 'outlasts an outage' }],
   },
   {
+    id: 'fetches-removed-voter-counts',
+    file: `${src}/snapshot-exchange.ts`,
+    find: 'own.version > meta.membership.version ? own : meta.membership',
+    replace: 'meta.membership',
+    breaks: 'A removed voter does not make a group with a leader count as one without.',
+    killedBy: [{ file: lostDonor, name: 'removed during its fetch' }],
+  },
+  {
     id: 'fetches-paxos-read-waits-for-repetition',
     file: 'packages/paxos/src/core.ts',
     find: '    repeatHeldReads(r, this.#before.decided)\n',
