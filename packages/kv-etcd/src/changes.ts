@@ -69,14 +69,24 @@ function isUnauthorized(verdict: unknown): boolean {
   return verdict instanceof QuorateError && verdict.code === 'UNAUTHORIZED'
 }
 
-/** The changes that one connection reports. */
+/**
+ * The changes that one connection reports.
+ *
+ * Some versions of etcd accept a watch from the revision of a compaction, and leave out its deletions. A watch that
+ * has to catch up therefore begins one revision early. Others do not: etcd would delay their first changes.
+ */
 async function* reported(
-  { client, keys, newest }: ChangesContext,
-  { after, prefix, exact, before }: EngineWatch,
+  context: ChangesContext,
+  watch: EngineWatch,
   signal: AbortSignal,
+  isBehind: boolean = false,
 ): AsyncGenerator<EngineChanges> {
+  const { client, keys, newest } = context
+  const { after, prefix, exact, before } = watch
   const range = exact ? { key: keys.full(prefix) } : keys.prefixed(prefix)
-  const create = { ...range, from: after + 1, progress: true, fragment: true, before }
+  // To etcd, 0 is the newest revision.
+  const from = isBehind ? Math.max(1, after) : after + 1
+  const create = { ...range, from, progress: true, fragment: true, before }
   const stop = new AbortController()
   const end = (): void => stop.abort()
   onAbort(signal, end)
@@ -93,8 +103,15 @@ async function* reported(
         const message = `revision ${after} is not of this cluster: read the keys again and watch from now`
         throw new QuorateError('INVALID_ARGUMENT', message)
       }
-      for (const event of response.events) changes.push(changeOf(event, keys, before))
+      if (response.created && !isBehind && after < (response.header?.revision ?? 0)) {
+        end()
+        return yield* reported(context, watch, signal, true)
+      }
+      for (const event of response.events) {
+        if (event.entry?.modified !== after) changes.push(changeOf(event, keys, before))
+      }
       if (response.fragment || response.created) continue
+      if (changes.length === 0 && response.events.length > 0) continue
       // Without events it says how far there were none.
       const revision = changes.at(-1)?.revision ?? response.header?.revision ?? after
       yield { revision, changes }

@@ -118,6 +118,34 @@ describe.skipIf(!hasEtcd())('a store on etcd', () => {
     await expect(wrong).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
   })
 
+  test('leaves out no deletion that is at the revision of a compaction', async () => {
+    const now = async (): Promise<string> => {
+      let token = ''
+      const stop = new AbortController()
+      const onStart = (start: string): void => {
+        token = start
+        stop.abort()
+      }
+      await all(store.watch({ signal: stop.signal, onStart }))
+      return token
+    }
+    const first = async (after: string): Promise<string | undefined> => {
+      for await (const event of store.watch({ prefix: 'gone/', after, previous: true })) {
+        return `${event.type} ${event.keyText()}`
+      }
+      return undefined
+    }
+    await store.put('gone/a', '1')
+    const beforeDeletion = await now()
+    const { version } = await store.transact({ do: [{ type: 'delete', key: 'gone/a' }] })
+    const afterDeletion = await now()
+    await store.put('gone/b', '1')
+    expect(await first(beforeDeletion)).toBe('delete gone/a')
+    etcd.ctl('compact', '--physical', `${version}`)
+    await expect(first(beforeDeletion)).rejects.toMatchObject({ code: 'COMPACTED' })
+    expect(await first(afterDeletion)).toBe('put gone/b')
+  })
+
   test('refuses what etcd does another way, and says what to use', async () => {
     await expect(all(store.backup())).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',

@@ -46,4 +46,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A write that rejects for its signal was not applied.',
     killedBy: [{ file: writes, name: 'in place of its signal is never sent' }],
   },
+  {
+    id: 'kv-etcd-watch-from-compaction',
+    file: 'packages/kv-etcd/src/changes.ts',
+    find: 'isBehind ? Math.max(1, after) : after + 1',
+    replace: 'after + 1',
+    breaks: 'A watch that resumes leaves out no deletion.',
+    killedBy: [{ file: etcd, name: 'leaves out no deletion' }],
+  },
 ]
