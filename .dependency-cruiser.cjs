@@ -180,7 +180,7 @@ module.exports = {
           // The replay of the specifications compares stored votes and promises.
           '^packages/(?:raft|paxos)/src/state/hard-state\\.ts$',
           // Repairs of simulated files have no public entry.
-          '^packages/storage-fs/src/repair/(?:inspect|salvage)\\.ts$',
+          '^packages/storage-fs/src/repair/(?:cut|inspect|salvage)\\.ts$',
         ],
       },
     },

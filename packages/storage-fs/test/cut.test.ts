@@ -116,3 +116,17 @@ it('is made after earlier damage, which a salvage can then repair', async () => 
   const { groups } = salvageStoreOn(fs, '/data', { dryRun: true })
   expect(groups).toMatchObject([{ lastIndex: 29, faulty: [{ first: 5, last: 5 }] }])
 })
+
+it.each([false, true])('keeps the hard state from before a cut (salvage: %s)', async (salvages) => {
+  const host = await store()
+  // The hard state stands for a commit index.
+  for (let index = 1; index <= 40; index++)
+    await host.write({ append: [entry(index)], hardState: Uint8Array.of(index) })
+  const fs = await host.closed()
+  const position = positionOf(fs, 'entry', 30)
+  if (salvages) flip(fs, positionOf(fs, 'entry', 5))
+  repairStoreOn(fs, '/data', position)
+  if (salvages) salvageStoreOn(fs, '/data', { dryRun: false })
+  const { lastIndex, hardState } = await (await store({ onDamage: 'repair' }, fs)).log.load()
+  expect([lastIndex, hardState?.[0]]).toEqual([29, 29])
+})

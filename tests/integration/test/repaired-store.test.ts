@@ -10,6 +10,7 @@ import {
   systemClock,
 } from '@quorate/core'
 import { createKv } from '@quorate/kv'
+import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { bestSurvivor, planQuorumLoss } from '@quorate/raft/recovery'
 import { hashRing, rangeTable } from '@quorate/ring'
@@ -21,6 +22,7 @@ import type { FsStorage } from '@quorate/storage-fs'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { describe, expect, test, vi } from 'vitest'
+import { repairStoreOn } from '../../../packages/storage-fs/src/repair/cut.ts'
 import { dumpStoreOn } from '../../../packages/storage-fs/src/repair/inspect.ts'
 import type { DumpedRecord } from '../../../packages/storage-fs/src/repair/inspect.ts'
 import { salvageStoreOn } from '../../../packages/storage-fs/src/repair/salvage.ts'
@@ -96,6 +98,37 @@ describe('a host on a repaired store', () => {
     const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
     await using kv = await createKv({ host: await cluster.start('a'), consensus, partitioner })
     expect(await kv.get('k', patient)).toBeUndefined()
+  })
+
+  test.each([
+    ['Raft', consensus],
+    ['Paxos', paxos({ electionTimeoutMs: 300, heartbeatIntervalMs: 50 })],
+  ])('serves a %s shard after a cut and a salvage with a later snapshot', async (_, algorithm) => {
+    await using cluster = machines('a')
+    const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
+    const snapshots = { everyEntries: 25, keepEntries: 5 }
+    const life = async (writes: number): Promise<string | undefined> => {
+      const host = await cluster.start('a')
+      try {
+        await using kv = await createKv({ host, consensus: algorithm, partitioner, snapshots })
+        for (let key = 0; key < writes; key++) await kv.put(`k${key}`, 'v', patient)
+        return (await kv.get('k0', patient))?.text()
+      } finally {
+        await cluster.stop('a')
+      }
+    }
+    // Each start has a later term.
+    for (const writes of [40, 1, 1, 70]) await life(writes)
+    const fs = cluster.disk('a')
+    const positions: number[] = []
+    dumpStoreOn(fs, '/data', ({ type, index, position }) => {
+      if (type === 'entry' && index === 32) positions.push(position)
+    })
+    repairStoreOn(fs, '/data', positions[0] as number)
+    await expect(life(0)).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+    fs.endProcess()
+    salvage(fs)
+    expect([await life(3), await life(3)]).toEqual(['v', 'v'])
   })
 
   test('founds a range that is split off afterwards', async () => {

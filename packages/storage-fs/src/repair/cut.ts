@@ -9,7 +9,7 @@ import {
   LOG_DIRECTORY,
   SEGMENT_HEADER_BYTES,
 } from '../format/layout.ts'
-import { replaceMeta } from '../format/meta-file.ts'
+import { ownSlot, replaceMeta, slotsOf } from '../format/meta-file.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { offsetAt, positionAt, segmentReader, walkFrames } from '../format/segment.ts'
 import { openSegments } from '../format/segment-files.ts'
@@ -58,8 +58,12 @@ export function repairStoreOn(fs: Fs, directory: string, truncateAt: number): Re
     const image = new Uint8Array(size)
     image.set(content.bytes.subarray(0, cut))
     writeDurably(fs, folder, target.path, image)
+    const { store } = content.header
+    // A salvage would restore a later hard state, which may call entries committed that the log no longer has.
+    const copies = ownSlot(slotsOf(fs, directory)[0], store)?.hardStates ?? []
+    const hardStates = copies.filter((copy) => copy.position < position)
     // The evidence of what was durable ends where the log now ends, or it would be refused again.
-    replaceMeta(fs, directory, { store: content.header.store, durable: position })
+    replaceMeta(fs, directory, { store, durable: position, hardStates })
     return { position, removedBytes, kept }
   } finally {
     for (const { file } of segments) file.close()
