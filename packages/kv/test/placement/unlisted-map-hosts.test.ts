@@ -188,7 +188,7 @@ test.each([
   await still.store('b', { partitioner, managed })
   const { access } = await still.store('x', { partitioner, managed })
   await pass(still.clock, 1_000, 10)
-  for (const name of [ROOT.name, 'eve']) await still.run(admin.changeUsers({ ...ROOT, name }))
+  for (const user of [ROOT, { ...ROOT, name: 'eve' }]) await still.run(admin.changeUsers(user))
   await pass(still.clock, 1_000, 10)
   if (each.isCut) still.network.cut('x')
   const { behind } = await still.run(admin.changeUsers({ type: 'remove', name: 'eve' }))
