@@ -1,8 +1,9 @@
 // Finds out whether a group has no leader by asking its voters. A replica cannot see that itself: a dead leader looks
 // like a cut link.
 import type { GroupId, NodeId } from '@quorate/core'
-import { ByteReader, ByteWriter, majority } from '@quorate/core'
+import { majority } from '@quorate/core'
 import type { Calls } from './calls.ts'
+import { decodeGroupRequest, encodeGroupRequest } from './group-request.ts'
 
 /** The service with which hosts ask each other whether a replica lacks a leader. */
 export const LEADERLESS_SERVICE = 'quorate-leaderless'
@@ -14,10 +15,7 @@ export function answerLeaderless(
   request: Uint8Array,
   lacksLeader: (group: GroupId) => boolean,
 ): Uint8Array {
-  const reader = new ByteReader(request)
-  const group = reader.text()
-  reader.end()
-  return Uint8Array.of(Number(lacksLeader(group)))
+  return Uint8Array.of(Number(lacksLeader(decodeGroupRequest(request))))
 }
 
 /** What asking the voters needs. */
@@ -35,9 +33,7 @@ export async function isLeaderless(
   voters: readonly NodeId[],
   signal: AbortSignal,
 ): Promise<boolean> {
-  const writer = new ByteWriter(64)
-  writer.text(context.group)
-  const request = writer.finish()
+  const request = encodeGroupRequest(context.group)
   const lacksLeader = (voter: NodeId): Promise<boolean> =>
     context.calls
       .call(voter, LEADERLESS_SERVICE, request, { timeoutMs: ASK_TIMEOUT_MS, signal })

@@ -306,8 +306,8 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
           }
         }
         if (writer.offset > before) round = 0
-        // Other hosts may never have had it, but the one that offered it has a newer one now, which
-        // is fetched only after this request has ended.
+        // Another snapshot is fetched only after this request has ended. So it ends if the host that
+        // offered this one has a newer one now, or is unreachable while the group has no leader.
         else if (gone || (await holdsUpGroup(meta, signal))) return false
         await pause(clock, (100 + random.below(100)) * 2 ** Math.min(round, 5), signal)
       }

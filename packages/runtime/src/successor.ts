@@ -1,7 +1,7 @@
 // How a replica that should not lead any longer finds a successor: it asks all reachable members,
 // and considers only those that answer, since others may be closing too.
 import type { CallOptions, Clock, ConsensusStatus, GroupId, NodeId } from '@quorate/core'
-import { ByteReader, ByteWriter } from '@quorate/core'
+import { decodeGroupRequest, encodeGroupRequest } from './group-request.ts'
 import { within } from './waiting.ts'
 
 /** The service with which hosts ask each other whether they can lead a group. */
@@ -30,10 +30,7 @@ export function answerReadiness(
   request: Uint8Array,
   canLead: (group: GroupId) => Readiness,
 ): Uint8Array {
-  const reader = new ByteReader(request)
-  const group = reader.text()
-  reader.end()
-  return Uint8Array.of(READINESS.indexOf(canLead(group)))
+  return Uint8Array.of(READINESS.indexOf(canLead(decodeGroupRequest(request))))
 }
 
 /** The state of a replica that looks for a successor. */
@@ -81,8 +78,7 @@ export async function readinessOf(
   ask: AskHost,
   options: CallOptions,
 ): Promise<Readiness> {
-  const writer = new ByteWriter(64)
-  writer.text(group)
-  const answer = await ask(host, SUCCESSOR_SERVICE, writer.finish(), options).catch(() => undefined)
+  const request = encodeGroupRequest(group)
+  const answer = await ask(host, SUCCESSOR_SERVICE, request, options).catch(() => undefined)
   return READINESS[answer?.[0] ?? 0] ?? 'no'
 }
