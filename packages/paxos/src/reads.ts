@@ -59,7 +59,7 @@ function mayPass(r: PaxosState, index: LogIndex): boolean {
  *
  * @param before - the decided index before the step
  */
-export function repeatHeldReads(r: PaxosState, before: LogIndex): void {
+export function repeatReadsOfRefill(r: PaxosState, before: LogIndex): void {
   const { refill } = r
   if (refill === undefined || before > refill.after || r.decided <= refill.after) return
   for (const read of r.reads.forwarded.values()) read.sentAt = Number.NEGATIVE_INFINITY

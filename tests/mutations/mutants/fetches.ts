@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'fetches-paxos-read-waits-for-repetition',
     file: 'packages/paxos/src/core.ts',
-    find: '    repeatHeldReads(r, this.#before.decided)\n',
+    find: '    repeatReadsOfRefill(r, this.#before.decided)\n',
     replace: '',
     breaks: 'A read during a state transfer waits no longer than for the entry of its snapshot.',
     killedBy: [
