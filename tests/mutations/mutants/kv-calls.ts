@@ -251,8 +251,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-calls-watch-late-page-passed-on',
     file: 'packages/kv/src/store/late-reads.ts',
-    find: 'forward(to, request, onReply, WAIT_MAX_MS)',
-    replace: 'forward(to, request, onReply)',
+    find: 'polls.open(to, request, respond, WAIT_MAX_MS)',
+    replace: 'polls.open(to, request, respond, request.timeoutMs)',
     breaks: 'A distant host discards every page of the watch of a client, since each comes late.',
     killedBy: [{ file: 'packages/kv/test/watch-slow-line.test.ts', name: 'passes on' }],
   },

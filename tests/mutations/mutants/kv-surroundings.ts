@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-surroundings-distant-features-unknown',
     file: 'packages/kv/src/store/features.ts',
-    find: 'EARLY_TIMEOUT_MS = 2_500',
+    find: 'EARLY_TIMEOUT_MS = SHORT_ANSWER_MS',
     replace: 'EARLY_TIMEOUT_MS = 1_000',
     breaks: 'Hosts learn the features of distant hosts.',
     killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'a lifetime is changed' }],
@@ -85,16 +85,16 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-surroundings-distant-failures-unknown',
     file: 'packages/kv/src/placement/failures.ts',
-    find: 'ASK_MS = 2_500',
-    replace: 'ASK_MS = 1_000',
+    find: 'timeoutMs: SHORT_ANSWER_MS',
+    replace: 'timeoutMs: 1_000',
     breaks: 'A failed replica on a distant host is replaced.',
     killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'reports its failure' }],
   },
   {
     id: 'kv-surroundings-slow-routes-without-map',
     file: 'packages/kv/src/placement/without-map.ts',
-    find: 'ASK_AGAIN_MS = 12_000',
-    replace: 'ASK_AGAIN_MS = 3_000',
+    find: '? LONG_ANSWER_MS',
+    replace: '? 3_000',
     breaks: 'A host without the map gets routes over a slow line.',
     killedBy: [
       { file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'take four seconds' },

@@ -4,12 +4,13 @@ import type { NodeId, ShardId } from '@quorate/core'
 import { decodeUtf8 } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
 import { encodeAdmin } from '../placement/admin.ts'
+import { LONG_ANSWER_MS } from '../routing/slow-line.ts'
 import { EXCEEDS_FRAME } from '../routing/wire.ts'
 import type { KvReply, KvRequest, ReplyError } from '../routing/wire.ts'
 
 const TIMEOUT_MS = 1_000
 /** No call waits for all sessions of a host, and they take seconds on a slow line. */
-const LEARN_TIMEOUT_MS = 12_000
+const LEARN_TIMEOUT_MS = LONG_ANSWER_MS
 /** Most sessions that a host names at once: as many as fit into an answer. */
 const KNOWN_MAX = 10_000
 

@@ -2,13 +2,12 @@
 // are not noticed otherwise, and each reduces the failures that its shard can tolerate.
 import { decodeUtf8 } from '@quorate/core'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
+import { SHORT_ANSWER_MS } from '../routing/slow-line.ts'
 import type { Store } from '../store/store.ts'
 import { THE_MAP, encodeAdmin } from './admin.ts'
 import type { FailedReplicas } from './admin.ts'
 import type { ShardMap } from './shard-map.ts'
 
-/** As long as an attempt on a slow route. */
-const ASK_MS = 2_500
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
 
 /** The known failed replicas. */
@@ -78,7 +77,11 @@ export class Failures {
   /** The report of a host; `undefined` without an answer. */
   async #ask(host: NodeId): Promise<FailedReplicas | 'closed' | undefined> {
     const payload = encodeAdmin({ op: 'failed' })
-    const reply = await this.#store.ask(host, { kind: 'admin', timeoutMs: ASK_MS, payload })
+    const reply = await this.#store.ask(host, {
+      kind: 'admin',
+      timeoutMs: SHORT_ANSWER_MS,
+      payload,
+    })
     if (reply.ok) return JSON.parse(decodeUtf8(reply.body)) as FailedReplicas
     const { code } = reply.error
     // A refusal with a version of the map is from a running store, such as one that has to confirm this host first.

@@ -165,9 +165,7 @@ export async function managedPlacement(
     await held?.replica.close()
     throw error
   }
-  // The store asks only the listed hosts.
-  const unlisted = (): readonly NodeId[] => unlistedMapHosts(reconciler.placement)
-  const stopLearning = store.features.learnEarly({ host, hosts: unlisted })
+  store.unlistedHosts = () => unlistedMapHosts(reconciler.placement)
   return {
     mapRoute: reconciler.mapRoute,
     async readMap(ask, within) {
@@ -179,7 +177,6 @@ export async function managedPlacement(
     },
     zones,
     async stop() {
-      stopLearning()
       await held?.rebalancer?.close()
       await reconciler.close()
       await held?.rebalancer?.close()

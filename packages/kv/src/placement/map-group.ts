@@ -90,10 +90,11 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
     return undefined
   // The map refuses a plan that keeps an unlisted host.
   const unlisted = unlistedMapHosts(placement)
-  const first = unlisted.length > 0 ? unlisted : map.hosts
-  const failed = first.find((id) => dead.has(id))
-  const lost = failed ?? first.find((id) => stopped?.has(id) === true)
-  const leaving = lost ?? first.find((id) => hosts[id] !== 'active' && hosts[id] !== 'cordoned')
+  const candidates = unlisted.length > 0 ? unlisted : map.hosts
+  const failed = candidates.find((id) => dead.has(id))
+  const lost = failed ?? candidates.find((id) => stopped?.has(id) === true)
+  const leaving =
+    lost ?? candidates.find((id) => hosts[id] !== 'active' && hosts[id] !== 'cordoned')
   const held = (id: NodeId): number =>
     placement.shards.filter(({ voters }) => voters.includes(id)).length
   const others = Object.keys(hosts)

@@ -12,6 +12,7 @@ import {
 import type { CallOptions, Clock } from '@quorate/core'
 import { DEFAULT_TIMEOUT_MS } from '../routing/routed-call.ts'
 import type { AdminCallOptions } from '../routing/router.ts'
+import { LONG_ANSWER_MS } from '../routing/slow-line.ts'
 import { encodeAnswerJson } from './admin.ts'
 import type { AskLeader } from './admin.ts'
 import { decodeShardMap } from './shard-map-machine.ts'
@@ -19,8 +20,8 @@ import type { ShardMap } from './shard-map.ts'
 
 /** So many bytes take a fifth of a second on a line of 4 Mbit/s; a host may make several reads at a time. */
 const BRIEF_BYTES_MAX = 100_000
-/** One attempt, in which 6 MB cross that line. */
-const WHOLE_READ: AdminCallOptions = { timeoutMs: 12_000, isLong: true }
+/** One attempt. */
+const WHOLE_READ: AdminCallOptions = { timeoutMs: LONG_ANSWER_MS, isLong: true }
 /** The first byte of a tag, which is a string of JSON; a map is an object. */
 const QUOTE = 0x22
 

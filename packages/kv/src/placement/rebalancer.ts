@@ -289,7 +289,8 @@ export class Rebalancer {
         else await this.#limiter.wait(bytes, this.#stop.signal)
         this.#copied.add(bytes)
       },
-      refusesOutdated: () => reconciler.allHave('outdated-yields'),
+      refusesOutdated: () =>
+        reconciler.allHave('outdated-yields', Object.keys(reconciler.placement.hosts)),
       canAbandon: () => reconciler.allHave('abandoned-splits', withMapHosts(reconciler.placement)),
       stalled: this.#stalled,
       change: async (command: ShardMapChange) => {

@@ -284,10 +284,9 @@ export class Reconciler implements Administration {
     return reply.body
   }
 
-  /** Whether some hosts, by default the listed ones, are all known to have a feature. */
-  async allHave(feature: Feature, hosts?: readonly NodeId[]): Promise<boolean> {
-    const asked = hosts ?? Object.keys(this.#placement.hosts)
-    return (await this.#context.store.features.without(feature, asked)) === undefined
+  /** Whether some hosts are all known to have a feature. */
+  async allHave(feature: Feature, hosts: readonly NodeId[]): Promise<boolean> {
+    return (await this.#context.store.features.without(feature, hosts)) === undefined
   }
 
   /** Stops following the map and waits for current work. */

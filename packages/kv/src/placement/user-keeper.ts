@@ -8,6 +8,7 @@ import { changeUsers } from '../access/users.ts'
 import type { UserRecords } from '../access/users.ts'
 import { notSupported } from '../store/features.ts'
 import type { AdminCallOptions } from '../routing/router.ts'
+import { LONG_ANSWER_MS } from '../routing/slow-line.ts'
 import type { Store } from '../store/store.ts'
 import { encodeAnswerJson } from './admin.ts'
 import type { AdminRequest } from './admin.ts'
@@ -19,8 +20,8 @@ import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
 
 /** Short attempts, which soon leave a frozen leader. */
 const READ: AdminCallOptions = { timeoutMs: 3_000 }
-/** One attempt: the most users, 4 MiB, take over 8 seconds on a line of 4 Mbit/s. */
-const LONG_READ: AdminCallOptions = { timeoutMs: 12_000, isLong: true }
+/** One attempt. */
+const LONG_READ: AdminCallOptions = { timeoutMs: LONG_ANSWER_MS, isLong: true }
 /** So many bytes of users take half a second on that line. */
 const LONG_READ_BYTES = 250_000
 const PROMISE_TIMEOUT_MS = 5_000

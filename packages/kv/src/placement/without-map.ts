@@ -5,13 +5,12 @@ import type { NodeId, ShardId } from '@quorate/core'
 import { holds } from '../machine/key-range.ts'
 import { decodeMap } from '../routing/routes.ts'
 import type { MappedShard } from '../routing/routes.ts'
+import { LONG_ANSWER_MS } from '../routing/slow-line.ts'
 import type { Store } from '../store/store.ts'
 import { SHARD_NUMBERS_MAX } from './range-changes.ts'
 import type { ShardMap } from './shard-map.ts'
 
 const ASK_TIMEOUT_MS = 3_000
-/** For a host whose routes have not come in that time: as long as for a large map on a slow line. */
-const ASK_AGAIN_MS = 12_000
 
 /** What a host works with while it has no confirmed map. */
 export interface WithoutMapContext {
@@ -83,7 +82,7 @@ export class WithoutMap {
   async #askRoutes(host: NodeId): Promise<void> {
     const { store, isOver } = this.#context
     if (isOver()) return
-    const timeoutMs = this.#late.has(host) ? ASK_AGAIN_MS : ASK_TIMEOUT_MS
+    const timeoutMs = this.#late.has(host) ? LONG_ANSWER_MS : ASK_TIMEOUT_MS
     const dueMs = store.host.clock.now() + ASK_TIMEOUT_MS
     const reply = await store.ask(host, { kind: 'map', timeoutMs })
     if (reply.ok && store.host.clock.now() < dueMs) this.#late.delete(host)

@@ -2,9 +2,10 @@
 // requests meanwhile; a frozen one answers nothing, and its connections may stay open for a long
 // time.
 import type { NodeId } from '@quorate/core'
+import { SHORT_ANSWER_MS } from './slow-line.ts'
 
 /** Longer than the transfer of the largest value on a line of 4 Mbit/s, which is one answer. */
-export const SILENT_AFTER_MS = 2_500
+export const SILENT_AFTER_MS = SHORT_ANSWER_MS
 /** Older requests without an answer are ignored. */
 const FORGET_AFTER_MS = 10_000
 

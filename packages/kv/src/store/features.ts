@@ -5,6 +5,7 @@ import type { Clock, NodeId, Timer, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { encodeAdmin } from '../placement/admin.ts'
 import { errorOf } from '../routing/wire.ts'
+import { SHORT_ANSWER_MS } from '../routing/slow-line.ts'
 import type { KvReply, KvRequest } from '../routing/wire.ts'
 import type { Suspicion } from './suspicion.ts'
 
@@ -35,7 +36,7 @@ const FEATURES: readonly Feature[] = [
 
 const TIMEOUT_MAX_MS = 1_000
 /** No call waits for an early request, so a distant host has time to answer it. */
-const EARLY_TIMEOUT_MS = 2_500
+const EARLY_TIMEOUT_MS = SHORT_ANSWER_MS
 const LOOK_EVERY_MS = 250
 /** Between the features of a host and its name, where another one reports them. */
 const OF = '@'

@@ -20,19 +20,43 @@ export type Forward = (
   waitMs?: number,
 ) => void
 
+/** Calls that stay open for longer than their attempt, of which there may be only some. */
+class LateCalls {
+  readonly #forward: Forward
+  #free: number
+
+  constructor(limits: Host['limits'], forward: Forward) {
+    this.#forward = forward
+    this.#free = Math.floor(limits.pendingCallsMax * SHARE)
+  }
+
+  get isFull(): boolean {
+    return this.#free <= 0
+  }
+
+  open(to: NodeId, request: KvRequest, respond: (reply: KvReply) => void, waitMs: number): void {
+    const onReply = (reply: KvReply): void => {
+      this.#free++
+      respond(reply)
+    }
+    this.#free--
+    this.#forward(to, request, onReply, waitMs)
+  }
+}
+
 /** Sends the requests of a host's router, and passes on late answers to reads and polls. */
 export function withLateReads(
   { id, clock, limits }: Pick<Host, 'id' | 'clock' | 'limits'>,
   forward: Forward,
 ): Exchange['send'] {
-  const openMax = Math.floor(limits.pendingCallsMax * SHARE)
+  const reads = new LateCalls(limits, forward)
   // Polls are counted apart: those of idle watches are always open.
-  const open = { reads: 0, polls: 0 }
+  const polls = new LateCalls(limits, forward)
   return (to, request, respond, attempts) => {
-    const kind = request.kind === 'watch' ? 'polls' : 'reads'
+    const calls = request.kind === 'watch' ? polls : reads
     const isRead = request.kind === 'query' || request.kind === 'map' || request.kind === 'watch'
     const isRemoteRead = isRead && to !== id
-    if (!isRemoteRead || attempts === undefined || open[kind] >= openMax)
+    if (!isRemoteRead || attempts === undefined || calls.isFull)
       return forward(to, request, respond)
     const waitMs = Math.min(attempts.untilMs - clock.now(), WAIT_MAX_MS)
     if (waitMs <= request.timeoutMs) return forward(to, request, respond)
@@ -43,12 +67,10 @@ export function withLateReads(
       respond(errorReply(0, error))
     })
     const onReply = (reply: KvReply): void => {
-      open[kind]--
       timer.cancel()
       if (reply.ok || !isLate) respond(reply)
     }
-    open[kind]++
-    forward(to, request, onReply, waitMs)
+    calls.open(to, request, onReply, waitMs)
   }
 }
 
@@ -57,16 +79,10 @@ export function withLateReads(
  * cannot be given a longer time limit like other calls.
  */
 export function withLatePolls({ limits }: Pick<Host, 'limits'>, forward: Forward): Forward {
-  const openMax = Math.floor(limits.pendingCallsMax * SHARE)
-  let open = 0
+  const polls = new LateCalls(limits, forward)
   return (to, request, respond) => {
     const isPoll = request.kind === 'watch' && request.after !== undefined
-    if (!isPoll || open >= openMax) return forward(to, request, respond)
-    const onReply = (reply: KvReply): void => {
-      open--
-      respond(reply)
-    }
-    open++
-    forward(to, request, onReply, WAIT_MAX_MS)
+    if (!isPoll || polls.isFull) return forward(to, request, respond)
+    polls.open(to, request, respond, WAIT_MAX_MS)
   }
 }

@@ -100,6 +100,8 @@ export class Store {
   readonly #failed = new Map<ShardId, Replica>()
   readonly #addresses = new Map<NodeId, string>()
   #hosts: readonly NodeId[]
+  /** The hosts that hold only the map. Their features are learned like those of the others. */
+  unlistedHosts = (): readonly NodeId[] => []
   readonly #administration: Administration
   readonly #time: ClusterTime
   readonly #suspicion: Suspicion
@@ -176,7 +178,8 @@ export class Store {
           if (state === 'reachable') this.#addresses.delete(peer)
         }),
       )
-      this.#cleanup.push(this.features.learnEarly({ host, hosts }))
+      const all = (): readonly NodeId[] => [...this.#hosts, ...this.unlistedHosts()]
+      this.#cleanup.push(this.features.learnEarly({ host, hosts: all }))
     } catch (error) {
       // The metrics are the caller's, and may refuse a name.
       this.close()
