@@ -51,6 +51,26 @@ describe('the past of a group', () => {
     expect(() => history.applied('w', noop, 1)).toThrow('state-machine-safety')
   })
 
+  it('allows them from the time a change is appended, and again after a lost disk', () => {
+    const members = membershipOf({ voters: ['a', 'b', 'w'], witnesses: ['w'] }, 2)
+    const payload = encode(membershipCodec, members)
+    const change: Entry = { index: 2, epoch: 1, kind: 'membership', payload }
+    const history = past(command(1, 1))
+    const applyNoop = (id: string) => (): void =>
+      history.applied(id, { index: 1, epoch: 1, kind: 'noop', payload: new Uint8Array(0) }, 1)
+    expect(applyNoop('w')).toThrow('state-machine-safety')
+    history.appended([change])
+    expect(applyNoop('w')).not.toThrow()
+    history.applied('a', change, 1)
+    history.restored('w', membershipOf({ voters: ['a', 'b', 'w'] }, 3))
+    // Another replica catches up.
+    history.appended([change])
+    expect(applyNoop('w')).toThrow('state-machine-safety')
+    for (const id of ['b', 'w']) history.wiped(id)
+    expect(applyNoop('w')).not.toThrow()
+    expect(applyNoop('b')).toThrow('state-machine-safety')
+  })
+
   it('has one leader in each epoch', () => {
     const history = past()
     history.led('a', 1, image())

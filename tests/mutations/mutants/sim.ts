@@ -267,4 +267,29 @@ export const mutants: readonly Mutant[] = [
       'An entry that a disk acknowledged before two losses counts as never stored, and a correct algorithm fails the run.',
     killedBy: [{ file: 'tests/integration/test/sim-paxos.test.ts', name: 'seed 104002814' }],
   },
+  {
+    id: 'sim-founding-witness-unknown',
+    file: 'packages/sim/src/model/history.ts',
+    find: '      this.#addWitnesses(bootstrap)\n',
+    replace: '',
+    breaks: 'The log of a founding witness fails a run of a correct algorithm.',
+    killedBy: [{ file: 'tests/integration/test/simulated-witnesses.test.ts', name: 'founds' }],
+  },
+  {
+    id: 'sim-added-witness-unknown',
+    file: 'packages/sim/src/model/history.ts',
+    find: "kind === 'membership' && index > this.length",
+    replace: "kind === 'membership' && index <= this.length",
+    breaks: 'A witness whose change is not committed yet fails a run of a correct algorithm.',
+    killedBy: [{ file: 'packages/sim/test/history.test.ts', name: 'a change is appended' }],
+  },
+  {
+    id: 'sim-wiped-witness-unknown',
+    file: 'packages/sim/src/model/history.ts',
+    find: 'if (this.wasWitness(id)) this.#witnesses.add(id)',
+    replace: 'void id',
+    breaks:
+      'A former witness that replays its log after a lost disk fails a run of a correct algorithm.',
+    killedBy: [{ file: 'packages/sim/test/history.test.ts', name: 'after a lost disk' }],
+  },
 ]

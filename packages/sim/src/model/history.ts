@@ -56,6 +56,8 @@ export class History {
   readonly #leaders: Map<Epoch, NodeId>
   /** Replicas that are or were witnesses: in their logs an empty no-op may stand for a command. */
   readonly #witnesses: Set<NodeId>
+  /** The same, with those that have got the state since. */
+  readonly #everWitnesses: Set<NodeId>
 
   /** A group without entries. */
   constructor(bootstrap: Membership | undefined, promises: FullPromises) {
@@ -66,13 +68,16 @@ export class History {
     this.#memberships = bootstrap === undefined ? [] : [{ index: 0, membership: bootstrap }]
     this.#leaders = new Map()
     this.#witnesses = new Set(bootstrap?.witnesses)
+    this.#everWitnesses = new Set(bootstrap?.witnesses)
   }
 
   /** Sets the group's first members, if another replica was started before them. */
   found(bootstrap: Membership): void {
     const first = this.#memberships[0]
-    if (first === undefined) this.#memberships.push({ index: 0, membership: bootstrap })
-    else {
+    if (first === undefined) {
+      this.#memberships.push({ index: 0, membership: bootstrap })
+      this.#addWitnesses(bootstrap)
+    } else {
       hold(
         first.index > 0 || first.membership.voters.join() === bootstrap.voters.join(),
         'founded-once',
@@ -136,6 +141,7 @@ export class History {
     copy.#memberships.push(...this.#memberships)
     for (const [epoch, id] of this.#leaders) copy.#leaders.set(epoch, id)
     for (const id of this.#witnesses) copy.#witnesses.add(id)
+    for (const id of this.#everWitnesses) copy.#everWitnesses.add(id)
     return copy
   }
 
@@ -184,7 +190,25 @@ export class History {
     if (entry.kind !== 'membership') return
     const membership = decode(membershipCodec, entry.payload)
     this.#memberships.push({ index: entry.index, membership })
-    for (const witness of membership.witnesses) this.#witnesses.add(witness)
+    this.#addWitnesses(membership)
+  }
+
+  /** A replica has appended entries. A new witness applies no commands once the change is in its log, committed or not. */
+  appended(entries: readonly Entry[]): void {
+    for (const { index, kind, payload } of entries) {
+      if (kind === 'membership' && index > this.length)
+        this.#addWitnesses(decode(membershipCodec, payload))
+    }
+  }
+
+  /** A replica has lost its disk. It may get the log from its start, and with it an earlier role. */
+  wiped(id: NodeId): void {
+    if (this.wasWitness(id)) this.#witnesses.add(id)
+  }
+
+  /** Whether a replica has been a witness at any time. */
+  wasWitness(id: NodeId): boolean {
+    return this.#everWitnesses.has(id)
   }
 
   /** A replica has replaced its state by a snapshot. */
@@ -330,6 +354,13 @@ export class History {
         'log-matching',
         () => `${idA} holds ${textOf(x)} and ${idB} ${textOf(y)}, though a later entry is the same`,
       )
+    }
+  }
+
+  #addWitnesses({ witnesses }: Membership): void {
+    for (const id of witnesses) {
+      this.#witnesses.add(id)
+      this.#everWitnesses.add(id)
     }
   }
 

@@ -118,6 +118,7 @@ export class GroupWatch {
    */
   wiped(id: NodeId, image: LogImage): void {
     this.#lost.set(id, [...(this.#lost.get(id) ?? []), image])
+    this.history.wiped(id)
   }
 
   /** The cores that are up. */
@@ -180,6 +181,7 @@ export class GroupWatch {
       // A larger number is one of the core before this one.
       if (taken < seq) seen.waiting = seen.waiting.filter((batch) => batch.seq > taken)
       seen.waiting.push(effects.persist)
+      this.history.appended(effects.persist.append)
     }
     if (effects.install !== undefined) this.#installing(id, effects, seen)
     const { apply } = effects
@@ -269,7 +271,7 @@ export class GroupWatch {
     }
     // A witness stores a no-op in the place of each command, and may do so before the leader has stored it.
     const isLeftOut = (held: Entry, holder: NodeId, other: Entry): boolean =>
-      held.kind === 'noop' && other.kind === 'command' && this.#mayBeWitness(holder)
+      held.kind === 'noop' && other.kind === 'command' && this.history.wasWitness(holder)
     if (isLeftOut(first.entry, first.id, entry)) this.#matched.set(key, { ...first, entry, id })
     hold(
       first.previousEpoch === previousEpoch &&
@@ -279,10 +281,6 @@ export class GroupWatch {
       'log-matching',
       () => `${id} holds another entry at ${key} than the first to have it`,
     )
-  }
-
-  #mayBeWitness(id: NodeId): boolean {
-    return this.changes.some(({ target }) => target.witnesses?.includes(id) === true)
   }
 
   /** What each disk holds or, where it does not reach an index, what it held before the last loss of that index. */
