@@ -1,5 +1,6 @@
 // Connects a program to hosts over WebSocket; the browser's counterpart is in browser-dialer.ts.
-import type { Socket } from 'node:net'
+import dns from 'node:dns'
+import type { LookupFunction, Socket } from 'node:net'
 import type { SecureContextOptions } from 'node:tls'
 import {
   abortError,
@@ -10,6 +11,7 @@ import {
   type ClientDialer,
   type Clock,
   type Connection,
+  type Timer,
 } from '@quorate/core'
 import { WebSocket, type ClientOptions } from 'ws'
 import { nodeConnection } from './client-socket.ts'
@@ -22,7 +24,10 @@ export interface WebSocketDialerOptions {
   readonly frameBytesMax?: number | undefined
   /** Most bytes that wait to be sent over one connection. Default 8,388,608 (8 MiB). */
   readonly queueBytesMax?: number | undefined
-  /** Milliseconds to wait for a connection. Default 5,000. */
+  /**
+   * Milliseconds to wait for a connection, the lookup of a name included. Default: 5,000, which on
+   * Node count from the end of the lookup.
+   */
   readonly timeoutMs?: number | undefined
   /**
    * Milliseconds between checks of a connection; three failed ones in a row end it. Default 10,000.
@@ -60,9 +65,11 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
   return {
     async dial(address, handlers, { signal } = {}) {
       if (signal?.aborted === true) throw abortError(signal, `connecting to ${address}`)
-      const ws = connect(address, options, limits.frameBytesMax)
+      // A resolver has its own limit, and by default takes five seconds to pass over a name server that is down.
+      const lookup = options.timeoutMs === undefined ? new Lookup() : undefined
+      const ws = connect(address, options, limits.frameBytesMax, lookup)
       // In the turn in which it opens: the first frame may be right behind.
-      return opened(ws, address, { clock, timeoutMs, signal }, (socket) => {
+      return opened(ws, address, { clock, timeoutMs, signal, lookup }, (socket) => {
         const { connection, check } = nodeConnection(ws, socket, limits)
         connection.attach(handlers)
         let timer = clock.setTimer(checkIntervalMs, function again() {
@@ -76,22 +83,41 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
   }
 }
 
+/** The lookup of one connection. Node begins it when it makes the socket, and only for a name. */
+class Lookup {
+  isPending = false
+  onAnswer: (() => void) | undefined
+
+  readonly run: LookupFunction = (name, how, done) => {
+    this.isPending = true
+    dns.lookup(name, how, (...result) => {
+      this.isPending = false
+      this.onAnswer?.()
+      done(...result)
+    })
+  }
+}
+
 interface Wait {
   readonly clock: Clock
   readonly timeoutMs: number
   readonly signal: AbortSignal | undefined
+  /** A lookup that does not count in `timeoutMs`. */
+  readonly lookup: Lookup | undefined
 }
 
 function opened(
   ws: WebSocket,
   address: string,
-  { clock, timeoutMs, signal }: Wait,
+  { clock, timeoutMs, signal, lookup }: Wait,
   connected: (socket: Socket) => Connection,
 ): Promise<Connection> {
   return new Promise((resolve, reject) => {
     let socket: Socket | undefined
+    let timer: Timer | undefined
     const settle = (): void => {
-      timer.cancel()
+      timer?.cancel()
+      if (lookup !== undefined) lookup.onAnswer = undefined
       signal?.removeEventListener('abort', onAbort)
       ws.off('open', onOpen)
       ws.off('unexpected-response', onRefused)
@@ -116,9 +142,13 @@ function opened(
       settle()
       resolve(connected(socket as Socket))
     }
-    const timer = clock.setTimer(timeoutMs, () => {
-      fail(new QuorateError('UNAVAILABLE', `${address} did not answer within ${timeoutMs} ms`))
-    })
+    const startTimer = (): void => {
+      timer = clock.setTimer(timeoutMs, () => {
+        fail(new QuorateError('UNAVAILABLE', `${address} did not answer within ${timeoutMs} ms`))
+      })
+    }
+    if (lookup?.isPending === true) lookup.onAnswer = startTimer
+    else startTimer()
     ws.once('upgrade', (response) => (socket = response.socket))
     ws.on('open', onOpen)
     ws.on('unexpected-response', onRefused)
@@ -131,6 +161,7 @@ function connect(
   address: string,
   { tls, headers }: Pick<WebSocketDialerOptions, 'tls' | 'headers'>,
   frameBytesMax: number,
+  lookup: Lookup | undefined,
 ): WebSocket {
   const options: ClientOptions = {
     perMessageDeflate: false,
@@ -139,6 +170,7 @@ function connect(
     maxFragments: FRAGMENTS_MAX,
     // Masks guard proxies against pages that choose what is sent; a program chooses its own bytes.
     generateMask: (mask) => void mask.fill(0),
+    ...(lookup === undefined ? {} : { lookup: lookup.run }),
     ...tls,
     ...(headers === undefined ? {} : { headers: { ...headers } }),
   }

@@ -1,10 +1,11 @@
-// The time limit of a dial, for peers with an address and with a name.
+// The time limit of a dial, for peers and clients, with an address and with a name.
 import dns from 'node:dns'
 import { once } from 'node:events'
 import { createServer, type AddressInfo } from 'node:net'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { dial } from '../src/dial.ts'
-import { closeHosts, host, ManualClock } from './rig.ts'
+import { webSocketDialer, webSocketListener } from '../src/index.ts'
+import { Caller, closeHosts, context, host, ManualClock } from './rig.ts'
 
 const TIMEOUT_MS = 5_000
 
@@ -97,4 +98,62 @@ test('a dial goes on when its address is set again', async () => {
   answer()
   await Promise.race([a.inbox.until('b reachable'), a.log.until((lines) => lines.length > 0)])
   expect(a.inbox.lines).toEqual(['b reachable'])
+})
+
+/** A client that dials; `outcome` is `'open'` or its error. */
+function calling(url: string, timeoutMs?: number) {
+  const answer = holdLookups()
+  const clock = new ManualClock()
+  const stop = new AbortController()
+  const outcome = webSocketDialer({ clock, timeoutMs })
+    .dial(url, new Caller(), { signal: stop.signal })
+    .then(
+      (connection) => {
+        connection.close()
+        return 'open'
+      },
+      (error: unknown) => error,
+    )
+  return { clock, stop, outcome, answer }
+}
+
+async function namedListener(): Promise<string> {
+  const listener = webSocketListener({ port: 0 })
+  await listener.start(context('a'), () => new Caller())
+  onTestFinished(() => listener.close())
+  return `ws://host.test:${listener.port}`
+}
+
+test('a client connects after a lookup that takes longer than its default time limit', async () => {
+  const { clock, outcome, answer } = calling(await namedListener())
+  clock.advance(2 * TIMEOUT_MS)
+  answer()
+  expect(await outcome).toBe('open')
+})
+
+test('the timeoutMs that a client is given includes the lookup', async () => {
+  const { clock, outcome } = calling(await namedListener(), 300)
+  clock.advance(300)
+  expect(await outcome).toMatchObject({ code: 'UNAVAILABLE' })
+})
+
+test('a client gives up a silent server with a name', async () => {
+  const server = createServer((socket) => socket.on('error', () => {}).resume())
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  onTestFinished(() => void server.close())
+  const { port } = server.address() as AddressInfo
+  const { clock, outcome, answer } = calling(`ws://host.test:${port}`)
+  answer()
+  await once(server, 'connection')
+  clock.advance(TIMEOUT_MS)
+  expect(await outcome).toMatchObject({ code: 'UNAVAILABLE' })
+})
+
+test('a client that is aborted during its lookup leaves no timer', async () => {
+  const { clock, stop, outcome, answer } = calling(await namedListener())
+  stop.abort()
+  expect(await outcome).toMatchObject({ code: 'ABORTED' })
+  answer()
+  await new Promise((resolve) => setImmediate(resolve))
+  expect(clock.timers).toBe(0)
 })

@@ -103,6 +103,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/transport-ws/test/dial.test.ts'],
   },
   {
+    id: 'slow-lines-client-lookup-within-deadline',
+    file: 'packages/transport-ws/src/client-dialer.ts',
+    find: 'options.timeoutMs === undefined ? new Lookup() : undefined',
+    replace: 'undefined',
+    breaks: 'Clients connect to hosts with names while a name server is down.',
+    killedBy: ['packages/transport-ws/test/dial.test.ts'],
+  },
+  {
     id: 'slow-lines-lookup-holds-new-address',
     file: 'packages/transport-ws/src/link.ts',
     find: 'url !== this.url && !this.handshaking',
