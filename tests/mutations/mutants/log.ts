@@ -82,4 +82,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A full quota is reported as a lack of space.',
     killedBy: [{ file: 'packages/log/test/opening.test.ts', name: 'full quota' }],
   },
+  {
+    id: 'log-dial-ends-with-attempt',
+    file: 'packages/log/src/client/remote-channel.ts',
+    find: ".expire(DIAL_MS, 'connecting')",
+    replace: ".expire(Math.min(DIAL_MS, ATTEMPT_MS), 'connecting')",
+    breaks: 'Clients connect to hosts with names while a name server is down.',
+    killedBy: ['packages/log/test/slow-dial.test.ts'],
+  },
 ]

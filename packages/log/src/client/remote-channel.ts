@@ -11,9 +11,13 @@ import { unknownOutcome } from './requester.ts'
 const STAY_MS = 200
 /** A host answers within this time unless it has stalled. */
 const REPLY_MS = ATTEMPT_MS + POLL_MS + 1_000
+/** A dial outlasts its attempt: a resolver takes five seconds for each name server that is down. */
+const DIAL_MS = 15_000
 
 interface Link {
   readonly connection: Promise<Connection>
+  /** Like `connection`, but rejected while the dial takes longer than an attempt. */
+  ready: Promise<Connection>
   /** Ends with the connection. */
   readonly scope: Scope
   readonly pending: Map<number, (reply: Uint8Array) => void>
@@ -43,7 +47,7 @@ export class RemoteChannel implements Channel {
     if (link === undefined || link.scope.signal.aborted)
       this.#links.set(address, (link = this.#dial(address)))
     const { pending, scope } = link
-    const connection = await link.connection
+    const connection = await link.ready
     const call = ++this.#lastCall
     if (connection.send(numbered(call, request)) === 'dropped') {
       throw new QuorateError(
@@ -95,15 +99,22 @@ export class RemoteChannel implements Channel {
         scope.end(new QuorateError('UNAVAILABLE', `the connection to ${address} ended: ${reason}`)),
     }
     const connection = new Scope(this.#clock, scope.signal)
-      .expire(ATTEMPT_MS, 'connecting')
+      .expire(DIAL_MS, 'connecting')
       .run((signal) => this.#dialer.dial(address, handlers, { signal }))
+    const ready = new Scope(this.#clock)
+      .expire(ATTEMPT_MS, 'connecting')
+      .run((signal) => until(signal, connection))
       .catch((cause: unknown) => {
-        scope.end(cause)
         if (address === this.#addresses[this.#current]) this.suspect()
-        throw isQuorateError(cause, 'ABORTED')
+        throw isQuorateError(cause, 'ABORTED') || isQuorateError(cause, 'TIMEOUT')
           ? new QuorateError('UNAVAILABLE', `${address} does not answer`, { cause })
           : cause
       })
-    return { connection, scope, pending }
+    const link: Link = { connection, ready, scope, pending }
+    connection.then(
+      () => (link.ready = connection),
+      (cause: unknown) => scope.end(cause),
+    )
+    return link
   }
 }
