@@ -108,7 +108,9 @@ async function* reported(
         return yield* reported(context, watch, signal, true)
       }
       for (const event of response.events) {
-        if (event.entry?.modified !== after) changes.push(changeOf(event, keys, before))
+        // A member that was behind can go on from the revision of a snapshot, before the one that was asked for.
+        if (event.entry !== undefined && event.entry.modified <= after) continue
+        changes.push(changeOf(event, keys, before))
       }
       if (response.fragment || response.created) continue
       if (changes.length === 0 && response.events.length > 0) continue

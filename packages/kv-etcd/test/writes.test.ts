@@ -1,44 +1,11 @@
 // Writes that a member does not answer or refuses, and options that cannot be right.
-import { getEventListeners, once } from 'node:events'
-import { createServer } from 'node:http2'
+import { getEventListeners } from 'node:events'
 import type { ServerHttp2Stream } from 'node:http2'
-import type { AddressInfo } from 'node:net'
 import { describe, expect, test } from 'vitest'
 import { CallTime } from '../src/call-time.ts'
 import { connect } from '../src/index.ts'
-import { rangeResponse, txnResponse } from '../src/messages.ts'
-
-const header = { cluster: 1n, member: 1n, revision: 5, term: 1 }
-
-/** A member that answers reads, and does with other calls what a test says. */
-async function member(
-  answer: (stream: ServerHttp2Stream, call: number) => void,
-): Promise<{ readonly address: string; readonly calls: number; close(): void }> {
-  const server = createServer()
-  let calls = 0
-  server.on('stream', (stream, headers) => {
-    stream.on('error', () => {})
-    if (headers[':path'] !== '/etcdserverpb.KV/Range') return answer(stream, ++calls)
-    reply(stream, rangeResponse.encode({ header }))
-  })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const { port } = server.address() as AddressInfo
-  return {
-    address: `http://127.0.0.1:${port}`,
-    get calls() {
-      return calls
-    },
-    close: () => void server.close(),
-  }
-}
-
-function reply(stream: ServerHttp2Stream, body: Uint8Array): void {
-  const head = Buffer.alloc(5)
-  head.writeUInt32BE(body.length, 1)
-  stream.respond({ 'content-type': 'application/grpc' }, { waitForTrailers: true })
-  stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }))
-  stream.end(Buffer.concat([head, body]))
-}
+import { txnResponse } from '../src/messages.ts'
+import { header, member, reply } from './support/member.ts'
 
 const refuse = (stream: ServerHttp2Stream, status: number, message: string): void =>
   stream.respond({ 'grpc-status': `${status}`, 'grpc-message': message }, { endStream: true })

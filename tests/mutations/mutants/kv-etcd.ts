@@ -2,6 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const writes = 'packages/kv-etcd/test/writes.test.ts'
+const watches = 'packages/kv-etcd/test/watches.test.ts'
 const etcd = 'packages/kv-etcd/test/etcd.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -53,5 +54,13 @@ export const mutants: readonly Mutant[] = [
     replace: 'after + 1',
     breaks: 'A watch that resumes leaves out no deletion.',
     killedBy: [{ file: etcd, name: 'leaves out no deletion' }],
+  },
+  {
+    id: 'kv-etcd-watch-goes-back',
+    file: 'packages/kv-etcd/src/changes.ts',
+    find: 'event.entry.modified <= after',
+    replace: 'event.entry.modified === after',
+    breaks: 'A watch reports changes once and in order.',
+    killedBy: [{ file: watches, name: 'no change from before its start' }],
   },
 ]
