@@ -168,6 +168,25 @@ describe('the socket in the directory', () => {
     expect(readdirSync(directory)).toHaveLength(1)
   })
 
+  it('is refused, without an error, if the owner has removed it before it listened', async () => {
+    const owner = await lockWithSocket(directory)
+    const listen = Server.prototype.listen
+    const spy = vi.spyOn(Server.prototype, 'listen').mockImplementation(function (
+      this: Server,
+      ...given: unknown[]
+    ) {
+      const [{ path }] = given as [{ path: string }]
+      this.once('listening', () => rmSync(path))
+      return Reflect.apply(listen, this, given) as Server
+    })
+    try {
+      expect(await lockWithSocket(directory)).toBeUndefined()
+    } finally {
+      spy.mockRestore()
+      owner?.()
+    }
+  })
+
   it('leaves a directory that can be copied', async () => {
     const unlock = await lockWithSocket(directory)
     expect(sockets()).toHaveLength(1)

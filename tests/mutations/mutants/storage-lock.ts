@@ -144,4 +144,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The first program that runs tells whether a file is locked.',
     killedBy: [{ file: lock, name: 'the flock of util-linux' }],
   },
+  {
+    id: 'storage-lock-removed-socket-fails',
+    file: `${src}/lock/socket-lock.ts`,
+    find: "    if (systemCode(error) === 'ENOENT') return false\n",
+    replace: '',
+    breaks: 'A process that loses the race for a directory learns that another one has it.',
+    killedBy: [{ file: lock, name: 'before it listened' }],
+  },
 ]

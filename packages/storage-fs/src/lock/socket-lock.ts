@@ -33,9 +33,8 @@ export async function lockWithSocket(directory: string): Promise<Unlock | undefi
   try {
     // It listens before it gets its number, so a numbered socket that does not answer is dead.
     listener = await listenAt(join(short, unfinished))
-    // Every user with access to the directory must be able to check whether this process runs.
-    chmodSync(join(directory, unfinished), 0o666)
-    const number = await takeNumber(directory, short, unfinished)
+    const isThere = share(join(directory, unfinished))
+    const number = isThere ? await takeNumber(directory, short, unfinished) : undefined
     if (number !== undefined) return () => release(directory, number, listener, fd)
   } catch (error) {
     listener?.close()
@@ -66,6 +65,20 @@ export async function isSocketLocked(directory: string): Promise<boolean> {
 function shortPath(directory: string, fd: number): string {
   const link = `/proc/self/fd/${fd}`
   return existsSync(link) ? link : directory
+}
+
+/**
+ * Lets every user with access to the directory check whether this process runs. Returns whether the socket is still
+ * there: between its creation and `listen` it does not answer, and a process that gets the lock then removes it.
+ */
+function share(path: string): boolean {
+  try {
+    chmodSync(path, 0o666)
+    return true
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') return false
+    throw error
+  }
 }
 
 async function takeNumber(
