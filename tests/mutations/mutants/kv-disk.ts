@@ -258,4 +258,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A damaged record of the next number does not keep a shard from a host.',
     killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'next number is damaged' }],
   },
+  {
+    id: 'kv-disk-uncommitted-only-cleared',
+    file: 'packages/kv/src/disk/records.ts',
+    find: 'await this.#deleteFrom(firstUnused)',
+    replace: 'await this.#database.clear(firstUnused, this.#prefix + AFTER_DIGITS)',
+    breaks: 'A loss of power brings back no records that a start has deleted.',
+    killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'from before a crash go' }],
+  },
+  {
+    id: 'kv-disk-dropped-state-forgotten',
+    file: 'packages/kv/src/disk/records.ts',
+    find: 'state === undefined && this.#nextId > 1',
+    replace: 'false',
+    breaks: 'The records of a dropped shard go, also if the shard returns before a loss of power.',
+    killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'from before a drop go' }],
+  },
 ]

@@ -85,8 +85,10 @@ export class Records {
     const state = root === undefined || root.length === 0 ? undefined : this.#readRoot(root)
     const firstUnused = this.#key(this.#nextId)
     this.#nextId = Math.max(this.#nextId, this.#readNext())
+    // Those of a dropped state, should a loss of power undo its `destroy`.
+    if (state === undefined && this.#nextId > 1) this.#replaced = { id: this.#nextId, commits: 0 }
     this.#claim = async () => {
-      await this.#database.clear(firstUnused, this.#prefix + AFTER_DIGITS)
+      await this.#deleteFrom(firstUnused)
       // By its root a shard is found again, should its log be dropped before the first commit.
       if (root === undefined) await this.#database.write([sealedPut(this.#rootKey, NO_BYTES)])
     }
@@ -201,6 +203,18 @@ export class Records {
     this.onFailure = undefined
     this.#failure ??= new QuorateError('CLOSED', 'the replica is closed')
     await this.#writing
+  }
+
+  /** Deletes records in synced batches: after the next commit no start would repeat a `clear` that was undone. */
+  async #deleteFrom(first: string): Promise<void> {
+    const end = this.#prefix + AFTER_DIGITS
+    // A damaged block fails the whole list, and `clear` deletes what is before it.
+    const keys = await this.#database.keys(first, end).catch(() => [])
+    for (let at = 0; at < keys.length; at += LISTED_MAX) {
+      const some = keys.slice(at, at + LISTED_MAX)
+      await this.#database.write(some.map((key) => ({ type: 'del', key })))
+    }
+    await this.#database.clear(first, end)
   }
 
   /** The deletions that can go with this commit. Records that a capture holds are listed for a later one. */

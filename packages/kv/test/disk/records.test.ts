@@ -187,6 +187,40 @@ describe('records', () => {
     expect(await next.commit()).toEqual([2])
   })
 
+  test.each(['crash', 'drop'])(
+    'from before a %s go, although a loss of power undoes each clear until the next commit',
+    async (event) => {
+      const { records, database, add, commit } = await opened()
+      await commit()
+      // More than one batch deletes.
+      for (let count = 0; count < 20_000; count++) add()
+      if (event === 'drop') await commit()
+      else records.spill()
+      await records.writing
+      const synced = database.afterCrash()
+      const batch = database.batch.bind(database)
+      vi.spyOn(database, 'batch').mockImplementation(async (writes) => {
+        await batch(writes)
+        await synced.batch(writes)
+      })
+      if (event === 'drop') await records.destroy()
+      await (await opened(database)).commit()
+      expect(await (await opened(synced)).commit()).toHaveLength(0)
+    },
+  )
+
+  test('without a commit go also if they cannot be listed', async () => {
+    const { records, database, add, commit } = await opened()
+    await commit()
+    add()
+    records.spill()
+    await records.writing
+    vi.spyOn(database, 'keys').mockReturnValue({ all: () => Promise.reject(new Error('damaged')) })
+    const next = await opened(database)
+    next.add()
+    expect(await next.commit()).toEqual([2])
+  })
+
   test('of other shards and stores stay when a shard is opened or destroyed', async () => {
     const database = new FakeDatabase()
     for (const other of [await opened(database, 10), await opened(database, 1, 'kv2')]) {
