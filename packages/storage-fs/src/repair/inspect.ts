@@ -11,7 +11,7 @@ import { LOG_DIRECTORY, META_FILE, TYPE_COPY, TYPE_ENTRY } from '../format/layou
 import type { MetaSlot } from '../format/meta-file.ts'
 import { ownSlot, slotsOf } from '../format/meta-file.ts'
 import { isRepaired } from './repair-mark.ts'
-import { soundSetAsidePath } from './set-aside-snapshots.ts'
+import { soundSetAsidePath } from '../snapshots/snapshot-sweep.ts'
 import { lostGroups } from '../recovery/lost-groups.ts'
 import { Groups, PARTS, applyRecord } from '../recovery/replay.ts'
 import type { FrameView, Segment, SegmentBytes } from '../format/segment.ts'

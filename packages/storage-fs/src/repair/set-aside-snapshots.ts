@@ -1,5 +1,5 @@
 // Snapshots that a storage has set aside as damaged. The read may have failed only for a while, or only on the disk
-// from which the directory was copied, so a start, a check and a salvage read them again.
+// from which the directory was copied, so a salvage reads them again.
 import type { SnapshotMeta } from '@quorate/core'
 import type { Fs } from '../files/fs.ts'
 import { namesIn } from '../files/fs.ts'
@@ -7,6 +7,7 @@ import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { SnapshotFileOwner } from '../format/snapshot-file.ts'
 import { checkSnapshot, parseSnapshotName, snapshotPath } from '../format/snapshot-file.ts'
 import type { GroupImage } from '../groups/group-image.ts'
+import { soundSetAsidePath } from '../snapshots/snapshot-sweep.ts'
 
 /** The path of a sound file of a snapshot, which may have been set aside; `undefined` where it has none. */
 export function soundPath(
@@ -18,17 +19,6 @@ export function soundPath(
   const path = snapshotPath(directory, owner.group, meta.id)
   const isSound = checkSnapshot(fs, path, owner, meta) === undefined
   return isSound ? path : soundSetAsidePath(fs, directory, owner, meta)
-}
-
-/** The same for the file that was set aside alone: it does not read the one that has the snapshot's name. */
-export function soundSetAsidePath(
-  fs: Fs,
-  directory: string,
-  owner: SnapshotFileOwner,
-  meta: SnapshotMeta,
-): string | undefined {
-  const path = `${snapshotPath(directory, owner.group, meta.id)}.corrupt`
-  return checkSnapshot(fs, path, owner, meta) === undefined ? path : undefined
 }
 
 /** Gives the sound files that groups use their names back, durably. */

@@ -9,7 +9,6 @@ import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { SnapshotFileOwner, SnapshotName } from '../format/snapshot-file.ts'
 import { checkSnapshot, parseSnapshotName, snapshotPath } from '../format/snapshot-file.ts'
 import { sparingly } from '../log/ballast.ts'
-import { soundSetAsidePath } from '../repair/set-aside-snapshots.ts'
 
 /** A group that starts from an older snapshot, because the newest is damaged. */
 export interface SnapshotFallback {
@@ -117,6 +116,17 @@ function bringBack(
   const path = snapshotPath(directory, owner.group, expected.id)
   sparingly(fs, directory, () => fs.rename(sound, path))
   return true
+}
+
+/** The path of a snapshot's file that was set aside, if that is sound. It does not read the one with the snapshot's name. */
+export function soundSetAsidePath(
+  fs: Fs,
+  directory: string,
+  owner: SnapshotFileOwner,
+  meta: SnapshotMeta,
+): string | undefined {
+  const path = `${snapshotPath(directory, owner.group, meta.id)}.corrupt`
+  return checkSnapshot(fs, path, owner, meta) === undefined ? path : undefined
 }
 
 /**
