@@ -117,6 +117,22 @@ it('is made after earlier damage, which a salvage can then repair', async () => 
   expect(groups).toMatchObject([{ lastIndex: 29, faulty: [{ first: 5, last: 5 }] }])
 })
 
+it('shows damage that was replaced behind it, which a second cut removes', async () => {
+  const host = await store()
+  for (let index = 1; index <= 40; index++) {
+    const hardState = index % 20 === 0 ? Uint8Array.of(index) : undefined
+    await host.write({ append: [entry(index)], hardState })
+  }
+  const fs = await host.closed()
+  const positions = [damage(fs, 'entry', 30), damage(fs, 'hard-state')]
+  for (const position of positions) {
+    const found = verifyStoreOn(fs, '/data').findings.filter(({ kind }) => kind === 'damage')
+    expect(found).toMatchObject([{ position }])
+    repairStoreOn(fs, '/data', position)
+  }
+  expect(await lastIndexOf(fs)).toBe(19)
+})
+
 it.each([false, true])('keeps the hard state from before a cut (salvage: %s)', async (salvages) => {
   const host = await store()
   // The hard state stands for a commit index.
