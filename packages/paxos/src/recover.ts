@@ -43,8 +43,9 @@ export function recover(init: ConsensusInit, options: ResolvedOptions): PaxosSta
     r.out.hardStateChanged = true
   }
   r.snapshot = recovered.snapshot
-  // A repair of the storage may join a snapshot to an older hard state, and no entry may have a smaller ballot than those before.
-  r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0)
+  // A repair of the storage may join a snapshot or entries to an older hard state, and no entry may have a smaller ballot than
+  // those before.
+  r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0, log.lastEpoch)
   r.stamp = init.random.fork('stamp').uint32()
   if (faultyFrom !== undefined) {
     // It has lost accepted entries: quorums that counted them must remain valid.

@@ -37,16 +37,19 @@ function storageOn(fs: CrashFs): FsStorage {
   return fsStorageOn(platform, '/data', { ...sizes, onDamage: 'repair' })
 }
 
+/** Damages the payload of the record at a position of the first segment. */
+function damage(fs: CrashFs, position: number): void {
+  const file = fs.open('/data/log/0000000001.seg', 'r+')
+  file.writev([Uint8Array.of(0xff)], 4_096 + position + 32)
+  file.close()
+}
+
 /** Damages the payload of the first record that matches, if any does, and salvages the store. */
 function salvage(fs: CrashFs, isHit: (record: DumpedRecord) => boolean = () => false): number {
   const records: DumpedRecord[] = []
   dumpStoreOn(fs, '/data', (record) => records.push(record))
   const hit = records.find(isHit)
-  if (hit !== undefined) {
-    const file = fs.open('/data/log/0000000001.seg', 'r+')
-    file.writev([Uint8Array.of(0xff)], 4_096 + hit.position + 32)
-    file.close()
-  }
+  if (hit !== undefined) damage(fs, hit.position)
   return salvageStoreOn(fs, '/data', { dryRun: false, segmentBytes: 262_144 }).namelessGroups
 }
 
@@ -129,6 +132,39 @@ describe('a host on a repaired store', () => {
     fs.endProcess()
     salvage(fs)
     expect([await life(3), await life(3)]).toEqual(['v', 'v'])
+  })
+
+  test.each([
+    ['Raft', consensus],
+    ['Paxos', paxos({ electionTimeoutMs: 300, heartbeatIntervalMs: 50 })],
+  ])('serves a %s shard whose later votes are lost, and not its entries', async (_, algorithm) => {
+    await using cluster = machines('a')
+    const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
+    const life = async (key: string): Promise<string | undefined> => {
+      const host = await cluster.start('a')
+      try {
+        await using kv = await createKv({ host, consensus: algorithm, partitioner })
+        await kv.put(key, 'v', patient)
+        return (await kv.get('third', patient))?.text()
+      } finally {
+        await cluster.stop('a')
+      }
+    }
+    const fs = cluster.disk('a')
+    const votes = (): number[] => {
+      const positions: number[] = []
+      dumpStoreOn(fs, '/data', ({ type, position }) => {
+        if (type === 'hard-state') positions.push(position)
+      })
+      return positions
+    }
+    await life('first')
+    const kept = votes().length
+    for (const key of ['second', 'third']) await life(key)
+    for (const position of votes().slice(kept)) damage(fs, position)
+    fs.unlink('/data/meta')
+    salvage(fs)
+    expect([await life('fourth'), await life('fifth')]).toEqual(['v', 'v'])
   })
 
   test('founds a range that is split off afterwards', async () => {

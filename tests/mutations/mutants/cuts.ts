@@ -1,7 +1,8 @@
-// Bugs of a start after the log was cut, and then salvaged for a missing snapshot.
+// Bugs of a start after a cut or a salvage has left a hard state that is older than the log.
 import type { Mutant } from '../src/mutant.ts'
 
 const repaired = 'tests/integration/test/repaired-store.test.ts'
+const older = 'packages/raft/test/older-hard-state.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -23,9 +24,65 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'cuts-promise-before-snapshot',
     file: 'packages/paxos/src/recover.ts',
-    find: '  r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0)\n',
+    find: '  r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0, log.lastEpoch)\n',
     replace: '',
     breaks: 'A Paxos replica starts with no smaller promise than the ballot of its snapshot.',
     killedBy: [{ file: repaired, name: 'a Paxos shard after a cut' }],
+  },
+  {
+    id: 'cuts-term-before-entries',
+    file: 'packages/raft/src/recover.ts',
+    find: '?? 0, log.lastEpoch)',
+    replace: '?? 0)',
+    breaks: 'A Raft replica starts in no earlier term than that of its last entry.',
+    killedBy: [{ file: older, name: 'newer than its hard state' }],
+  },
+  {
+    id: 'cuts-promise-before-entries',
+    file: 'packages/paxos/src/recover.ts',
+    find: '?? 0, log.lastEpoch)',
+    replace: '?? 0)',
+    breaks: 'A Paxos replica starts with no smaller promise than the ballot of its last entry.',
+    killedBy: [{ file: repaired, name: 'a Paxos shard whose later votes' }],
+  },
+  {
+    id: 'cuts-forced-term-before-log',
+    file: 'packages/raft/src/quorum-loss.ts',
+    find: 'Math.max(hard.term, lastTermOf(state)) + 1',
+    replace: 'hard.term + 1',
+    breaks: 'The entry of a forced recovery is of a later term than all before it.',
+    killedBy: [{ file: older, name: 'a forced recovery' }],
+  },
+  {
+    id: 'cuts-led-last-by-raised-term',
+    file: 'packages/raft/src/recover.ts',
+    find: 'term: term + 1, vote',
+    replace: 'term, vote',
+    breaks: 'A replica whose vote is lost does not take itself for the last leader.',
+    killedBy: [{ file: older, name: 'one of two voters' }],
+  },
+  {
+    id: 'cuts-led-last-not-restored',
+    file: 'packages/raft/src/recover.ts',
+    find: 'hard.vote === init.id && hard.term === log.lastEpoch',
+    replace: 'false',
+    breaks: 'The last leader of two knows after a start that it led last.',
+    killedBy: [{ file: older, name: 'its stored vote' }],
+  },
+  {
+    id: 'cuts-led-last-without-vote',
+    file: 'packages/raft/src/recover.ts',
+    find: 'hard.vote === init.id && ',
+    replace: '',
+    breaks: 'A replica that voted for another one did not lead last.',
+    killedBy: [{ file: older, name: 'its stored vote' }],
+  },
+  {
+    id: 'cuts-led-last-without-entry',
+    file: 'packages/raft/src/recover.ts',
+    find: ' && hard.term === log.lastEpoch',
+    replace: '',
+    breaks: 'A candidate without an entry of its term did not lead last.',
+    killedBy: [{ file: older, name: 'its stored vote' }],
   },
 ]
