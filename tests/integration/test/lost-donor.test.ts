@@ -55,6 +55,17 @@ async function group(algorithm: typeof paxos | typeof raft) {
         call('d', (each) => each.propose(Uint8Array.of(1, key, 1)))
       await live(500)
     },
+    /** Begins a refill of `c`; the result tells how it stands. */
+    refill(): () => string {
+      let outcome = 'waits'
+      call('c', (replica) =>
+        replica.refill({ timeoutMs: 100_000 }).then(
+          () => (outcome = 'done'),
+          (error: unknown) => (outcome = String(error)),
+        ),
+      )
+      return () => outcome
+    },
     /** Runs until `c` is in the middle of a fetch from `d`. */
     async fetchInPart(): Promise<void> {
       frames = 0
@@ -109,26 +120,20 @@ it.each([
   ['Raft', ['b', 'd'], raft],
   ['Paxos', ['b', 'd'], paxos],
 ])('a %s refill outlasts an outage of its links to %j', async (_, peers, algorithm) => {
-  const { cluster, live, call, ...steps } = await group(algorithm)
+  const { cluster, live, ...steps } = await group(algorithm)
   await steps.replaceAByD()
   await steps.write()
-  let outcome = 'waits'
-  call('c', (replica) =>
-    replica.refill({ timeoutMs: 100_000 }).then(
-      () => (outcome = 'done'),
-      (error: unknown) => (outcome = String(error)),
-    ),
-  )
+  const outcome = steps.refill()
   await steps.fetchInPart()
   for (const peer of peers) {
     cluster.setCut('c', peer, true)
     cluster.setCut(peer, 'c', true)
   }
   await live(RECOVERY_MS)
-  expect(outcome).toBe('waits')
+  expect(outcome()).toBe('waits')
   cluster.mend()
   await live(RECOVERY_MS)
-  expect([outcome, cluster.failure]).toEqual(['done', undefined])
+  expect([outcome(), cluster.failure]).toEqual(['done', undefined])
 })
 
 it.each([
@@ -140,19 +145,13 @@ it.each([
   await steps.write(127)
   call('d', (replica) => replica.changeMembership({ voters: ['b', 'c', 'd'], learners: ['e'] }))
   await live(3_000)
-  let outcome = 'waits'
-  call('c', (replica) =>
-    replica.refill({ timeoutMs: 100_000 }).then(
-      () => (outcome = 'done'),
-      (error: unknown) => (outcome = String(error)),
-    ),
-  )
+  const outcome = steps.refill()
   await steps.fetchInPart()
   call('d', (replica) => replica.changeMembership({ voters: ['c', 'd', 'e'] }))
   const voters = () => cluster.host('c')?.replica('g')?.consensus().membership.voters
   await live(3_000, () => voters()?.includes('b') === false)
   await live(200)
-  expect([outcome, voters()]).toEqual(['waits', ['c', 'd', 'e']])
+  expect([outcome(), voters()]).toEqual(['waits', ['c', 'd', 'e']])
   for (const here of ['b', 'c']) {
     for (const there of ['d', 'e']) {
       cluster.setCut(here, there, true)
@@ -160,8 +159,31 @@ it.each([
     }
   }
   await live(RECOVERY_MS)
-  expect([outcome, cluster.leaderOf('g')]).toEqual(['waits', 'd'])
+  expect([outcome(), cluster.leaderOf('g')]).toEqual(['waits', 'd'])
   cluster.mend()
   await live(RECOVERY_MS)
-  expect([outcome, cluster.failure]).toEqual(['done', undefined])
+  expect([outcome(), cluster.failure]).toEqual(['done', undefined])
+})
+
+it.each([
+  ['Raft', raft],
+  ['Paxos', paxos],
+])('a %s refill keeps a connected donor in a group without a leader', async (_, algorithm) => {
+  const { cluster, live, call, ...steps } = await group(algorithm)
+  await steps.replaceAByD()
+  await steps.write()
+  const voters = ['b', 'd', 'e']
+  call('d', (replica) => replica.changeMembership({ voters, learners: ['c'] }))
+  await live(3_000)
+  const outcome = steps.refill()
+  await steps.fetchInPart()
+  for (const from of voters) for (const to of voters) cluster.setCut(from, to, true)
+  // The chunks of `d` are late, while `b` and `e` report that they reach no leader.
+  cluster.plan([{ kind: 'clog', atMs: 0, from: 'd', to: 'c', forMs: RECOVERY_MS }])
+  await live(RECOVERY_MS)
+  expect([cluster.host('c')?.reachable('d'), cluster.leaderOf('g')]).toEqual([true, undefined])
+  expect(outcome()).toBe('waits')
+  cluster.mend()
+  await live(RECOVERY_MS)
+  expect([outcome(), cluster.failure]).toEqual(['done', undefined])
 })

@@ -38,6 +38,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: lostDonor, name: 'removed during its fetch' }],
   },
   {
+    id: 'fetches-connected-donor-given-up',
+    file: `${src}/snapshot-exchange.ts`,
+    find: ' || context.reachable(donor)',
+    replace: '',
+    breaks: 'A fetch waits for a slow donor that is connected, also in a group without a leader.',
+    killedBy: [{ file: lostDonor, name: 'keeps a connected donor' }],
+  },
+  {
     id: 'fetches-paxos-read-waits-for-repetition',
     file: 'packages/paxos/src/core.ts',
     find: '    repeatReadsOfRefill(r, this.#before.decided)\n',
