@@ -43,9 +43,10 @@ export function recover(init: ConsensusInit, options: ResolvedOptions): PaxosSta
     r.out.hardStateChanged = true
   }
   r.snapshot = recovered.snapshot
-  // A repair of the storage may join a snapshot or entries to an older hard state, and no entry may have a smaller ballot than
-  // those before.
-  r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0, log.lastEpoch)
+  // A repair of the storage may join a snapshot to an older hard state, and no entry may have a smaller ballot than those before.
+  r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0)
+  // It may also join entries to one. Only a sole voter goes on then: other voters would rely on its accepted ballot.
+  if (leadsAlone(r)) r.promised = Math.max(r.promised, log.lastEpoch)
   r.stamp = init.random.fork('stamp').uint32()
   if (faultyFrom !== undefined) {
     // It has lost accepted entries: quorums that counted them must remain valid.
