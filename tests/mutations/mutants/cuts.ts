@@ -24,10 +24,10 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'cuts-promise-before-snapshot',
     file: 'packages/paxos/src/recover.ts',
-    find: '  r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0, log.lastEpoch)\n',
+    find: '  r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0)\n',
     replace: '',
     breaks: 'A Paxos replica starts with no smaller promise than the ballot of its snapshot.',
-    killedBy: [{ file: repaired, name: 'a Paxos shard after a cut' }],
+    killedBy: ['packages/paxos/test/earlier-hard-state.test.ts'],
   },
   {
     id: 'cuts-term-before-entries',
@@ -40,10 +40,18 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'cuts-promise-before-entries',
     file: 'packages/paxos/src/recover.ts',
-    find: '?? 0, log.lastEpoch)',
-    replace: '?? 0)',
-    breaks: 'A Paxos replica starts with no smaller promise than the ballot of its last entry.',
+    find: 'if (leadsAlone(r)) r.promised =',
+    replace: 'if (false) r.promised =',
+    breaks: 'A sole Paxos voter starts with no smaller promise than the ballot of its last entry.',
     killedBy: [{ file: repaired, name: 'a Paxos shard whose later votes' }],
+  },
+  {
+    id: 'cuts-promise-raised-among-voters',
+    file: 'packages/paxos/src/recover.ts',
+    find: 'if (leadsAlone(r)) r.promised =',
+    replace: 'r.promised =',
+    breaks: 'One of several voters takes no part with entries of a ballot that it has forgotten.',
+    killedBy: ['packages/paxos/test/earlier-hard-state.test.ts'],
   },
   {
     id: 'cuts-forced-term-before-log',
