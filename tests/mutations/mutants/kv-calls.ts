@@ -272,4 +272,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'After one follower read with too little time, a sound leader refuses the next ones.',
     killedBy: [{ file: 'packages/kv/test/stalled-replicas.test.ts', name: 'a sound leader' }],
   },
+  {
+    id: 'kv-calls-passed-on-by-frozen-host',
+    file: 'packages/kv/src/client/connect.ts',
+    find: 'open.filter((link) => !link.isSilent)',
+    replace: 'open',
+    breaks: 'A client has its requests passed on by a frozen host again and again.',
+    killedBy: [{ file: 'packages/kv/test/client/hosts-in-between.test.ts', name: 'is frozen' }],
+  },
+  {
+    id: 'kv-calls-passed-on-by-same-host',
+    file: 'packages/kv/src/client/connect.ts',
+    find: 'this.#mapTurn++',
+    replace: 'this.#passTurn++',
+    breaks: 'Each attempt of a call is passed on by the same host, which is cut off.',
+    killedBy: [{ file: 'packages/kv/test/client/hosts-in-between.test.ts', name: 'cut off' }],
+  },
 ]

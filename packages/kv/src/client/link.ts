@@ -69,6 +69,7 @@ export class Link {
   #waiting: (() => void)[] = []
   #connection: Connection | undefined
   #open = false
+  #isSilent = false
   #dialing: Promise<void> | undefined
   #redial: Timer | undefined
   #handshake: Timer | undefined
@@ -94,6 +95,11 @@ export class Link {
   /** Whether requests can leave at once. */
   get open(): boolean {
     return this.#open
+  }
+
+  /** Whether nothing has arrived since an attempt ran out of time: the connection to a frozen host stays open. */
+  get isSilent(): boolean {
+    return this.#isSilent
   }
 
   /** Why the host has refused the last attempt to connect, if it was for the client's credentials. */
@@ -264,6 +270,7 @@ export class Link {
   /** Ends the attempt that waits for a request, which stays pending until the deadline of its call. */
   #expire(pending: Pending): void {
     const { id, attempts, respond } = pending
+    this.#isSilent = true
     if (this.#backlog.has(pending)) return this.#settle(id, this.#full())
     const late = unknown(`${this.address} gave no answer in time`)
     if (attempts === undefined || attempts.untilMs <= pending.deadline)
@@ -337,6 +344,7 @@ export class Link {
 
   #onFrame(connection: Connection | undefined, frame: Uint8Array): void {
     if (connection !== this.#connection && connection !== undefined) return
+    this.#isSilent = false
     try {
       eachRecord(frame, (record) => {
         const { id, reply } = readReplyRecord(record)
