@@ -5,7 +5,7 @@ import type { NodeId } from '@quorate/core'
 import { SHORT_ANSWER_MS } from './slow-line.ts'
 
 /** Longer than the transfer of the largest value on a line of 4 Mbit/s, which is one answer. */
-export const SILENT_AFTER_MS = SHORT_ANSWER_MS
+export const SILENT_AFTER_MS: number = SHORT_ANSWER_MS
 /** Older requests without an answer are ignored. */
 const FORGET_AFTER_MS = 10_000
 
