@@ -288,4 +288,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Each attempt of a call is passed on by the same host, which is cut off.',
     killedBy: [{ file: 'packages/kv/test/client/hosts-in-between.test.ts', name: 'cut off' }],
   },
+  {
+    id: 'kv-calls-dead-connection-kept',
+    file: 'packages/kv/src/client/connect.ts',
+    find: ' && !this.#links.isAvoided(direct)',
+    replace: '',
+    breaks: 'A client sends every request into a dead connection that stays open.',
+    killedBy: ['packages/kv/test/client/dead-connection.test.ts'],
+  },
 ]

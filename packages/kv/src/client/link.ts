@@ -14,6 +14,8 @@ const FRAME_TARGET_BYTES = 262_144
 /** Most bytes of a record besides its payload and target. */
 const RECORD_OVERHEAD_BYTES = 64
 const HANDSHAKE_TIMEOUT_MS = 5_000
+/** As long as the checks of a WebSocket on Node take to end a connection. A browser makes none. */
+const DEAD_AFTER_MS = 30_000
 const REDIAL_MIN_MS = 50
 const REDIAL_MAX_MS = 2_000
 
@@ -69,7 +71,7 @@ export class Link {
   #waiting: (() => void)[] = []
   #connection: Connection | undefined
   #open = false
-  #isSilent = false
+  #silentSince: number | undefined
   #dialing: Promise<void> | undefined
   #redial: Timer | undefined
   #handshake: Timer | undefined
@@ -99,7 +101,13 @@ export class Link {
 
   /** Whether nothing has arrived since an attempt ran out of time: the connection to a frozen host stays open. */
   get isSilent(): boolean {
-    return this.#isSilent
+    return this.#silentSince !== undefined
+  }
+
+  /** Whether it has been silent for longer than a slow line explains. A dead connection can stay open for minutes. */
+  get seemsDead(): boolean {
+    const since = this.#silentSince
+    return since !== undefined && this.#context.clock.now() - since >= DEAD_AFTER_MS
   }
 
   /** Why the host has refused the last attempt to connect, if it was for the client's credentials. */
@@ -270,7 +278,7 @@ export class Link {
   /** Ends the attempt that waits for a request, which stays pending until the deadline of its call. */
   #expire(pending: Pending): void {
     const { id, attempts, respond } = pending
-    this.#isSilent = true
+    this.#silentSince ??= this.#context.clock.now()
     if (this.#backlog.has(pending)) return this.#settle(id, this.#full())
     const late = unknown(`${this.address} gave no answer in time`)
     if (attempts === undefined || attempts.untilMs <= pending.deadline)
@@ -344,7 +352,7 @@ export class Link {
 
   #onFrame(connection: Connection | undefined, frame: Uint8Array): void {
     if (connection !== this.#connection && connection !== undefined) return
-    this.#isSilent = false
+    this.#silentSince = undefined
     try {
       eachRecord(frame, (record) => {
         const { id, reply } = readReplyRecord(record)
