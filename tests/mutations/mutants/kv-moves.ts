@@ -528,4 +528,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'a change of users' },
     ],
   },
+  {
+    id: 'kv-moves-repair-waits-for-busy-host',
+    file: 'packages/kv/src/placement/planner.ts',
+    find: '[...free, ...candidates]',
+    replace: '[...candidates, ...free]',
+    breaks: 'A host whose moves never end does not keep other shards from repair.',
+    killedBy: [{ file: 'packages/kv/test/placement/busy-hosts.test.ts', name: 'disk hangs' }],
+  },
 ]

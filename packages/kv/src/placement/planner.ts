@@ -166,11 +166,11 @@ class Plan {
       const from = held.voters.find((id) => leaves(id, shard))
       if (from === undefined) continue
       const others = held.voters.filter((id) => id !== from)
-      const target = this.#successor(shard, held.voters, others)
+      const kind = why === 'drained' ? 'drain' : 'repair'
+      const target = this.#successor(shard, held.voters, others, kind === 'repair')
       const areEnough = others.length >= this.#options.replicas
       if (target === undefined && !(areEnough && this.#haveMajority(others, shard))) continue
       const to = target === undefined ? others : [...others, target]
-      const kind = why === 'drained' ? 'drain' : 'repair'
       this.#add(shard, held, to, REASONS[why](from), kind, why === 'dead' ? from : undefined)
     }
   }
@@ -294,13 +294,19 @@ class Plan {
     return !lackMajority(voters, (id) => dead.has(id) || failed?.get(shard)?.has(id) === true)
   }
 
-  /** The host for a new replica: it shares the fewest zones with those that stay, and then has the fewest replicas. */
+  /**
+   * The host for a new replica: it shares the fewest zones with those that stay, and then has the fewest replicas. An urgent
+   * move does not wait for a busy host where the zones allow a free one: the moves of that host may never end.
+   */
   #successor(
     shard: ShardId,
     voters: readonly NodeId[],
     staying: readonly NodeId[],
+    isUrgent: boolean = false,
   ): NodeId | undefined {
-    return spread(this.#options.zones, staying, this.#candidatesFor(shard, voters), 1)[0]
+    const candidates = this.#candidatesFor(shard, voters)
+    const free = isUrgent ? candidates.filter((id) => this.#isFree(id)) : []
+    return spread(this.#options.zones, staying, [...free, ...candidates], 1)[0]
   }
 
   #candidatesFor(shard: ShardId, voters: readonly NodeId[]): readonly NodeId[] {
