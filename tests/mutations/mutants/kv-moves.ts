@@ -536,4 +536,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host whose moves never end does not keep other shards from repair.',
     killedBy: [{ file: 'packages/kv/test/placement/busy-hosts.test.ts', name: 'disk hangs' }],
   },
+  {
+    id: 'kv-moves-refused-writes-are-not-full',
+    file: 'packages/kv/src/placement/failures.ts',
+    find: " || code === 'DISK_FULL'",
+    replace: '',
+    breaks: 'A move to a disk that refuses writes is abandoned, also if the disk reports space.',
+    killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'full quota' }],
+  },
 ]

@@ -110,7 +110,8 @@ export function withFullDisk(
   { host }: Pick<Store, 'host'>,
   { shards, map }: ShardMap,
 ): FailedReplicas {
-  if (!host.health().reasons.some(({ code }) => code === 'SPACE_LOW')) return report
+  const { reasons } = host.health()
+  if (!reasons.some(({ code }) => code === 'SPACE_LOW' || code === 'DISK_FULL')) return report
   const isNew = (voters: readonly NodeId[], to: readonly NodeId[] = []): boolean =>
     to.includes(host.id) && !voters.includes(host.id)
   const coming = shards.flatMap(({ voters, move }, shard) =>

@@ -1,4 +1,6 @@
 // A host whose disk is full answers, but its new replicas never catch up: their moves must not keep shards from repair.
+import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { THE_MAP } from '../../src/placement/admin.ts'
 import { withFullDisk } from '../../src/placement/failures.ts'
@@ -9,6 +11,8 @@ import type { ShardMap } from '../../src/placement/shard-map.ts'
 import type { Store } from '../../src/store/store.ts'
 import { testCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
+import { StillHosts } from '../support/still-hosts.ts'
+import { pass } from '../support/turns.ts'
 
 const hosts = hostTable(['a', 'b', 'c', 'd'].map((id) => [id, 'active'] as const))
 const held = { epoch: 1, voters: ['a', 'b', 'c'] }
@@ -45,6 +49,28 @@ test('a shard is repaired although it was moving to a full disk, which gets its 
   isFull = false
   await admin.leave('c')
   await eventually(() => countOn('d'))
+})
+
+test('shards are repaired although they were moving to a full quota, which only refuses writes', async () => {
+  const members = ['a', 'b', 'c', 'd']
+  const still = new StillHosts(...members, 'e')
+  const options = {
+    consensus: raft({ electionTimeoutMs: 1_000, heartbeatIntervalMs: 250 }),
+    partitioner: hashRing({ members, shards: 6, replicas: 3 }),
+    managed: { intervalMs: 500, replaceAfterMs: 3_000 },
+  }
+  const { admin } = await still.store('a', options)
+  for (const id of ['b', 'c', 'd', 'e']) await still.store(id, options)
+  await pass(still.clock, 5_000, 50)
+  still.full.add('e')
+  await still.run(admin.join('e'))
+  await pass(still.clock, 2_000, 50)
+  const before = await still.run(admin.placement())
+  expect(before.shards.some(({ move }) => move?.to.includes('e'))).toBe(true)
+  still.network.cut('d')
+  await pass(still.clock, 40_000, 100)
+  const { shards } = await still.run(admin.placement())
+  expect(shards.filter(({ voters }) => voters.includes('d'))).toEqual([])
 })
 
 test('balancing takes replicas from full disks, and brings none to them', () => {
