@@ -90,4 +90,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Clients connect to hosts with names while a name server is down.',
     killedBy: ['packages/log/test/slow-dial.test.ts'],
   },
+  {
+    id: 'log-slow-dials-in-turn',
+    file: 'packages/log/src/client/remote-channel.ts',
+    find: 'for (const other of this.#addresses) this.#link(other)',
+    replace: 'this.#link(address)',
+    breaks: 'Clients of four or more hosts connect in time while a name server is down.',
+    killedBy: [{ file: 'packages/log/test/slow-dial.test.ts', name: 'slow hosts' }],
+  },
 ]

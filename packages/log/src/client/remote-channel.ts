@@ -43,11 +43,15 @@ export class RemoteChannel implements Channel {
   async send(request: Uint8Array): Promise<Uint8Array> {
     if (this.#closing.signal.aborted) throw new QuorateError('CLOSED', 'the log is closed')
     const address = this.#addresses[this.#current] as string
-    let link = this.#links.get(address)
-    if (link === undefined || link.scope.signal.aborted)
-      this.#links.set(address, (link = this.#dial(address)))
-    const { pending, scope } = link
-    const connection = await link.ready
+    const { pending, ready, scope } = this.#link(address)
+    let connection: Connection
+    try {
+      connection = await ready
+    } catch (error) {
+      // The dial goes on, and the others may be as slow: one after another they would outlast the call.
+      if (!scope.signal.aborted) for (const other of this.#addresses) this.#link(other)
+      throw error
+    }
     const call = ++this.#lastCall
     if (connection.send(numbered(call, request)) === 'dropped') {
       throw new QuorateError(
@@ -87,6 +91,14 @@ export class RemoteChannel implements Channel {
     )
   }
 
+  /** The link to a host; dials unless it is open or being dialed. */
+  #link(address: string): Link {
+    let link = this.#links.get(address)
+    if (link === undefined || link.scope.signal.aborted)
+      this.#links.set(address, (link = this.#dial(address)))
+    return link
+  }
+
   #dial(address: string): Link {
     const scope = new Scope(this.#clock, this.#closing.signal)
     const pending: Link['pending'] = new Map()
@@ -110,6 +122,8 @@ export class RemoteChannel implements Channel {
           ? new QuorateError('UNAVAILABLE', `${address} does not answer`, { cause })
           : cause
       })
+    // No request may be waiting for it.
+    ready.catch(ignore)
     const link: Link = { connection, ready, scope, pending }
     connection.then(
       () => (link.ready = connection),
