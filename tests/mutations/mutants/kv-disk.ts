@@ -274,4 +274,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The records of a dropped shard go, also if the shard returns before a loss of power.',
     killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'from before a drop go' }],
   },
+  {
+    id: 'kv-disk-uncommitted-listed-at-once',
+    file: 'packages/kv/src/disk/records.ts',
+    find: '.keys(from, end, LISTED_MAX)',
+    replace: '.keys(from, end)',
+    breaks: 'A start after a crash during a restore takes bounded memory.',
+    killedBy: [{ file: 'packages/kv/test/disk/records.test.ts', name: 'listed a part at a time' }],
+  },
 ]

@@ -9,6 +9,8 @@ export interface KvDatabaseRange {
   readonly lt: string
   /** How keys are given. */
   readonly keyEncoding: 'utf8'
+  /** Most keys to list. Default: all. */
+  readonly limit?: number | undefined
 }
 
 /** How keys and values are given. */
@@ -114,9 +116,9 @@ export class CheckedDatabase {
     this.#checkSound()
   }
 
-  async keys(gte: string, lt: string): Promise<readonly string[]> {
+  async keys(gte: string, lt: string, limit?: number): Promise<readonly string[]> {
     try {
-      return await this.#database.keys({ gte, lt, keyEncoding: 'utf8' }).all()
+      return await this.#database.keys({ gte, lt, keyEncoding: 'utf8', limit }).all()
     } catch (error) {
       throw failed('read', error)
     }

@@ -208,11 +208,14 @@ export class Records {
   /** Deletes records in synced batches: after the next commit no start would repeat a `clear` that was undone. */
   async #deleteFrom(first: string): Promise<void> {
     const end = this.#prefix + AFTER_DIGITS
-    // A damaged block fails the whole list, and `clear` deletes what is before it.
-    const keys = await this.#database.keys(first, end).catch(() => [])
-    for (let at = 0; at < keys.length; at += LISTED_MAX) {
-      const some = keys.slice(at, at + LISTED_MAX)
-      await this.#database.write(some.map((key) => ({ type: 'del', key })))
+    // A part at a time: a restore can leave more keys than fit into memory.
+    for (let from: string | undefined = first; from !== undefined;) {
+      // A damaged block fails the whole list, and `clear` deletes what is before it.
+      const keys: readonly string[] = await this.#database
+        .keys(from, end, LISTED_MAX)
+        .catch(() => [])
+      if (keys.length > 0) await this.#database.write(keys.map((key) => ({ type: 'del', key })))
+      from = keys[LISTED_MAX - 1]
     }
     await this.#database.clear(first, end)
   }

@@ -209,6 +209,25 @@ describe('records', () => {
     },
   )
 
+  // A crash during a restore leaves one for each long value of a shard that may be larger than memory.
+  test('without a commit are listed a part at a time', async () => {
+    const { records, database, add } = await opened()
+    for (let count = 0; count < 20_000; count++) add()
+    records.spill()
+    await records.writing
+    const lengths: number[] = []
+    const keys = database.keys.bind(database)
+    vi.spyOn(database, 'keys').mockImplementation((range) => ({
+      async all() {
+        const listed = await keys(range).all()
+        lengths.push(listed.length)
+        return listed
+      },
+    }))
+    expect(await (await opened(database)).commit()).toEqual([])
+    expect(Math.max(...lengths)).toBeLessThan(20_000)
+  })
+
   test('without a commit go also if they cannot be listed', async () => {
     const { records, database, add, commit } = await opened()
     await commit()

@@ -41,7 +41,7 @@ export class FakeDatabase implements KvDatabase {
   }
 
   keys(range: KvDatabaseRange): { all(): Promise<string[]> } {
-    return { all: () => Promise.resolve(this.#keys(range)) }
+    return { all: () => Promise.resolve(this.#keys(range).slice(0, range.limit)) }
   }
 
   /** The keys that begin with a prefix. */
