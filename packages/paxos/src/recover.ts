@@ -31,8 +31,13 @@ export function recover(init: ConsensusInit, options: ResolvedOptions): PaxosSta
   const faultyFrom = damage === undefined ? undefined : Math.max(damage.first, base + 1)
   const lastIndex = faultyFrom === undefined ? recovered.lastIndex : faultyFrom - 1
   const log = recoverLog(init, lastIndex)
-  const decided = recoverDecided(init, hard, lastIndex)
+  const known = recoverDecided(init, hard, lastIndex)
   const configs = configHistory(recovered, hard.initial, lastIndex)
+  // A repair of the storage may join entries to an older hard state. A stop-sign that an entry follows was decided. Only a
+  // sole voter goes on then: other voters would rely on its accepted ballot.
+  const latest = configs.at(Math.max(known, lastIndex - 1))
+  const isAlone = latest.membership.voters.length === 1 && isVoter(latest.membership, init.id)
+  const decided = isAlone ? Math.max(known, latest.index) : known
   const r = new PaxosState(init, options, hard, log, configs, decided)
   // A state machine with its own storage may have applied a stop-sign that the hard state does not
   // have as decided.
@@ -45,8 +50,7 @@ export function recover(init: ConsensusInit, options: ResolvedOptions): PaxosSta
   r.snapshot = recovered.snapshot
   // A repair of the storage may join a snapshot to an older hard state, and no entry may have a smaller ballot than those before.
   r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0)
-  // It may also join entries to one. Only a sole voter goes on then: other voters would rely on its accepted ballot.
-  if (leadsAlone(r)) r.promised = Math.max(r.promised, log.lastEpoch)
+  if (isAlone) r.promised = Math.max(r.promised, log.lastEpoch)
   r.stamp = init.random.fork('stamp').uint32()
   if (faultyFrom !== undefined) {
     // It has lost accepted entries: quorums that counted them must remain valid.

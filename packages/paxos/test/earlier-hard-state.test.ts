@@ -1,10 +1,11 @@
 // A salvage that finds neither copy of the latest hard states keeps an earlier one, with entries of larger ballots.
-import type { DurableState, NodeId } from '@quorate/core'
+import type { DurableState, Entry, NodeId } from '@quorate/core'
 import {
   createRandom,
   defaultLimits,
   encode,
   encodeUtf8,
+  membershipCodec,
   membershipOf,
   noTracer,
 } from '@quorate/core'
@@ -52,6 +53,24 @@ function salvaged(voters: readonly NodeId[], kept: Partial<DurableState> = {}) {
   })
 }
 
+/** A log that begins with a stop-sign, which the hard state does not have as decided. */
+function afterStopSign(voters: readonly NodeId[], last: Pick<Entry, 'kind' | 'payload'>) {
+  const tail: Entry[] = [
+    { index: 1, epoch: EARLIER, ...stopSign(voters, 2) },
+    { index: 2, epoch: LATER, ...last },
+  ]
+  const epochs = [
+    { from: 0, epoch: 0 },
+    ...tail.map(({ index, epoch }) => ({ from: index, epoch })),
+  ]
+  const membershipEntries = tail.filter(({ kind }) => kind === 'membership')
+  return { lastIndex: 2, epochs, tail, membershipEntries }
+}
+
+function stopSign(voters: readonly NodeId[], version: number): Pick<Entry, 'kind' | 'payload'> {
+  return { kind: 'membership', payload: encode(membershipCodec, membershipOf({ voters }, version)) }
+}
+
 test('the only voter leads with entries of a larger ballot than its hard state has', () => {
   const core = salvaged(['a'])
   core.step({ type: 'tick' }, 0)
@@ -72,5 +91,25 @@ test('one of several voters promises the ballot of a later snapshot, whose entri
 
 test('one of several voters stops, since it would report too small an accepted ballot', () => {
   const core = salvaged(['a', 'b', 'c'])
+  expect(() => core.step({ type: 'tick' }, 0)).toThrow('no entry is of a larger ballot')
+})
+
+test.each([[['a']], [['a', 'b', 'c']]])(
+  'the only voter leads with entries after a stop-sign that ended the membership of %j',
+  (before) => {
+    const command = { kind: 'command', payload: encodeUtf8('kept') } as const
+    const core = salvaged(before, afterStopSign(['a'], command))
+    core.step({ type: 'tick' }, 0)
+    for (const seq of [1, 2]) core.step({ type: 'persisted', seq }, 0)
+    expect(core.status()).toMatchObject({
+      role: 'leader',
+      commitIndex: 2,
+      membership: { version: 2 },
+    })
+  },
+)
+
+test('a voter that was the only one stops, since it would decide entries of several voters alone', () => {
+  const core = salvaged(['a'], afterStopSign(['a', 'b', 'c'], stopSign(['a', 'b'], 3)))
   expect(() => core.step({ type: 'tick' }, 0)).toThrow('no entry is of a larger ballot')
 })

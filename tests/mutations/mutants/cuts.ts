@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'cuts-promise-before-entries',
     file: 'packages/paxos/src/recover.ts',
-    find: 'if (leadsAlone(r)) r.promised =',
+    find: 'if (isAlone) r.promised =',
     replace: 'if (false) r.promised =',
     breaks: 'A sole Paxos voter starts with no smaller promise than the ballot of its last entry.',
     killedBy: [{ file: repaired, name: 'a Paxos shard whose later votes' }],
@@ -48,10 +48,28 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'cuts-promise-raised-among-voters',
     file: 'packages/paxos/src/recover.ts',
-    find: 'if (leadsAlone(r)) r.promised =',
+    find: 'if (isAlone) r.promised =',
     replace: 'r.promised =',
     breaks: 'One of several voters takes no part with entries of a ballot that it has forgotten.',
     killedBy: ['packages/paxos/test/earlier-hard-state.test.ts'],
+  },
+  {
+    id: 'cuts-passed-stop-sign-undecided',
+    file: 'packages/paxos/src/recover.ts',
+    find: 'isAlone ? Math.max(known, latest.index) : known',
+    replace: 'known',
+    breaks: 'A sole Paxos voter takes a stop-sign that an entry follows for decided.',
+    killedBy: ['packages/paxos/test/earlier-hard-state.test.ts'],
+  },
+  {
+    id: 'cuts-alone-by-older-membership',
+    file: 'packages/paxos/src/recover.ts',
+    find: 'configs.at(Math.max(known, lastIndex - 1))',
+    replace: 'configs.at(known)',
+    breaks: 'The log, not an older hard state, shows whether a Paxos voter is the only one.',
+    killedBy: [
+      { file: 'packages/paxos/test/earlier-hard-state.test.ts', name: 'was the only one' },
+    ],
   },
   {
     id: 'cuts-forced-term-before-log',
