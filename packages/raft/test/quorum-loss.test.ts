@@ -5,6 +5,7 @@ import { membershipPayload } from '@quorate/core/algorithm'
 import { expect, test } from 'vitest'
 import { bestSurvivor, planQuorumLoss } from '../src/quorum-loss.ts'
 import { hardStateCodec } from '../src/state/hard-state.ts'
+import { Driven, stored } from './driven.ts'
 import type { Group } from './scenarios.ts'
 import { elect, groupOf, live, put } from './scenarios.ts'
 
@@ -113,6 +114,23 @@ test('a log that is repaired in part carries the group only if its state is know
   const state = stateOf(group, 'c')
   expect(() => planQuorumLoss('c', state, appliedIndex)).toThrow('repaired only in part')
   expect(planQuorumLoss('c', state).lastIndex).toBe(appliedIndex - 1)
+})
+
+test('a survivor whose log has lost committed entries at its end continues with the rest', () => {
+  // A salvage cannot always record such entries as lost.
+  const state = stored([1, 1], { commit: 5 })
+  const { batch, ...plan } = planQuorumLoss('a', state)
+  const a = new Driven({
+    recovered: {
+      ...stored([1, 1, 2]),
+      hardState: batch.hardState,
+      tail: [...state.tail, ...batch.append],
+      membershipEntries: batch.append,
+    },
+  })
+  a.runTo(2_000)
+  expect(a.status).toMatchObject({ role: 'leader', commitIndex: 4 })
+  expect(plan).toMatchObject({ lastIndex: 2, commitIndex: 2, undecided: 0 })
 })
 
 test('of equal logs the first by id survives, and a damaged one never', () => {

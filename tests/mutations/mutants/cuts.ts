@@ -1,4 +1,4 @@
-// Bugs of a start after a cut or a salvage has left a hard state that is older than the log.
+// Bugs of a start after a cut or a salvage has left a hard state that does not fit the log.
 import type { Mutant } from '../src/mutant.ts'
 
 const repaired = 'tests/integration/test/repaired-store.test.ts'
@@ -78,6 +78,14 @@ export const mutants: readonly Mutant[] = [
     replace: 'hard.term + 1',
     breaks: 'The entry of a forced recovery is of a later term than all before it.',
     killedBy: [{ file: older, name: 'a forced recovery' }],
+  },
+  {
+    id: 'cuts-forced-commit-after-log',
+    file: 'packages/raft/src/quorum-loss.ts',
+    find: 'Math.min(stored.commit, state.lastIndex)',
+    replace: 'stored.commit',
+    breaks: 'The survivor of a forced recovery starts although its log has lost committed entries.',
+    killedBy: [{ file: 'packages/raft/test/quorum-loss.test.ts', name: 'lost committed entries' }],
   },
   {
     id: 'cuts-led-last-by-raised-term',
