@@ -290,9 +290,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-dead-connection-kept',
-    file: 'packages/kv/src/client/connect.ts',
-    find: ' && !this.#links.isAvoided(direct)',
-    replace: '',
+    file: 'packages/kv/src/client/link.ts',
+    find: 'this.#silentSince ??= now',
+    replace: 'this.#silentSince = now',
     breaks: 'A client sends every request into a dead connection that stays open.',
     killedBy: ['packages/kv/test/client/dead-connection.test.ts'],
   },

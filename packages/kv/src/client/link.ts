@@ -14,8 +14,8 @@ const FRAME_TARGET_BYTES = 262_144
 /** Most bytes of a record besides its payload and target. */
 const RECORD_OVERHEAD_BYTES = 64
 const HANDSHAKE_TIMEOUT_MS = 5_000
-/** As long as the checks of a WebSocket on Node take to end a connection. A browser makes none. */
-const DEAD_AFTER_MS = 30_000
+/** Longer than a value of 1 MiB takes on a line of 115 kbit/s. */
+const DEAD_AFTER_MS = 90_000
 const REDIAL_MIN_MS = 50
 const REDIAL_MAX_MS = 2_000
 
@@ -102,12 +102,6 @@ export class Link {
   /** Whether nothing has arrived since an attempt ran out of time: the connection to a frozen host stays open. */
   get isSilent(): boolean {
     return this.#silentSince !== undefined
-  }
-
-  /** Whether it has been silent for longer than a slow line explains. A dead connection can stay open for minutes. */
-  get seemsDead(): boolean {
-    const since = this.#silentSince
-    return since !== undefined && this.#context.clock.now() - since >= DEAD_AFTER_MS
   }
 
   /** Why the host has refused the last attempt to connect, if it was for the client's credentials. */
@@ -278,7 +272,10 @@ export class Link {
   /** Ends the attempt that waits for a request, which stays pending until the deadline of its call. */
   #expire(pending: Pending): void {
     const { id, attempts, respond } = pending
-    this.#silentSince ??= this.#context.clock.now()
+    const now = this.#context.clock.now()
+    this.#silentSince ??= now
+    // A browser cannot check a connection, and a dead one can stay open for a quarter of an hour.
+    if (now - this.#silentSince >= DEAD_AFTER_MS) return this.#end('it has stopped answering')
     if (this.#backlog.has(pending)) return this.#settle(id, this.#full())
     const late = unknown(`${this.address} gave no answer in time`)
     if (attempts === undefined || attempts.untilMs <= pending.deadline)
@@ -360,9 +357,13 @@ export class Link {
         else this.#settle(id, reply)
       })
     } catch {
-      this.#connection?.close('a malformed frame')
-      this.#onClose(this.#connection, 'a malformed frame')
+      this.#end('a malformed frame')
     }
+  }
+
+  #end(reason: string): void {
+    this.#connection?.close(reason)
+    this.#onClose(this.#connection, reason)
   }
 
   #onClose(connection: Connection | undefined, reason: string): void {

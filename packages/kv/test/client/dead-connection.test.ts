@@ -1,59 +1,62 @@
-// The connection of a client to a sound leader delivers nothing and stays open, as it can in a browser.
+// The only connection of a client delivers nothing and stays open, as it can in a browser.
 import { createRandom } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
-import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
-import type { Kv } from '../../src/index.ts'
 import { pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 
-test('writes go through another host until the connection answers again', async () => {
-  const members = ['a', 'b', 'c']
-  const hosts = new StillHosts(...members)
+/** A client of one host. Its first connection holds back what is sent while `line.isDown`. */
+async function connected() {
+  const hosts = new StillHosts('a')
   const { clock, network } = hosts
-  const partitioner = hashRing({ members, shards: 1, replicas: 3 })
-  const stores: Kv[] = []
-  for (const id of members) stores.push(await hosts.store(id, { partitioner }))
-  for (const [at, kv] of stores.entries())
-    await hosts.run(serveKv({ kv, listener: network.listener(`clients-${members[at]}`) }))
-  let dead: string | undefined
-  const held: (() => void)[] = []
-  const used = new Set<string>()
+  await hosts.run(serveKv({ kv: await hosts.store('a'), listener: network.listener('clients') }))
+  const line = { dials: 0, isDown: false, held: [] as (() => void)[] }
   const dialer: ClientDialer = {
     async dial(address, handlers, options) {
+      const isFirst = ++line.dials === 1
       const connection = await network.dialer().dial(address, handlers, options)
       return {
         close: (reason) => connection.close(reason),
         send(frame) {
-          used.add(address)
-          if (address !== dead) return connection.send(frame)
-          held.push(() => connection.send(frame))
+          if (!isFirst || !line.isDown) return connection.send(frame)
+          line.held.push(() => connection.send(frame))
           return 'queued'
         },
       }
     },
   }
-  const addresses = members.map((id) => `clients-${id}`)
-  await using client = await hosts.run(
-    connect({ addresses, dialer, clock, random: createRandom(5) }),
-  )
-  const put = (): Promise<string> =>
-    hosts.run(client.put('k', 'v', { timeoutMs: 10_000 })).then(
-      () => 'done',
-      () => 'failed',
-    )
-  expect(await put()).toBe('done')
-  await pass(clock, 500, 10)
-  const leader = `clients-${stores[0]?.replica(0)?.consensus().leader}`
-  dead = leader
-  const outcomes: string[] = []
-  while (outcomes.length < 6) outcomes.push(await put())
-  expect(outcomes).toEqual(['failed', 'failed', 'failed', 'done', 'done', 'done'])
+  const options = { addresses: ['clients'], dialer, clock, random: createRandom(5) }
+  const client = await hosts.run(connect(options))
+  await hosts.run(client.put('k', 'v'))
+  /** Writes some times, for up to 20 seconds each; returns which of them succeeded. */
+  const write = async (times: number): Promise<readonly boolean[]> => {
+    const outcomes: boolean[] = []
+    while (outcomes.length < times) {
+      const put = hosts.run(client.put('k', 'v', { timeoutMs: 20_000 }))
+      outcomes.push(await put.then(() => true).catch(() => false))
+    }
+    return outcomes
+  }
+  return { clock, line, write }
+}
 
-  dead = undefined
-  for (const send of held) send()
-  await pass(clock, 5_000, 50)
-  used.clear()
-  expect([await put(), [...used]]).toEqual(['done', [leader]])
+test('a dead connection is replaced', async () => {
+  const { line, write } = await connected()
+  line.isDown = true
+  expect(await write(6)).toEqual([false, false, false, false, true, true])
+  expect(line.dials).toBe(2)
+})
+
+test('a connection that answers after 80 seconds is kept, again and again', async () => {
+  const { clock, line, write } = await connected()
+  for (let stall = 0; stall < 2; stall++) {
+    line.isDown = true
+    expect(await write(4)).toEqual([false, false, false, false])
+    line.isDown = false
+    for (const send of line.held.splice(0)) send()
+    await pass(clock, 1_000, 50)
+    expect(await write(1)).toEqual([true])
+  }
+  expect(line.dials).toBe(1)
 })
