@@ -1,17 +1,22 @@
 // The code of the guide "When a majority is lost for good", run as a reader would run it: two of three
-// disks are gone, and the third is made the group again.
+// disks are gone, and the third is made the group again. "Run a cluster" uses it after the cut of a log too.
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { afterAll, expect, it, vi } from 'vitest'
+import { afterAll, describe, expect, it, vi } from 'vitest'
 import type { HostStorage, Replica, StateMachine } from '@quorate/core'
-import { encodeUtf8 } from '@quorate/core'
+import { decodeUtf8, encodeUtf8 } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
+import { crashFs } from '@quorate/sim'
 import { fsStorage } from '@quorate/storage-fs'
+import { fsStorageOn } from '@quorate/storage-fs/platform'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { repairStoreOn } from '../../../packages/storage-fs/src/repair/cut.ts'
+import { dumpStoreOn } from '../../../packages/storage-fs/src/repair/inspect.ts'
+import { salvageStoreOn } from '../../../packages/storage-fs/src/repair/salvage.ts'
 
 interface Guide {
   opened(storage: HostStorage, cluster: string, host: string): Promise<HostStorage>
@@ -92,4 +97,75 @@ it('makes what is left of a group the group again', async () => {
     logged.mockRestore()
     await rm(root, { recursive: true, force: true })
   }
+})
+
+describe('a shard that was moved to a host, whose log is cut within its catching up', () => {
+  const patient = { timeoutMs: 15_000 }
+  const consensus = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 30 })
+  const snapshots = { everyEntries: 20, keepEntries: 0 }
+  const sizes = { segmentBytes: 262_144, ringBytes: 65_536, lowWaterBytes: 0, ballastBytes: 0 }
+
+  async function write(replica: Replica, count: number): Promise<void> {
+    await replica.readBarrier('quorum', patient)
+    for (let at = 0; at < count; at++) await replica.propose(encodeUtf8('x'), patient)
+  }
+
+  /** Moves a shard from b to a, which takes further writes, and cuts the log of a at its first entry. */
+  async function movedAndCut(writesAfter: number) {
+    const network = memoryNetwork()
+    const disks = { a: crashFs(), b: crashFs() }
+    const storageOf = (id: 'a' | 'b'): HostStorage => {
+      const platform = { fs: disks[id], pace: async () => {}, newStore: () => new Uint8Array(16) }
+      return fsStorageOn(platform, '/data', sizes)
+    }
+    const start = (id: 'a' | 'b'): Promise<Host> => {
+      const parts = { transport: network.transport(), storage: storageOf(id) }
+      return createHost({ id, cluster: 'test', drainTimeoutMs: 0, ...parts })
+    }
+    const shard = () => ({ group: 'g', consensus, snapshots, stateMachine: last() })
+    {
+      await using b = await start('b')
+      await using a = await start('a')
+      const from = await b.createReplica({ ...shard(), members: { voters: ['b'] } })
+      await write(from, 30)
+      const to = await a.createReplica(shard())
+      await from.changeMembership({ voters: ['a'] }, patient)
+      await write(to, writesAfter)
+    }
+    const entries: number[] = []
+    dumpStoreOn(disks.a, '/data', ({ type, position }) => {
+      if (type === 'entry') entries.push(position)
+    })
+    repairStoreOn(disks.a, '/data', entries[0] as number)
+    const force = async (): Promise<string> => {
+      const { opened, recover } = await load()
+      using _logged = vi.spyOn(console, 'log').mockImplementation(() => {})
+      await using storage = await opened(storageOf('a'), 'test', 'a')
+      return await recover(new Map([['a', storage]]), 'g', false)
+    }
+    return { fs: disks.a, start, shard, force }
+  }
+
+  it('is made the whole group where a later snapshot names it as the voter', async () => {
+    const { fs, start, shard, force } = await movedAndCut(90)
+    await expect(start('a')).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+    salvageStoreOn(fs, '/data', { dryRun: false, segmentBytes: sizes.segmentBytes })
+    expect(await force()).toBe('a')
+    await using host = await start('a')
+    const options = shard()
+    const replica = await host.createReplica(options)
+    await replica.readBarrier('quorum', patient)
+    expect(decodeUtf8((await options.stateMachine.query?.(new Uint8Array(0))) as Uint8Array)).toBe(
+      'x',
+    )
+    await write(replica, 1)
+  })
+
+  it('is refused where nothing that is left names it as a voter', async () => {
+    const { force } = await movedAndCut(0)
+    await expect(force()).rejects.toMatchObject({
+      code: 'INVALID_ARGUMENT',
+      message: expect.stringContaining('no voter that keeps state'),
+    })
+  })
 })

@@ -119,4 +119,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A candidate without an entry of its term did not lead last.',
     killedBy: [{ file: older, name: 'its stored vote' }],
   },
+  {
+    id: 'cuts-forced-without-vote',
+    file: 'packages/raft/src/quorum-loss.ts',
+    find: 'amnesiac: false,',
+    replace: '',
+    breaks: 'A forced recovery gives the vote to a replica that was cut within its catching up.',
+    killedBy: [
+      { file: 'tests/integration/test/lost-majority.test.ts', name: 'is made the whole group' },
+    ],
+  },
 ]
