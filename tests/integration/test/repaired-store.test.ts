@@ -167,6 +167,63 @@ describe('a host on a repaired store', () => {
     expect([await life('fourth'), await life('fifth')]).toEqual(['v', 'v'])
   })
 
+  test('does not serve a shard that has moved away behind the cut', async () => {
+    const members = ['a', 'b', 'c']
+    await using cluster = machines(...members)
+    const partitioner = hashRing({ members, shards: 3, replicas: 1 })
+    const managed = { intervalMs: 50, balanceLeaders: false }
+    const start = async (id: NodeId) =>
+      createKv({ host: await cluster.start(id), consensus, partitioner, managed })
+    // Two later snapshots of the map would remove the one that the cut needs, and a salvage would then take the newest.
+    const fs = cluster.disk('a')
+    const unlink = fs.unlink.bind(fs)
+    vi.spyOn(fs, 'unlink').mockImplementation((path) => {
+      if (!path.endsWith('.snap')) unlink(path)
+    })
+    const before = await Promise.all([start('a'), start('b'), start('c')])
+    const [first, , target] = before
+    await first.admin.pause(patient)
+    const { shards } = await first.admin.placement(patient)
+    const shard = shards.findIndex(({ voters }) => voters.includes('a'))
+    const keys = Array.from({ length: 16 }, (_, at) => `k${at}`)
+    const key = keys.find((one) => first.shardOf(one) === shard) as string
+    await first.put(key, 'old', patient)
+    // The cut takes the last record.
+    await first.put(key, 'old', patient)
+    let position = 0
+    dumpStoreOn(fs, '/data', (record) => void (position = record.position))
+    await first.admin.move(shard, 'a', 'c', patient)
+    await vi.waitUntil(() => first.replica(shard) === undefined, { timeout: patient.timeoutMs })
+    await target.put(key, 'new', patient)
+    for (const kv of before) await kv.close()
+    for (const id of members) await cluster.stop(id)
+    repairStoreOn(fs, '/data', position)
+    await using a = await start('a')
+    await expect(a.get(key, { timeoutMs: 1_000 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+    await using _b = await start('b')
+    await using _c = await start('c')
+    expect((await a.get(key, patient))?.text()).toBe('new')
+  })
+
+  test('serves its shards without the map, if no other host has that', async () => {
+    await using cluster = machines('a')
+    const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
+    const start = async () =>
+      createKv({ host: await cluster.start('a'), consensus, partitioner, managed: {} })
+    const before = await start()
+    await before.put('k', 'v', patient)
+    await before.admin.pause(patient)
+    await before.close()
+    await cluster.stop('a')
+    // The map is the first group.
+    salvage(
+      cluster.disk('a'),
+      ({ type, group, index }) => type === 'entry' && group === 1 && index === 2,
+    )
+    await using kv = await start()
+    expect((await kv.get('k', patient))?.text()).toBe('v')
+  })
+
   test('founds a range that is split off afterwards', async () => {
     const members = ['a', 'b']
     await using cluster = machines(...members)

@@ -129,4 +129,20 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/lost-majority.test.ts', name: 'is made the whole group' },
     ],
   },
+  {
+    id: 'cuts-moved-shard-served',
+    file: 'packages/kv/src/placement/managed.ts',
+    find: ' || isShared)',
+    replace: ')',
+    breaks: 'A host does not serve a shard that has moved away behind the cut of its log.',
+    killedBy: [{ file: 'tests/integration/test/repaired-store.test.ts', name: 'has moved away' }],
+  },
+  {
+    id: 'cuts-sole-map-awaited',
+    file: 'packages/kv/src/placement/managed.ts',
+    find: '.some((id) => id !== host.id)',
+    replace: '.length > 0',
+    breaks: 'A repaired host that alone holds the map serves its shards while that has no leader.',
+    killedBy: [{ file: 'tests/integration/test/repaired-store.test.ts', name: 'without the map' }],
+  },
 ]

@@ -28,8 +28,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-repairs-served-without-users',
     file: `${placement}/managed.ts`,
-    find: 'isMapDropped: isRepaired && state?.lastIndex === 0',
-    replace: 'isMapDropped: false',
+    find: 'state?.lastIndex === 0 || isShared',
+    replace: 'isShared',
     breaks: 'A host whose repair has dropped the users shows no key to an anonymous client.',
     killedBy: [{ file: 'packages/kv/test/access/empty-host.test.ts', name: 'dropped the users' }],
   },

@@ -1,6 +1,6 @@
 // Composes a managed placement on a host: the replica of the map's group where this host has one,
 // what follows the map, and what changes it.
-import { QuorateError, isId } from '@quorate/core'
+import { QuorateError, isId, membersOf } from '@quorate/core'
 import type { AbortOptions, CallOptions, ConsensusFactory, NodeId, Replica } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import type { OptionNames } from '../options.ts'
@@ -137,6 +137,8 @@ export async function managedPlacement(
   const isNew = isFounder && !hasLeft && !hasLostMap && !isRepaired
   // After a loss only a quorum knows the map, and whether clients have to sign in.
   const isFresh = isNew && !hasLost && state?.lastIndex === 0 && state.epoch === 0
+  // A repair may have dropped this host's map, or have set it back to before a shard moved away. Other hosts know better.
+  const isShared = state !== undefined && membersOf(state.membership).some((id) => id !== host.id)
   const intervalMs = options.intervalMs ?? 1_000
   const reconciler = new Reconciler({
     store,
@@ -145,7 +147,7 @@ export async function managedPlacement(
     initial,
     usersMark,
     isFresh,
-    isMapDropped: isRepaired && state?.lastIndex === 0,
+    waitsForMap: isRepaired && (state?.lastIndex === 0 || isShared),
     loss: new Loss({ store, consensus, lost, whole }),
     intervalMs,
     startReplica: shards.startReplica,

@@ -47,8 +47,8 @@ export interface ReconcilerContext {
    * and a shard that seems to be new may have been here, moved away and been removed.
    */
   readonly isFresh: boolean
-  /** Whether a repair has dropped the map: only a quorum knows then whether clients have to sign in. */
-  readonly isMapDropped: boolean
+  /** Whether, after a repair, only a quorum knows which shards are still here and whether clients have to sign in. */
+  readonly waitsForMap: boolean
   /** What this host may have had before it lost its data. */
   readonly loss: Loss
   /** The placement of a new store. */
@@ -446,7 +446,7 @@ export class Reconciler implements Administration {
     const founders = this.#founders(shard)
     // It may have been here, moved away and been dropped: with nothing of it, this host waits.
     const isUnknown = founders !== undefined && !this.#isConfirmed && !isStored
-    if (isUnknown || (this.#context.isMapDropped && !this.#isConfirmed)) {
+    if (isUnknown || (this.#context.waitsForMap && !this.#isConfirmed)) {
       this.#unconfirmed.add(shard)
       return
     }

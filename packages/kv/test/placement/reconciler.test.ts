@@ -98,7 +98,7 @@ class Follower {
       mapHosts: voters,
       known: [],
       isFresh: id === 'a',
-      isMapDropped: false,
+      waitsForMap: false,
       loss: {
         confirmed() {},
         mayHaveHeld: () => false,
