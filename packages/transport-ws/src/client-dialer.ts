@@ -62,12 +62,13 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
     frameBytesMax: positive('frameBytesMax', options.frameBytesMax, defaultLimits.frameBytesMax),
     queueBytesMax: positive('queueBytesMax', options.queueBytesMax, 8_388_608),
   }
+  const lookUp = sharedLookups()
   return {
     async dial(address, handlers, { signal } = {}) {
       if (signal?.aborted === true) throw abortError(signal, `connecting to ${address}`)
       // A resolver has its own limit, and by default takes five seconds to pass over a name server that is down.
-      const lookup = options.timeoutMs === undefined ? new Lookup() : undefined
-      const ws = connect(address, options, limits.frameBytesMax, lookup)
+      const lookup = options.timeoutMs === undefined ? new Lookup(lookUp) : undefined
+      const ws = connect(address, options, limits.frameBytesMax, lookup?.run ?? lookUp)
       // In the turn in which it opens: the first frame may be right behind.
       return opened(ws, address, { clock, timeoutMs, signal, lookup }, (socket) => {
         const { connection, check } = nodeConnection(ws, socket, limits)
@@ -83,14 +84,38 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
   }
 }
 
+/**
+ * Looks up each name once at a time. A lookup cannot be cancelled, and Node runs only a few at once:
+ * those of abandoned dials would queue up until no dial gets its answer in time.
+ */
+function sharedLookups(): LookupFunction {
+  const running = new Map<string, Parameters<LookupFunction>[2][]>()
+  return (name, how, done) => {
+    const key = JSON.stringify([name, how])
+    const waiting = running.get(key) ?? []
+    if (waiting.push(done) > 1) return
+    dns.lookup(name, how, (...result) => {
+      running.delete(key)
+      for (const each of waiting.splice(0)) each(...result)
+    })
+    // Not before the call, which may throw or answer at once.
+    if (waiting.length > 0) running.set(key, waiting)
+  }
+}
+
 /** The lookup of one connection. Node begins it when it makes the socket, and only for a name. */
 class Lookup {
   isPending = false
   onAnswer: (() => void) | undefined
+  readonly #lookUp: LookupFunction
+
+  constructor(lookUp: LookupFunction) {
+    this.#lookUp = lookUp
+  }
 
   readonly run: LookupFunction = (name, how, done) => {
     this.isPending = true
-    dns.lookup(name, how, (...result) => {
+    this.#lookUp(name, how, (...result) => {
       this.isPending = false
       this.onAnswer?.()
       done(...result)
@@ -161,16 +186,16 @@ function connect(
   address: string,
   { tls, headers }: Pick<WebSocketDialerOptions, 'tls' | 'headers'>,
   frameBytesMax: number,
-  lookup: Lookup | undefined,
+  lookup: LookupFunction,
 ): WebSocket {
-  const options: ClientOptions = {
+  const options: ClientOptions & { lookup: LookupFunction } = {
     perMessageDeflate: false,
     followRedirects: false,
     maxPayload: payloadBytesMax(frameBytesMax),
     maxFragments: FRAGMENTS_MAX,
     // Masks guard proxies against pages that choose what is sent; a program chooses its own bytes.
     generateMask: (mask) => void mask.fill(0),
-    ...(lookup === undefined ? {} : { lookup: lookup.run }),
+    lookup,
     ...tls,
     ...(headers === undefined ? {} : { headers: { ...headers } }),
   }

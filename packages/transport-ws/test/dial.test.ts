@@ -157,3 +157,23 @@ test('a client that is aborted during its lookup leaves no timer', async () => {
   await new Promise((resolve) => setImmediate(resolve))
   expect(clock.timers).toBe(0)
 })
+
+test.each([undefined, 300])(
+  'a client that dials again waits for the lookup that is running (timeoutMs %s)',
+  async (timeoutMs) => {
+    const url = await namedListener()
+    const answer = holdLookups()
+    const dialer = webSocketDialer({ clock: new ManualClock(), timeoutMs })
+    const stop = new AbortController()
+    const abandoned = dialer.dial(url, new Caller(), { signal: stop.signal })
+    stop.abort()
+    await expect(abandoned).rejects.toMatchObject({ code: 'ABORTED' })
+    // An answer is not kept: each round has one lookup.
+    for (const lookups of [1, 2]) {
+      const dials = [dialer.dial(url, new Caller()), dialer.dial(url, new Caller())]
+      expect(dns.lookup).toHaveBeenCalledTimes(lookups)
+      answer()
+      for (const connection of await Promise.all(dials)) connection.close()
+    }
+  },
+)

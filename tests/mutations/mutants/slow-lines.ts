@@ -103,9 +103,17 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/transport-ws/test/dial.test.ts'],
   },
   {
+    id: 'slow-lines-client-lookups-queue-up',
+    file: 'packages/transport-ws/src/client-dialer.ts',
+    find: 'running.get(key) ?? []',
+    replace: '[]',
+    breaks: 'Clients of many hosts reconnect while a name server is down.',
+    killedBy: [{ file: 'packages/transport-ws/test/dial.test.ts', name: 'dials again' }],
+  },
+  {
     id: 'slow-lines-client-lookup-within-deadline',
     file: 'packages/transport-ws/src/client-dialer.ts',
-    find: 'options.timeoutMs === undefined ? new Lookup() : undefined',
+    find: 'options.timeoutMs === undefined ? new Lookup(lookUp) : undefined',
     replace: 'undefined',
     breaks: 'Clients connect to hosts with names while a name server is down.',
     killedBy: ['packages/transport-ws/test/dial.test.ts'],
