@@ -291,9 +291,27 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-calls-dead-connection-kept',
     file: 'packages/kv/src/client/link.ts',
-    find: 'this.#silentSince ??= now',
-    replace: 'this.#silentSince = now',
+    find: 'this.#deadAtMs ??= ',
+    replace: 'this.#deadAtMs = ',
     breaks: 'A client sends every request into a dead connection that stays open.',
     killedBy: ['packages/kv/test/client/dead-connection.test.ts'],
+  },
+  {
+    id: 'kv-calls-slow-connection-closed',
+    file: 'packages/kv/src/client/link.ts',
+    find: ', this.#lastDeadline())',
+    replace: ')',
+    breaks: 'A large value never crosses a slow line, whatever the time limit of its call.',
+    killedBy: [
+      { file: 'packages/kv/test/client/dead-connection.test.ts', name: 'long time limit' },
+    ],
+  },
+  {
+    id: 'kv-calls-first-request-has-no-call',
+    file: 'packages/kv/src/client/connect.ts',
+    find: "request.kind === 'map' ? undefined : attempts",
+    replace: 'undefined',
+    breaks: 'A large request that has waited for its connection is cut off again and again.',
+    killedBy: [{ file: 'packages/kv/test/client/dead-connection.test.ts', name: 'two minutes' }],
   },
 ]

@@ -14,7 +14,7 @@ const FRAME_TARGET_BYTES = 262_144
 /** Most bytes of a record besides its payload and target. */
 const RECORD_OVERHEAD_BYTES = 64
 const HANDSHAKE_TIMEOUT_MS = 5_000
-/** Longer than a value of 1 MiB takes on a line of 115 kbit/s. */
+/** The least silence after which a connection is replaced. */
 const DEAD_AFTER_MS = 90_000
 const REDIAL_MIN_MS = 50
 const REDIAL_MAX_MS = 2_000
@@ -71,7 +71,8 @@ export class Link {
   #waiting: (() => void)[] = []
   #connection: Connection | undefined
   #open = false
-  #silentSince: number | undefined
+  /** While it is silent: when it counts as dead, on the monotonic clock. */
+  #deadAtMs: number | undefined
   #dialing: Promise<void> | undefined
   #redial: Timer | undefined
   #handshake: Timer | undefined
@@ -101,7 +102,7 @@ export class Link {
 
   /** Whether nothing has arrived since an attempt ran out of time: the connection to a frozen host stays open. */
   get isSilent(): boolean {
-    return this.#silentSince !== undefined
+    return this.#deadAtMs !== undefined
   }
 
   /** Why the host has refused the last attempt to connect, if it was for the client's credentials. */
@@ -273,9 +274,9 @@ export class Link {
   #expire(pending: Pending): void {
     const { id, attempts, respond } = pending
     const now = this.#context.clock.now()
-    this.#silentSince ??= now
+    this.#deadAtMs ??= Math.max(now + DEAD_AFTER_MS, this.#lastDeadline())
     // A browser cannot check a connection, and a dead one can stay open for a quarter of an hour.
-    if (now - this.#silentSince >= DEAD_AFTER_MS) return this.#end('it has stopped answering')
+    if (now >= this.#deadAtMs) return this.#end('it has stopped answering')
     if (this.#backlog.has(pending)) return this.#settle(id, this.#full())
     const late = unknown(`${this.address} gave no answer in time`)
     if (attempts === undefined || attempts.untilMs <= pending.deadline)
@@ -286,6 +287,16 @@ export class Link {
     }
     this.#deadlines.add(pending)
     respond(late)
+  }
+
+  /** When the last call with a pending request ends. Until then its large frame may be on a slow line. */
+  #lastDeadline(): number {
+    let lastMs = 0
+    for (const { request, attempts, deadline } of this.#pending.matching()) {
+      // A request for the map belongs to no call, and has no end.
+      if (request.kind !== 'map') lastMs = Math.max(lastMs, attempts?.untilMs ?? deadline)
+    }
+    return lastMs
   }
 
   /** Whether a request can join the next frame; if not, the connection calls back. */
@@ -349,7 +360,7 @@ export class Link {
 
   #onFrame(connection: Connection | undefined, frame: Uint8Array): void {
     if (connection !== this.#connection && connection !== undefined) return
-    this.#silentSince = undefined
+    this.#deadAtMs = undefined
     try {
       eachRecord(frame, (record) => {
         const { id, reply } = readReplyRecord(record)

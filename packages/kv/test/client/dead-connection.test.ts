@@ -3,7 +3,7 @@ import { createRandom } from '@quorate/core'
 import type { ClientDialer } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
-import { pass } from '../support/outcome.ts'
+import { outcomeOf, pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 
 /** A client of one host. Its first connection holds back what is sent while `line.isDown`. */
@@ -38,7 +38,7 @@ async function connected() {
     }
     return outcomes
   }
-  return { clock, line, write }
+  return { client, clock, line, write }
 }
 
 test('a dead connection is replaced', async () => {
@@ -59,4 +59,45 @@ test('a connection that answers after 80 seconds is kept, again and again', asyn
     expect(await write(1)).toEqual([true])
   }
   expect(line.dials).toBe(1)
+})
+
+test('a call with a long time limit keeps the connection until its own end', async () => {
+  const { client, clock, line, write } = await connected()
+  line.isDown = true
+  const put = outcomeOf(client.put('k', 'v', { timeoutMs: 130_000 }))
+  await pass(clock, 125_000, 250)
+  expect([put.state, line.dials]).toEqual(['waits', 1])
+  await pass(clock, 6_000, 250)
+  expect([await write(1), line.dials]).toEqual([[true], 2])
+})
+
+test('a call that has waited for its connection gets an answer that takes two minutes', async () => {
+  const hosts = new StillHosts('a')
+  const { clock, network } = hosts
+  await hosts.run(serveKv({ kv: await hosts.store('a'), listener: network.listener('clients') }))
+  let lose = (): void => {}
+  const dialer: ClientDialer = {
+    async dial(address, handlers, options) {
+      await new Promise<void>((resolve) => void clock.setTimer(1_000, resolve))
+      const connection = await network.dialer().dial(address, handlers, options)
+      lose = () => handlers.onClose('lost')
+      let freeAtMs = 0
+      return {
+        close: (reason) => connection.close(reason),
+        send(frame) {
+          // One byte in a millisecond, in order.
+          freeAtMs = Math.max(freeAtMs, clock.now()) + frame.length
+          clock.setTimer(freeAtMs - clock.now(), () => connection.send(frame))
+          return 'queued'
+        },
+      }
+    },
+  }
+  const options = { addresses: ['clients'], dialer, clock, random: createRandom(5) }
+  const client = await hosts.run(connect(options))
+  await hosts.run(client.put('k', 'v'))
+  lose()
+  const put = outcomeOf(client.put('k', new Uint8Array(120_000), { timeoutMs: 200_000 }))
+  await pass(clock, 130_000, 250)
+  expect(put.state).toBe('done')
 })
