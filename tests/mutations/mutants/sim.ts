@@ -292,4 +292,12 @@ export const mutants: readonly Mutant[] = [
       'A former witness that replays its log after a lost disk fails a run of a correct algorithm.',
     killedBy: [{ file: 'packages/sim/test/history.test.ts', name: 'after a lost disk' }],
   },
+  {
+    id: 'sim-cluster-forgets-a-lost-disk',
+    file: 'packages/sim/src/run/sim-cluster.ts',
+    find: 'this.#watches.get(group)?.wiped(id, image)',
+    replace: 'void [id, group, image]',
+    breaks: 'An entry that a lost disk had acknowledged fails a run of a correct algorithm.',
+    killedBy: ['tests/integration/test/simulated-lost-disk.test.ts'],
+  },
 ]

@@ -241,7 +241,10 @@ class Cluster implements SimCluster {
       groups: options.groups ?? [],
       leaderOf: (group) => this.#leaderHost(group),
       crash: (host, power) => this.crash(host.id, power),
-      wipe: (host) => host.disk.wipe(),
+      wipe: ({ id, disk }) => {
+        for (const [group, { image }] of disk.groups) this.#watches.get(group)?.wiped(id, image)
+        disk.wipe()
+      },
       happened: () => {},
     })
   }
