@@ -291,16 +291,16 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-calls-dead-connection-kept',
     file: 'packages/kv/src/client/link.ts',
-    find: 'this.#deadAtMs ??= ',
-    replace: 'this.#deadAtMs = ',
+    find: 'this.#lull ??= ',
+    replace: 'this.#lull = ',
     breaks: 'A client sends every request into a dead connection that stays open.',
     killedBy: ['packages/kv/test/client/dead-connection.test.ts'],
   },
   {
     id: 'kv-calls-slow-connection-closed',
     file: 'packages/kv/src/client/link.ts',
-    find: ', this.#lastDeadline())',
-    replace: ')',
+    find: 'calls: this.#pendingCalls()',
+    replace: 'calls: []',
     breaks: 'A large value never crosses a slow line, whatever the time limit of its call.',
     killedBy: [
       { file: 'packages/kv/test/client/dead-connection.test.ts', name: 'long time limit' },
@@ -313,5 +313,13 @@ export const mutants: readonly Mutant[] = [
     replace: 'undefined',
     breaks: 'A large request that has waited for its connection is cut off again and again.',
     killedBy: [{ file: 'packages/kv/test/client/dead-connection.test.ts', name: 'two minutes' }],
+  },
+  {
+    id: 'kv-calls-ended-call-keeps-connection',
+    file: 'packages/kv/src/client/link.ts',
+    find: 'hasEnded !== true && ',
+    replace: '',
+    breaks: 'After an aborted call without a time limit, a dead connection is never replaced.',
+    killedBy: [{ file: 'packages/kv/test/client/dead-connection.test.ts', name: 'is aborted' }],
   },
 ]

@@ -57,6 +57,16 @@ interface Pending extends Expiring {
   respond: (reply: KvReply) => void
 }
 
+type CallEnd = Pick<Attempts, 'untilMs' | 'hasEnded'>
+
+/** A time in which nothing has arrived. */
+interface Lull {
+  /** When the first attempt ran out of time, on the monotonic clock. */
+  readonly sinceMs: number
+  /** The calls that had a request pending then. While one of them waits, its large frame may be on a slow line. */
+  readonly calls: CallEnd[]
+}
+
 /** A connection to one host. */
 export class Link {
   readonly address: string
@@ -71,8 +81,7 @@ export class Link {
   #waiting: (() => void)[] = []
   #connection: Connection | undefined
   #open = false
-  /** While it is silent: when it counts as dead, on the monotonic clock. */
-  #deadAtMs: number | undefined
+  #lull: Lull | undefined
   #dialing: Promise<void> | undefined
   #redial: Timer | undefined
   #handshake: Timer | undefined
@@ -102,7 +111,7 @@ export class Link {
 
   /** Whether nothing has arrived since an attempt ran out of time: the connection to a frozen host stays open. */
   get isSilent(): boolean {
-    return this.#deadAtMs !== undefined
+    return this.#lull !== undefined
   }
 
   /** Why the host has refused the last attempt to connect, if it was for the client's credentials. */
@@ -274,9 +283,9 @@ export class Link {
   #expire(pending: Pending): void {
     const { id, attempts, respond } = pending
     const now = this.#context.clock.now()
-    this.#deadAtMs ??= Math.max(now + DEAD_AFTER_MS, this.#lastDeadline())
+    this.#lull ??= { sinceMs: now, calls: this.#pendingCalls() }
     // A browser cannot check a connection, and a dead one can stay open for a quarter of an hour.
-    if (now >= this.#deadAtMs) return this.#end('it has stopped answering')
+    if (isDead(this.#lull, now)) return this.#end('it has stopped answering')
     if (this.#backlog.has(pending)) return this.#settle(id, this.#full())
     const late = unknown(`${this.address} gave no answer in time`)
     if (attempts === undefined || attempts.untilMs <= pending.deadline)
@@ -289,14 +298,10 @@ export class Link {
     respond(late)
   }
 
-  /** When the last call with a pending request ends. Until then its large frame may be on a slow line. */
-  #lastDeadline(): number {
-    let lastMs = 0
-    for (const { request, attempts, deadline } of this.#pending.matching()) {
-      // A request for the map belongs to no call, and has no end.
-      if (request.kind !== 'map') lastMs = Math.max(lastMs, attempts?.untilMs ?? deadline)
-    }
-    return lastMs
+  #pendingCalls(): CallEnd[] {
+    // A request for the map belongs to no call, and has no end.
+    const ofCalls = this.#pending.matching(({ request }) => request.kind !== 'map')
+    return Array.from(ofCalls, ({ attempts, deadline }) => attempts ?? { untilMs: deadline })
   }
 
   /** Whether a request can join the next frame; if not, the connection calls back. */
@@ -360,7 +365,7 @@ export class Link {
 
   #onFrame(connection: Connection | undefined, frame: Uint8Array): void {
     if (connection !== this.#connection && connection !== undefined) return
-    this.#deadAtMs = undefined
+    this.#lull = undefined
     try {
       eachRecord(frame, (record) => {
         const { id, reply } = readReplyRecord(record)
@@ -397,6 +402,14 @@ export class Link {
       this.#settle(id, unsent.has(id) ? unavailable(why) : unknown(why))
     }
   }
+}
+
+/** Whether a lull is too long. It drops the calls that have ended: thousands of attempts can ask at once. */
+function isDead({ sinceMs, calls }: Lull, now: number): boolean {
+  if (now - sinceMs < DEAD_AFTER_MS) return false
+  calls.length =
+    calls.findLastIndex(({ untilMs, hasEnded }) => hasEnded !== true && untilMs > now) + 1
+  return calls.length === 0
 }
 
 /** The attempts of a command can differ in session, floor and epoch. A refusal of one says nothing about another. */

@@ -32,6 +32,8 @@ const DELAY_MAX_MS = 250
 export interface Attempts {
   /** The deadline of the call, on the monotonic clock. */
   readonly untilMs: number
+  /** Whether the call has ended, which may be long before its deadline. */
+  hasEnded?: boolean | undefined
   /** Its requests whose answers a connection still owes; the exchange keeps this list. */
   readonly unanswered: { readonly id: number }[]
 }
@@ -233,6 +235,7 @@ export class RoutedCall<T> implements Expiring {
   #end(error: QuorateError | KeysMovedError | undefined, value?: T): void {
     if (this.#ended) return
     this.#ended = true
+    this.#attempts.hasEnded = true
     this.#timer?.cancel()
     this.#context.deadlines.remove(this)
     if (this.#signal !== undefined) offAbort(this.#signal, this.#onAbort)

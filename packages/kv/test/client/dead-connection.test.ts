@@ -71,6 +71,17 @@ test('a call with a long time limit keeps the connection until its own end', asy
   expect([await write(1), line.dials]).toEqual([[true], 2])
 })
 
+test('a call without a time limit keeps the connection only until it is aborted', async () => {
+  const { client, clock, line, write } = await connected()
+  line.isDown = true
+  const stop = new AbortController()
+  const get = outcomeOf(client.get('k', { timeoutMs: Infinity, signal: stop.signal }))
+  await pass(clock, 120_000, 250)
+  expect([get.state, line.dials]).toEqual(['waits', 1])
+  stop.abort()
+  expect([await write(2), line.dials]).toEqual([[true, true], 2])
+})
+
 test('a call that has waited for its connection gets an answer that takes two minutes', async () => {
   const hosts = new StillHosts('a')
   const { clock, network } = hosts
