@@ -145,4 +145,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A repaired host that alone holds the map serves its shards while that has no leader.',
     killedBy: [{ file: 'tests/integration/test/repaired-store.test.ts', name: 'without the map' }],
   },
+  {
+    id: 'cuts-map-asked-late',
+    file: 'packages/kv/src/placement/reconciler.ts',
+    find: 'if (this.#context.waitsForMap) this.refresh()',
+    replace: '',
+    breaks: 'A repaired host of the map opens its shards without waiting for its first check.',
+    killedBy: [{ file: 'packages/kv/test/placement/repaired.test.ts', name: 'its first check' }],
+  },
 ]

@@ -162,6 +162,7 @@ export class Reconciler implements Administration {
     } else {
       this.followMap()
       await this.#lane
+      if (this.#context.waitsForMap) this.refresh()
     }
     this.#poll()
   }

@@ -103,3 +103,17 @@ test('a split that two repaired hosts of three have missed is abandoned, and the
   await eventually(async () => (await admin.placement()).shards[2]?.range !== undefined)
   expect((await client.get('z', patient))?.text()).toBe('new')
 })
+
+test('a repaired host of the map asks for it at its start, not only at its first check', async () => {
+  const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
+  const placed = { ...managed, mapHosts: members, intervalMs: 3_600_000 }
+  const patient = { timeoutMs: 20_000 }
+  await using cluster = await testCluster({ kv: { consensus, partitioner, managed: placed } })
+  await cluster.kv('a').put('k', 'v', patient)
+  await cluster.kv('a').admin.pause(patient)
+  await cluster.kill('a')
+  await cluster.repair('a', /^none$/)
+  await cluster.kv('b').admin.resume(patient)
+  const { kv } = await cluster.start('a')
+  expect((await kv.get('k', patient))?.text()).toBe('v')
+})
