@@ -15,6 +15,7 @@ import {
 } from '@quorate/core'
 import { WebSocket, type ClientOptions } from 'ws'
 import { nodeConnection } from './client-socket.ts'
+import { addressLimit } from './dial.ts'
 import { FRAGMENTS_MAX, payloadBytesMax } from './paced-sender.ts'
 import { positive } from './positive.ts'
 
@@ -63,14 +64,19 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
     queueBytesMax: positive('queueBytesMax', options.queueBytesMax, 8_388_608),
   }
   const lookUp = sharedLookups()
+  /** Addresses whose last dial was not a patient one, and has not opened. */
+  const hurried = new Set<string>()
   return {
     async dial(address, handlers, { signal } = {}) {
       if (signal?.aborted === true) throw abortError(signal, `connecting to ${address}`)
       // A resolver has its own limit, and by default takes five seconds to pass over a name server that is down.
       const lookup = options.timeoutMs === undefined ? new Lookup(lookUp) : undefined
-      const ws = connect(address, options, limits.frameBytesMax, lookup?.run ?? lookUp)
+      const isPatient = hurried.delete(address)
+      const ws = connect(address, options, limits.frameBytesMax, lookup?.run ?? lookUp, isPatient)
+      if (!isPatient) hurried.add(address)
       // In the turn in which it opens: the first frame may be right behind.
       return opened(ws, address, { clock, timeoutMs, signal, lookup }, (socket) => {
+        hurried.delete(address)
         const { connection, check } = nodeConnection(ws, socket, limits)
         connection.attach(handlers)
         let timer = clock.setTimer(checkIntervalMs, function again() {
@@ -187,6 +193,7 @@ function connect(
   { tls, headers }: Pick<WebSocketDialerOptions, 'tls' | 'headers'>,
   frameBytesMax: number,
   lookup: LookupFunction,
+  isPatient: boolean,
 ): WebSocket {
   const options: ClientOptions & { lookup: LookupFunction } = {
     perMessageDeflate: false,
@@ -196,6 +203,7 @@ function connect(
     // Masks guard proxies against pages that choose what is sent; a program chooses its own bytes.
     generateMask: (mask) => void mask.fill(0),
     lookup,
+    ...addressLimit(isPatient),
     ...tls,
     ...(headers === undefined ? {} : { headers: { ...headers } }),
   }

@@ -6,12 +6,23 @@ import type { Clock, Timer } from '@quorate/core'
 import { WebSocket, type ClientOptions } from 'ws'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
 
+/**
+ * Node gives up each address of a name but the last after 250 ms by default, which is less than a
+ * round trip to a distant host. Only every second dial waits longer: the others get past many silent
+ * addresses within their time limit.
+ */
+export function addressLimit(isPatient: boolean): { autoSelectFamilyAttemptTimeout?: number } {
+  return isPatient ? { autoSelectFamilyAttemptTimeout: 1_250 } : {}
+}
+
 /** What a dial needs. */
 export interface DialOptions {
   readonly url: string
   readonly clock: Clock
   /** Time until it must be open, from when its address is known. */
   readonly timeoutMs: number
+  /** See {@link addressLimit}. */
+  readonly isPatient?: boolean
   readonly payloadBytesMax: number
   /** Certificates, and the check of the other side's; for `wss:` only. */
   readonly tls?:
@@ -54,6 +65,7 @@ export function dial(options: DialOptions): WebSocket {
         done(...result)
       })
     },
+    ...addressLimit(options.isPatient === true),
     perMessageDeflate: false,
     followRedirects: false,
     maxPayload: options.payloadBytesMax,

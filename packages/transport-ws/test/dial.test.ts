@@ -1,7 +1,7 @@
 // The time limit of a dial, for peers and clients, with an address and with a name.
 import dns from 'node:dns'
 import { once } from 'node:events'
-import { createServer, type AddressInfo } from 'node:net'
+import net, { createServer, type AddressInfo } from 'node:net'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { dial } from '../src/dial.ts'
 import { webSocketDialer, webSocketListener } from '../src/index.ts'
@@ -98,6 +98,45 @@ test('a dial goes on when its address is set again', async () => {
   answer()
   await Promise.race([a.inbox.until('b reachable'), a.log.until((lines) => lines.length > 0)])
   expect(a.inbox.lines).toEqual(['b reachable'])
+})
+
+/** The time that each socket had for one address of its name; Node measures it on its own clock. */
+function addressLimits(): () => (number | undefined)[] {
+  const connect = vi.spyOn(net, 'connect')
+  onTestFinished(() => connect.mockRestore())
+  return () =>
+    connect.mock.calls.map(
+      ([options]: unknown[]) => (options as net.TcpNetConnectOpts).autoSelectFamilyAttemptTimeout,
+    )
+}
+
+test('every second dial gives each address of a name a round trip of a second', async () => {
+  const clock = new ManualClock()
+  const a = await host('a', { backoff: { maxMs: 100 } }, { clock })
+  // It does not know `a`, and so refuses every dial.
+  const b = await host('b', {}, { clock })
+  const answer = holdLookups()
+  const limits = addressLimits()
+  a.transport.setPeer('b', `ws://peer.test:${b.transport.port}`)
+  for (let dials = 1; dials <= 4; dials++) {
+    clock.advance(100)
+    answer()
+    await a.log.until((lines) => lines.length === dials)
+  }
+  expect(limits()).toEqual([undefined, 1_250, undefined, 1_250])
+})
+
+test('every second dial of a client does so too, while they fail', async () => {
+  const { transport } = await host('b')
+  const answer = holdLookups()
+  const limits = addressLimits()
+  const dialer = webSocketDialer({ clock: new ManualClock() })
+  for (let dials = 0; dials < 4; dials++) {
+    const dialed = dialer.dial(`ws://peer.test:${transport.port}/nothing`, new Caller())
+    answer()
+    await expect(dialed).rejects.toMatchObject({ code: 'UNAVAILABLE' })
+  }
+  expect(limits()).toEqual([undefined, 1_250, undefined, 1_250])
 })
 
 /** A client that dials; `outcome` is `'open'` or its error. */

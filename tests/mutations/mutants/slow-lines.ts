@@ -119,6 +119,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/transport-ws/test/dial.test.ts'],
   },
   {
+    id: 'slow-lines-distant-address-given-up',
+    file: 'packages/transport-ws/src/dial.ts',
+    find: '{ autoSelectFamilyAttemptTimeout: 1_250 }',
+    replace: '{}',
+    breaks: 'Hosts and clients reach a distant host whose name has several addresses.',
+    killedBy: [{ file: 'packages/transport-ws/test/dial.test.ts', name: 'every second dial' }],
+  },
+  {
     id: 'slow-lines-lookup-holds-new-address',
     file: 'packages/transport-ws/src/link.ts',
     find: 'url !== this.url && !this.handshaking',
