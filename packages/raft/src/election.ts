@@ -21,6 +21,7 @@ import { electionOutcome } from './state/quorums.ts'
 import type { RaftState } from './state/state.ts'
 import { isOneOfTwo } from './state/state.ts'
 import { voteRequest, votersOf } from './state/vote-request.ts'
+import { knowsRole } from './state/witness.ts'
 import type { HeartbeatReply, VoteReply, VoteRequest } from './wire/messages.ts'
 
 /** The election timeout has passed. */
@@ -185,6 +186,8 @@ function shielded(r: RaftState, m: VoteRequest): boolean {
  * Like all protection from such candidates, this belongs to check-quorum (Ongaro, section 4.2.3).
  */
 function isOutsider(r: RaftState, m: VoteRequest): boolean {
+  // One that has lost its disk may have entries and know no members yet. The other one of two waits for its answer.
+  if (!knowsRole(r)) return false
   if (!r.options.checkQuorum || isVoter(r.membership, m.candidate)) return false
   return !upToDate(m.lastIndex, m.lastTerm, r.log.lastIndex, r.log.lastEpoch)
 }

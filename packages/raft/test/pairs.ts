@@ -108,6 +108,33 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  'the last leader of two leads again after it has lost an entry that the new disk of the other has'(
+    context,
+  ) {
+    for (const options of [{}, { preVote: false }]) {
+      const group = groupOf(context, { voters: ['a', 'b'] }, options)
+      elect(group, 'a')
+      put(group, 'a', 'x')
+      forget(group, 'b')
+      // b gets the whole log, in which no entry names the members. The last entry is not durable at a.
+      group.propose('a', encodeUtf8('y'))
+      while (group.messages.length > 0) {
+        for (const flight of group.matching()) group.deliver(flight)
+        group.persist('b')
+      }
+      group.crash('a')
+      group.restart('a')
+      const { lastIndex } = group.replica('a').running.status()
+      expect(group.replica('b').running.status()).toMatchObject({
+        lastIndex: lastIndex + 1,
+        membership: { voters: [] },
+      })
+      live(group, 8_000)
+      expect(group.leader()).toBe('a')
+      put(group, 'a', 'z')
+    }
+  },
+
   'the last leader of two leads again after the other has lost its disk, though it has started again'(
     context,
   ) {

@@ -37,6 +37,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/raft/test/scenarios.test.ts', name: 'a removed voter without' }],
   },
   {
+    id: 'stalled-groups-outsider-without-members',
+    file: 'packages/raft/src/election.ts',
+    find: 'if (!knowsRole(r)) return false',
+    replace: 'if (r.now < 0 && !knowsRole(r)) return false',
+    breaks: 'A replica that knows no members takes no candidate for a removed one.',
+    killedBy: [{ file: 'packages/raft/test/pairs.test.ts', name: 'after it has lost an entry' }],
+  },
+  {
     id: 'stalled-groups-outsider-raises-term',
     file: 'packages/raft/src/election.ts',
     find: '!m.pre && isOutsider(r, m)',
