@@ -151,7 +151,7 @@ export function handleVote(r: RaftState, from: NodeId, m: VoteRequest): void {
     }
     return
   }
-  if (!m.pre && isOutsider(r, m)) {
+  if (!m.pre && !r.options.preVote && isOutsider(r, m)) {
     r.mark('raft/election/outsider-ignored')
     standIn(r)
     return

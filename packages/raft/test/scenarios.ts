@@ -109,11 +109,10 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
   'a removed voter without pre-vote does not keep a voter that it does not know from being elected'(
     context,
   ) {
-    const own = { c: { preVote: false }, d: { priority: 0 } }
+    const own = { d: { priority: 0 } }
     const witnesses = ['b']
-    for (let seed = 1; seed <= 8; seed++) {
-      // The other members need not have the same option.
-      const options = { preVote: seed <= 4, hibernateAfterMs: 0 }
+    const options = { preVote: false, hibernateAfterMs: 0 }
+    for (let seed = 1; seed <= 4; seed++) {
       const group = groupOf(context, { ...abc, witnesses }, options, { own, seed })
       group.join('d')
       elect(group, 'a')

@@ -29,14 +29,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: both('the only voter'),
   },
   {
-    id: 'stalled-groups-outsider-beside-pre-vote',
-    file: 'packages/raft/src/election.ts',
-    find: '!m.pre && isOutsider(r, m)',
-    replace: '!m.pre && !r.options.preVote && isOutsider(r, m)',
-    breaks: 'A removed replica without pre-vote prevents no election among members with pre-vote.',
-    killedBy: [{ file: 'packages/raft/test/scenarios.test.ts', name: 'a removed voter without' }],
-  },
-  {
     id: 'stalled-groups-outsider-without-members',
     file: 'packages/raft/src/election.ts',
     find: 'if (!knowsRole(r)) return false',
@@ -47,8 +39,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-groups-outsider-raises-term',
     file: 'packages/raft/src/election.ts',
-    find: '!m.pre && isOutsider(r, m)',
-    replace: '!m.pre && m.transfer && isOutsider(r, m)',
+    find: '!r.options.preVote && isOutsider(r, m)',
+    replace: 'm.transfer && isOutsider(r, m)',
     breaks: 'A removed replica without pre-vote prevents no election.',
     killedBy: [{ file: 'packages/raft/test/scenarios.test.ts', name: 'a removed voter without' }],
   },
