@@ -516,4 +516,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start that is being closed waits for no file descriptor.',
     killedBy: [{ file: `${tests}/start-without-room.test.ts`, name: 'closes before' }],
   },
+  {
+    id: 'storage-faults-close-takes-other-slot',
+    file: `${src}/log/journal.ts`,
+    find: '    await this.#slotEnded\n',
+    replace: '',
+    breaks: 'A close on a full disk leaves one whole slot of `meta`.',
+    killedBy: [`${tests}/close-and-slot.test.ts`],
+  },
 ]

@@ -14,7 +14,6 @@ export class MetaWriter {
   readonly #starts: number
   #seq: number
   #durable: number
-  #last: Promise<unknown> = Promise.resolve()
   #busy = false
 
   constructor(log: RecoveredLog, pipe: LogPipe) {
@@ -55,11 +54,6 @@ export class MetaWriter {
     this.#hardStates.delete(group)
   }
 
-  /** Resolves once the pending write has ended. */
-  async settled(): Promise<void> {
-    await this.#last
-  }
-
   /** Writes the next slot, with `durable` as the durable position. */
   async write(durable: number): Promise<void> {
     this.#busy = true
@@ -73,13 +67,11 @@ export class MetaWriter {
     }
     const { bytes, position } = encodeMetaSlot(slot)
     const file = this.#log.metaFile
-    const done = this.#pipe.run([
-      { op: 'write', file, bytes, position },
-      { op: 'datasync', file },
-    ])
-    this.#last = done.catch(() => undefined)
     try {
-      await done
+      await this.#pipe.run([
+        { op: 'write', file, bytes, position },
+        { op: 'datasync', file },
+      ])
     } catch (error) {
       // The next attempt goes to the same slot: the other one is the last that is whole.
       this.#seq = seq - 1
