@@ -127,6 +127,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/transport-ws/test/dial.test.ts', name: 'every second dial' }],
   },
   {
+    id: 'slow-lines-distant-host-not-joined',
+    file: 'packages/quorate/src/cluster/ask-host.ts',
+    find: 'return attempt(PATIENT)',
+    replace: 'return attempt()',
+    breaks: 'A host joins through a distant host whose name has several addresses.',
+    killedBy: [{ file: 'packages/quorate/test/ask-host.test.ts', name: 'several addresses' }],
+  },
+  {
     id: 'slow-lines-lookup-holds-new-address',
     file: 'packages/transport-ws/src/link.ts',
     find: 'url !== this.url && !this.handshaking',

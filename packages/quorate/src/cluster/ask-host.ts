@@ -1,5 +1,5 @@
 // A request to the HTTP side of another host, with the certificates that it may want to see.
-import { request as plainRequest } from 'node:http'
+import { request as plainRequest, type ClientRequest } from 'node:http'
 import { request as secureRequest } from 'node:https'
 import { httpOrigin } from '../server/address.ts'
 import type { Certificates } from '../server/credentials.ts'
@@ -7,6 +7,8 @@ import type { Certificates } from '../server/credentials.ts'
 const TIMEOUT_MS = 5_000
 /** A host may wait for a transfer of the shard map that is under way, and then for its own: 12 seconds each. */
 const MAP_TIMEOUT_MS = 30_000
+/** Node gives up each address of a name but the last after 250 ms by default: less than a round trip to a distant host. */
+const PATIENT = { autoSelectFamilyAttemptTimeout: 1_250 }
 const ANSWER_BYTES_MAX = 16_777_216
 
 /** What a host may want to see. */
@@ -24,7 +26,10 @@ export interface HostAnswer {
   readonly text: string
 }
 
-/** Sends a request to the host with this address for clients; rejects where none answers. */
+/**
+ * Sends a request to the host with this address for clients; rejects where none answers. If Node gave up an address
+ * of its name and no other one connected, it tries once more, with a new `timeoutMs` and more time for each address.
+ */
 export function askHost(
   address: string,
   method: 'GET' | 'POST' | 'DELETE',
@@ -43,14 +48,27 @@ export function askHost(
       'content-length': Buffer.byteLength(text),
       ...(authorization === undefined ? {} : { authorization }),
     },
-    signal: AbortSignal.timeout(timeoutMs),
     agent: false,
   } as const
-  return new Promise((resolve, reject) => {
+  let wasHurried = false
+  const attempt = async (limit?: typeof PATIENT): Promise<HostAnswer> => {
+    const all = { ...options, ...limit, signal: AbortSignal.timeout(timeoutMs) }
     const sent =
-      url.protocol === 'https:'
-        ? secureRequest(url, { ...options, ...tls })
-        : plainRequest(url, options)
+      url.protocol === 'https:' ? secureRequest(url, { ...all, ...tls }) : plainRequest(url, all)
+    sent.once('socket', (socket) => {
+      socket.once('connectionAttemptTimeout', () => (wasHurried = true))
+      socket.once('connect', () => (wasHurried = false))
+    })
+    return answerTo(sent, text)
+  }
+  return attempt().catch((error: unknown) => {
+    if (!wasHurried) throw error
+    return attempt(PATIENT)
+  })
+}
+
+function answerTo(sent: ClientRequest, content: string): Promise<HostAnswer> {
+  return new Promise((resolve, reject) => {
     sent.once('error', reject)
     sent.once('response', (response) => {
       const chunks: Buffer[] = []
@@ -66,7 +84,7 @@ export function askHost(
         resolve({ status: response.statusCode ?? 0, body: jsonOf(answer), text: answer })
       })
     })
-    sent.end(text)
+    sent.end(content)
   })
 }
 
