@@ -392,10 +392,8 @@ export const edges: Readonly<Record<string, Scenario>> = {
   'a follower that has not promised its leader is asked again'({ tracer }) {
     const bench = new Bench(tracer)
     bench.lead()
-    const { sendAfterPersist } = bench.from('c', heartbeatReply(0, 1))
-    expect(sendAfterPersist.map(({ to, message }) => [to, message.type])).toEqual([
-      ['c', 'prepare'],
-    ])
+    const { send } = bench.from('c', heartbeatReply(0, 1))
+    expect(send.map(({ to, message }) => [to, message.type])).toEqual([['c', 'prepare']])
   },
 
   'a promise that comes while another log is adopted does not pass for that log'({ tracer }) {

@@ -1,10 +1,10 @@
-// A replica that catches up while its disk is slow or full: the entries that wait for the disk are limited.
+// Slow or full disks: the entries that wait for one are limited, and a stalled leader does not stop the others.
 import type { NodeId } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import { paxos } from '../src/index.ts'
 import type { Group } from './group.ts'
-import { live, pass, statusOf } from './group.ts'
+import { live, loseAll, pass, statusOf } from './group.ts'
 
 const ENTRIES = 100
 const ENTRY_BYTES = 1_000
@@ -87,4 +87,25 @@ test('a proposer adopts a log no faster than it is written', () => {
   expect(waiting(group, 'c')).toBeLessThanOrEqual(WAITING_MAX)
   group.stabilize(['b', 'c'])
   expect(group.leader()).toBe('c')
+})
+
+test('a leader whose disk stalls asks again for a lost promise, and lets another voter lead', () => {
+  const group: Group = new CoreCluster({ consensus: paxos(), members: { voters: ['a', 'b', 'c'] } })
+  group.partition(['a', 'b'], ['c'])
+  group.campaign('a')
+  live(group, 200)
+  // From here on the disk of a completes no write.
+  const disks = ['b', 'c']
+  group.propose('a', Uint8Array.of(1))
+  group.heal()
+  group.advance(100)
+  pass(group, group.ids, { disks, held: ['promise'] })
+  expect(group.matching({ from: 'c', where: ({ type }) => type === 'promise' })).toHaveLength(1)
+  loseAll(group)
+  for (let beat = 0; beat < 70; beat++) {
+    group.advance(100)
+    pass(group, group.ids, { disks })
+  }
+  expect(disks.map((id) => group.replica(id).appliedIndex)).toEqual([1, 1])
+  expect(disks).toContain(group.leader())
 })

@@ -44,4 +44,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'No leader transfers leadership to priority 0 by itself.',
     killedBy,
   },
+  {
+    id: 'stalled-leaders-paxos-prepare-waits',
+    file: 'packages/paxos/src/prepare.ts',
+    find: "if (r.role === 'leader') r.out.send(to, message)",
+    replace: 'if (false) r.out.send(to, message)',
+    breaks: 'A leader with a stalled disk still asks for a promise that it lacks.',
+    killedBy: ['packages/paxos/test/slow-disk.test.ts'],
+  },
 ]
