@@ -66,7 +66,9 @@ describe('a donor', () => {
     const r = donor({ messageBytesMax: 12 })
     r.from('c', pull(request))
     const entries = indexes.map((index) => ({ index }))
-    const given = { to: 'c', ballot: b1, decided: 3, base: undefined, afterPersist: true, entries }
+    // Only an answer with an undecided entry waits for the disk.
+    const afterPersist = indexes.includes(4)
+    const given = { to: 'c', ballot: b1, decided: 3, base: undefined, afterPersist, entries }
     expect(r.sent()).toMatchObject([{ ...given, prev: (request.first ?? 0) - 1 }])
   })
 

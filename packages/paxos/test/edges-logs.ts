@@ -138,7 +138,7 @@ export const logEdges: Readonly<Record<string, Scenario>> = {
       id,
       entries: old.slice(0, last),
     })
-    expect(given.sendAfterPersist.map(({ to, message }) => [to, message])).toMatchObject([
+    expect(given.send.map(({ to, message }) => [to, message])).toMatchObject([
       ['c', { type: 'pulled', prev: 0, decided: 6, entries: [{ index: 1, epoch: b1 }] }],
     ])
   },

@@ -145,7 +145,7 @@ export const lostStateEdges: Readonly<Record<string, Scenario>> = {
     ])
     // A replica that knows them is given what the log holds.
     const known = bench.from('c', { ...pull, config: 1 })
-    expect(known.sendAfterPersist.map(({ message }) => message)).toMatchObject([
+    expect(known.send.map(({ message }) => message)).toMatchObject([
       { type: 'pulled', prev: 0, base: undefined },
     ])
   },

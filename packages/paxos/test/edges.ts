@@ -153,7 +153,7 @@ export const edges: Readonly<Record<string, Scenario>> = {
     expect(read).toMatchObject({ first: 1 })
     const id = read?.id as number
     const entries = entriesOf(1, epoch, epoch)
-    const [given] = bench.step({ type: 'entriesRead', id, entries }).sendAfterPersist
+    const [given] = bench.step({ type: 'entriesRead', id, entries }).send
     expect(given).toMatchObject({ to: 'l', message: { prev: 0, base: membershipOf(abc) } })
   },
 

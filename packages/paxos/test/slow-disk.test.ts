@@ -109,3 +109,20 @@ test('a leader whose disk stalls asks again for a lost promise, and lets another
   expect(disks.map((id) => group.replica(id).appliedIndex)).toEqual([1, 1])
   expect(disks).toContain(group.leader())
 })
+
+test('a leader whose disk stalls gives a voter the stop-sign that it missed', () => {
+  const group: Group = new CoreCluster({ consensus: paxos(), members: { voters: ['a', 'b', 'c'] } })
+  group.campaign('a')
+  live(group, 200)
+  group.partition(['a', 'b'], ['c'])
+  group.changeMembership('a', { voters: ['a', 'b', 'c'], learners: ['d'] })
+  live(group, 500)
+  expect(statusOf(group, 'a')).toMatchObject({ role: 'leader', membership: { version: 2 } })
+  // From here on the disk of a completes no write.
+  group.propose('a', Uint8Array.of(1))
+  loseAll(group)
+  group.heal()
+  group.advance(100)
+  pass(group, group.ids, { disks: ['b', 'c'] })
+  expect(statusOf(group, 'c').membership.version).toBe(2)
+})

@@ -52,4 +52,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader with a stalled disk still asks for a promise that it lacks.',
     killedBy: ['packages/paxos/test/slow-disk.test.ts'],
   },
+  {
+    id: 'stalled-leaders-paxos-donor-waits',
+    file: 'packages/paxos/src/follower/donate.ts',
+    find: 'if (prev + entries.length <= r.decided)',
+    replace: 'if (false)',
+    breaks: 'A replica with a stalled disk still gives decided entries.',
+    killedBy: ['packages/paxos/test/slow-disk.test.ts'],
+  },
+  {
+    id: 'stalled-leaders-paxos-undecided-given-at-once',
+    file: 'packages/paxos/src/follower/donate.ts',
+    find: 'if (prev + entries.length <= r.decided)',
+    replace: 'if (prev <= r.decided)',
+    breaks: 'An answer with undecided entries waits for the disk.',
+    killedBy: ['packages/paxos/test/catching-up.test.ts'],
+  },
 ]

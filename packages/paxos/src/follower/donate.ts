@@ -2,7 +2,7 @@
 import type { CallId, Entry, LogIndex, NodeId } from '@quorate/core'
 import type { PaxosState } from '../state/state.ts'
 import type { Ballot } from '../wire/ballot.ts'
-import type { Pull } from '../wire/messages.ts'
+import type { Pull, Pulled } from '../wire/messages.ts'
 
 // A donor reads old entries for this many requests at a time; others are repeated.
 const DONATIONS_MAX = 64
@@ -67,7 +67,7 @@ function give(
 ): void {
   const base =
     config === 0 && prev >= r.configs.firstIndex ? r.configs.at(prev).membership : undefined
-  r.out.sendAfterPersist(to, {
+  const message: Pulled = {
     type: 'pulled',
     config: r.config,
     ballot: r.promised,
@@ -75,7 +75,11 @@ function give(
     decided: r.decided,
     base: base?.version ? base : undefined,
     entries,
-  })
+  }
+  // What is decided does not depend on this disk, which may have stalled. Nor does the ballot: the receiver
+  // promises it, and does not count it as a promise of this replica.
+  if (prev + entries.length <= r.decided) r.out.send(to, message)
+  else r.out.sendAfterPersist(to, message)
 }
 
 /** Offers a snapshot to a replica that requested compacted entries. */
