@@ -193,6 +193,7 @@ function isOutsider(r: RaftState, m: VoteRequest): boolean {
 }
 
 function acceptable(r: RaftState, m: VoteRequest): boolean {
+  if (keepsLead(r, m)) return false
   const { log } = r
   if (!upToDate(m.lastIndex, m.lastTerm, log.lastIndex, log.lastEpoch)) {
     standIn(r)
@@ -207,6 +208,15 @@ function acceptable(r: RaftState, m: VoteRequest): boolean {
   }
   r.mark('raft/election/below-lost-entry')
   return false
+}
+
+/**
+ * Whether the last leader of two has the same log as a candidate that it has removed. After a vote for that one it would
+ * no longer be the last leader, which alone is elected if the other voter has lost its disk.
+ */
+function keepsLead(r: RaftState, m: VoteRequest): boolean {
+  if (isVoter(r.membership, m.candidate) || !isOneOfTwo(r, r.id) || !r.ledLast) return false
+  return promotable(r) && m.lastIndex === r.log.lastIndex && m.lastTerm === r.log.lastEpoch
 }
 
 function grantVote(r: RaftState, to: NodeId, m: VoteRequest): void {

@@ -135,6 +135,22 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  'the last leader of two gives no vote to a removed voter that has the same log'(context) {
+    for (let seed = 1; seed <= 8; seed++) {
+      const group = groupOf(context, abc, { preVote: false }, { seed })
+      elect(group, 'a')
+      // c has its removal, and never learns that it is committed.
+      group.changeMembership('a', { voters: ['a', 'b'] })
+      live(group, 100)
+      forget(group, 'b')
+      group.crash('a')
+      group.restart('a')
+      live(group, 20_000)
+      expect(group.leader(), `seed ${seed}`).toBe('a')
+      put(group, 'a', 'x')
+    }
+  },
+
   'the last leader of two leads again after the other has lost its disk, though it has started again'(
     context,
   ) {

@@ -37,6 +37,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/raft/test/pairs.test.ts', name: 'after it has lost an entry' }],
   },
   {
+    id: 'stalled-groups-last-leader-elects-removed',
+    file: 'packages/raft/src/election.ts',
+    find: 'if (keepsLead(r, m)) return false',
+    replace: 'if (r.now < 0 && keepsLead(r, m)) return false',
+    breaks: 'The last leader of two stays that beside a removed voter.',
+    killedBy: [{ file: 'packages/raft/test/pairs.test.ts', name: 'no vote to a removed voter' }],
+  },
+  {
     id: 'stalled-groups-outsider-raises-term',
     file: 'packages/raft/src/election.ts',
     find: '!r.options.preVote && isOutsider(r, m)',
