@@ -151,6 +151,24 @@ export const pairs: Readonly<Record<string, Scenario>> = {
     }
   },
 
+  'a leader of two that leaves commits nothing that a crash would hide from it'(context) {
+    const group = groupOf(context, { voters: ['a', 'b'] })
+    elect(group, 'a')
+    const { commitIndex } = group.replica('a').running.status()
+    group.propose('a', encodeUtf8('x'))
+    group.changeMembership('a', { voters: ['b'] })
+    while (group.messages.length > 0) {
+      for (const flight of group.matching()) group.deliver(flight)
+      group.persist('b')
+    }
+    expect(group.replica('a').running.status().commitIndex).toBe(commitIndex)
+    forget(group, 'b')
+    group.crash('a')
+    group.restart('a')
+    live(group, 8_000)
+    put(group, 'a', 'y')
+  },
+
   'the last leader of two leads again after the other has lost its disk, though it has started again'(
     context,
   ) {

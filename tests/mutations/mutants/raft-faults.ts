@@ -26,6 +26,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: pairs('a candidate that lost its term'),
   },
   {
+    id: 'raft-faults-commit-before-removal-stored',
+    file: `${src}/leader/commit.ts`,
+    find: 'if (isLeavingPair(r)) return',
+    replace: 'if (r.now < 0 && isLeavingPair(r)) return',
+    breaks: 'The last leader of two has every committed entry after a crash.',
+    killedBy: pairs('that leaves commits nothing'),
+  },
+  {
     id: 'raft-faults-removal-sent-first',
     file: `${src}/leader/replication.ts`,
     find: 'isLeavingPair(r) || ',

@@ -5,7 +5,7 @@ import { committable } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import { leavesWitnesses } from '../state/witness.ts'
 import { membershipCommitted } from './membership.ts'
-import { tellCommit } from './replication.ts'
+import { isLeavingPair, tellCommit } from './replication.ts'
 import { barriers } from './rounds.ts'
 
 /** Commits what a quorum holds durably, this leader counted only as far as its own disk is. */
@@ -21,6 +21,8 @@ export function maybeCommit(r: RaftState): void {
     return
   }
   if (leavesWitnesses(r) && !hasSuccessor(r)) return
+  // The other voter alone would commit entries that this one lacks after a crash, as the last leader of two.
+  if (isLeavingPair(r)) return
   const first = r.commitIndex < r.termStart
   r.commitIndex = index
   if (r.tracer.enabled) r.event('commit', { index })

@@ -139,7 +139,7 @@ export function sendRequest(r: RaftState, to: NodeId, message: AppendRequest): v
  * Whether an entry that is not durable here makes another replica the only voter. That one needs no vote from then on,
  * so this leader must not restart without the entry and take itself for the last leader of two.
  */
-function isLeavingPair(r: RaftState): boolean {
+export function isLeavingPair(r: RaftState): boolean {
   return r.configs.lastIndex > r.log.stableIndex && r.membership.voters.length === 1 && !r.isVoter
 }
 
