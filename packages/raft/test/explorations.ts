@@ -205,7 +205,7 @@ export const changes: readonly Exploration[] = [
       targets: [{ voters: ['a', 'b'] }],
       statesMax: statesMax(200_000),
     },
-    expected: { states: 127_204, transitions: 573_270, depth: 45, complete: true },
+    expected: { states: 119_918, transitions: 545_699, depth: 45, complete: true },
   },
   {
     name: 'joint consensus while the leader changes',
@@ -218,7 +218,7 @@ export const changes: readonly Exploration[] = [
       targets: [{ voters: ['a', 'c'] }],
       persistAtOnce: true,
     },
-    expected: { states: 15_905, transitions: 48_006, depth: 34, complete: true },
+    expected: { states: 12_091, transitions: 35_895, depth: 34, complete: true },
   },
   {
     name: 'a snapshot fetched while the leader changes',
