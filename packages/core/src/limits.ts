@@ -25,7 +25,8 @@ export interface Limits {
   readonly logWindowBytesMax: number
   /**
    * Most proposals, reads and other calls waiting in one replica, and current calls of other hosts
-   * in one host, half of them for each peer. Default 16,384.
+   * in one host, half of them for each peer. Requests for chunks of snapshots have a reserve
+   * above it. Default 16,384.
    */
   readonly pendingCallsMax: number
   /** Largest frame between two hosts, in bytes. Default 16,777,216 (16 MiB). */

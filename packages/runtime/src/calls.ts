@@ -20,6 +20,12 @@ import type { Outbox } from './outbox.ts'
 import type { Waiter } from './waiting.ts'
 import { answered } from './waiting.ts'
 
+/**
+ * What services of the bulk lane may add to `pendingCallsMax`. The other calls may all wait for a commit, and that for
+ * a replica that fetches a snapshot.
+ */
+const BULK_RESERVE = 1_024
+
 interface PendingCall extends Waiter<Uint8Array> {
   readonly to: NodeId
 }
@@ -77,13 +83,13 @@ export class Calls {
     request: Uint8Array,
     options: CallOptions = {},
   ): Promise<Uint8Array> {
-    const { id: host, clock, limits, meters } = this.#host
+    const { id: host, clock, meters } = this.#host
     const pending = this.#pending
     const { signal } = options
     if (!isBytes(request)) throw new TypeError('a request must be a Uint8Array')
     if (this.#closing.signal.aborted) throw new QuorateError('CLOSED', 'the host is closed')
     if (signal?.aborted) throw abortError(signal, `the call of "${service}"`)
-    if (pending.size >= limits.pendingCallsMax) throw tooMany()
+    if (pending.size >= this.#callsMax(service)) throw tooMany()
     const own = to === host ? this.#services.get(service) : undefined
     if (to === host && own === undefined) throw this.#noService(service)
     const id = ++this.#lastId
@@ -160,7 +166,7 @@ export class Calls {
       if (isAwaited()) this.#outbox.append(from, 'fast', (w) => writeFailure(w, id, error))
     }
     if (served === undefined) return fail(this.#noService(service))
-    const { pendingCallsMax } = this.#host.limits
+    const pendingCallsMax = this.#callsMax(service)
     const share = this.#shares.get(from) ?? 0
     // One peer leaves room for the others.
     if (this.#serving >= pendingCallsMax || share >= Math.ceil(pendingCallsMax / 2)) {
@@ -184,6 +190,12 @@ export class Calls {
         fail(error)
       },
     )
+  }
+
+  /** Also for calls of this host: all hosts have the same bulk services. */
+  #callsMax(service: string): number {
+    const isBulk = this.#services.get(service)?.lane === 'bulk'
+    return this.#host.limits.pendingCallsMax + (isBulk ? BULK_RESERVE : 0)
   }
 
   #isNew(from: NodeId, id: number): boolean {

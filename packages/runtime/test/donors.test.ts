@@ -4,7 +4,7 @@ import { ByteWriter, QuorateError } from '@quorate/core'
 import { expect, it } from 'vitest'
 import { SNAPSHOT_SERVICE } from '../src/snapshot-exchange.ts'
 import { listMachine } from './fixtures/list-machine.ts'
-import { watch, world } from './fixtures/world.ts'
+import { never, watch, world } from './fixtures/world.ts'
 
 it('requests a chunk again as soon as its donor is connected again', async () => {
   const { member, wires, clock } = world()
@@ -225,3 +225,24 @@ it('takes no later state for an unreadable snapshot', async () => {
   await clock.settle()
   expect(b.inputs('snapshotTaken')).toHaveLength(1)
 })
+
+it.each(['its donor', 'itself'])(
+  'fetches a snapshot while other calls use up the limit of %s',
+  async (whose) => {
+    const { member, clock } = world()
+    const limited = { limits: { pendingCallsMax: 4 } }
+    const a = await member('a', whose === 'itself' ? limited : {})
+    const b = await member('b', whose === 'itself' ? {} : limited)
+    b.commit('x')
+    await Promise.all([b.replica.takeSnapshot(), clock.settle()])
+    const { snapshot } = b.inputs('snapshotTaken')[0]!
+    // As forwarded proposals do, whose commit needs the replica that fetches.
+    b.host.serve('waits', never)
+    const calls = Array.from({ length: 5 }, () => watch(a.host.call('b', 'waits', Uint8Array.of())))
+    await clock.settle()
+    expect(calls.at(-1)?.state).toBe('LIMIT_EXCEEDED')
+    a.emit({ fetchSnapshot: { snapshot, from: ['b'] } })
+    await clock.advance(1_000)
+    expect(a.inputs('snapshotFetched')).toHaveLength(1)
+  },
+)

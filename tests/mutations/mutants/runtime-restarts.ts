@@ -233,4 +233,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica stops if the flush after a restore fails.',
     killedBy: [{ file: 'packages/runtime/test/lanes.test.ts', name: 'flush after a restore' }],
   },
+  {
+    id: 'runtime-restarts-chunks-without-reserve',
+    file: calls,
+    find: 'isBulk ? BULK_RESERVE : 0',
+    replace: 'isBulk ? 0 : 0',
+    breaks: 'A replica fetches a snapshot while other calls use up `pendingCallsMax`.',
+    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'use up the limit' }],
+  },
 ]
