@@ -4,6 +4,7 @@ import type { Mutant } from '../src/mutant.ts'
 const time = 'packages/kv/src/time'
 const replica = 'packages/kv/src/store/shard-replica.ts'
 const unit = 'packages/kv/test/time/cluster-time.test.ts'
+const leaders = 'packages/kv/test/time/changing-leaders.test.ts'
 const expiry = 'packages/kv/test/time/expiry.test.ts'
 const suspensions = 'packages/runtime/test/suspensions.test.ts'
 
@@ -40,6 +41,22 @@ export const mutants: readonly Mutant[] = [
     replace: 'byMs = 0',
     breaks: 'Keys end in time where log time is ahead of the clocks.',
     killedBy: [{ file: unit, name: 'goes on where log time is ahead' }],
+  },
+  {
+    id: 'kv-time-lag-taken-for-drift',
+    file: `${time}/shard-time.ts`,
+    find: 'if (ahead.byMs > 0 && clusterMs !== undefined)',
+    replace: 'if (ahead.byMs < 0 && clusterMs !== undefined)',
+    breaks: 'Log time that is ahead does not jump after a restarted host has led.',
+    killedBy: [{ file: leaders, name: 'for drift' }],
+  },
+  {
+    id: 'kv-time-unchanged-stamp-ignored',
+    file: `${time}/shard-time.ts`,
+    find: '      logMs = Math.max(logMs, nowMs)',
+    replace: '      if (nowMs <= logMs) return\n      logMs = nowMs',
+    breaks: 'Log time that is ahead does not jump after a command that left it unchanged.',
+    killedBy: [{ file: leaders, name: 'leaves log time as it is' }],
   },
   {
     id: 'kv-time-due-key-read',

@@ -13,8 +13,11 @@ const DRIFT_MAX = 0.1
 export interface ShardTime {
   /** The time now, a whole number, given that of most hosts. */
   at(clusterMs: number): number
-  /** Records the log time after commands were applied. */
-  applied(logMs: number): void
+  /**
+   * Records the log time after commands were applied, given the time of most hosts if that is known. A time that is
+   * ahead of theirs is then at most {@link APART_MS} past log time.
+   */
+  applied(logMs: number, clusterMs: number | undefined): void
 }
 
 /**
@@ -25,7 +28,7 @@ export function shardTime(clock: Clock): ShardTime {
   let [logMs, sinceMs] = [0, clock.now()]
   /** How far log time was ahead, at a time of the majority. */
   let ahead = { byMs: 0, atMs: 0 }
-  return {
+  const time: ShardTime = {
     at(clusterMs) {
       const elapsedMs = clock.now() - sinceMs
       const expectedMs = logMs + elapsedMs * PACE
@@ -37,8 +40,13 @@ export function shardTime(clock: Clock): ShardTime {
       }
       return Math.max(logMs, Math.round(clusterMs + byMs))
     },
-    applied(nowMs) {
-      if (nowMs > logMs) [logMs, sinceMs] = [nowMs, clock.now()]
+    applied(nowMs, clusterMs) {
+      // Also if log time has not moved: lifetimes that these commands began count from it.
+      logMs = Math.max(logMs, nowMs)
+      sinceMs = clock.now()
+      // At once: later, a leader whose time was behind could not be told from the drift of this clock.
+      if (ahead.byMs > 0 && clusterMs !== undefined) time.at(clusterMs)
     },
   }
+  return time
 }

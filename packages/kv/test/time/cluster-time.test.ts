@@ -262,12 +262,11 @@ describe('the time of a shard', () => {
   test('is that of the cluster, and goes on where log time is ahead of it', () => {
     const clock = new ManualClock()
     const time = shardTime(clock)
-    time.applied(900)
+    time.applied(900, undefined)
     expect(time.at(1_000)).toBe(1_000)
     // A host of the first release led, with a clock that is an hour ahead.
-    time.applied(3_601_000)
+    time.applied(3_601_000, undefined)
     clock.advance(10_000)
-    time.applied(3_601_000)
     expect(time.at(11_000)).toBe(3_610_990)
     // It is met in the end.
     clock.advance(3_700_000_000)
@@ -277,12 +276,13 @@ describe('the time of a shard', () => {
   test.each([0, 3_600_000])('does not follow a clock that runs fast, %d ms ahead', (aheadMs) => {
     const clock = new ManualClock()
     const time = shardTime(clock)
-    time.applied(EPOCH + aheadMs)
+    time.applied(EPOCH + aheadMs, undefined)
     time.at(EPOCH)
     // As a leader with a command every second, and then as an idle follower.
     for (let second = 1; second <= 1_000; second++) {
       clock.advance(1_080)
-      time.applied(time.at(EPOCH + second * 1_000))
+      const clusterMs = EPOCH + second * 1_000
+      time.applied(time.at(clusterMs), clusterMs)
     }
     clock.advance(1_080_000)
     expect(time.at(EPOCH + 2_000_000) - EPOCH).toBe(2_000_000 + Math.max(0, aheadMs - 2_000))
@@ -291,7 +291,7 @@ describe('the time of a shard', () => {
   test('goes on while the only clock is set back, and forward again', () => {
     const clock = new ManualClock()
     const time = shardTime(clock)
-    time.applied(EPOCH)
+    time.applied(EPOCH, undefined)
     clock.advance(1_000)
     expect(time.at(EPOCH + 1_000 - YEAR)).toBe(EPOCH + 999)
     clock.advance(1_000)
@@ -300,7 +300,7 @@ describe('the time of a shard', () => {
 
   test('waits for the majority where the last leader was a little ahead', () => {
     const time = shardTime(new ManualClock())
-    time.applied(EPOCH + 20)
+    time.applied(EPOCH + 20, undefined)
     expect([time.at(EPOCH), time.at(EPOCH + 21)]).toEqual([EPOCH + 20, EPOCH + 21])
   })
 })

@@ -148,7 +148,7 @@ test.each([
 ])('log time that is %i ms ahead is at %i after half a second', (aheadMs, expected) => {
   const clock = new ManualClock()
   const time = shardTime(clock)
-  time.applied(EPOCH + aheadMs)
+  time.applied(EPOCH + aheadMs, undefined)
   time.at(EPOCH)
   clock.advance(500)
   expect(Math.abs(time.at(EPOCH + 500) - EPOCH - expected)).toBeLessThanOrEqual(1)
