@@ -126,3 +126,20 @@ test('a leader whose disk stalls gives a voter the stop-sign that it missed', ()
   pass(group, group.ids, { disks: ['b', 'c'] })
   expect(statusOf(group, 'c').membership.version).toBe(2)
 })
+
+test('decided entries do not overtake the prepare of a transfer', () => {
+  const group: Group = new CoreCluster({ consensus: paxos(), members: { voters: ['a', 'b', 'c'] } })
+  group.campaign('a')
+  live(group, 300)
+  group.propose('a', Uint8Array.of(1))
+  pass(group, ['a', 'b'])
+  group.transfer('a', 'b')
+  pass(group, ['a', 'b'], { disks: [] })
+  group.crash('a')
+  loseAll(group)
+  // A late request arrives while b writes its own promise.
+  const message = { type: 'pull', config: 1, ballot: 0, first: 1, last: 0 } as const
+  group.step('b', { type: 'receive', from: 'c', message })
+  pass(group, ['b', 'c'])
+  expect(group.leader()).toBe('b')
+})

@@ -68,4 +68,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An answer with undecided entries waits for the disk.',
     killedBy: ['packages/paxos/test/catching-up.test.ts'],
   },
+  {
+    id: 'stalled-leaders-paxos-entries-overtake-transfer',
+    file: 'packages/paxos/src/follower/donate.ts',
+    find: 'if (r.transferring && r.durableSeq < r.promiseSeq)',
+    replace: 'if (false)',
+    breaks: 'Fetched entries do not make a transfer wait for the old lease.',
+    killedBy: ['packages/paxos/test/slow-disk.test.ts'],
+  },
 ]

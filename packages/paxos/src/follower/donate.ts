@@ -76,6 +76,8 @@ function give(
     base: base?.version ? base : undefined,
     entries,
   }
+  // The `prepare` of a transfer goes first: a voter that has promised its ballot already would keep the old leader's lease.
+  if (r.transferring && r.durableSeq < r.promiseSeq) return r.out.sendAfterPersist(to, message)
   // What is decided does not depend on this disk, which may have stalled. Nor does the ballot: the receiver
   // promises it, and does not count it as a promise of this replica.
   if (prev + entries.length <= r.decided) r.out.send(to, message)
