@@ -76,4 +76,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Fetched entries do not make a transfer wait for the old lease.',
     killedBy: ['packages/paxos/test/slow-disk.test.ts'],
   },
+  {
+    id: 'stalled-leaders-raft-keeps-old-entries',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: 'p.reading !== 0 || ',
+    replace: '',
+    breaks: 'A leader is replaced if a needed voter waits for entries from its stalled disk.',
+    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+  },
+  {
+    id: 'stalled-leaders-raft-keeps-snapshot',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: " || p.state === 'snapshot'",
+    replace: '',
+    breaks: 'A leader is replaced if a needed voter waits for a snapshot from its stalled disk.',
+    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+  },
 ]

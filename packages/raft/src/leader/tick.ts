@@ -34,13 +34,22 @@ export function tickLeader(r: RaftState): void {
   if (!idle || !hibernate(r)) startRound(r, idle)
 }
 
-/** Whether the others have committed entries that are not durable here, or would if witnesses got those. */
+/** Whether the others have committed entries that are not durable here, or would if this disk kept nothing from them. */
 function waitsForDisk(r: RaftState): boolean {
   const { lastIndex, stableIndex } = r.log
-  const reach = (id: NodeId): number => (r.configs.hasWitness(id) ? lastIndex : r.matchOf(id))
+  const reach = (id: NodeId): number =>
+    r.configs.hasWitness(id) || awaitsRead(r, id) ? lastIndex : r.matchOf(id)
   const storedAt = (id: NodeId): number => Math.max(reach(id), storedIndex(r, id))
   const index = committable(r.membership, r.options, reach, storedAt)
   return Math.max(r.commitIndex, index) > stableIndex
+}
+
+/** Whether a peer that answers and counts waits for old entries or a snapshot from this disk. */
+function awaitsRead(r: RaftState, id: NodeId): boolean {
+  const p = r.progress.get(id)
+  if (p === undefined || p.amnesiac) return false
+  if (p.answeredAt <= r.now - r.options.electionTimeoutMs) return false
+  return p.reading !== 0 || p.state === 'snapshot'
 }
 
 function hearsQuorum(r: RaftState): boolean {

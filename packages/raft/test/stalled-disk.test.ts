@@ -1,0 +1,58 @@
+// A leader whose disk answers nothing, while a voter that the others need waits for old entries from that disk.
+import type { NodeId } from '@quorate/core'
+import { encodeUtf8, noTracer } from '@quorate/core'
+import { expect, test } from 'vitest'
+import type { Group } from './scenarios.ts'
+import { elect, groupOf, put } from './scenarios.ts'
+
+/** A group in which c has missed entries that its leader a no longer has in memory. */
+function withLaggard(): Group {
+  const limits = { logWindowBytesMax: 256 }
+  const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] }, {}, { limits })
+  elect(group, 'a')
+  group.crash('c')
+  for (let n = 0; n < 20; n++) put(group, 'a', `${n}`.repeat(100))
+  group.restart('c')
+  return group
+}
+
+/** Lets time pass while the disk of a completes no write and gives no snapshot. */
+function stall(group: Group, ms: number): void {
+  for (let passed = 0; passed < ms; passed += 50) {
+    group.advance(50)
+    for (const flight of group.matching()) group.deliver(flight)
+    for (const id of ['b', 'c']) if (group.replica(id).up) group.persist(id)
+    const { up, wish } = group.replica('c')
+    if (up && wish !== undefined) group.fetchSnapshot('c', 'b')
+  }
+}
+
+function expectWrite(group: Group): void {
+  group.propose('a', encodeUtf8('x'))
+  stall(group, 10_000)
+  const call = group.propose(group.leader() as NodeId, encodeUtf8('y'))
+  stall(group, 1_000)
+  expect(group.calls.get(call).state).toBe('done')
+}
+
+test('a leader is replaced if a voter waits for entries from its stalled disk', () => {
+  const group = withLaggard()
+  group.delay('a', { reads: true })
+  expectWrite(group)
+})
+
+test('a leader is replaced if a voter waits for a snapshot from its stalled disk', () => {
+  const group = withLaggard()
+  group.snapshot('a')
+  expectWrite(group)
+})
+
+test('a leader with a stalled disk stays if the voter that waited for it is down', () => {
+  const group = withLaggard()
+  group.snapshot('a')
+  group.propose('a', encodeUtf8('x'))
+  stall(group, 1_000)
+  group.crash('c')
+  stall(group, 10_000)
+  expect(group.leader()).toBe('a')
+})
