@@ -1,4 +1,4 @@
-// A leader whose disk answers nothing, while a voter that the others need waits for old entries from that disk.
+// A leader whose disk answers nothing, while the others need something from that disk to commit.
 import type { NodeId } from '@quorate/core'
 import { encodeUtf8, noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
@@ -55,4 +55,11 @@ test('a leader with a stalled disk stays if the voter that waited for it is down
   group.crash('c')
   stall(group, 10_000)
   expect(group.leader()).toBe('a')
+})
+
+test('a leader of three with a stalled disk leaves the group to one other voter', () => {
+  const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] })
+  elect(group, 'a')
+  group.changeMembership('a', { voters: ['b'] })
+  expectWrite(group)
 })

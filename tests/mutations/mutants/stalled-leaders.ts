@@ -92,4 +92,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader is replaced if a needed voter waits for a snapshot from its stalled disk.',
     killedBy: ['packages/raft/test/stalled-disk.test.ts'],
   },
+  {
+    id: 'stalled-leaders-raft-keeps-removal',
+    file: 'packages/raft/src/leader/replication.ts',
+    find: 'membership.outgoing.length <= 2',
+    replace: 'membership.outgoing.length <= 3',
+    breaks: 'A leader of three does not wait for its disk to leave the group to one voter.',
+    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+  },
 ]

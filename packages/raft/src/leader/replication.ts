@@ -137,10 +137,13 @@ export function sendRequest(r: RaftState, to: NodeId, message: AppendRequest): v
 
 /**
  * Whether an entry that is not durable here makes another replica the only voter. That one needs no vote from then on,
- * so this leader must not restart without the entry and take itself for the last leader of two.
+ * so this leader must not restart without the entry and take itself for the last leader of two. It cannot after
+ * more than two voters: no third member is added without its disk.
  */
 export function isLeavingPair(r: RaftState): boolean {
-  return r.configs.lastIndex > r.log.stableIndex && r.membership.voters.length === 1 && !r.isVoter
+  const { lastIndex } = r.configs
+  if (lastIndex <= r.log.stableIndex || r.membership.voters.length !== 1 || r.isVoter) return false
+  return r.configs.at(lastIndex - 1).membership.outgoing.length <= 2
 }
 
 /**
