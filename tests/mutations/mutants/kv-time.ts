@@ -59,6 +59,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: leaders, name: 'leaves log time as it is' }],
   },
   {
+    id: 'kv-time-comparison-sets-back',
+    file: 'packages/kv/src/compare/comparison.ts',
+    find: 'timeMs: served.nowMs ?? 0',
+    replace: 'timeMs: 0',
+    breaks: 'Keys of a shard that is ahead end in time while its replicas are compared.',
+    killedBy: [{ file: 'packages/kv/test/time/idle-comparisons.test.ts', name: 'do not prolong' }],
+  },
+  {
     id: 'kv-time-due-key-read',
     file: replica,
     find: 'if (timeMs < this.#tickMs || !this.machine.showsDue(payload, timeMs)) {',

@@ -59,7 +59,7 @@ export async function compareReplicas(
     }
   }
   const marked = await Promise.all(hosts.map((host) => ask(host, { op: 'mark', shard })))
-  const revision = await tick(store, served, timeoutMs)
+  const revision = await tick(served, timeoutMs)
   const answers = await Promise.all(
     marked.map(async (answer) => {
       if (answer.error !== undefined) return answer
@@ -108,9 +108,10 @@ export async function compareReplicas(
 }
 
 /** Appends a command that changes nothing but the time; resolves with its revision. */
-async function tick(store: Store, served: ShardReplica, timeoutMs: number): Promise<number> {
+async function tick(served: ShardReplica, timeoutMs: number): Promise<number> {
   const { shard, epoch } = served.machine
-  const command = encodeCommand({ type: 'tick', shard, epoch, timeMs: store.timeMs() })
+  // Where the shard is ahead, the time of the majority would set its replicas back to the last write.
+  const command = encodeCommand({ type: 'tick', shard, epoch, timeMs: served.nowMs ?? 0 })
   const result = decodeResult(await served.replica.propose(command, { timeoutMs }))
   if (!result.ok) throw new QuorateError(result.code, result.message)
   return result.revision
