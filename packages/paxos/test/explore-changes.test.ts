@@ -1,5 +1,5 @@
-// Every order of events around changes of leader and of members: no promise breaks in any of them, and their number is what
-// it was. PAXOS_STATES explores further and then pins nothing.
+// Every order of events around changes of leader and of members: no promise breaks in any of them.
+// PAXOS_STATES explores further.
 import { explore } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import { changes, outcomeOf } from './explorations.ts'
