@@ -55,4 +55,20 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/paxos/test/idle-refill.test.ts', name: 'waits for no repetition' },
     ],
   },
+  {
+    id: 'fetches-raft-same-offer-ignored',
+    file: 'packages/raft/src/follower/snapshot.ts',
+    find: 'if (same && fetch.term === r.term) return',
+    replace: 'if (same) return',
+    breaks: 'A fetch goes on at a later leader that offers the same snapshot.',
+    killedBy: [{ file: 'tests/integration/test/same-offer.test.ts', name: 'a Raft follower' }],
+  },
+  {
+    id: 'fetches-paxos-same-offer-ignored',
+    file: 'packages/paxos/src/follower/snapshot.ts',
+    find: 'if (same && fetch.donor === from) return',
+    replace: 'if (same) return',
+    breaks: 'A fetch goes on at a later leader that offers the same snapshot.',
+    killedBy: [{ file: 'tests/integration/test/same-offer.test.ts', name: 'a Paxos follower' }],
+  },
 ]

@@ -529,8 +529,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-fetch-given-up',
     file: `${src}/follower/snapshot.ts`,
-    find: 'fetch.ballot >= m.ballot && (',
-    replace: 'fetch.ballot >= m.ballot + 0.5 && (',
+    find: 'fetch.ballot >= m.ballot)',
+    replace: 'fetch.ballot >= m.ballot + 0.5)',
     breaks: 'A snapshot arrives although its donor takes new ones faster than they travel.',
     killedBy: [edges],
   },

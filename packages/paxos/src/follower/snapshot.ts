@@ -27,10 +27,13 @@ export function handleOffer(r: PaxosState, from: NodeId, m: Offer): void {
   }
   if (r.adoption?.from === from) giveWay(r)
   const { fetch } = r
-  if (fetch?.snapshot.id === m.snapshot.id) return
+  const same = fetch?.snapshot.id === m.snapshot.id
+  if (same && fetch.donor === from) return
   // A current fetch is not replaced by a newer snapshot: if snapshots are taken faster than they
   // are transferred, none would ever arrive. Nor by that of a smaller ballot: two donors could take turns.
-  if (fetch && fetch.ballot >= m.ballot && (fetch.snapshot.index > r.decided || r.refilling)) {
+  // With the same snapshot, a larger ballot only changes the donor: the earlier one may be lost.
+  const isWanted = fetch !== undefined && (same || fetch.snapshot.index > r.decided || r.refilling)
+  if (isWanted && fetch.ballot >= m.ballot) {
     r.mark('paxos/snapshot/fetch-goes-on')
     return
   }

@@ -37,7 +37,8 @@ export function handleOffer(r: RaftState, from: NodeId, m: SnapshotOffer): void 
     return
   }
   r.fetch = { snapshot: m.snapshot, offerId: m.id, term: r.term }
-  if (same) return
+  // A later leader becomes the donor of the running fetch: the earlier one may be lost.
+  if (same && fetch.term === r.term) return
   r.out.fetchSnapshot = {
     snapshot: m.snapshot,
     from: [from, ...m.others.filter((id) => id !== r.id)],
