@@ -71,6 +71,16 @@ describe('the past of a group', () => {
     expect(applyNoop('b')).toThrow('state-machine-safety')
   })
 
+  it('takes no replica for a witness by a change that another entry has replaced', () => {
+    const members = membershipOf({ voters: ['a', 'b', 'w'], witnesses: ['w'] }, 2)
+    const payload = encode(membershipCodec, members)
+    const noop: Entry = { index: 2, epoch: 2, kind: 'noop', payload: new Uint8Array(0) }
+    const history = past(command(1, 1))
+    history.appended([{ index: 2, epoch: 1, kind: 'membership', payload }])
+    history.applied('w', noop, 2)
+    expect([history.length, history.wasWitness('w')]).toEqual([2, false])
+  })
+
   it('has one leader in each epoch', () => {
     const history = past()
     history.led('a', 1, image())

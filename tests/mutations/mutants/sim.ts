@@ -278,15 +278,23 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'sim-added-witness-unknown',
     file: 'packages/sim/src/model/history.ts',
-    find: "kind === 'membership' && index > this.length",
-    replace: "kind === 'membership' && index <= this.length",
+    find: 'this.#witnesses.has(id) || this.#isNamed(id)',
+    replace: 'this.#witnesses.has(id)',
     breaks: 'A witness whose change is not committed yet fails a run of a correct algorithm.',
     killedBy: [{ file: 'packages/sim/test/history.test.ts', name: 'a change is appended' }],
   },
   {
+    id: 'sim-replaced-change-makes-a-witness',
+    file: 'packages/sim/src/model/history.ts',
+    find: '?? 0) > this.length',
+    replace: '?? 0) > 0',
+    breaks: 'A replica whose change to a witness was never committed has to hold all commands.',
+    killedBy: [{ file: 'packages/sim/test/history.test.ts', name: 'another entry has replaced' }],
+  },
+  {
     id: 'sim-wiped-witness-unknown',
     file: 'packages/sim/src/model/history.ts',
-    find: 'if (this.wasWitness(id)) this.#witnesses.add(id)',
+    find: 'if (this.#everWitnesses.has(id)) this.#witnesses.add(id)',
     replace: 'void id',
     breaks:
       'A former witness that replays its log after a lost disk fails a run of a correct algorithm.',

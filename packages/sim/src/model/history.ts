@@ -58,6 +58,8 @@ export class History {
   readonly #witnesses: Set<NodeId>
   /** The same, with those that have got the state since. */
   readonly #everWitnesses: Set<NodeId>
+  /** The last index at which any log has named a replica as a witness. */
+  readonly #namedAt = new Map<NodeId, LogIndex>()
 
   /** A group without entries. */
   constructor(bootstrap: Membership | undefined, promises: FullPromises) {
@@ -142,6 +144,7 @@ export class History {
     for (const [epoch, id] of this.#leaders) copy.#leaders.set(epoch, id)
     for (const id of this.#witnesses) copy.#witnesses.add(id)
     for (const id of this.#everWitnesses) copy.#everWitnesses.add(id)
+    for (const [id, index] of this.#namedAt) copy.#namedAt.set(id, index)
     return copy
   }
 
@@ -193,22 +196,23 @@ export class History {
     this.#addWitnesses(membership)
   }
 
-  /** A replica has appended entries. A new witness applies no commands once the change is in its log, committed or not. */
+  /** A replica has appended entries. A new witness may store no-ops before any replica has applied its change. */
   appended(entries: readonly Entry[]): void {
     for (const { index, kind, payload } of entries) {
-      if (kind === 'membership' && index > this.length)
-        this.#addWitnesses(decode(membershipCodec, payload))
+      if (kind !== 'membership') continue
+      for (const id of decode(membershipCodec, payload).witnesses)
+        this.#namedAt.set(id, Math.max(index, this.#namedAt.get(id) ?? 0))
     }
   }
 
   /** A replica has lost its disk. It may get the log from its start, and with it an earlier role. */
   wiped(id: NodeId): void {
-    if (this.wasWitness(id)) this.#witnesses.add(id)
+    if (this.#everWitnesses.has(id)) this.#witnesses.add(id)
   }
 
-  /** Whether a replica has been a witness at any time. */
+  /** Whether a replica has been a witness at any time, or may be one by an entry that is not applied yet. */
   wasWitness(id: NodeId): boolean {
-    return this.#everWitnesses.has(id)
+    return this.#everWitnesses.has(id) || this.#isNamed(id)
   }
 
   /** A replica has replaced its state by a snapshot. */
@@ -357,6 +361,11 @@ export class History {
     }
   }
 
+  /** Whether an entry past the history names a replica as a witness. Another one may still be committed there. */
+  #isNamed(id: NodeId): boolean {
+    return (this.#namedAt.get(id) ?? 0) > this.length
+  }
+
   #addWitnesses({ witnesses }: Membership): void {
     for (const id of witnesses) {
       this.#witnesses.add(id)
@@ -366,7 +375,8 @@ export class History {
 
   /** Whether a witness holds an entry as it gets it: without its command. */
   #standsFor(id: NodeId, held: Entry, entry: Entry): boolean {
-    if (!this.#witnesses.has(id) || held.epoch !== entry.epoch) return false
+    const isWitness = this.#witnesses.has(id) || this.#isNamed(id)
+    if (!isWitness || held.epoch !== entry.epoch) return false
     return held.kind === 'noop' && entry.kind === 'command'
   }
 
