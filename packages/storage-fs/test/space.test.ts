@@ -377,6 +377,18 @@ describe('a disk that is full', () => {
     await host.storage.close()
   })
 
+  it('begins no segment after a crash that would have no room for a compaction', async () => {
+    const fs = (await storeWith(36)).crashed()
+    const segments = (): readonly string[] => fs.readdir(`${DIRECTORY}/log`).toSorted()
+    const before = segments().filter((name) => name.endsWith('.seg'))
+    // Enough for the frames that the start has to write again, and too little for more.
+    fs.freeBytes = 6_000
+    const host = await store({}, fs)
+    expect(segments()).toEqual(before)
+    expect(fs.freeBytes).toBe(6_000)
+    await host.storage.close()
+  })
+
   it('moves records into the segment that is ready, after a larger one had no room', async () => {
     const host = await behindSmallEntries(4 * SEGMENT, SEGMENT)
     const large = { seq: 1, append: [entry(1, 20_000)] }

@@ -374,8 +374,8 @@ export const mutants: readonly Mutant[] = [
     file: `${src}/recovery/recovery.ts`,
     find: 'least + 2 * keptBytes(segmentBytes)',
     replace: 'least',
-    breaks: 'A host that crashed on a full disk can compact its log.',
-    killedBy: test('space', 'compaction after a crash'),
+    breaks: 'A start does not use up the disk for a segment that has no room for a compaction.',
+    killedBy: test('space', 'begins no segment after a crash'),
   },
   {
     id: 'storage-upkeep-start-needs-a-segment',
