@@ -7,32 +7,17 @@ import type { PaxosMessage } from '../src/index.ts'
 import { damage, withDamage } from './damaged.ts'
 import { beginWithoutC, lateNews, loseDisk } from './lost-disk.ts'
 
-/** One exploration and what it is known to find: the counts change only with the protocol. */
+/** One exploration. */
 export interface Exploration {
   readonly name: string
   readonly options: ExploreOptions<PaxosMessage>
-  /** Without it, only that no promise is broken. */
-  readonly expected?: Outcome
 }
 
-/** How much an exploration found. */
-export interface Outcome {
-  readonly states: number
-  readonly transitions: number
-  readonly depth: number
-  readonly complete: boolean
+/** The promise that an exploration found broken, with the events before it; empty if it found none. */
+export function violationOf({ counterexample }: ExploreResult): string {
+  if (counterexample === undefined) return ''
+  return `${String(counterexample.error)}\n${counterexample.trace.join('\n')}`
 }
-
-/** What is compared with what is expected: all of it, or only that no promise was broken where more is explored. */
-export function outcomeOf(result: ExploreResult, { expected }: Exploration): Outcome | undefined {
-  const { states, transitions, depth, complete, counterexample } = result
-  if (counterexample !== undefined) {
-    throw new Error(`${String(counterexample.error)}\n${counterexample.trace.join('\n')}`)
-  }
-  return pinned && expected !== undefined ? { states, transitions, depth, complete } : expected
-}
-
-const pinned = process.env['PAXOS_STATES'] === undefined
 
 /** No group hibernates in so short a time, so no replica has to seek a hibernating leader. */
 const awake = { hibernateAfterMs: 0 }

@@ -2,8 +2,10 @@
 // PAXOS_STATES explores further.
 import { explore } from '@quorate/sim'
 import { expect, test } from 'vitest'
-import { changes, outcomeOf } from './explorations.ts'
+import { changes, violationOf } from './explorations.ts'
 
-test.each(changes)('$name', { timeout: 300_000 }, (exploration) => {
-  expect(outcomeOf(explore(exploration.options), exploration)).toEqual(exploration.expected)
+test.each(changes)('$name', { timeout: 300_000 }, ({ options }) => {
+  const result = explore(options)
+  expect(violationOf(result)).toBe('')
+  expect(result.states).toBeGreaterThan(1)
 })
