@@ -50,6 +50,7 @@ export function recover(init: ConsensusInit, options: ResolvedOptions): PaxosSta
   r.snapshot = recovered.snapshot
   // A repair of the storage may join a snapshot to an older hard state, and no entry may have a smaller ballot than those before.
   r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0)
+  // A sole voter has no peers to be rebuilt from. One of several would report too small an accepted ballot, so it stops.
   if (isAlone) r.promised = Math.max(r.promised, log.lastEpoch)
   r.stamp = init.random.fork('stamp').uint32()
   if (faultyFrom !== undefined) {

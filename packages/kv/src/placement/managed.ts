@@ -137,7 +137,6 @@ export async function managedPlacement(
   const isNew = isFounder && !hasLeft && !hasLostMap && !isRepaired
   // After a loss only a quorum knows the map, and whether clients have to sign in.
   const isFresh = isNew && !hasLost && state?.lastIndex === 0 && state.epoch === 0
-  // A repair may have dropped this host's map, or have set it back to before a shard moved away. Other hosts know better.
   const isShared = state !== undefined && membersOf(state.membership).some((id) => id !== host.id)
   const intervalMs = options.intervalMs ?? 1_000
   const reconciler = new Reconciler({
@@ -147,6 +146,7 @@ export async function managedPlacement(
     initial,
     usersMark,
     isFresh,
+    // A repair may have dropped this host's map, or have set it back to before a shard moved away. Other hosts know better.
     waitsForMap: isRepaired && (state?.lastIndex === 0 || isShared),
     loss: new Loss({ store, consensus, lost, whole }),
     intervalMs,

@@ -22,7 +22,7 @@ import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
 const READ: AdminCallOptions = { timeoutMs: 3_000 }
 /** One attempt. */
 const LONG_READ: AdminCallOptions = { timeoutMs: LONG_ANSWER_MS, isLong: true }
-/** So many bytes of users take half a second on that line. */
+/** So many bytes of users take half a second on a line of 4 Mbit/s. */
 const LONG_READ_BYTES = 250_000
 const PROMISE_TIMEOUT_MS = 5_000
 const SEEN_TIMEOUT_MS = 2_000

@@ -122,7 +122,6 @@ export class RoutedCall<T> implements Expiring {
   readonly #settle: (error: QuorateError | KeysMovedError | undefined, value: T | undefined) => void
   readonly #signal: AbortSignal | undefined
   readonly #timeoutMs: number
-  #ended = false
   #attempt = 0
   /** The attempt that is waited for. */
   #waiting: { readonly target: NodeId; readonly sentMs: number; looks: number } | undefined
@@ -152,7 +151,7 @@ export class RoutedCall<T> implements Expiring {
     this.#timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
     this.#until = context.clock.now() + this.#timeoutMs
     this.deadline = this.#until
-    this.#attempts = { untilMs: this.#until, unanswered: [] }
+    this.#attempts = { untilMs: this.#until, hasEnded: false, unanswered: [] }
     // Without a known leader calls begin at a random replica, so that not all use the same one.
     this.#cursor = spec.route.leader === undefined ? context.random.below(64) : 0
   }
@@ -160,7 +159,7 @@ export class RoutedCall<T> implements Expiring {
   /** Begins. What must happen before the first attempt goes into `prepare`. */
   start(prepare: Prepare = (ready) => ready()): void {
     if (this.#signal?.aborted === true) {
-      this.#ended = true
+      this.#attempts.hasEnded = true
       return this.#settle(abortError(this.#signal, this.#spec.what), undefined)
     }
     if (this.#signal !== undefined) onAbort(this.#signal, this.#onAbort)
@@ -169,7 +168,7 @@ export class RoutedCall<T> implements Expiring {
       (error) => this.#end(error),
     )
     // An attempt has its own deadline, and is nearly always made at once.
-    if (this.#waiting === undefined && !this.#ended) this.#context.deadlines.add(this)
+    if (this.#waiting === undefined && !this.#attempts.hasEnded) this.#context.deadlines.add(this)
   }
 
   expire(): void {
@@ -233,8 +232,7 @@ export class RoutedCall<T> implements Expiring {
   }
 
   #end(error: QuorateError | KeysMovedError | undefined, value?: T): void {
-    if (this.#ended) return
-    this.#ended = true
+    if (this.#attempts.hasEnded) return
     this.#attempts.hasEnded = true
     this.#timer?.cancel()
     this.#context.deadlines.remove(this)
@@ -243,7 +241,7 @@ export class RoutedCall<T> implements Expiring {
   }
 
   #try(): void {
-    if (this.#ended) return
+    if (this.#attempts.hasEnded) return
     // The routes may show meanwhile that the keys are elsewhere.
     if (!this.#mayHaveRun && this.#spec.stays?.() === false) return this.#end(new KeysMovedError())
     const { clock, exchange, silence, deadlines } = this.#context
@@ -266,7 +264,7 @@ export class RoutedCall<T> implements Expiring {
         silence.answered(target)
         this.#measure(clock.now() - now, reply.ok)
       }
-      if (this.#ended) return
+      if (this.#attempts.hasEnded) return
       if (this.#waiting !== waiting) return this.#onLateReply(reply)
       this.#waiting = undefined
       this.#onReply(target, reply)
@@ -406,7 +404,7 @@ export class RoutedCall<T> implements Expiring {
     const { route } = this.#spec
     const { epoch } = route
     this.#context.relearn(target, () => {
-      if (this.#ended) return
+      if (this.#attempts.hasEnded) return
       const stays = this.#spec.stays?.() ?? true
       // An earlier attempt may have run there, and only that shard can tell.
       if (!stays && (refused || !this.#mayHaveRun)) return this.#end(new KeysMovedError())
