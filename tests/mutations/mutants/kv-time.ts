@@ -67,6 +67,24 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/time/idle-comparisons.test.ts', name: 'do not prolong' }],
   },
   {
+    id: 'kv-time-ahead-of-a-slow-clock',
+    file: replica,
+    find: 'this.#time.found(context.time.now())',
+    replace: 'this.#time.found(undefined)',
+    breaks: 'A host that had a slow clock while it was cut off ends no key early.',
+    killedBy: ['packages/kv/test/time/corrected-times.test.ts'],
+  },
+  {
+    id: 'kv-time-commands-before-listeners',
+    file: `${time}/cluster-time.ts`,
+    find: '    // Listeners first: they correct what the waiting commands are stamped with.',
+    replace: '    this.#proceed()',
+    breaks: 'A command that waited for the time is stamped with the corrected time of its shard.',
+    killedBy: [
+      { file: 'packages/kv/test/time/readings.test.ts', name: 'listeners hear of the time' },
+    ],
+  },
+  {
     id: 'kv-time-due-key-read',
     file: replica,
     find: 'if (timeMs < this.#tickMs || !this.machine.showsDue(payload, timeMs)) {',

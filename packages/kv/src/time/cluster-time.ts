@@ -314,9 +314,9 @@ export class ClusterTime {
     this.#limit?.cancel()
     this.#wallOffset = this.#readWall()
     this.#report()
+    // Listeners first: they correct what the waiting commands are stamped with.
+    if (Math.abs(this.#offset - last) > STEP_MS) for (const listener of this.#listeners) listener()
     this.#proceed()
-    if (Math.abs(this.#offset - last) <= STEP_MS) return
-    for (const listener of this.#listeners) listener()
   }
 
   #report(): void {

@@ -18,6 +18,8 @@ export interface ShardTime {
    * ahead of theirs is then at most {@link APART_MS} past log time.
    */
   applied(logMs: number, clusterMs: number | undefined): void
+  /** Records that the time of most hosts was determined again: log time may only have seemed ahead of the former one. */
+  found(clusterMs: number | undefined): void
 }
 
 /**
@@ -28,12 +30,15 @@ export function shardTime(clock: Clock): ShardTime {
   let [logMs, sinceMs] = [0, clock.now()]
   /** How far log time was ahead, at a time of the majority. */
   let ahead = { byMs: 0, atMs: 0 }
+  const aheadAt = (clusterMs: number): number => {
+    const caughtUpMs = (clusterMs - ahead.atMs) * (1 - PACE)
+    return ahead.byMs === 0 ? 0 : Math.max(0, ahead.byMs - caughtUpMs)
+  }
   const time: ShardTime = {
     at(clusterMs) {
       const elapsedMs = clock.now() - sinceMs
       const expectedMs = logMs + elapsedMs * PACE
-      const caughtUpMs = (clusterMs - ahead.atMs) * (1 - PACE)
-      let byMs = ahead.byMs === 0 ? 0 : Math.max(0, ahead.byMs - caughtUpMs)
+      let byMs = aheadAt(clusterMs)
       if (Math.abs(clusterMs + byMs - expectedMs) > APART_MS + elapsedMs * DRIFT_MAX) {
         byMs = Math.max(0, expectedMs - clusterMs)
         ahead = { byMs, atMs: clusterMs }
@@ -46,6 +51,12 @@ export function shardTime(clock: Clock): ShardTime {
       sinceMs = clock.now()
       // At once: later, a leader whose time was behind could not be told from the drift of this clock.
       if (ahead.byMs > 0 && clusterMs !== undefined) time.at(clusterMs)
+    },
+    found(clusterMs) {
+      if (clusterMs === undefined) return
+      // After a long time without commands, `at` would take the correction for the drift of this clock.
+      const byMs = Math.max(0, logMs + (clock.now() - sinceMs) * PACE - clusterMs)
+      if (byMs < aheadAt(clusterMs)) ahead = { byMs, atMs: clusterMs }
     },
   }
   return time

@@ -1,6 +1,6 @@
 // Real hosts and stores on a clock that the test moves.
 import { createRandom } from '@quorate/core'
-import type { Transport } from '@quorate/core'
+import type { Clock, Transport } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { createHost, prometheusMetrics } from '@quorate/runtime'
@@ -24,6 +24,8 @@ export class StillHosts {
   readonly full = new Set<string>()
   /** Hosts whose disk takes an hour for each sync. */
   readonly hanging = new Set<string>()
+  /** How far the date of a host's clock is off, in milliseconds. */
+  readonly wallOffsetsMs = new Map<string, number>()
   readonly #ids: readonly string[]
 
   constructor(...ids: readonly string[]) {
@@ -51,11 +53,21 @@ export class StillHosts {
     })
     const parts = { storage, transport: this.#transport(), metrics }
     const random = createRandom(1).fork(id)
-    const host = await this.run(createHost({ id, clock: this.clock, random, ...parts }))
+    const host = await this.run(createHost({ id, clock: this.#clockOf(id), random, ...parts }))
     for (const other of this.#ids) if (other !== id) host.setPeer(other, `memory:${other}`)
     this.hosts.set(id, host)
     this.metrics.set(id, metrics)
     return host
+  }
+
+  #clockOf(id: string): Clock {
+    const { clock } = this
+    return {
+      now: () => clock.now(),
+      wallNow: () => clock.wallNow() + (this.wallOffsetsMs.get(id) ?? 0),
+      setTimer: (delayMs, run) => clock.setTimer(delayMs, run),
+      defer: (run) => clock.defer(run),
+    }
   }
 
   #transport(): Transport {

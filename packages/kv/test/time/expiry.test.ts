@@ -48,7 +48,7 @@ class Time {
   }
   find(): void {
     this.isKnown = true
-    for (const go of [...this.#waiting.splice(0), ...this.#listeners]) go()
+    for (const go of [...this.#listeners, ...this.#waiting.splice(0)]) go()
   }
 }
 

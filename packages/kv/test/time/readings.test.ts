@@ -124,6 +124,16 @@ test('hosts that are there and do not answer are waited for, five seconds at mos
   expect(errorOf(time)).toBe(70)
 })
 
+test('listeners hear of the time before those that wait for it go on', async () => {
+  const { clock, start } = hostAmong({ b: 0, c: 0 })
+  const time = start()
+  const calls: string[] = []
+  time.whenKnown(() => void calls.push('command'))
+  time.onFound(() => void calls.push('listener'))
+  await pass(clock, 2, 1)
+  expect(calls).toEqual(['listener', 'command'])
+})
+
 test('of many hosts 25 count', () => {
   const many = Array.from({ length: 40 }, (_, at) => [`h${at}`, 0] as const)
   const { asked, start } = hostAmong(Object.fromEntries(many))
