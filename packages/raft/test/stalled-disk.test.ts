@@ -63,3 +63,30 @@ test('a leader of three with a stalled disk leaves the group to one other voter'
   group.changeMembership('a', { voters: ['b'] })
   expectWrite(group)
 })
+
+/** Both followers lack entries that only the disk of a has, and it answers no read. */
+function leaveBothBehind(group: Group): void {
+  for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
+  group.persist('a')
+  for (const flight of group.matching()) group.drop(flight)
+  group.delay('a', { reads: true })
+}
+
+test('a leader steps down if every successor waits for entries from its stalled disk', () => {
+  const group = withLaggard()
+  leaveBothBehind(group)
+  expectWrite(group)
+})
+
+test('a leader with a stalled disk stays if a witness would not vote for its successor', () => {
+  const members = { voters: ['a', 'b', 'c'], witnesses: ['b'] }
+  const group = groupOf({ tracer: noTracer }, members, {}, { limits: { logWindowBytesMax: 256 } })
+  elect(group, 'a')
+  group.crash('c')
+  for (let n = 0; n < 20; n++) put(group, 'a', `${n}`.repeat(100))
+  group.restart('c')
+  group.delay('a', { reads: true })
+  group.propose('a', encodeUtf8('x'))
+  stall(group, 15_000)
+  expect(group.leader()).toBe('a')
+})

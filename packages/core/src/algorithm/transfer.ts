@@ -217,13 +217,26 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
    *
    * @param r - its `stalledBeats` counts these calls; the algorithm sets it to 0 when a write completes
    * @param isBehind - whether the others have committed entries that are not durable here
+   * @returns whether the transfer has failed: its target may need entries from this disk. The leader is to step down
+   * then, if the others can elect a leader without it.
    */
-  watchDisk(r: R & { stalledBeats: number }, isBehind: boolean): void {
+  watchDisk(r: R & { stalledBeats: number }, isBehind: boolean): boolean {
+    if (!isBehind) r.stalledBeats = 0
+    if (!isBehind || r.transfer !== undefined) return false
     const { heartbeatIntervalMs, electionTimeoutMs } = r.options
-    r.stalledBeats = isBehind && r.transfer === undefined ? r.stalledBeats + 1 : 0
-    if (r.stalledBeats * heartbeatIntervalMs < STALLED_TIMEOUTS * electionTimeoutMs) return
-    const target = this.best(r)
-    if (target !== undefined && target.priority > 0) this.#start(r, undefined, target, true)
+    const beats = Math.ceil((STALLED_TIMEOUTS * electionTimeoutMs) / heartbeatIntervalMs)
+    // The count reaches `beats` only with the start of a transfer.
+    if (r.stalledBeats === beats) {
+      r.stalledBeats = 0
+      return true
+    }
+    if (r.stalledBeats === beats - 1) {
+      const target = this.best(r)
+      if (target === undefined || target.priority === 0) return false
+      this.#start(r, undefined, target, true)
+    }
+    r.stalledBeats += 1
+    return false
   }
 
   /**

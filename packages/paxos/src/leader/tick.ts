@@ -4,7 +4,7 @@ import type { NodeId } from '@quorate/core'
 import { hibernate, isIdle } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import { becomeDiscontent } from '../follower/election-timer.ts'
-import { contentQuorum } from '../state/quorums.ts'
+import { acceptQuorum, contentQuorum, prepareQuorum, reachedBy } from '../state/quorums.ts'
 import type { Progress } from '../state/progress.ts'
 import type { PaxosState } from '../state/state.ts'
 import { isIgnored } from '../state/state.ts'
@@ -23,9 +23,39 @@ export function tickLeader(r: PaxosState): void {
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   if (r.decided >= r.syncIndex && !r.sealed && canElect(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
-  transfer.watchDisk(r, r.decided > r.log.stableIndex)
+  if (transfer.watchDisk(r, waitsForDisk(r)) && othersCanElect(r)) return resign(r)
   const idle = isIdle(r, r.decided) && r.peers.every((p) => mayHibernate(r, p))
   if (!idle || !hibernate(r)) startRound(r, idle)
+}
+
+/** Whether the others have decided entries that are not durable here, or would if this disk kept nothing from them. */
+function waitsForDisk(r: PaxosState): boolean {
+  const { voters } = r.membership
+  const reach = (id: NodeId): number => (awaitsRead(r, id) ? r.log.lastIndex : r.matchOf(id))
+  const index = reachedBy(voters, acceptQuorum(voters.length, r.options), reach)
+  return Math.max(r.decided, index) > r.log.stableIndex
+}
+
+/** Whether a peer that answers and counts waits for old entries or a snapshot from this disk. */
+function awaitsRead(r: PaxosState, id: NodeId): boolean {
+  const p = r.progress.get(id)
+  return p !== undefined && isUp(r, p) && (p.reading !== 0 || p.state === 'snapshot' || pulls(r, p))
+}
+
+/** Whether enough voters answer to elect a leader without this one. */
+function othersCanElect(r: PaxosState): boolean {
+  const { voters } = r.membership
+  const up = r.peers.filter((p) => voters.includes(p.id) && isUp(r, p))
+  return up.length >= prepareQuorum(voters.length, r.options)
+}
+
+function isUp(r: PaxosState, p: Progress): boolean {
+  return !p.amnesiac && (p.answeredAt > r.now - r.options.electionTimeoutMs || pulls(r, p))
+}
+
+/** Whether entries that a peer requested are being read. One that has missed a stop-sign sends nothing else. */
+function pulls(r: PaxosState, { id }: Progress): boolean {
+  return [...r.donations.values()].some(({ to }) => to === id)
 }
 
 /**

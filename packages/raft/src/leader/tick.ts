@@ -3,7 +3,7 @@ import type { NodeId } from '@quorate/core'
 import { catchUpIndex, hibernate, isIdle } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import type { Progress } from '../state/progress.ts'
-import { committable, confirmed } from '../state/quorums.ts'
+import { committable, confirmed, electionOutcome } from '../state/quorums.ts'
 import type { RaftState } from '../state/state.ts'
 import { countsAmnesiacs } from '../state/state.ts'
 import { storedIndex } from './commit.ts'
@@ -28,7 +28,10 @@ export function tickLeader(r: RaftState): void {
   if (!canCommit(r)) transfer.improve(r, undefined, r.change?.stage === 'learn')
   else if (r.commitIndex >= r.termStart && mayHandOver(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
-  transfer.watchDisk(r, waitsForDisk(r))
+  if (transfer.watchDisk(r, waitsForDisk(r)) && r.peers.some((p) => othersElect(r, p))) {
+    becomeFollower(r, r.term, undefined)
+    return
+  }
   // A peer that has lost its state needs heartbeats until it is readmitted.
   const idle = isIdle(r, r.commitIndex) && !r.peers.some((p) => p.amnesiac)
   if (!idle || !hibernate(r)) startRound(r, idle)
@@ -50,6 +53,18 @@ function awaitsRead(r: RaftState, id: NodeId): boolean {
   if (p === undefined || p.amnesiac) return false
   if (p.answeredAt <= r.now - r.options.electionTimeoutMs) return false
   return p.reading !== 0 || p.state === 'snapshot'
+}
+
+/** Whether a peer can be elected without this leader: enough voters answer whose logs are not longer. */
+function othersElect(r: RaftState, heir: Progress): boolean {
+  const since = r.now - r.options.electionTimeoutMs
+  const votes = (id: NodeId): boolean => {
+    const p = r.progress.get(id)
+    return p !== undefined && !p.amnesiac && p.answeredAt > since && p.match <= heir.match
+  }
+  return (
+    heir.priority > 0 && votes(heir.id) && electionOutcome(r.membership, r.options, votes) === 'won'
+  )
 }
 
 function hearsQuorum(r: RaftState): boolean {

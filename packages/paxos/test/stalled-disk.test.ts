@@ -1,0 +1,94 @@
+// A leader whose disk answers nothing, while the others need something from that disk to decide.
+import type { NodeId } from '@quorate/core'
+import { CoreCluster } from '@quorate/sim'
+import { expect, test } from 'vitest'
+import type { PaxosOptions } from '../src/index.ts'
+import { paxos } from '../src/index.ts'
+import type { Group } from './group.ts'
+import { live, loseAll, pass } from './group.ts'
+
+/** A group that a leads, with at most one long entry in memory. */
+function started(options: PaxosOptions = {}): Group {
+  const group: Group = new CoreCluster({
+    consensus: paxos(options),
+    members: { voters: ['a', 'b', 'c'] },
+    limits: { logWindowBytesMax: 256 },
+  })
+  group.campaign('a')
+  live(group, 200)
+  return group
+}
+
+/** Has entries decided that a voter misses. */
+function writeWithout(group: Group, id: NodeId): void {
+  const others = group.ids.filter((each) => each !== id)
+  for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
+  group.stabilize(others)
+  loseAll(group)
+}
+
+/** Lets time pass while the disk of a completes no write and answers no read. */
+function stall(group: Group, ms: number): void {
+  group.delay('a', { reads: true })
+  group.propose('a', Uint8Array.of(1))
+  for (let passed = 0; passed < ms; passed += 50) {
+    group.advance(50)
+    pass(group, group.ids, { disks: ['b', 'c'] })
+    if (group.leader() !== 'a' && group.replica('c').wish) group.fetchSnapshot('c', 'b')
+  }
+}
+
+function expectWrite(group: Group): void {
+  stall(group, 12_000)
+  const call = group.propose(group.leader() as NodeId, Uint8Array.of(2))
+  stall(group, 1_000)
+  expect(group.calls.get(call).state).toBe('done')
+}
+
+test('a leader is replaced if a voter waits for entries from its stalled disk', () => {
+  const group = started()
+  writeWithout(group, 'c')
+  expectWrite(group)
+})
+
+test('a leader is replaced if a voter waits for a snapshot from its stalled disk', () => {
+  const group = started()
+  writeWithout(group, 'c')
+  group.snapshot('a')
+  group.snapshot('b')
+  group.stabilize(['a', 'b'])
+  expectWrite(group)
+})
+
+test('a leader is replaced if a voter waits for a stop-sign from its stalled disk', () => {
+  // Without hibernation a learner asks no other member for a leader.
+  const group = started({ hibernateAfterMs: 0 })
+  group.changeMembership('a', { voters: ['a', 'b'], learners: ['c'] })
+  live(group, 2_000)
+  group.partition(['a', 'b'], ['c'])
+  group.changeMembership('a', { voters: ['a', 'b', 'c'] })
+  live(group, 500)
+  writeWithout(group, 'c')
+  group.heal()
+  expectWrite(group)
+})
+
+/** Both followers lack entries that only the disk of a has. */
+function leaveBothBehind(group: Group): void {
+  for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
+  group.persist('a')
+  loseAll(group)
+}
+
+test('a leader steps down if every successor waits for entries from its stalled disk', () => {
+  const group = started()
+  leaveBothBehind(group)
+  expectWrite(group)
+})
+
+test('a leader with a stalled disk stays if no other can be elected without it', () => {
+  const group = started({ quorums: { prepare: 3, accept: 2 } })
+  leaveBothBehind(group)
+  stall(group, 15_000)
+  expect(group.leader()).toBe('a')
+})
