@@ -68,6 +68,7 @@ export class ApplyLane {
   #queue: Item[] = []
   #durableSeq = 0
   #busy: Promise<void> | undefined
+  #busySinceMs = 0
   #stopped = false
   #pumping = false
   /** Whether the rest waits for the next turn. */
@@ -86,6 +87,11 @@ export class ApplyLane {
     this.#stateMachine = stateMachine
     this.appliedIndex = appliedIndex
     this.#handlers = handlers
+  }
+
+  /** How long the current apply or restore has taken; 0 without one. */
+  get busyMs(): number {
+    return this.#busy === undefined ? 0 : this.#context.clock.now() - this.#busySinceMs
   }
 
   /** Adds committed entries. */
@@ -152,6 +158,7 @@ export class ApplyLane {
         this.#queue.shift()
         const pending = this.#perform(item)
         if (pending === undefined) continue
+        this.#busySinceMs = this.#context.clock.now()
         this.#busy = pending
           .then(undefined, (error: unknown) => this.#fail(error))
           .then(() => {

@@ -39,11 +39,17 @@ import { ignore } from './waiting.ts'
 const DEFAULT_POLICY: SnapshotPolicy = {}
 /** The least pause after a snapshot for a peer that did not fit on the disk. */
 const FULL_PAUSE_MS = 5_000
+/** A state machine that has not answered one call for so long counts as stalled. */
+const STALLED_MS = 10_000
+/** A leader waits longer: by then the others have reported if the same commands take long for them too. */
+const LEADER_STALLED_MS = 15_000
 
 /** The replica around a core: it answers its callers with what the core and the lanes report. */
 export interface CoreDriverOwner extends HostedReplica {
-  /** Whether it should lead only where no other can: its host is leaving, or has no room on its disk. */
+  /** Whether it should lead only where no other can: its host is leaving, its disk has no room, or it has stalled. */
   readonly avoidsLeading: boolean
+  /** Whether it leads, and still takes part. */
+  readonly leads: boolean
   /** One of this replica's own commands has been applied. */
   onResult(sequence: number, result: Uint8Array): void
   /** The state machine contains everything up to `index`. */
@@ -142,6 +148,11 @@ export class CoreDriver
     return this.#apply.isRestoring && this.stateMachine.restoresAtomically !== true
   }
 
+  /** Whether the state machine has not answered for a long time, as when its database hangs. */
+  get isStalled(): boolean {
+    return this.#apply.busyMs >= (this.#owner.leads ? LEADER_STALLED_MS : STALLED_MS)
+  }
+
   /** How many restores have begun that a query could see a part of. */
   get restores(): number {
     return this.stateMachine.restoresAtomically === true ? 0 : this.#apply.restores
@@ -190,12 +201,15 @@ export class CoreDriver
     return this.#context.clock.now() + this.#aheadMs
   }
 
-  /** A disk fills up without an event, so it is looked at before each input. */
+  /** A disk fills up, and a state machine stalls, without an event, so this is looked at before each input. */
   #noteAvoidance(): void {
     const avoid = this.#owner.avoidsLeading
     if (avoid === this.#avoids) return
     this.#avoids = avoid
     this.#core.avoidLeading?.(avoid)
+    if (!this.isStalled || this.#apply.isRestoring) return
+    const message = 'the state machine does not finish an apply; check its storage'
+    this.#context.logger.warn({ group: this.group }, message)
   }
 
   /**

@@ -1,0 +1,93 @@
+// A leader whose state machine does not answer, as when its database hangs, while its log works.
+import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
+import { noLogger } from '@quorate/core'
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { createHost } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
+import { describe, expect, test } from 'vitest'
+import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
+
+const voters = ['a', 'b', 'c']
+
+type Algorithm = (options: {
+  readonly priority: number
+  readonly hibernateAfterMs?: number
+}) => ConsensusFactory
+
+/** A group that has elected `a`, which has the highest priority. Each apply of a host takes as long as `applyMs` says. */
+async function started(algorithm: Algorithm, applyMs: Readonly<Record<NodeId, number>>) {
+  const clock = manualClock()
+  const network = memoryNetwork({ clock })
+  const replicas = new Map<NodeId, Replica>()
+  const warned: NodeId[] = []
+  for (const id of voters) {
+    const stateMachine: StateMachine = {
+      async apply(commands) {
+        await new Promise<void>((resolve) => clock.setTimer(applyMs[id] ?? 1, resolve))
+        return commands.map(({ payload }) => payload)
+      },
+      query: (query) => query,
+      snapshot: () => [],
+      restore: () => Promise.resolve(),
+    }
+    const logger = { ...noLogger, warn: () => void warned.push(id) }
+    const [transport, storage] = [network.transport(), memoryStorage()]
+    const host = await createHost({ id, clock, logger, transport, storage })
+    const consensus = algorithm({ priority: id === 'a' ? 2 : 1 })
+    const options = { group: 'g', consensus, stateMachine, members: { voters } }
+    replicas.set(id, await host.createReplica(options))
+  }
+  const replica = (id: NodeId): Replica => replicas.get(id) as Replica
+  const leader = (): NodeId => replica('b').consensus().leader as NodeId
+  /** How a call has ended after some time. */
+  async function outcome(call: Promise<unknown>, ms: number): Promise<string | undefined> {
+    let result: string | undefined
+    call.then(
+      () => (result = 'done'),
+      (error: { readonly code: string }) => (result = error.code),
+    )
+    await clock.advance(ms)
+    return result
+  }
+  const write = (ms: number): Promise<string | undefined> =>
+    outcome(replica(leader()).propose(Uint8Array.of(1), { timeoutMs: 100_000 }), ms)
+  await clock.advance(20_000)
+  expect(leader()).toBe('a')
+  return { replica, leader, outcome, write, warned }
+}
+
+describe.each<[string, Algorithm]>([
+  ['raft', (options) => raft(options) as ConsensusFactory],
+  ['paxos', (options) => paxos(options) as ConsensusFactory],
+])('%s', (_name, algorithm) => {
+  test('another voter leads until the state machine answers', async () => {
+    const applyMs = { a: 60_000 }
+    const { replica, leader, outcome, write, warned } = await started(algorithm, applyMs)
+    await write(20_000)
+    applyMs.a = 1
+    // The group hibernates by now, and the next call wakes it.
+    await write(3_000)
+    expect(leader()).not.toBe('a')
+    expect(warned).toEqual(['a'])
+    expect(await write(1_000)).toBe('done')
+    expect(await outcome(replica(leader()).transferLeadership('a'), 1_000)).toBe('CONFLICT')
+    await write(60_000)
+    await write(5_000)
+    expect(leader()).toBe('a')
+  })
+
+  test('a leader stays if its state machine is slow but answers', async () => {
+    const { replica, write } = await started(algorithm, { a: 6_000 })
+    const { epoch } = replica('a').consensus()
+    for (let count = 0; count < 10; count++) await write(3_000)
+    expect(replica('a').consensus()).toMatchObject({ role: 'leader', epoch })
+  })
+
+  test('a write succeeds if it takes long at all replicas', async () => {
+    const awake: Algorithm = (options) => algorithm({ ...options, hibernateAfterMs: 0 })
+    const { write } = await started(awake, { a: 30_000, b: 30_000, c: 30_000 })
+    expect(await write(31_000)).toBe('done')
+  })
+})

@@ -1,0 +1,42 @@
+// Bugs in how a host treats a state machine that does not answer.
+import type { Mutant } from '../src/mutant.ts'
+
+const src = 'packages/runtime/src'
+const tests = (name: string): Mutant['killedBy'] => [
+  { file: 'tests/integration/test/stalled-state-machine.test.ts', name },
+]
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'stalled-machines-leader-stays',
+    file: `${src}/replica.ts`,
+    find: 'this.full || this.#driver.isStalled',
+    replace: 'this.full',
+    breaks: 'A leader whose state machine has stalled lets another voter lead.',
+    killedBy: tests('another voter leads'),
+  },
+  {
+    id: 'stalled-machines-takes-over',
+    file: `${src}/replica.ts`,
+    find: "    if (this.#driver.isStalled) return 'avoids'\n",
+    replace: '',
+    breaks: 'A transfer to a replica whose state machine has stalled is refused.',
+    killedBy: tests('another voter leads'),
+  },
+  {
+    id: 'stalled-machines-slow-leader-leaves',
+    file: `${src}/apply-lane.ts`,
+    find: '        this.#busySinceMs = this.#context.clock.now()\n',
+    replace: '',
+    breaks: 'A leader whose state machine is always busy, but answers, stays.',
+    killedBy: tests('a leader stays if its state machine is slow'),
+  },
+  {
+    id: 'stalled-machines-leader-first',
+    file: `${src}/core-driver.ts`,
+    find: 'LEADER_STALLED_MS = 15_000',
+    replace: 'LEADER_STALLED_MS = 10_000',
+    breaks: 'A command that takes long at all replicas causes no transfer of leadership.',
+    killedBy: tests('takes long at all replicas'),
+  },
+]
