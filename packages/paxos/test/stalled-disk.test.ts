@@ -33,8 +33,10 @@ function stall(group: Group, ms: number): void {
   group.propose('a', Uint8Array.of(1))
   for (let passed = 0; passed < ms; passed += 50) {
     group.advance(50)
-    pass(group, group.ids, { disks: ['b', 'c'] })
-    if (group.leader() !== 'a' && group.replica('c').wish) group.fetchSnapshot('c', 'b')
+    const up = group.ids.filter((id) => group.replica(id).up)
+    pass(group, up, { disks: up.filter((id) => id !== 'a') })
+    if (group.leader() !== 'a' && up.includes('c') && group.replica('c').wish)
+      group.fetchSnapshot('c', 'b')
   }
 }
 
@@ -60,7 +62,8 @@ test('a leader is replaced if a voter waits for a snapshot from its stalled disk
   expectWrite(group)
 })
 
-test('a leader is replaced if a voter waits for a stop-sign from its stalled disk', () => {
+/** The voter c has missed the stop-sign that made it one. */
+function withMissedStopSign(): Group {
   // Without hibernation a learner asks no other member for a leader.
   const group = started({ hibernateAfterMs: 0 })
   group.changeMembership('a', { voters: ['a', 'b'], learners: ['c'] })
@@ -70,7 +73,20 @@ test('a leader is replaced if a voter waits for a stop-sign from its stalled dis
   live(group, 500)
   writeWithout(group, 'c')
   group.heal()
-  expectWrite(group)
+  return group
+}
+
+test('a leader is replaced if a voter waits for a stop-sign from its stalled disk', () => {
+  expectWrite(withMissedStopSign())
+})
+
+test('a leader with a stalled disk stays if the voter that requested entries is down', () => {
+  const group = withMissedStopSign()
+  stall(group, 2_000)
+  group.crash('c')
+  group.step('a', { type: 'peerUnreachable', peer: 'c' })
+  stall(group, 12_000)
+  expect(group.leader()).toBe('a')
 })
 
 /** Both followers lack entries that only the disk of a has. */

@@ -1,4 +1,4 @@
-// A leader whose disk completes no write, and reports no error either, while the others commit without it.
+// A leader whose disk completes no write or no read, and reports no error either, while the others could commit without it.
 import type { ConsensusFactory, NodeId } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
@@ -12,6 +12,13 @@ function write(group: Group, ms: number, disks: readonly NodeId[]): void {
   for (let passed = 0; passed < ms; passed += 100) {
     const leader = group.leader()
     if (leader !== undefined) group.propose(leader, Uint8Array.of(passed / 100))
+    wait(group, 100, disks)
+  }
+}
+
+/** Lets time pass while only some disks write. */
+function wait(group: Group, ms: number, disks: readonly NodeId[]): void {
+  for (let passed = 0; passed < ms; passed += 100) {
     for (;;) {
       for (const id of disks) group.persist(id)
       const [flight] = group.messages
@@ -66,5 +73,91 @@ describe.each<[string, ConsensusFactory]>([
     const { epoch } = group.replica('a').running.status()
     write(group, 6_000, ['b', 'c'])
     expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
+  })
+
+  /** A group whose leader a has entries only on its disk, which answers no read. The followers have missed them. */
+  function withUnreadEntries(): Group {
+    const group: Group = new CoreCluster({
+      consensus,
+      members: { voters: ['a', 'b', 'c'] },
+      limits: { logWindowBytesMax: 256, messageBytesMax: 100, inflightMessagesMax: 1 },
+    })
+    group.campaign('a')
+    live(group, 200)
+    group.delay('a', { reads: true })
+    for (let n = 0; n < 40; n++) group.propose('a', new Uint8Array(100))
+    group.persist('a')
+    return group
+  }
+
+  function expectSuccessor(group: Group): void {
+    const leader = group.leader() as NodeId
+    expect(leader).not.toBe('a')
+    const call = group.propose(leader, Uint8Array.of(255))
+    write(group, 500, ['b', 'c'])
+    expect(group.calls.get(call).state).toBe('done')
+  }
+
+  test('a leader without a pending write is replaced if its disk answers no read', () => {
+    const group = withUnreadEntries()
+    wait(group, 12_000, ['b', 'c'])
+    expectSuccessor(group)
+  })
+
+  test('a leader is replaced if its disk writes, but answers no read', () => {
+    const group = withUnreadEntries()
+    write(group, 12_000, ['a', 'b', 'c'])
+    expectSuccessor(group)
+  })
+
+  test('a leader is replaced if it cannot read what it has to apply', () => {
+    const group: Group = new CoreCluster({
+      consensus,
+      members: { voters: ['a', 'b', 'c'] },
+      limits: { logWindowBytesMax: 256 },
+    })
+    group.campaign('a')
+    live(group, 200)
+    group.delay('a', { reads: true })
+    for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
+    group.persist('a')
+    write(group, 12_000, ['a', 'b', 'c'])
+    expectSuccessor(group)
+  })
+
+  test('a leader stays if its disk reads slowly', () => {
+    const group = withUnreadEntries()
+    const { epoch } = group.replica('a').running.status()
+    for (let n = 0; n < 4; n++) {
+      wait(group, 3_000, ['b', 'c'])
+      group.delay('a', {})
+      group.delay('a', { reads: true })
+    }
+    expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
+  })
+
+  test('a leader that answers no read stays if the others cannot commit without it', () => {
+    const group = withUnreadEntries()
+    group.crash('c')
+    wait(group, 12_000, ['b'])
+    expect(group.leader()).toBe('a')
+  })
+
+  test('a leader stays if no disk answers', () => {
+    const group: Group = new CoreCluster({
+      consensus,
+      members: { voters: ['a', 'b', 'c'] },
+      limits: { logWindowBytesMax: 256, messageBytesMax: 100, inflightMessagesMax: 2 },
+    })
+    group.campaign('a')
+    live(group, 200)
+    for (let n = 0; n < 20; n++) group.propose('a', new Uint8Array(100))
+    for (const id of group.ids) group.delay(id, { reads: true })
+    group.persist('a')
+    // The followers write the first entry, and not the second.
+    for (const flight of group.matching()) group.deliver(flight)
+    for (const id of ['b', 'c']) group.persist(id, 1)
+    write(group, 12_000, [])
+    expect(group.leader()).toBe('a')
   })
 })

@@ -126,8 +126,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-membership-stalled-before-witness',
     file: 'packages/raft/src/leader/tick.ts',
-    find: 'r.configs.hasWitness(id) || awaitsRead(r, id) ? lastIndex : r.matchOf(id)',
-    replace: 'r.matchOf(id)',
+    find: 'r.configs.hasWitness(id) || awaitsRead',
+    replace: 'awaitsRead',
     breaks: 'A leader whose stalled disk keeps entries from a witness lets another voter lead.',
     killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'stalled disk' }],
   },

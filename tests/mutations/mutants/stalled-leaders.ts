@@ -1,4 +1,4 @@
-// A leader whose disk completes no write.
+// A leader whose disk completes no write, or no read.
 import type { Mutant } from '../src/mutant.ts'
 
 const killedBy = ['tests/integration/test/stalled-disk.test.ts']
@@ -79,15 +79,15 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-raft-keeps-old-entries',
     file: 'packages/raft/src/leader/tick.ts',
-    find: 'p.reading !== 0 || ',
-    replace: '',
+    find: 'p.reading !== 0',
+    replace: 'false',
     breaks: 'A leader is replaced if a needed voter waits for entries from its stalled disk.',
     killedBy: ['packages/raft/test/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-raft-keeps-snapshot',
     file: 'packages/raft/src/leader/tick.ts',
-    find: " || p.state === 'snapshot'",
+    find: ' || awaitsSnapshot(r, id)',
     replace: '',
     breaks: 'A leader is replaced if a needed voter waits for a snapshot from its stalled disk.',
     killedBy: ['packages/raft/test/stalled-disk.test.ts'],
@@ -103,8 +103,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-never-steps-down',
     file: 'packages/core/src/algorithm/transfer.ts',
-    find: 'r.stalledBeats = 0\n      return true',
-    replace: 'r.stalledBeats = 0\n      return false',
+    find: 'counts[count] = 0\n      return true',
+    replace: 'counts[count] = 0\n      return false',
     breaks: 'A leader with a stalled disk steps down if its transfer fails.',
     killedBy: [
       'packages/paxos/test/stalled-disk.test.ts',
@@ -114,16 +114,16 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-paxos-keeps-old-entries',
     file: 'packages/paxos/src/leader/tick.ts',
-    find: 'p.reading !== 0 || ',
-    replace: '',
+    find: 'p.reading !== 0',
+    replace: 'false',
     breaks: 'A leader is replaced if a needed voter waits for entries from its stalled disk.',
     killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-keeps-stop-sign',
     file: 'packages/paxos/src/leader/tick.ts',
-    find: 'to === id)',
-    replace: 'to === id && false)',
+    find: 'to === id &&',
+    replace: 'false &&',
     breaks: 'A leader is replaced if a needed voter waits for a stop-sign from its stalled disk.',
     killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
   },
@@ -142,5 +142,69 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A leader with a stalled disk stays if no other can be elected.',
     killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+  },
+  {
+    id: 'stalled-leaders-applying-unwatched',
+    file: 'packages/core/src/algorithm/transfer.ts',
+    find: ' || r.applyReading !== 0',
+    replace: '',
+    breaks: 'A leader is replaced if it cannot read what it has to apply.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-leaves-stalled-voters',
+    file: 'packages/core/src/algorithm/transfer.ts',
+    find: ') && othersWait',
+    replace: ')',
+    breaks: 'A leader stays if the disks of the others have stalled too.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-raft-reads-unwatched',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: 'othersWaitForRead(r))',
+    replace: 'false)',
+    breaks: 'A leader is replaced if the others wait for a read of its disk.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-raft-slow-reads-leave',
+    file: 'packages/raft/src/core.ts',
+    find: '  r.unreadBeats = 0\n',
+    replace: '',
+    breaks: 'A leader whose disk still reads keeps leading.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-paxos-reads-unwatched',
+    file: 'packages/paxos/src/leader/tick.ts',
+    find: 'othersWaitForRead(r))',
+    replace: 'false)',
+    breaks: 'A leader is replaced if the others wait for a read of its disk.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-paxos-slow-reads-leave',
+    file: 'packages/paxos/src/core.ts',
+    find: '  r.unreadBeats = 0\n',
+    replace: '',
+    breaks: 'A leader whose disk still reads keeps leading.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-paxos-promises-unread',
+    file: 'packages/paxos/src/follower/promise.ts',
+    find: 'r.now < r.abstainsUntil',
+    replace: 'false',
+    breaks: 'No candidate waits for the entries of a leader that resigned for its disk.',
+    killedBy,
+  },
+  {
+    id: 'stalled-leaders-paxos-dead-receiver',
+    file: 'packages/paxos/src/leader/tick.ts',
+    find: ' && !isLost',
+    replace: '',
+    breaks: 'A leader with a stalled disk does not count on a voter that is down.',
+    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
   },
 ]

@@ -12,7 +12,7 @@ import type { Outbox } from './outbox.ts'
 /** So many election timeouts the largest message may take to a follower that can still send: 16 MiB at 1 Mbit/s. */
 const SLOW_TIMEOUTS = 150
 
-/** A leader's disk that completes no write for so many election timeouts is stalled. */
+/** A leader's disk that completes no write, or no read, for so many election timeouts is stalled. */
 const STALLED_TIMEOUTS = 5
 
 /** So many election timeouts pass between automatic transfers of one leader. */
@@ -221,21 +221,40 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
    * then, if the others can elect a leader without it.
    */
   watchDisk(r: R & { stalledBeats: number }, isBehind: boolean): boolean {
-    if (!isBehind) r.stalledBeats = 0
-    if (!isBehind || r.transfer !== undefined) return false
-    const { heartbeatIntervalMs, electionTimeoutMs } = r.options
+    return this.#watch(r, 'stalledBeats', isBehind)
+  }
+
+  /**
+   * As {@link watchDisk}, for reads. They are counted apart: a disk may complete only one of the two kinds.
+   *
+   * @param r - the algorithm sets its `unreadBeats` to 0 when a read completes
+   * @param othersWait - whether the others need a read to commit more. A read of entries to apply is counted too, but
+   * explains no failed transfer: the disk of the target may have stalled as well.
+   */
+  watchReads(
+    r: R & { unreadBeats: number; readonly applyReading: number },
+    othersWait: boolean,
+  ): boolean {
+    return this.#watch(r, 'unreadBeats', othersWait || r.applyReading !== 0) && othersWait
+  }
+
+  #watch<K extends string>(leader: R & Record<K, number>, count: K, isAwaited: boolean): boolean {
+    const counts: Record<K, number> = leader
+    if (!isAwaited) counts[count] = 0
+    if (!isAwaited || leader.transfer !== undefined) return false
+    const { heartbeatIntervalMs, electionTimeoutMs } = leader.options
     const beats = Math.ceil((STALLED_TIMEOUTS * electionTimeoutMs) / heartbeatIntervalMs)
     // The count reaches `beats` only with the start of a transfer.
-    if (r.stalledBeats === beats) {
-      r.stalledBeats = 0
+    if (counts[count] === beats) {
+      counts[count] = 0
       return true
     }
-    if (r.stalledBeats === beats - 1) {
-      const target = this.best(r)
+    if (counts[count] === beats - 1) {
+      const target = this.best(leader)
       if (target === undefined || target.priority === 0) return false
-      this.#start(r, undefined, target, true)
+      this.#start(leader, undefined, target, true)
     }
-    r.stalledBeats += 1
+    counts[count] += 1
     return false
   }
 

@@ -58,6 +58,13 @@ export function entriesReadToGive(
   return true
 }
 
+/** A host has become unreachable. What is being read for it is still sent. */
+export function receiverLost(r: PaxosState, host: NodeId): void {
+  for (const [id, donation] of r.donations) {
+    if (donation.to === host) r.donations.set(id, { ...donation, isLost: true })
+  }
+}
+
 function give(
   r: PaxosState,
   to: NodeId,

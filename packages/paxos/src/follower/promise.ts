@@ -13,6 +13,7 @@ import { becomeContent, wake } from './election-timer.ts'
 /** Promises a ballot, unless a larger one or a leader's lease forbids it. */
 export function handlePrepare(r: PaxosState, from: NodeId, m: Prepare): void {
   if (m.ballot < r.promised) return sendNack(r, from)
+  if (r.now < r.abstainsUntil && m.ballot > r.promised) return
   if (!mayFollow(r, from, m.ballot, leaseGivenUp(r, m))) return
   const isRepeated = m.ballot === r.promised
   if (isRepeated) r.mark('paxos/prepare/again')

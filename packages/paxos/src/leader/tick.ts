@@ -12,6 +12,9 @@ import { reofferSnapshot } from './replication.ts'
 import { sendHeartbeat, startRound } from './rounds.ts'
 import { canElect, transfer } from './transfer.ts'
 
+// So many election timeouts a leader that has resigned for its disk leaves the election to the others.
+const ABSTAIN_TIMEOUTS = 5
+
 /** What a leader does when time has passed. */
 export function tickLeader(r: PaxosState): void {
   if (r.now < r.heartbeatAt || r.hibernating) return
@@ -23,23 +26,38 @@ export function tickLeader(r: PaxosState): void {
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   if (r.decided >= r.syncIndex && !r.sealed && canElect(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
-  if (transfer.watchDisk(r, waitsForDisk(r)) && othersCanElect(r)) return resign(r)
+  const failed =
+    transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, othersWaitForRead(r))
+  if (failed && othersCanElect(r)) return abstain(r)
   const idle = isIdle(r, r.decided) && r.peers.every((p) => mayHibernate(r, p))
   if (!idle || !hibernate(r)) startRound(r, idle)
 }
 
 /** Whether the others have decided entries that are not durable here, or would if this disk kept nothing from them. */
 function waitsForDisk(r: PaxosState): boolean {
-  const { voters } = r.membership
-  const reach = (id: NodeId): number => (awaitsRead(r, id) ? r.log.lastIndex : r.matchOf(id))
-  const index = reachedBy(voters, acceptQuorum(voters.length, r.options), reach)
+  const index = decidableByOthers(r, (p) => awaitsRead(r, p) || p.state === 'snapshot')
   return Math.max(r.decided, index) > r.log.stableIndex
 }
 
-/** Whether a peer that answers and counts waits for old entries or a snapshot from this disk. */
-function awaitsRead(r: PaxosState, id: NodeId): boolean {
-  const p = r.progress.get(id)
-  return p !== undefined && isUp(r, p) && (p.reading !== 0 || p.state === 'snapshot' || pulls(r, p))
+/** Whether the others need a read of this disk to decide more without this leader. */
+function othersWaitForRead(r: PaxosState): boolean {
+  const waits = (p: Progress): boolean => awaitsRead(r, p)
+  return r.peers.some(waits) && decidableByOthers(r, waits) > r.decided
+}
+
+/** How far the others would decide without this leader if those that answer and wait had its whole log. */
+function decidableByOthers(r: PaxosState, waits: (p: Progress) => boolean): number {
+  const { voters } = r.membership
+  return reachedBy(voters, acceptQuorum(voters.length, r.options), (id) => {
+    const p = r.progress.get(id)
+    if (p === undefined) return 0
+    return isUp(r, p) && waits(p) ? r.log.lastIndex : r.matchOf(id)
+  })
+}
+
+/** Whether a peer waits for old entries from this disk, and not for its own: it has written all that it was sent. */
+function awaitsRead(r: PaxosState, p: Progress): boolean {
+  return (p.reading !== 0 && p.inflight.count === 0) || pulls(r, p)
 }
 
 /** Whether enough voters answer to elect a leader without this one. */
@@ -55,7 +73,7 @@ function isUp(r: PaxosState, p: Progress): boolean {
 
 /** Whether entries that a peer requested are being read. One that has missed a stop-sign sends nothing else. */
 function pulls(r: PaxosState, { id }: Progress): boolean {
-  return [...r.donations.values()].some(({ to }) => to === id)
+  return [...r.donations.values()].some(({ to, isLost }) => to === id && !isLost)
 }
 
 /**
@@ -65,6 +83,13 @@ function resign(r: PaxosState): void {
   for (const p of r.peers) sendHeartbeat(r, p.id, 0, false, false)
   becomeFollower(r, r.promised, undefined)
   becomeDiscontent(r)
+}
+
+/** Resigns, and stays out of the election: a candidate that had its promise would wait for the entries on this disk. */
+function abstain(r: PaxosState): void {
+  resign(r)
+  r.abstainsUntil = r.now + ABSTAIN_TIMEOUTS * r.options.electionTimeoutMs
+  r.givesWayUntil = r.abstainsUntil
 }
 
 function hearsQuorum(r: PaxosState): boolean {

@@ -228,6 +228,10 @@ export class PaxosState {
   readmitAfter = 0
   /** For how many heartbeat intervals committed entries have waited for a leader's disk without a completed write. */
   stalledBeats = 0
+  /** The same for entries that wait for a read, without a completed one. */
+  unreadBeats = 0
+  /** Until then it promises no candidate: it has resigned for its stalled disk. */
+  abstainsUntil: number = Number.NEGATIVE_INFINITY
   change: PendingChange | undefined
   /** Where the leader's log ended when the current round of catching up for a stop-sign began. */
   catchUpTo: LogIndex = 0

@@ -150,6 +150,8 @@ export interface Donation {
   readonly config: number
   /** The ballot that the pull named. */
   readonly ballot: Ballot
+  /** Whether its host has been unreachable since: the request is no sign of life then. */
+  readonly isLost?: true
 }
 
 /** A read that asks a quorum. */

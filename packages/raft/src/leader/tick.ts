@@ -28,7 +28,9 @@ export function tickLeader(r: RaftState): void {
   if (!canCommit(r)) transfer.improve(r, undefined, r.change?.stage === 'learn')
   else if (r.commitIndex >= r.termStart && mayHandOver(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
-  if (transfer.watchDisk(r, waitsForDisk(r)) && r.peers.some((p) => othersElect(r, p))) {
+  const failed =
+    transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, othersWaitForRead(r))
+  if (failed && r.peers.some((p) => othersElect(r, p))) {
     becomeFollower(r, r.term, undefined)
     return
   }
@@ -41,26 +43,46 @@ export function tickLeader(r: RaftState): void {
 function waitsForDisk(r: RaftState): boolean {
   const { lastIndex, stableIndex } = r.log
   const reach = (id: NodeId): number =>
-    r.configs.hasWitness(id) || awaitsRead(r, id) ? lastIndex : r.matchOf(id)
-  const storedAt = (id: NodeId): number => Math.max(reach(id), storedIndex(r, id))
-  const index = committable(r.membership, r.options, reach, storedAt)
-  return Math.max(r.commitIndex, index) > stableIndex
+    r.configs.hasWitness(id) || awaitsRead(r, id) || awaitsSnapshot(r, id)
+      ? lastIndex
+      : r.matchOf(id)
+  return Math.max(r.commitIndex, committableAt(r, reach)) > stableIndex
 }
 
-/** Whether a peer that answers and counts waits for old entries or a snapshot from this disk. */
+/** Whether the others need a read of this disk to commit more without this leader. */
+function othersWaitForRead(r: RaftState): boolean {
+  if (!r.peers.some((p) => awaitsRead(r, p.id))) return false
+  const reach = (id: NodeId): number =>
+    awaitsRead(r, id) ? r.log.lastIndex : id === r.id ? 0 : r.matchOf(id)
+  return committableAt(r, reach) > r.commitIndex
+}
+
+function committableAt(r: RaftState, reach: (id: NodeId) => number): number {
+  const storedAt = (id: NodeId): number => Math.max(reach(id), storedIndex(r, id))
+  return committable(r.membership, r.options, reach, storedAt)
+}
+
+/** Whether a peer waits for old entries from this disk, and not for its own: it has written all that it was sent. */
 function awaitsRead(r: RaftState, id: NodeId): boolean {
+  const p = peerIfUp(r, id)
+  return p !== undefined && p.reading !== 0 && p.inflight.count === 0
+}
+
+function awaitsSnapshot(r: RaftState, id: NodeId): boolean {
+  return peerIfUp(r, id)?.state === 'snapshot'
+}
+
+/** A peer that answers and counts. */
+function peerIfUp(r: RaftState, id: NodeId): Progress | undefined {
   const p = r.progress.get(id)
-  if (p === undefined || p.amnesiac) return false
-  if (p.answeredAt <= r.now - r.options.electionTimeoutMs) return false
-  return p.reading !== 0 || p.state === 'snapshot'
+  return p?.amnesiac === false && p.answeredAt > r.now - r.options.electionTimeoutMs ? p : undefined
 }
 
 /** Whether a peer can be elected without this leader: enough voters answer whose logs are not longer. */
 function othersElect(r: RaftState, heir: Progress): boolean {
-  const since = r.now - r.options.electionTimeoutMs
   const votes = (id: NodeId): boolean => {
-    const p = r.progress.get(id)
-    return p !== undefined && !p.amnesiac && p.answeredAt > since && p.match <= heir.match
+    const p = peerIfUp(r, id)
+    return p !== undefined && p.match <= heir.match
   }
   return (
     heir.priority > 0 && votes(heir.id) && electionOutcome(r.membership, r.options, votes) === 'won'

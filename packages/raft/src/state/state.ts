@@ -226,6 +226,8 @@ export class RaftState {
   priorityPause: Transferring<Progress>['priorityPause']
   /** For how many heartbeat intervals committed entries have waited for a leader's disk without a completed write. */
   stalledBeats = 0
+  /** The same for entries that wait for a read, without a completed one. */
+  unreadBeats = 0
   /** When the last entries for a removed replica have arrived, even over a slow line. */
   tellRemovedAfter: number = Number.NEGATIVE_INFINITY
   change: PendingChange | undefined
