@@ -505,4 +505,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A segment that is all alive does not keep the dead ones behind it on a full disk.',
     killedBy: test('reserve', 'behind whole segments'),
   },
+  {
+    id: 'storage-upkeep-close-before-answer',
+    file: `${src}/log/fs-log.ts`,
+    find: 'if (answered !== undefined) await answered',
+    replace: 'void answered',
+    breaks: 'The close of a log resolves after its last write.',
+    killedBy: test('closed-log', 'closes after a vote'),
+  },
+  {
+    id: 'storage-upkeep-close-during-finish',
+    file: `${src}/log/fs-log.ts`,
+    find: 'this.#snapshotCalls.add(call)',
+    replace: '',
+    breaks: 'A snapshot of a closed log does not rename the file of the next log.',
+    killedBy: test('closed-log', 'finished again'),
+  },
 ]

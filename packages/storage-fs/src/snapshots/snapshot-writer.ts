@@ -30,6 +30,8 @@ export interface SnapshotHome {
   readonly assertOpen: () => void
   /** Releases the reserve on a full disk; returns whether there was any. */
   readonly makeRoom: () => Promise<boolean>
+  /** Makes a close of the log wait for a call, and returns that call. */
+  readonly track: <T>(call: Promise<T>) => Promise<T>
   readonly release: () => void
   /** A snapshot is about to get its final name; a batch that names it may follow. */
   readonly finishing: (meta: SnapshotMeta) => void
@@ -104,7 +106,19 @@ export class FsSnapshotWriter implements SnapshotWriter {
     return this.#chunks * CHUNK_BYTES + this.#buffered
   }
 
-  async write(chunk: Uint8Array): Promise<void> {
+  write(chunk: Uint8Array): Promise<void> {
+    return this.#home.track(this.#write(chunk))
+  }
+
+  finish(): Promise<SnapshotMeta> {
+    return this.#home.track(this.#finish())
+  }
+
+  close(options: { readonly keep?: boolean | undefined } = {}): Promise<void> {
+    return this.#home.track(this.#close(options))
+  }
+
+  async #write(chunk: Uint8Array): Promise<void> {
     this.#assertOpen()
     let from = 0
     while (from < chunk.length) {
@@ -128,7 +142,7 @@ export class FsSnapshotWriter implements SnapshotWriter {
     this.#buffered = 0
   }
 
-  async finish(): Promise<SnapshotMeta> {
+  async #finish(): Promise<SnapshotMeta> {
     this.#assertOpen()
     this.#open = false
     const { fs, pipe, directory, owner } = this.#home
@@ -180,7 +194,7 @@ export class FsSnapshotWriter implements SnapshotWriter {
     }
   }
 
-  async close(options: { readonly keep?: boolean | undefined } = {}): Promise<void> {
+  async #close(options: { readonly keep?: boolean | undefined }): Promise<void> {
     if (!this.#open) return
     this.#open = false
     try {
