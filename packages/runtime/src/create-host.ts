@@ -41,7 +41,7 @@ import { Calls } from './calls.ts'
 import { chunkWindows } from './chunk-windows.ts'
 import { coreLimitsOf } from './core-limits.ts'
 import type { FrameRecord } from './frame.ts'
-import { FRAME_VERSION, readRecord, writeMessage } from './frame.ts'
+import { FRAME_VERSION, readRecord } from './frame.ts'
 import { answerForward, FORWARD_SERVICE } from './forwarding.ts'
 import type { Readiness } from './successor.ts'
 import { answerLeaderless, LEADERLESS_SERVICE } from './leaderless.ts'
@@ -59,6 +59,7 @@ import type { HostedReplica, ReplicaContext } from './hosted-replica.ts'
 import type { Meters } from './metrics.ts'
 import { createMeters } from './metrics.ts'
 import { openReplica } from './open-replica.ts'
+import { messageSender } from './message-sender.ts'
 import type { Outbox } from './outbox.ts'
 import { createOutbox } from './outbox.ts'
 import { ServedChunks } from './served-chunks.ts'
@@ -203,10 +204,7 @@ class RunningHost implements Host {
       closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', 5_000),
       reachable: (peer) => this.reachable(peer),
       peers: () => this.#reachable,
-      send: ({ group, tag, consensusFactory: { codec } }, to, message) =>
-        void this.#outbox.append(to, 'fast', (writer) =>
-          writeMessage(writer, group, tag, codec, message),
-        ),
+      send: messageSender(this.#outbox, clock, limits, logger),
       onFailed: (group, error) => this.#events.emit('replicaFailed', { group, error }),
       onClosed: (replica) => this.#forget(replica),
     }

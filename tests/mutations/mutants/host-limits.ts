@@ -75,4 +75,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/transport-memory/test/network.test.ts', name: 'behind small ones' },
     ],
   },
+  {
+    id: 'host-limits-large-message-unreported',
+    file: 'packages/runtime/src/message-sender.ts',
+    find: 'quietUntil.get(replica) ?? now',
+    replace: 'quietUntil.get(replica) ?? Infinity',
+    breaks: 'A message that exceeds a frame stops a replica without a warning.',
+    killedBy: ['packages/runtime/test/large-messages.test.ts'],
+  },
 ]
