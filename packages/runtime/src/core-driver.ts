@@ -94,6 +94,8 @@ export class CoreDriver
   #contained: ReplicaStart['contained']
   /** Until then no snapshot is taken for a peer. */
   #pausedUntil: number | undefined
+  /** Until then the last apply that took long counts. */
+  #slowUntil: number | undefined
   #inputs: Input[] = []
   #driving = false
   /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
@@ -151,6 +153,12 @@ export class CoreDriver
   /** Whether the state machine has not answered for a long time, as when its database hangs. */
   get isStalled(): boolean {
     return this.#apply.busyMs >= (this.#owner.leads ? LEADER_STALLED_MS : STALLED_MS)
+  }
+
+  /** Whether it follows, and an apply has just taken long: the same commands may take longer still at its leader. */
+  get wasSlow(): boolean {
+    const until = this.#slowUntil
+    return until !== undefined && !this.#owner.leads && this.#context.clock.now() < until
   }
 
   /** How many restores have begun that a query could see a part of. */
@@ -363,6 +371,9 @@ export class CoreDriver
 
   /** The apply lane: everything up to an index has been applied. */
   onApplied(index: LogIndex, entries: number, bytes: number): void {
+    if (this.#apply.busyMs >= STALLED_MS) {
+      this.#slowUntil = this.#context.clock.now() + LEADER_STALLED_MS
+    }
     this.drive({ type: 'applied', index })
     this.#owner.onApplied(index)
     if (this.#contained !== undefined) {

@@ -90,4 +90,19 @@ describe.each<[string, Algorithm]>([
     const { write } = await started(awake, { a: 30_000, b: 30_000, c: 30_000 })
     expect(await write(31_000)).toBe('done')
   })
+
+  test('writes succeed if they take long everywhere, and longest at the leader', async () => {
+    const { replica, outcome } = await started(algorithm, { a: 24_000, b: 16_000, c: 20_000 })
+    const { epoch } = replica('a').consensus()
+    // Reads keep the group awake.
+    const reads = async (): Promise<void> => {
+      for (let count = 0; count < 5; count++)
+        await outcome(replica('a').readBarrier('quorum'), 5_000)
+    }
+    for (let count = 0; count < 2; count++) {
+      const written = replica('a').propose(Uint8Array.of(1), { timeoutMs: 100_000 })
+      await Promise.all([written, reads()])
+    }
+    expect(replica('a').consensus()).toMatchObject({ role: 'leader', epoch })
+  })
 })

@@ -39,4 +39,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A command that takes long at all replicas causes no transfer of leadership.',
     killedBy: tests('takes long at all replicas'),
   },
+  {
+    id: 'stalled-machines-first-follower-takes-over',
+    file: `${src}/replica.ts`,
+    find: ' || this.#driver.wasSlow',
+    replace: '',
+    breaks: 'A follower that ends a long apply before its leader does not take over at once.',
+    killedBy: tests('longest at the leader'),
+  },
 ]
