@@ -69,10 +69,26 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-time-ahead-of-a-slow-clock',
     file: replica,
-    find: 'this.#time.found(context.time.now())',
-    replace: 'this.#time.found(undefined)',
+    find: 'this.#time.found(context.time.now(), laterMs)',
+    replace: 'this.#time.found(undefined, laterMs)',
     breaks: 'A host that had a slow clock while it was cut off ends no key early.',
     killedBy: ['packages/kv/test/time/corrected-times.test.ts'],
+  },
+  {
+    id: 'kv-time-lead-by-a-fast-clock',
+    file: `${time}/shard-time.ts`,
+    find: 'hasParted(shownMs, elapsedMs) ?',
+    replace: 'hasParted(shownMs, 0) ?',
+    breaks: 'A host whose slow clock caught up while it was cut off ends no key early.',
+    killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'catches up' }],
+  },
+  {
+    id: 'kv-time-lead-lost-by-each-reading',
+    file: `${time}/shard-time.ts`,
+    find: 'laterMs <= APART_MS',
+    replace: 'laterMs <= 0',
+    breaks: 'Keys of a shard that is ahead end in time at a leader whose clock runs slow.',
+    killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'runs slow' }],
   },
   {
     id: 'kv-time-commands-before-listeners',

@@ -70,7 +70,7 @@ export class ClusterTime {
   /** By how much the wall clock was ahead of the monotonic clock when it was looked at last. */
   #wallOffset: number
   #waiting: (() => void)[] = []
-  readonly #listeners = new Set<() => void>()
+  readonly #listeners = new Set<(laterMs: number) => void>()
   #timer: Timer | undefined
   #limit: Timer | undefined
   #isDeviating = false
@@ -120,9 +120,9 @@ export class ClusterTime {
 
   /**
    * Calls `listener` each time that the time was determined again or has changed, until the
-   * returned function is called.
+   * returned function is called. It is told how much later the time is: infinity if it was unknown.
    */
-  onFound(listener: () => void): Unsubscribe {
+  onFound(listener: (laterMs: number) => void): Unsubscribe {
     this.#listeners.add(listener)
     return () => void this.#listeners.delete(listener)
   }
@@ -314,8 +314,9 @@ export class ClusterTime {
     this.#limit?.cancel()
     this.#wallOffset = this.#readWall()
     this.#report()
+    const laterMs = this.#offset - last
     // Listeners first: they correct what the waiting commands are stamped with.
-    if (Math.abs(this.#offset - last) > STEP_MS) for (const listener of this.#listeners) listener()
+    if (Math.abs(laterMs) > STEP_MS) for (const listener of this.#listeners) listener(laterMs)
     this.#proceed()
   }
 

@@ -18,8 +18,12 @@ export interface ShardTime {
    * ahead of theirs is then at most {@link APART_MS} past log time.
    */
   applied(logMs: number, clusterMs: number | undefined): void
-  /** Records that the time of most hosts was determined again: log time may only have seemed ahead of the former one. */
-  found(clusterMs: number | undefined): void
+  /**
+   * Records that the time of most hosts was determined again: log time may only have seemed ahead of the former one.
+   *
+   * @param laterMs - how much later it is than the former one; infinity if it was unknown in between
+   */
+  found(clusterMs: number | undefined, laterMs: number): void
 }
 
 /**
@@ -39,7 +43,7 @@ export function shardTime(clock: Clock): ShardTime {
       const elapsedMs = clock.now() - sinceMs
       const expectedMs = logMs + elapsedMs * PACE
       let byMs = aheadAt(clusterMs)
-      if (Math.abs(clusterMs + byMs - expectedMs) > APART_MS + elapsedMs * DRIFT_MAX) {
+      if (hasParted(clusterMs + byMs - expectedMs, elapsedMs)) {
         byMs = Math.max(0, expectedMs - clusterMs)
         ahead = { byMs, atMs: clusterMs }
       }
@@ -52,12 +56,20 @@ export function shardTime(clock: Clock): ShardTime {
       // At once: later, a leader whose time was behind could not be told from the drift of this clock.
       if (ahead.byMs > 0 && clusterMs !== undefined) time.at(clusterMs)
     },
-    found(clusterMs) {
-      if (clusterMs === undefined) return
+    found(clusterMs, laterMs) {
+      // A clock that runs slow is corrected by less with each reading.
+      if (clusterMs === undefined || laterMs <= APART_MS) return
       // After a long time without commands, `at` would take the correction for the drift of this clock.
-      const byMs = Math.max(0, logMs + (clock.now() - sinceMs) * PACE - clusterMs)
+      const elapsedMs = clock.now() - sinceMs
+      const shownMs = logMs + elapsedMs * PACE - clusterMs
+      const byMs = hasParted(shownMs, elapsedMs) ? Math.max(0, shownMs) : 0
       if (byMs < aheadAt(clusterMs)) ahead = { byMs, atMs: clusterMs }
     },
   }
   return time
+}
+
+/** Whether a difference is more than the drift of this clock explains. */
+function hasParted(differenceMs: number, elapsedMs: number): boolean {
+  return Math.abs(differenceMs) > APART_MS + elapsedMs * DRIFT_MAX
 }

@@ -26,6 +26,8 @@ export class StillHosts {
   readonly hanging = new Set<string>()
   /** How far the date of a host's clock is off, in milliseconds. */
   readonly wallOffsetsMs = new Map<string, number>()
+  /** How much time both clocks of a host have gained by running at another rate, in whole milliseconds. */
+  readonly gainsMs = new Map<string, number>()
   readonly #ids: readonly string[]
 
   constructor(...ids: readonly string[]) {
@@ -62,9 +64,10 @@ export class StillHosts {
 
   #clockOf(id: string): Clock {
     const { clock } = this
+    const gainMs = (): number => this.gainsMs.get(id) ?? 0
     return {
-      now: () => clock.now(),
-      wallNow: () => clock.wallNow() + (this.wallOffsetsMs.get(id) ?? 0),
+      now: () => clock.now() + gainMs(),
+      wallNow: () => clock.wallNow() + gainMs() + (this.wallOffsetsMs.get(id) ?? 0),
       setTimer: (delayMs, run) => clock.setTimer(delayMs, run),
       defer: (run) => clock.defer(run),
     }

@@ -1,11 +1,16 @@
 // A host that is cut off goes by its own clock once that is set. Where the clock is slow, log time seems to be ahead,
 // but only until the host has the time of the majority again.
+import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { expect, test } from 'vitest'
+import { encodeCommand } from '../../src/machine/command.ts'
 import { pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 
-test('a host that had a slow clock while it was cut off ends no key early', async () => {
+test.each([
+  ['has a slow clock', 0],
+  ['has a slow clock that catches up', 80],
+])('a host that %s while it is cut off ends no key early', async (_, gainPerSecondMs) => {
   const still = new StillHosts('a', 'b', 'c')
   const options = { consensus: raft() }
   const kv = await still.store('a', options)
@@ -17,7 +22,10 @@ test('a host that had a slow clock while it was cut off ends no key early', asyn
 
   still.network.cut(slow)
   still.wallOffsetsMs.set(slow, -10_000)
-  await pass(still.clock, 120_000, 100)
+  for (let second = 1; second <= 120; second++) {
+    still.gainsMs.set(slow, second * gainPerSecondMs)
+    await pass(still.clock, 1_000, 100)
+  }
   still.network.heal(slow)
   await pass(still.clock, 15_000, 100)
   await still.run(kv.admin.transferLeader(0, slow))
@@ -25,5 +33,29 @@ test('a host that had a slow clock while it was cut off ends no key early', asyn
   await pass(still.clock, endMs - 1_000 - still.clock.now(), 100)
   expect(await still.run(kv.get('key'))).toBeDefined()
   await pass(still.clock, 2_000, 100)
+  expect(await still.run(kv.get('key'))).toBeUndefined()
+})
+
+test('a leader whose clock runs slow prolongs no key of a shard that is ahead', async () => {
+  const still = new StillHosts('a', 'b', 'c')
+  const options = { consensus: raft() }
+  const kv = await still.store('a', options)
+  for (const id of ['b', 'c']) await still.store(id, options)
+  await still.run(kv.put('key', 'v'))
+  await still.run(kv.admin.transferLeader(0, 'a'))
+  const timeMs = still.clock.wallNow() + 3_600_000
+  const tick = encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs })
+  await still.run((kv.replica(0) as Replica).propose(tick))
+  await still.run(kv.put('key', 'v', { ttlMs: 60_000 }))
+
+  const passSlowly = async (ms: number): Promise<void> => {
+    for (let left = ms; left > 0; left -= 100) {
+      still.gainsMs.set('a', (still.gainsMs.get('a') ?? 0) - 8)
+      await pass(still.clock, 100)
+    }
+  }
+  await passSlowly(59_000)
+  expect(await still.run(kv.get('key'))).toBeDefined()
+  await passSlowly(2_500)
   expect(await still.run(kv.get('key'))).toBeUndefined()
 })
