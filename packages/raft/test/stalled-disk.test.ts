@@ -3,7 +3,7 @@ import type { NodeId } from '@quorate/core'
 import { encodeUtf8, noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
 import type { Group } from './scenarios.ts'
-import { elect, groupOf, put } from './scenarios.ts'
+import { elect, groupOf, live, put } from './scenarios.ts'
 
 /** A group in which c has missed entries that its leader a no longer has in memory. */
 function withLaggard(): Group {
@@ -88,5 +88,24 @@ test('a leader with a stalled disk stays if a witness would not vote for its suc
   group.delay('a', { reads: true })
   group.propose('a', encodeUtf8('x'))
   stall(group, 15_000)
+  expect(group.leader()).toBe('a')
+})
+
+test('leadership returns to a preferred voter only once its disk reads again', () => {
+  const more = { limits: { logWindowBytesMax: 256 }, own: { a: { priority: 2 } } }
+  const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] }, {}, more)
+  elect(group, 'a')
+  for (let n = 0; n < 20; n++) put(group, 'a', `${n}`.repeat(100))
+  group.crash('a')
+  group.restart('a')
+  group.delay('a', { reads: true })
+  live(group, 20_000)
+  for (let n = 0; n < 20; n++) {
+    put(group, group.leader() as NodeId, 'x')
+    live(group, 1_000)
+  }
+  group.delay('a', {})
+  put(group, group.leader() as NodeId, 'y')
+  live(group, 20_000)
   expect(group.leader()).toBe('a')
 })

@@ -207,4 +207,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader with a stalled disk does not count on a voter that is down.',
     killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
   },
+  {
+    id: 'stalled-leaders-raft-returns-unread',
+    file: 'packages/raft/src/follower/election-timer.ts',
+    find: '  if (r.unreadBeats > 0) return 0\n',
+    replace: '',
+    breaks: 'Leadership does not return by priority to a disk that answers no read.',
+    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+  },
 ]

@@ -160,5 +160,7 @@ export function refilling(r: RaftState): boolean {
 
 /** The current leadership priority of this replica: 0 if it cannot or should not lead. */
 export function leaderPriority(r: RaftState): number {
+  // Its disk has answered no read since one held it up as the leader.
+  if (r.unreadBeats > 0) return 0
   return r.avoidsLeading || !promotable(r) ? 0 : r.options.priority
 }
