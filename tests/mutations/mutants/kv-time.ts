@@ -77,8 +77,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-time-lead-by-a-fast-clock',
     file: `${time}/shard-time.ts`,
-    find: 'hasParted(shownMs, elapsedMs) ?',
-    replace: 'hasParted(shownMs, 0) ?',
+    find: '(1 - DRIFT_MAX)',
+    replace: 'PACE',
     breaks: 'A host whose slow clock caught up while it was cut off ends no key early.',
     killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'catches up' }],
   },

@@ -120,7 +120,8 @@ export class ClusterTime {
 
   /**
    * Calls `listener` each time that the time was determined again or has changed, until the
-   * returned function is called. It is told how much later the time is: infinity if it was unknown.
+   * returned function is called. Its argument is how much later the time is: infinity if it was unknown, or has just
+   * been agreed.
    */
   onFound(listener: (laterMs: number) => void): Unsubscribe {
     this.#listeners.add(listener)
@@ -306,11 +307,13 @@ export class ClusterTime {
     const isClear = isMost && (before !== undefined || high - low <= STEP_MS)
     const goesOn = this.#isAgreed || (this.#isKnown && fresh.length > 0)
     if (!goesOn && !isClear && !isLate) return
-    const last = this.#isKnown ? (this.#offset as number) : Number.NEGATIVE_INFINITY
+    const isAgreed = isClear || before !== undefined
+    const isNew = !this.#isKnown || (isAgreed && !this.#isAgreed)
+    const last = isNew ? Number.NEGATIVE_INFINITY : (this.#offset as number)
     this.#offset = Math.min(high, Math.max(low, before ?? low))
     this.#isKnown = true
     this.#awaitsNew = false
-    this.#isAgreed = isClear || before !== undefined
+    this.#isAgreed = isAgreed
     this.#limit?.cancel()
     this.#wallOffset = this.#readWall()
     this.#report()

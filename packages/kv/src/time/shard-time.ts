@@ -21,7 +21,7 @@ export interface ShardTime {
   /**
    * Records that the time of most hosts was determined again: log time may only have seemed ahead of the former one.
    *
-   * @param laterMs - how much later it is than the former one; infinity if it was unknown in between
+   * @param laterMs - how much later it is than the former one; infinity if that was unknown, or not agreed
    */
   found(clusterMs: number | undefined, laterMs: number): void
 }
@@ -43,7 +43,7 @@ export function shardTime(clock: Clock): ShardTime {
       const elapsedMs = clock.now() - sinceMs
       const expectedMs = logMs + elapsedMs * PACE
       let byMs = aheadAt(clusterMs)
-      if (hasParted(clusterMs + byMs - expectedMs, elapsedMs)) {
+      if (Math.abs(clusterMs + byMs - expectedMs) > APART_MS + elapsedMs * DRIFT_MAX) {
         byMs = Math.max(0, expectedMs - clusterMs)
         ahead = { byMs, atMs: clusterMs }
       }
@@ -60,16 +60,10 @@ export function shardTime(clock: Clock): ShardTime {
       // A clock that runs slow is corrected by less with each reading.
       if (clusterMs === undefined || laterMs <= APART_MS) return
       // After a long time without commands, `at` would take the correction for the drift of this clock.
-      const elapsedMs = clock.now() - sinceMs
-      const shownMs = logMs + elapsedMs * PACE - clusterMs
-      const byMs = hasParted(shownMs, elapsedMs) ? Math.max(0, shownMs) : 0
+      // Only the lead that is certain at any rate of this clock is kept.
+      const byMs = Math.max(0, logMs + (clock.now() - sinceMs) * (1 - DRIFT_MAX) - clusterMs)
       if (byMs < aheadAt(clusterMs)) ahead = { byMs, atMs: clusterMs }
     },
   }
   return time
-}
-
-/** Whether a difference is more than the drift of this clock explains. */
-function hasParted(differenceMs: number, elapsedMs: number): boolean {
-  return Math.abs(differenceMs) > APART_MS + elapsedMs * DRIFT_MAX
 }

@@ -8,17 +8,23 @@ import { pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 
 test.each([
-  ['has a slow clock', 0],
-  ['has a slow clock that catches up', 80],
-])('a host that %s while it is cut off ends no key early', async (_, gainPerSecondMs) => {
+  ['has a slow clock', 0, 0],
+  ['has a slow clock that catches up', 80, 0],
+  ['has a slow clock that catches up, and a shard that is ahead,', 80, 3_600_000],
+])('a host that %s while it is cut off ends no key early', async (_, gainPerSecondMs, aheadMs) => {
   const still = new StillHosts('a', 'b', 'c')
   const options = { consensus: raft() }
   const kv = await still.store('a', options)
   for (const id of ['b', 'c']) await still.store(id, options)
+  await still.run(kv.put('key', 'v'))
+  await still.run(kv.admin.transferLeader(0, 'a'))
+  const timeMs = still.clock.wallNow() + aheadMs
+  const tick = encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs })
+  await still.run((kv.replica(0) as Replica).propose(tick))
   await still.run(kv.put('key', 'v', { ttlMs: 150_000 }))
   const endMs = still.clock.now() + 150_000
   await pass(still.clock, 1_000, 100)
-  const slow = kv.replica(0)?.consensus().leader === 'c' ? 'b' : 'c'
+  const slow = 'c'
 
   still.network.cut(slow)
   still.wallOffsetsMs.set(slow, -10_000)
@@ -32,7 +38,8 @@ test.each([
 
   await pass(still.clock, endMs - 1_000 - still.clock.now(), 100)
   expect(await still.run(kv.get('key'))).toBeDefined()
-  await pass(still.clock, 2_000, 100)
+  // A shard that is ahead may lose a tenth of the time since its last command.
+  await pass(still.clock, aheadMs === 0 ? 2_000 : 14_000, 100)
   expect(await still.run(kv.get('key'))).toBeUndefined()
 })
 
