@@ -544,4 +544,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move to a disk that refuses writes is abandoned, also if the disk reports space.',
     killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'full quota' }],
   },
+  {
+    id: 'kv-moves-votes-before-restore',
+    file: 'packages/kv/src/placement/caught-up.ts',
+    find: 'if (waitedMs >= WAIT_MAX_MS) return false',
+    replace: 'if (waitedMs >= WAIT_MAX_MS) return true',
+    breaks: 'A new replica becomes a voter only once it has restored its snapshot.',
+    killedBy: ['packages/kv/test/placement/restoring-learners.test.ts'],
+  },
 ]

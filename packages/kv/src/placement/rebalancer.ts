@@ -379,9 +379,13 @@ export class Rebalancer {
     const isOut = (id: NodeId): boolean =>
       isLost(id) || (!named.includes(id) && this.#unreached.lasts(group.leader, id))
     if (!hasPromoted(moving) && (await this.#givenUp(shard, move, group, isOut, epoch))) return
-    await Promise.all(
-      missing.map((id) => reconciler.ask(id, { op: 'prepare', shard }, STEP_TIMEOUT_MS)),
-    )
+    const prepare = (id: NodeId): Promise<unknown> =>
+      reconciler.ask(
+        id,
+        { op: 'prepare', shard, isLearner: learners.includes(id) },
+        STEP_TIMEOUT_MS,
+      )
+    await Promise.all(missing.map(prepare))
     if (missing.some((id) => !learners.includes(id))) {
       const bytes = group.bytes * missing.filter((id) => !learners.includes(id)).length
       if (!this.#limiter.take(bytes)) return

@@ -14,6 +14,7 @@ import type { Store } from '../store/store.ts'
 import { THE_MAP, decodeAdmin, encodeAdmin, encodeAnswerJson } from './admin.ts'
 import type { AdminRequest, FailedReplicas } from './admin.ts'
 import { proposeOrder } from './as-mapped.ts'
+import { isReady } from './caught-up.ts'
 import { withFullDisk } from './failures.ts'
 import { answerForGroup } from './group-requests.ts'
 import type { Loss } from './loss.ts'
@@ -327,10 +328,7 @@ export class Reconciler implements Administration {
     })
   }
 
-  /**
-   * Whether this host's replica of the map gets changes; a removed one may not notice that it does
-   * not.
-   */
+  /** Whether this host's replica of the map gets changes; a removed one may not notice that it does not. */
   #isTold(replica: Replica | undefined): boolean {
     if (replica === undefined) return false
     const { leader, membership } = replica.consensus()
@@ -530,6 +528,7 @@ export class Reconciler implements Administration {
   }
 
   async answer(payload: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const { store } = this.#context
     const request = decodeAdmin(payload)
     if (isUserRequest(request)) return this.#users.answer(request, timeoutMs)
     switch (request.op) {
@@ -548,7 +547,7 @@ export class Reconciler implements Administration {
         const known = request.operation && this.#context.map()?.machine.outcome(request.operation)
         if (known) return encodeAnswerJson(known)
         const propose = (leftMs: number, command: ShardMapChange): Promise<Uint8Array> =>
-          proposeOrder(this.#context.store, this.#map(), { ...request, command }, leftMs)
+          proposeOrder(store, this.#map(), { ...request, command }, leftMs)
         return this.#users.admit(request.command, timeoutMs, propose, request.ifUnlisted)
       }
       case 'outcome': {
@@ -560,8 +559,11 @@ export class Reconciler implements Administration {
         await this.fetch({ timeoutMs })
         // Until the lane has got this far, the replica may be one that an older map has it drop.
         const isCurrent = await this.#waitFor(this.#lane, timeoutMs)
-        if (isCurrent && this.#context.store.replica(request.shard)) return encodeAnswerJson(true)
-        throw new QuorateError('UNAVAILABLE', `shard ${request.shard} has no replica here yet`)
+        if (isCurrent && (await isReady(store, request))) return encodeAnswerJson(true)
+        throw new QuorateError(
+          'UNAVAILABLE',
+          `shard ${request.shard} has no ready replica here yet`,
+        )
       }
       case 'prepare-map':
         await this.fetch({ timeoutMs })
@@ -569,7 +571,7 @@ export class Reconciler implements Administration {
         if (this.#context.map() !== undefined) return encodeAnswerJson(true)
         throw new QuorateError('UNAVAILABLE', 'the map has no replica here yet')
       default:
-        return answerForGroup(this.#context.store, request, timeoutMs)
+        return answerForGroup(store, request, timeoutMs)
     }
   }
 

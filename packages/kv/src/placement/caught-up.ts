@@ -1,0 +1,30 @@
+// The leader of a shard knows only the log of a new replica, which is complete once it has stored a snapshot. The restore
+// may take long or fail, and a voter serves nothing before its end.
+import { pause } from '../pause.ts'
+import type { Store } from '../store/store.ts'
+import type { AdminRequest } from './admin.ts'
+
+/** The other moves wait for the answer. */
+const WAIT_MAX_MS = 1_000
+const LOOK_EVERY_MS = 50
+
+/** Whether this host has the replica for a move. A learner also has to apply soon all that it now knows to be committed. */
+export async function isReady(
+  store: Store,
+  { shard, isLearner }: AdminRequest & { readonly op: 'prepare' },
+): Promise<boolean> {
+  const served = store.replica(shard)
+  if (served === undefined || isLearner !== true) return served !== undefined
+  const { replica } = served
+  const { commitIndex } = replica.consensus()
+  for (
+    let waitedMs = 0;
+    replica.consensus().appliedIndex < commitIndex;
+    waitedMs += LOOK_EVERY_MS
+  ) {
+    if (waitedMs >= WAIT_MAX_MS) return false
+    await pause(store.host.clock, LOOK_EVERY_MS)
+    if (store.replica(shard) !== served) return false
+  }
+  return true
+}
