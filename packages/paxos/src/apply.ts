@@ -10,6 +10,7 @@ import type { PaxosState } from './state/state.ts'
  * of a ballot, and its replica, after a crash, take part in a smaller one.
  */
 export function deliver(r: PaxosState): void {
+  if (r.applyReading === 0) r.applyReadingSince = r.now
   if (!r.refilling && r.durableSeq >= r.promiseSeq) deliverUpTo(r, r.decided)
 }
 

@@ -8,10 +8,10 @@ import type { Group } from './group.ts'
 import { live, loseAll, pass } from './group.ts'
 
 /** A group that a leads, with at most one long entry in memory. */
-function started(options: PaxosOptions = {}): Group {
+function started(options: PaxosOptions = {}, voters = ['a', 'b', 'c']): Group {
   const group: Group = new CoreCluster({
     consensus: paxos(options),
-    members: { voters: ['a', 'b', 'c'] },
+    members: { voters },
     limits: { logWindowBytesMax: 256 },
   })
   group.campaign('a')
@@ -106,5 +106,45 @@ test('a leader with a stalled disk stays if no other can be elected without it',
   const group = started({ quorums: { prepare: 3, accept: 2 } })
   leaveBothBehind(group)
   stall(group, 15_000)
+  expect(group.leader()).toBe('a')
+})
+
+/** The leaders in 20 s of writes, while some disks write but answer no read of the entries to apply. */
+function leadersWithUnread(group: Group, unread: readonly NodeId[]): NodeId[] {
+  for (const id of unread) group.delay(id, { reads: true })
+  for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
+  group.persist('a')
+  pass(group, group.ids, { disks: [] })
+  const leaders: NodeId[] = []
+  for (let passed = 0; passed < 20_000; passed += 50) {
+    group.advance(50)
+    pass(group, group.ids)
+    const leader = group.leader()
+    if (leader === undefined) continue
+    if (leader !== leaders.at(-1)) leaders.push(leader)
+    group.propose(leader, Uint8Array.of(1))
+  }
+  return leaders
+}
+
+test('a leader that cannot read what it has to apply chooses a successor that can', () => {
+  const group = started({}, ['a', 'b', 'c', 'd', 'e'])
+  expect(leadersWithUnread(group, ['a', 'b'])).toEqual(['a', 'c'])
+})
+
+test('leadership does not return by priority to a voter that cannot read what it has to apply', () => {
+  const group: Group = new CoreCluster({
+    consensus: {
+      ...paxos(),
+      create: (init) => paxos({ priority: init.id === 'a' ? 2 : 1 }).create(init),
+    },
+    members: { voters: ['a', 'b', 'c'] },
+    limits: { logWindowBytesMax: 256 },
+  })
+  group.campaign('a')
+  live(group, 200)
+  expect(leadersWithUnread(group, ['a'])).toEqual(['a', 'b'])
+  group.delay('a', {})
+  live(group, 2_000)
   expect(group.leader()).toBe('a')
 })

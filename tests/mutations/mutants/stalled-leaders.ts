@@ -192,6 +192,14 @@ export const mutants: readonly Mutant[] = [
     killedBy,
   },
   {
+    id: 'stalled-leaders-paxos-unread-successor',
+    file: 'packages/paxos/src/state/capability.ts',
+    find: '  if (cannotApply(r)) return 0\n',
+    replace: '',
+    breaks: 'Leadership does not go to a voter that cannot read what it has to apply.',
+    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+  },
+  {
     id: 'stalled-leaders-paxos-promises-unread',
     file: 'packages/paxos/src/follower/promise.ts',
     find: 'r.now < r.abstainsUntil',

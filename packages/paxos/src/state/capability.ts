@@ -44,7 +44,13 @@ export function mayPrepare(r: PaxosState): boolean {
 
 /** The current leadership priority of this replica: 0 if it cannot or should not lead. */
 export function leaderPriority(r: PaxosState): number {
+  if (cannotApply(r)) return 0
   return r.avoidsLeading || !mayLead(r) ? 0 : r.options.priority
+}
+
+/** Whether a read of entries to apply is overdue. As a leader it would answer no call, however complete its log is. */
+function cannotApply(r: PaxosState): boolean {
+  return r.applyReading !== 0 && r.now - r.applyReadingSince >= r.options.electionTimeoutMs
 }
 
 /** Whether it is the only voter. */

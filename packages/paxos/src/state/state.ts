@@ -122,6 +122,8 @@ export class PaxosState {
   readonly applyInflight: Inflight = inflight()
   /** The current read of old entries to apply; 0: none. */
   applyReading = 0
+  /** When that read began. */
+  applyReadingSince = 0
 
   /** The last batch issued. */
   seq = 0
