@@ -148,3 +148,19 @@ test('leadership does not return by priority to a voter that cannot read what it
   live(group, 2_000)
   expect(group.leader()).toBe('a')
 })
+
+test('a voter that cannot read its log for one candidate does not hold up the next', () => {
+  const group = started({}, ['a', 'b', 'c', 'd', 'e'])
+  group.delay('b', { reads: true })
+  for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
+  pass(group, ['a', 'b'])
+  loseAll(group)
+  group.crash('a')
+  group.replica('b').running.avoidLeading?.(true)
+  // Its promise is the first that arrives.
+  for (let passed = 0; passed < 6_000; passed += 10) {
+    group.advance(10)
+    pass(group, ['b', 'c', 'd', 'e'])
+  }
+  expect(['c', 'd', 'e']).toContain(group.leader())
+})

@@ -200,6 +200,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
   },
   {
+    id: 'stalled-leaders-paxos-adopts-unread',
+    file: 'packages/paxos/src/follower/promise.ts',
+    find: ' && readsForCandidate(r)',
+    replace: ' && false',
+    breaks: 'A voter that cannot read its log does not hold up one election after the other.',
+    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+  },
+  {
     id: 'stalled-leaders-paxos-promises-unread',
     file: 'packages/paxos/src/follower/promise.ts',
     find: 'r.now < r.abstainsUntil',

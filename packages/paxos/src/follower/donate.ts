@@ -22,7 +22,7 @@ export function handlePull(r: PaxosState, from: NodeId, m: Pull): void {
   }
   if (r.donations.size >= DONATIONS_MAX) return
   r.readId += 1
-  r.donations.set(r.readId, { to: from, config: m.config, ballot: m.ballot })
+  r.donations.set(r.readId, { to: from, config: m.config, ballot: m.ballot, since: r.now })
   r.out.readEntries({
     id: r.readId,
     first: m.first,

@@ -10,16 +10,31 @@ import type { Prepare } from '../wire/messages.ts'
 import { becomeFollower } from './become-follower.ts'
 import { becomeContent, wake } from './election-timer.ts'
 
+// So many election timeouts an unanswered read for one candidate delays the promise to the next.
+const UNREAD_TIMEOUTS = 5
+
 /** Promises a ballot, unless a larger one or a leader's lease forbids it. */
 export function handlePrepare(r: PaxosState, from: NodeId, m: Prepare): void {
   if (m.ballot < r.promised) return sendNack(r, from)
   if (r.now < r.abstainsUntil && m.ballot > r.promised) return
+  if (m.ballot > r.promised && readsForCandidate(r)) return
   if (!mayFollow(r, from, m.ballot, leaseGivenUp(r, m))) return
   const isRepeated = m.ballot === r.promised
   if (isRepeated) r.mark('paxos/prepare/again')
   else promise(r, m.ballot)
   // The first answer may be on a slow line, where copies of its entries would hold up every election.
   sendPromise(r, from, isRepeated ? undefined : m)
+}
+
+/** Whether the owner of the promised ballot waits for an overdue read of this log. The next candidate would adopt it too, and wait. */
+function readsForCandidate(r: PaxosState): boolean {
+  const { heartbeatIntervalMs, electionTimeoutMs } = r.options
+  return [...r.donations.values()].some(({ ballot, since }) => {
+    const ms = r.now - since
+    return (
+      ballot === r.promised && ms > heartbeatIntervalMs && ms < UNREAD_TIMEOUTS * electionTimeoutMs
+    )
+  })
 }
 
 /**

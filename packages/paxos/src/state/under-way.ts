@@ -150,6 +150,8 @@ export interface Donation {
   readonly config: number
   /** The ballot that the pull named. */
   readonly ballot: Ballot
+  /** When the read began. */
+  readonly since: number
   /** Whether its host has been unreachable since: the request is no sign of life then. */
   readonly isLost?: true
 }
