@@ -164,3 +164,17 @@ test('a voter that cannot read its log for one candidate does not hold up the ne
   }
   expect(['c', 'd', 'e']).toContain(group.leader())
 })
+
+test('a leader that still writes is replaced if one voter waits for a read and one for a snapshot', () => {
+  const group = started()
+  writeWithout(group, 'c')
+  group.snapshot('a')
+  group.stabilize(['a', 'b'])
+  leaveBothBehind(group)
+  group.delay('a', { reads: true })
+  for (let passed = 0; passed < 12_000; passed += 50) {
+    group.advance(50)
+    pass(group, group.ids)
+  }
+  expect(['b', 'c']).toContain(group.leader())
+})

@@ -208,6 +208,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
   },
   {
+    id: 'stalled-leaders-paxos-read-beside-snapshot',
+    file: 'packages/paxos/src/leader/tick.ts',
+    find: 'decidableByOthers(r, isHeldUp)',
+    replace: 'decidableByOthers(r, waits)',
+    breaks: 'A leader is replaced if one voter waits for its read, and another for its snapshot.',
+    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+  },
+  {
     id: 'stalled-leaders-paxos-promises-unread',
     file: 'packages/paxos/src/follower/promise.ts',
     find: 'r.now < r.abstainsUntil',

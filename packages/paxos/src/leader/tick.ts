@@ -42,7 +42,8 @@ function waitsForDisk(r: PaxosState): boolean {
 /** Whether the others need a read of this disk to decide more without this leader. */
 function othersWaitForRead(r: PaxosState): boolean {
   const waits = (p: Progress): boolean => awaitsRead(r, p)
-  return r.peers.some(waits) && decidableByOthers(r, waits) > r.decided
+  const isHeldUp = (p: Progress): boolean => waits(p) || p.state === 'snapshot'
+  return r.peers.some(waits) && decidableByOthers(r, isHeldUp) > r.decided
 }
 
 /** How far the others would decide without this leader if those that answer and wait had its whole log. */
