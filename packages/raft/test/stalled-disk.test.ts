@@ -78,6 +78,19 @@ test('a leader steps down if every successor waits for entries from its stalled 
   expectWrite(group)
 })
 
+test('a leader that still writes is replaced if one voter waits for a read and one for a snapshot', () => {
+  const group = withLaggard()
+  group.snapshot('a')
+  group.stabilize(['a', 'b'])
+  leaveBothBehind(group)
+  // It can win an election again, and then steps down again.
+  for (let passed = 0; passed < 60_000 && group.leader() !== 'b'; passed += 50) {
+    group.persist('a')
+    stall(group, 50)
+  }
+  expect(group.leader()).toBe('b')
+})
+
 test('a leader with a stalled disk stays if a witness would not vote for its successor', () => {
   const members = { voters: ['a', 'b', 'c'], witnesses: ['b'] }
   const group = groupOf({ tracer: noTracer }, members, {}, { limits: { logWindowBytesMax: 256 } })

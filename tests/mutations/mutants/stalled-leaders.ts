@@ -87,8 +87,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-raft-keeps-snapshot',
     file: 'packages/raft/src/leader/tick.ts',
-    find: ' || awaitsSnapshot(r, id)',
-    replace: '',
+    find: 'hasWitness(id) || awaitsRead(r, id) || awaitsSnapshot(r, id)',
+    replace: 'hasWitness(id) || awaitsRead(r, id)',
     breaks: 'A leader is replaced if a needed voter waits for a snapshot from its stalled disk.',
     killedBy: ['packages/raft/test/stalled-disk.test.ts'],
   },
@@ -214,6 +214,14 @@ export const mutants: readonly Mutant[] = [
     replace: 'decidableByOthers(r, waits)',
     breaks: 'A leader is replaced if one voter waits for its read, and another for its snapshot.',
     killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+  },
+  {
+    id: 'stalled-leaders-raft-read-beside-snapshot',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: ' || awaitsSnapshot(r, id) ? r.log.lastIndex',
+    replace: ' ? r.log.lastIndex',
+    breaks: 'A leader is replaced if one voter waits for its read, and another for its snapshot.',
+    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-promises-unread',

@@ -53,7 +53,7 @@ function waitsForDisk(r: RaftState): boolean {
 function othersWaitForRead(r: RaftState): boolean {
   if (!r.peers.some((p) => awaitsRead(r, p.id))) return false
   const reach = (id: NodeId): number =>
-    awaitsRead(r, id) ? r.log.lastIndex : id === r.id ? 0 : r.matchOf(id)
+    awaitsRead(r, id) || awaitsSnapshot(r, id) ? r.log.lastIndex : id === r.id ? 0 : r.matchOf(id)
   return committableAt(r, reach) > r.commitIndex
 }
 
