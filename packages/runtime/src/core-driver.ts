@@ -39,7 +39,7 @@ import { ignore } from './waiting.ts'
 const DEFAULT_POLICY: SnapshotPolicy = {}
 /** The least pause after a snapshot for a peer that did not fit on the disk. */
 const FULL_PAUSE_MS = 5_000
-/** A state machine that has not answered one call for so long counts as stalled. */
+/** A state machine, or a log that is read, counts as stalled after so long without an answer. */
 const STALLED_MS = 10_000
 /** A leader waits longer: by then the others have reported if the same commands take long for them too. */
 const LEADER_STALLED_MS = 15_000
@@ -96,6 +96,10 @@ export class CoreDriver
   #pausedUntil: number | undefined
   /** Until then the last apply that took long counts. */
   #slowUntil: number | undefined
+  /** How many reads of the log are pending. */
+  #reads = 0
+  /** Since when none of them has ended. */
+  #readsSinceMs = 0
   #inputs: Input[] = []
   #driving = false
   /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
@@ -150,9 +154,11 @@ export class CoreDriver
     return this.#apply.isRestoring && this.stateMachine.restoresAtomically !== true
   }
 
-  /** Whether the state machine has not answered for a long time, as when its database hangs. */
+  /** Whether the state machine, or a read of the log, has not answered for a long time, as when a database hangs. */
   get isStalled(): boolean {
-    return this.#apply.busyMs >= (this.#owner.leads ? LEADER_STALLED_MS : STALLED_MS)
+    const readMs = this.#reads === 0 ? 0 : this.#context.clock.now() - this.#readsSinceMs
+    const waitedMs = Math.max(this.#apply.busyMs, readMs)
+    return waitedMs >= (this.#owner.leads ? LEADER_STALLED_MS : STALLED_MS)
   }
 
   /** Whether it follows, and an apply has just taken long: the same commands may take longer still at its leader. */
@@ -216,7 +222,7 @@ export class CoreDriver
     this.#avoids = avoid
     this.#core.avoidLeading?.(avoid)
     if (!this.isStalled || this.#apply.isRestoring) return
-    const message = 'the state machine does not finish an apply; check its storage'
+    const message = 'an apply or a read of the log does not end; check the storage'
     this.#context.logger.warn({ group: this.group }, message)
   }
 
@@ -322,8 +328,14 @@ export class CoreDriver
 
   #readEntries({ id, ...range }: Effects['readEntries'][number]): void {
     const seq = this.#storage.lastSeq
+    const { clock } = this.#context
+    if (this.#reads++ === 0) this.#readsSinceMs = clock.now()
     readBack(this.log, range, () => this.#storage.truncatingSeq > seq).then(
-      (entries) => this.drive({ type: 'entriesRead', id, entries }),
+      (entries) => {
+        this.#reads--
+        this.#readsSinceMs = clock.now()
+        this.drive({ type: 'entriesRead', id, entries })
+      },
       (error: QuorateError) => this.onFailed(error),
     )
   }

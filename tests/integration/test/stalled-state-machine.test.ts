@@ -1,4 +1,4 @@
-// A leader whose state machine does not answer, as when its database hangs, while its log works.
+// A leader whose state machine does not answer, as when its database hangs, or whose log writes but answers no read.
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
 import { noLogger } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
@@ -16,16 +16,21 @@ type Algorithm = (options: {
   readonly hibernateAfterMs?: number
 }) => ConsensusFactory
 
-/** A group that has elected `a`, which has the highest priority. Each apply of a host takes as long as `applyMs` says. */
-async function started(algorithm: Algorithm, applyMs: Readonly<Record<NodeId, number>>) {
+/** A group that has elected `a`, which has the highest priority. Each apply of a host takes `applyMs`, and each read `readMs`. */
+async function started(
+  algorithm: Algorithm,
+  applyMs: Readonly<Record<NodeId, number>>,
+  readMs: Readonly<Record<NodeId, number>> = {},
+) {
   const clock = manualClock()
   const network = memoryNetwork({ clock })
   const replicas = new Map<NodeId, Replica>()
   const warned: NodeId[] = []
+  const pause = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve))
   for (const id of voters) {
     const stateMachine: StateMachine = {
       async apply(commands) {
-        await new Promise<void>((resolve) => clock.setTimer(applyMs[id] ?? 1, resolve))
+        await pause(applyMs[id] ?? 1)
         return commands.map(({ payload }) => payload)
       },
       query: (query) => query,
@@ -34,7 +39,15 @@ async function started(algorithm: Algorithm, applyMs: Readonly<Record<NodeId, nu
     }
     const logger = { ...noLogger, warn: () => void warned.push(id) }
     const [transport, storage] = [network.transport(), memoryStorage()]
-    const host = await createHost({ id, clock, logger, transport, storage })
+    const open = storage.group.bind(storage)
+    storage.group = (...args) => {
+      const log = open(...args)
+      const read = log.read.bind(log)
+      log.read = (range) => pause(readMs[id] ?? 1).then(() => read(range))
+      return log
+    }
+    const limits = { logWindowBytesMax: 256 }
+    const host = await createHost({ id, clock, logger, transport, storage, limits })
     const consensus = algorithm({ priority: id === 'a' ? 2 : 1 })
     const options = { group: 'g', consensus, stateMachine, members: { voters } }
     replicas.set(id, await host.createReplica(options))
@@ -55,7 +68,7 @@ async function started(algorithm: Algorithm, applyMs: Readonly<Record<NodeId, nu
     outcome(replica(leader()).propose(Uint8Array.of(1), { timeoutMs: 100_000 }), ms)
   await clock.advance(20_000)
   expect(leader()).toBe('a')
-  return { replica, leader, outcome, write, warned }
+  return { network, replica, leader, outcome, write, warned }
 }
 
 describe.each<[string, Algorithm]>([
@@ -76,6 +89,21 @@ describe.each<[string, Algorithm]>([
     await write(60_000)
     await write(5_000)
     expect(leader()).toBe('a')
+  })
+
+  test('another voter leads if the log answers no read for a voter that is behind', async () => {
+    const { network, replica, leader, outcome, write } = await started(
+      algorithm,
+      {},
+      { a: 1_000_000 },
+    )
+    network.cut('c')
+    for (let count = 0; count < 20; count++) await write(200)
+    network.heal('c')
+    for (let count = 0; count < 20; count++) await write(1_000)
+    expect(leader()).toBe('b')
+    expect(replica('c').consensus().appliedIndex).toBeGreaterThan(20)
+    expect(await outcome(replica('b').transferLeadership('a'), 1_000)).toBe('CONFLICT')
   })
 
   test('a leader stays if its state machine is slow but answers', async () => {

@@ -16,6 +16,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: tests('another voter leads'),
   },
   {
+    id: 'stalled-machines-reads-unwatched',
+    file: `${src}/core-driver.ts`,
+    find: 'this.#reads === 0 ? 0',
+    replace: 'this.#reads >= 0 ? 0',
+    breaks: 'A leader whose log answers no read lets another voter lead.',
+    killedBy: tests('answers no read'),
+  },
+  {
     id: 'stalled-machines-takes-over',
     file: `${src}/replica.ts`,
     find: "    if (this.#driver.isStalled) return 'avoids'\n",
