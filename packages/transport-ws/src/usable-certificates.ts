@@ -1,4 +1,5 @@
 // Whether certificates can be used at all, found out before a port or a dial depends on them.
+import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { QuorateError } from '@quorate/core'
 
@@ -25,13 +26,37 @@ export function checkUsable(options: SecureContextOptions): void {
  * Node takes an empty part for one that is not given, and skips an authority that is cut off. Open connections
  * survive a reload, so that would show only when one of them is lost.
  *
- * @throws QuorateError `INVALID_OPTIONS` where a part is incomplete that was complete in `first`
+ * @throws QuorateError `INVALID_OPTIONS` where a part is incomplete that was complete in `first`, or
+ * no certificate has its key
  */
 export function checkComplete(first: SecureContextOptions, next: SecureContextOptions): void {
   for (const name of ['ca', 'cert', 'key'] as const) {
     if (next[name] === undefined || isComplete(next[name]) || !isComplete(first[name])) continue
     const message = `the certificates cannot be used: ${name} is empty or cut off`
     throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  if (lacksItsKey(next)) {
+    const message = 'the certificates cannot be used: cert and key do not belong together'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+}
+
+/** Node compares a key only with a certificate of its type: it takes an RSA key beside an ECDSA certificate. */
+function lacksItsKey({ cert, key, passphrase, pfx }: SecureContextOptions): boolean {
+  if (!cert || !key || pfx) return false
+  try {
+    const certificates = [cert].flat().map((each) => new X509Certificate(each))
+    return ![key].flat().some((each) => {
+      const own = typeof each === 'object' && 'pem' in each ? each : { pem: each, passphrase }
+      const privateKey = createPrivateKey({
+        key: own.pem,
+        passphrase: own.passphrase ?? passphrase,
+      })
+      return certificates.some((certificate) => certificate.checkPrivateKey(privateKey))
+    })
+  } catch {
+    // What cannot be read is left to `checkUsable`.
+    return false
   }
 }
 

@@ -1,5 +1,5 @@
 // Mutual TLS: who gets in, who does not, and what changing certificates does to connections.
-import { createPrivateKey } from 'node:crypto'
+import { createPrivateKey, generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import { connect as connectPlain } from 'node:net'
@@ -239,6 +239,10 @@ describe('certificates that cannot be used, as a file has them that is being wri
     return { ...rest, cert: String(cert).slice(0, 500) }
   }
   const refused = expect.objectContaining({ code: 'INVALID_OPTIONS' })
+  const { privateKey } = generateKeyPairSync('ed25519')
+  const otherType = privateKey.export({ type: 'pkcs8', format: 'pem' })
+  const encryption = { cipher: 'aes-256-cbc', passphrase: 'a passphrase' }
+  const encrypted = privateKey.export({ type: 'pkcs8', format: 'pem', ...encryption })
 
   test.each([
     ['listens', { listen: 0 }],
@@ -263,6 +267,12 @@ describe('certificates that cannot be used, as a file has them that is being wri
     ['one empty file among authorities', () => ({ ca: [ca.cert, ''] })],
     ['an empty certificate', () => ({ cert: '' })],
     ['an empty key', () => ({ key: '' })],
+    ['a key of another type', () => ({ key: otherType })],
+    ['a key of another type, encrypted', () => ({ key: encrypted, passphrase: 'a passphrase' })],
+    [
+      'a key of another type, with its own passphrase',
+      () => ({ key: [{ pem: encrypted, passphrase: 'a passphrase' }] }),
+    ],
   ])('are refused by a reload also where Node takes them: %s', async (_name, part) => {
     const b = await host('b', { tls: of['b']!, peers: { a: '' } })
     const a = await host('a', { tls: of['a']! })
@@ -308,6 +318,8 @@ describe('certificates that cannot be used, as a file has them that is being wri
     expect(() => listener.reload(Object.assign(first, { cert: '' }))).toThrow(refused)
     expect(() => listener.reload(bad)).toThrow(refused)
     expect(() => listener.reload({ ...good, key: '' })).toThrow(refused)
+    expect(() => listener.reload({ ...good, key: otherType })).toThrow(refused)
+    listener.reload({ ...good, key: [otherType, good.key as string] })
     listener.reload({ cert: Buffer.from(String(cert)), key: [{ pem: key as string }], ca: '' })
     const tls = { ca: ca.cert, checkServerIdentity: () => undefined }
     const client = await webSocketDialer({ tls }).dial(

@@ -200,6 +200,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: tls, name: 'one empty file among authorities' }],
   },
   {
+    id: 'transport-faults-key-of-another-type-taken',
+    file: `${ws}/usable-certificates.ts`,
+    find: 'if (lacksItsKey(next)) {',
+    replace: 'if (lacksItsKey({})) {',
+    breaks: 'A reload refuses a key of another type than the certificate.',
+    killedBy: [{ file: tls, name: 'a key of another type' }],
+  },
+  {
     id: 'transport-faults-port-as-text-ignored',
     file: 'packages/transport-ws/src/options.ts',
     find: " || typeof listen === 'string'",
