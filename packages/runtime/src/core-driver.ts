@@ -43,6 +43,8 @@ const FULL_PAUSE_MS = 5_000
 const STALLED_MS = 10_000
 /** A leader waits longer: by then the others have reported if the same commands take long for them too. */
 const LEADER_STALLED_MS = 15_000
+/** The most time that a slow read adds to the wait for the next one. */
+const READ_GRACE_MS_MAX = 60_000
 
 /** The replica around a core: it answers its callers with what the core and the lanes report. */
 export interface CoreDriverOwner extends HostedReplica {
@@ -100,6 +102,8 @@ export class CoreDriver
   #reads = 0
   /** Since when none of them has ended. */
   #readsSinceMs = 0
+  /** How long the last one took. A transfer discards pending reads, and they may be as slow at the next leader. */
+  #readGraceMs = 0
   #inputs: Input[] = []
   #driving = false
   /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
@@ -157,7 +161,7 @@ export class CoreDriver
   /** Whether the state machine, or a read of the log, has not answered for a long time, as when a database hangs. */
   get isStalled(): boolean {
     const readMs = this.#reads === 0 ? 0 : this.#context.clock.now() - this.#readsSinceMs
-    const waitedMs = Math.max(this.#apply.busyMs, readMs)
+    const waitedMs = Math.max(this.#apply.busyMs, readMs - this.#readGraceMs)
     return waitedMs >= (this.#owner.leads ? LEADER_STALLED_MS : STALLED_MS)
   }
 
@@ -329,11 +333,13 @@ export class CoreDriver
   #readEntries({ id, ...range }: Effects['readEntries'][number]): void {
     const seq = this.#storage.lastSeq
     const { clock } = this.#context
-    if (this.#reads++ === 0) this.#readsSinceMs = clock.now()
+    const begunAt = clock.now()
+    if (this.#reads++ === 0) this.#readsSinceMs = begunAt
     readBack(this.log, range, () => this.#storage.truncatingSeq > seq).then(
       (entries) => {
         this.#reads--
         this.#readsSinceMs = clock.now()
+        this.#readGraceMs = Math.min(clock.now() - begunAt, READ_GRACE_MS_MAX)
         this.drive({ type: 'entriesRead', id, entries })
       },
       (error: QuorateError) => this.onFailed(error),

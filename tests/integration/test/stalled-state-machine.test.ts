@@ -106,6 +106,16 @@ describe.each<[string, Algorithm]>([
     expect(await outcome(replica('b').transferLeadership('a'), 1_000)).toBe('CONFLICT')
   })
 
+  test('a voter catches up if reads take long at all others', async () => {
+    const readMs = { a: 25_000, b: 25_000 }
+    const { network, replica, write } = await started(algorithm, {}, readMs)
+    network.cut('c')
+    for (let count = 0; count < 20; count++) await write(200)
+    network.heal('c')
+    for (let count = 0; count < 40; count++) await write(5_000)
+    expect(replica('c').consensus().appliedIndex).toBeGreaterThan(20)
+  })
+
   test('a leader stays if its state machine is slow but answers', async () => {
     const { replica, write } = await started(algorithm, { a: 6_000 })
     const { epoch } = replica('a').consensus()

@@ -24,6 +24,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: tests('answers no read'),
   },
   {
+    id: 'stalled-machines-slow-reads-discarded',
+    file: `${src}/core-driver.ts`,
+    find: 'readMs - this.#readGraceMs',
+    replace: 'readMs',
+    breaks: 'A voter catches up if reads of the log take long at all others.',
+    killedBy: tests('reads take long'),
+  },
+  {
     id: 'stalled-machines-takes-over',
     file: `${src}/replica.ts`,
     find: "    if (this.#driver.isStalled) return 'avoids'\n",
