@@ -122,3 +122,24 @@ test('leadership returns to a preferred voter only once its disk reads again', (
   live(group, 20_000)
   expect(group.leader()).toBe('a')
 })
+
+test('leadership does not return to a preferred voter that stepped down for a read', () => {
+  const more = { limits: { logWindowBytesMax: 256 }, own: { a: { priority: 2 } } }
+  const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] }, {}, more)
+  elect(group, 'a')
+  for (let n = 0; n < 20; n++) put(group, 'a', `${n}`.repeat(100))
+  leaveBothBehind(group)
+  group.crash('a')
+  group.restart('a')
+  group.delay('a', { reads: true })
+  elect(group, 'a')
+  // It can win an election again, and then steps down again.
+  for (let passed = 0; passed < 60_000 && (group.leader() ?? 'a') === 'a'; passed += 100) {
+    live(group, 100)
+  }
+  for (let n = 0; n < 8; n++) {
+    live(group, 1_000)
+    expect(group.leader()).not.toBe('a')
+  }
+  put(group, group.leader() as NodeId, 'x')
+})

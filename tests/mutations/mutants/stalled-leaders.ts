@@ -103,8 +103,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-never-steps-down',
     file: 'packages/core/src/algorithm/transfer.ts',
-    find: 'counts[count] = 0\n      return true',
-    replace: 'counts[count] = 0\n      return false',
+    find: 'counts[count] = 1\n      return true',
+    replace: 'counts[count] = 1\n      return false',
     breaks: 'A leader with a stalled disk steps down if its transfer fails.',
     killedBy: [
       'packages/paxos/test/stalled-disk.test.ts',
@@ -245,6 +245,14 @@ export const mutants: readonly Mutant[] = [
     find: '  if (r.unreadBeats > 0) return 0\n',
     replace: '',
     breaks: 'Leadership does not return by priority to a disk that answers no read.',
+    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+  },
+  {
+    id: 'stalled-leaders-step-down-forgets-read',
+    file: 'packages/core/src/algorithm/transfer.ts',
+    find: '      counts[count] = 1\n',
+    replace: '      counts[count] = 0\n',
+    breaks: 'Leadership does not return by priority to a voter that stepped down for a read.',
     killedBy: ['packages/raft/test/stalled-disk.test.ts'],
   },
 ]

@@ -246,7 +246,8 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     const beats = Math.ceil((STALLED_TIMEOUTS * electionTimeoutMs) / heartbeatIntervalMs)
     // The count reaches `beats` only with the start of a transfer.
     if (counts[count] === beats) {
-      counts[count] = 0
+      // The next count begins with this beat: 0 would say that the disk has answered.
+      counts[count] = 1
       return true
     }
     if (counts[count] === beats - 1) {
