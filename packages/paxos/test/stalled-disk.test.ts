@@ -178,3 +178,18 @@ test('a leader that still writes is replaced if one voter waits for a read and o
   }
   expect(['b', 'c']).toContain(group.leader())
 })
+
+test('a leader that cannot read what it has to apply steps down if its successor waits for a read too', () => {
+  const group: Group = new CoreCluster({
+    consensus: {
+      ...paxos(),
+      create: (init) => paxos({ priority: init.id === 'b' ? 0 : 1 }).create(init),
+    },
+    members: { voters: ['a', 'b', 'c'] },
+    limits: { logWindowBytesMax: 256 },
+  })
+  group.campaign('a')
+  live(group, 200)
+  writeWithout(group, 'c')
+  expect(leadersWithUnread(group, ['a'])).toEqual(['a', 'c'])
+})

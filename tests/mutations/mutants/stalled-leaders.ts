@@ -224,6 +224,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/raft/test/stalled-disk.test.ts'],
   },
   {
+    id: 'stalled-leaders-paxos-successor-unread',
+    file: 'packages/paxos/src/leader/tick.ts',
+    find: '? r.applying : r.decided',
+    replace: '? r.decided : r.decided',
+    breaks: 'A leader that cannot apply steps down if its successor waits for a read of its disk.',
+    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+  },
+  {
     id: 'stalled-leaders-paxos-promises-unread',
     file: 'packages/paxos/src/follower/promise.ts',
     find: 'r.now < r.abstainsUntil',

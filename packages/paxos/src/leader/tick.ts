@@ -39,11 +39,13 @@ function waitsForDisk(r: PaxosState): boolean {
   return Math.max(r.decided, index) > r.log.stableIndex
 }
 
-/** Whether the others need a read of this disk to decide more without this leader. */
+/** Whether the others need a read of this disk to decide more without this leader, or to serve what it cannot apply. */
 function othersWaitForRead(r: PaxosState): boolean {
   const waits = (p: Progress): boolean => awaitsRead(r, p)
   const isHeldUp = (p: Progress): boolean => waits(p) || p.state === 'snapshot'
-  return r.peers.some(waits) && decidableByOthers(r, isHeldUp) > r.decided
+  const successor = r.applyReading === 0 ? undefined : transfer.best(r)
+  const served = successor !== undefined && waits(successor) ? r.applying : r.decided
+  return r.peers.some(waits) && decidableByOthers(r, isHeldUp) > served
 }
 
 /** How far the others would decide without this leader if those that answer and wait had its whole log. */
