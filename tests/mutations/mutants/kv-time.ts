@@ -83,6 +83,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'catches up' }],
   },
   {
+    id: 'kv-time-lead-back-by-a-fast-clock',
+    file: `${time}/shard-time.ts`,
+    find: 'if (wasAhead) time.at(clusterMs)',
+    replace: 'if (wasAhead && laterMs < 0) time.at(clusterMs)',
+    breaks: 'A host whose clock was set forward and gained while it was cut off ends no key early.',
+    killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'set forward' }],
+  },
+  {
     id: 'kv-time-lead-lost-by-each-reading',
     file: `${time}/shard-time.ts`,
     find: 'laterMs <= APART_MS',

@@ -8,10 +8,11 @@ import { pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 
 test.each([
-  ['has a slow clock', 0, 0],
-  ['has a slow clock that catches up', 80, 0],
-  ['has a slow clock that catches up, and a shard that is ahead,', 80, 3_600_000],
-])('a host that %s while it is cut off ends no key early', async (_, gainPerSecondMs, aheadMs) => {
+  ['has a slow clock', -10_000, 0, 0],
+  ['has a slow clock that catches up', -10_000, 80, 0],
+  ['has a slow clock that catches up, and a shard that is ahead,', -10_000, 80, 3_600_000],
+  ['has a clock that is set forward and gains, and a shard that is ahead,', 60_000, 80, 3_600_000],
+])('a host that %s while it is cut off ends no key early', async (_, stepMs, gainMs, aheadMs) => {
   const still = new StillHosts('a', 'b', 'c')
   const options = { consensus: raft() }
   const kv = await still.store('a', options)
@@ -24,22 +25,34 @@ test.each([
   await still.run(kv.put('key', 'v', { ttlMs: 150_000 }))
   const endMs = still.clock.now() + 150_000
   await pass(still.clock, 1_000, 100)
-  const slow = 'c'
+  const wrong = 'c'
 
-  still.network.cut(slow)
-  still.wallOffsetsMs.set(slow, -10_000)
+  still.network.cut(wrong)
+  still.wallOffsetsMs.set(wrong, stepMs)
   for (let second = 1; second <= 120; second++) {
-    still.gainsMs.set(slow, second * gainPerSecondMs)
+    still.gainsMs.set(wrong, second * gainMs)
     await pass(still.clock, 1_000, 100)
   }
-  still.network.heal(slow)
+  still.network.heal(wrong)
   await pass(still.clock, 15_000, 100)
-  await still.run(kv.admin.transferLeader(0, slow))
+  await still.run(kv.admin.transferLeader(0, wrong))
 
   await pass(still.clock, endMs - 1_000 - still.clock.now(), 100)
   expect(await still.run(kv.get('key'))).toBeDefined()
   // A shard that is ahead may lose a tenth of the time since its last command.
   await pass(still.clock, aheadMs === 0 ? 2_000 : 14_000, 100)
+  expect(await still.run(kv.get('key'))).toBeUndefined()
+})
+
+test('a clock that is set back prolongs no key of an idle store on one host', async () => {
+  const still = new StillHosts('a')
+  const kv = await still.store('a')
+  await still.run(kv.put('key', 'v', { ttlMs: 60_000 }))
+  await pass(still.clock, 50_000, 100)
+  still.wallOffsetsMs.set('a', -3_600_000)
+  await pass(still.clock, 9_000, 100)
+  expect(await still.run(kv.get('key'))).toBeDefined()
+  await pass(still.clock, 2_000, 100)
   expect(await still.run(kv.get('key'))).toBeUndefined()
 })
 
