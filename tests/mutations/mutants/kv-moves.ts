@@ -125,8 +125,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-moves-prepared-before-a-drop',
     file: 'packages/kv/src/placement/reconciler.ts',
-    find: 'if (isCurrent && ',
-    replace: 'if (',
+    find: 'isThere = isCurrent && ',
+    replace: 'isThere = ',
     breaks: 'A move uses no replica that its host is about to drop.',
     killedBy: [
       { file: 'packages/kv/test/placement/undropped.test.ts', name: 'returns to the leader' },
@@ -551,5 +551,14 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (waitedMs >= WAIT_MAX_MS) return true',
     breaks: 'A new replica becomes a voter only once it has restored its snapshot.',
     killedBy: ['packages/kv/test/placement/restoring-learners.test.ts'],
+  },
+  {
+    id: 'kv-moves-waits-for-lasting-backlog',
+    file: 'packages/kv/src/placement/caught-up.ts',
+    find: '? commitIndex : firstIndex - 1',
+    replace: '? commitIndex : commitIndex',
+    breaks:
+      'A move of one of three replicas ends also under a load that keeps the new replica behind.',
+    killedBy: [{ file: 'packages/kv/test/placement/restoring-learners.test.ts', name: 'a load' }],
   },
 ]

@@ -3,23 +3,30 @@
 import { pause } from '../pause.ts'
 import type { Store } from '../store/store.ts'
 import type { AdminRequest } from './admin.ts'
+import type { ShardMap } from './shard-map.ts'
 
 /** The other moves wait for the answer. */
 const WAIT_MAX_MS = 1_000
 const LOOK_EVERY_MS = 50
 
-/** Whether this host has the replica for a move. A learner also has to apply soon all that it now knows to be committed. */
+/**
+ * Whether this host has the replica for a move. A learner also has to have restored its snapshot. If every majority will need it,
+ * it has to apply soon all that it now knows to be committed. No repair waits for that: under load a backlog may never shrink.
+ */
 export async function isReady(
   store: Store,
+  { shards }: ShardMap,
   { shard, isLearner }: AdminRequest & { readonly op: 'prepare' },
 ): Promise<boolean> {
   const served = store.replica(shard)
   if (served === undefined || isLearner !== true) return served !== undefined
   const { replica } = served
-  const { commitIndex } = replica.consensus()
+  const { commitIndex, firstIndex } = replica.consensus()
+  const isNeeded = (shards[shard]?.move?.to.length ?? 0) <= 2
+  const neededIndex = isNeeded ? commitIndex : firstIndex - 1
   for (
     let waitedMs = 0;
-    replica.consensus().appliedIndex < commitIndex;
+    replica.consensus().appliedIndex < neededIndex;
     waitedMs += LOOK_EVERY_MS
   ) {
     if (waitedMs >= WAIT_MAX_MS) return false

@@ -559,7 +559,8 @@ export class Reconciler implements Administration {
         await this.fetch({ timeoutMs })
         // Until the lane has got this far, the replica may be one that an older map has it drop.
         const isCurrent = await this.#waitFor(this.#lane, timeoutMs)
-        if (isCurrent && (await isReady(store, request))) return encodeAnswerJson(true)
+        const isThere = isCurrent && (await isReady(store, this.#placement, request))
+        if (isThere) return encodeAnswerJson(true)
         throw new QuorateError(
           'UNAVAILABLE',
           `shard ${request.shard} has no ready replica here yet`,
