@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-time-lag-taken-for-drift',
     file: `${time}/shard-time.ts`,
-    find: 'if (ahead.byMs > 0 && clusterMs !== undefined)',
+    find: 'if ((wasAhead || ahead.byMs > 0) && clusterMs !== undefined)',
     replace: 'if (ahead.byMs < 0 && clusterMs !== undefined)',
     breaks: 'Log time that is ahead does not jump after a restarted host has led.',
     killedBy: [{ file: leaders, name: 'for drift' }],
@@ -89,6 +89,14 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (wasAhead && laterMs < 0) time.at(clusterMs)',
     breaks: 'A host whose clock was set forward and gained while it was cut off ends no key early.',
     killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'set forward' }],
+  },
+  {
+    id: 'kv-time-new-lead-noticed-late',
+    file: `${time}/shard-time.ts`,
+    find: '(wasAhead || ahead.byMs > 0)',
+    replace: '(ahead.byMs > 0)',
+    breaks: 'A follower whose clock runs fast ends no key early after its shard got ahead.',
+    killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'got ahead' }],
   },
   {
     id: 'kv-time-lead-lost-by-each-reading',

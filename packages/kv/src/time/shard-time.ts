@@ -56,8 +56,8 @@ export function shardTime(clock: Clock): ShardTime {
       logMs = Math.max(logMs, nowMs)
       sinceMs = clock.now()
       wasAhead = logMs > (clusterMs ?? 0) + APART_MS
-      // At once: later, a leader whose time was behind could not be told from the drift of this clock.
-      if (ahead.byMs > 0 && clusterMs !== undefined) time.at(clusterMs)
+      // At once: later, a change of the lead could not be told from the drift of this clock.
+      if ((wasAhead || ahead.byMs > 0) && clusterMs !== undefined) time.at(clusterMs)
     },
     found(clusterMs, laterMs) {
       // A clock that runs slow is corrected by less with each reading.

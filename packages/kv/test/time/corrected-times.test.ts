@@ -79,3 +79,31 @@ test('a leader whose clock runs slow prolongs no key of a shard that is ahead', 
   await passSlowly(2_500)
   expect(await still.run(kv.get('key'))).toBeUndefined()
 })
+
+test('a follower whose clock runs fast ends no key early after its shard got ahead', async () => {
+  const still = new StillHosts('a', 'b', 'c')
+  const options = { consensus: raft() }
+  const kv = await still.store('a', options)
+  for (const id of ['b', 'c']) await still.store(id, options)
+  // It ends first, so the next key sets no timer.
+  await still.run(kv.put('earlier', 'v', { ttlMs: 3_690_000 }))
+  await still.run(kv.admin.transferLeader(0, 'a'))
+  const timeMs = still.clock.wallNow() + 3_600_000
+  const tick = encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs })
+  await still.run((kv.replica(0) as Replica).propose(tick))
+  await still.run(kv.put('key', 'v', { ttlMs: 100_000 }))
+  const endMs = still.clock.now() + 100_000
+
+  // Each reading corrects less than a step.
+  for (let second = 1; second <= 60; second++) {
+    still.gainsMs.set('c', second * 35)
+    await pass(still.clock, 1_000, 100)
+  }
+  await pass(still.clock, 15_000, 100)
+  await still.run(kv.admin.transferLeader(0, 'c'))
+
+  await pass(still.clock, endMs - 1_000 - still.clock.now(), 100)
+  expect(await still.run(kv.get('key'))).toBeDefined()
+  await pass(still.clock, 2_000, 100)
+  expect(await still.run(kv.get('key'))).toBeUndefined()
+})
