@@ -89,7 +89,7 @@ export class ApplyLane {
     this.#handlers = handlers
   }
 
-  /** How long the current apply or restore has taken; 0 without one. */
+  /** How long the current apply has been due, its wait in the queue included, or a restore has taken; 0 without one. */
   get busyMs(): number {
     return this.#busy === undefined ? 0 : this.#context.clock.now() - this.#busySinceMs
   }
@@ -158,7 +158,7 @@ export class ApplyLane {
         this.#queue.shift()
         const pending = this.#perform(item)
         if (pending === undefined) continue
-        this.#busySinceMs = this.#context.clock.now()
+        this.#busySinceMs = item.type === 'entries' ? item.since : this.#context.clock.now()
         this.#busy = pending
           .then(undefined, (error: unknown) => this.#fail(error))
           .then(() => {

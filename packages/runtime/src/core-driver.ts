@@ -226,7 +226,7 @@ export class CoreDriver
     this.#avoids = avoid
     this.#core.avoidLeading?.(avoid)
     if (!this.isStalled || this.#apply.isRestoring) return
-    const message = 'an apply or a read of the log does not end; check the storage'
+    const message = 'applies, or a read of the log, are overdue; check the storage'
     this.#context.logger.warn({ group: this.group }, message)
   }
 

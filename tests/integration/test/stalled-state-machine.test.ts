@@ -116,10 +116,18 @@ describe.each<[string, Algorithm]>([
     expect(replica('c').consensus().appliedIndex).toBeGreaterThan(20)
   })
 
+  test('another voter leads if the applies of the leader are far behind', async () => {
+    const { leader, write } = await started(algorithm, { a: 1_000 })
+    for (let count = 0; count < 60; count++) await write(50)
+    for (let count = 0; count < 16; count++) await write(1_000)
+    expect(leader()).not.toBe('a')
+    expect(await write(1_000)).toBe('done')
+  })
+
   test('a leader stays if its state machine is slow but answers', async () => {
     const { replica, write } = await started(algorithm, { a: 6_000 })
     const { epoch } = replica('a').consensus()
-    for (let count = 0; count < 10; count++) await write(3_000)
+    for (let count = 0; count < 10; count++) await write(5_500)
     expect(replica('a').consensus()).toMatchObject({ role: 'leader', epoch })
   })
 

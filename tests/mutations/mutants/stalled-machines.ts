@@ -32,6 +32,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: tests('reads take long'),
   },
   {
+    id: 'stalled-machines-backlog-unnoticed',
+    file: `${src}/apply-lane.ts`,
+    find: '? item.since :',
+    replace: '? this.#context.clock.now() :',
+    breaks: 'A leader with a long backlog of applies lets another voter lead.',
+    killedBy: tests('far behind'),
+  },
+  {
     id: 'stalled-machines-takes-over',
     file: `${src}/replica.ts`,
     find: "    if (this.#driver.isStalled) return 'avoids'\n",
@@ -42,8 +50,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-machines-slow-leader-leaves',
     file: `${src}/apply-lane.ts`,
-    find: '        this.#busySinceMs = this.#context.clock.now()\n',
-    replace: '',
+    find: '? item.since :',
+    replace: '? 0 :',
     breaks: 'A leader whose state machine is always busy, but answers, stays.',
     killedBy: tests('a leader stays if its state machine is slow'),
   },
