@@ -193,3 +193,23 @@ test('a leader that cannot read what it has to apply steps down if its successor
   writeWithout(group, 'c')
   expect(leadersWithUnread(group, ['a'])).toEqual(['a', 'c'])
 })
+
+test('a leader that cannot apply steps down beside a voter of priority 0 and one that missed a stop-sign', () => {
+  const group = withMissedStopSign()
+  group.replica('b').running.avoidLeading?.(true)
+  expect(leadersWithUnread(group, ['a']).at(-1)).toMatch(/[bc]/)
+})
+
+test('a leader that has stepped down for its disk promises no candidate', () => {
+  const group = started()
+  const epochs = new Set([group.replica('a').running.status().epoch])
+  leaveBothBehind(group)
+  group.delay('a', { reads: true })
+  for (let passed = 0; passed < 9_000; passed += 50) {
+    group.advance(50)
+    pass(group, group.ids)
+    if (group.leader() === undefined) epochs.add(group.replica('a').running.status().epoch)
+  }
+  expect(['b', 'c']).toContain(group.leader())
+  expect(epochs.size).toBe(1)
+})

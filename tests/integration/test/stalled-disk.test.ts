@@ -29,10 +29,12 @@ function wait(group: Group, ms: number, disks: readonly NodeId[]): void {
   }
 }
 
-describe.each<[string, ConsensusFactory]>([
-  ['raft', raft()],
-  ['paxos', paxos()],
-])('%s', (_name, consensus) => {
+describe.each<[string, (options?: { hibernateAfterMs: number }) => ConsensusFactory]>([
+  ['raft', raft],
+  ['paxos', paxos],
+])('%s', (_name, algorithm) => {
+  const consensus = algorithm()
+
   function started(): Group {
     const group: Group = new CoreCluster({ consensus, members: { voters: ['a', 'b', 'c'] } })
     group.campaign('a')
@@ -125,11 +127,70 @@ describe.each<[string, ConsensusFactory]>([
     expectSuccessor(group)
   })
 
+  test('a leader does not hibernate while it cannot read what it has to apply', () => {
+    const group: Group = new CoreCluster({
+      consensus: algorithm({ hibernateAfterMs: 1 }),
+      members: { voters: ['a', 'b', 'c'] },
+      limits: { logWindowBytesMax: 256 },
+    })
+    group.campaign('a')
+    live(group, 200)
+    group.delay('a', { reads: true })
+    for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
+    group.persist('a')
+    wait(group, 12_000, ['a', 'b', 'c'])
+    expectSuccessor(group)
+  })
+
+  test('a leader that completes calls stays while one voter waits for its read', () => {
+    const group: Group = new CoreCluster({
+      consensus,
+      members: { voters: ['a', 'b', 'c'] },
+      limits: { logWindowBytesMax: 1_000 },
+    })
+    group.campaign('a')
+    live(group, 200)
+    group.crash('c')
+    for (let n = 0; n < 20; n++) put(group, 'x'.repeat(100))
+    group.delay('a', { reads: true })
+    group.restart('c')
+    const { epoch } = group.replica('a').running.status()
+    // Each heartbeat finds an entry that is not applied.
+    for (let n = 0; n < 120; n++) {
+      group.propose('a', Uint8Array.of(n))
+      group.advance(100)
+      group.stabilize()
+    }
+    expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
+  })
+
   test('a leader stays if its disk reads slowly', () => {
     const group = withUnreadEntries()
     const { epoch } = group.replica('a').running.status()
     for (let n = 0; n < 4; n++) {
       wait(group, 3_000, ['b', 'c'])
+      group.delay('a', {})
+      group.delay('a', { reads: true })
+    }
+    expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
+  })
+
+  test('a leader stays while slow reads bring a needed voter up to date', () => {
+    const group: Group = new CoreCluster({
+      consensus,
+      members: { voters: ['a', 'b', 'c'] },
+      limits: { logWindowBytesMax: 256, messageBytesMax: 100, inflightMessagesMax: 1 },
+    })
+    group.campaign('a')
+    live(group, 200)
+    group.crash('c')
+    for (let n = 0; n < 20; n++) put(group, 'x'.repeat(100))
+    group.delay('a', { reads: true })
+    group.restart('c')
+    group.propose('a', Uint8Array.of(1))
+    const { epoch } = group.replica('a').running.status()
+    for (let n = 0; n < 4; n++) {
+      wait(group, 3_000, ['a', 'c'])
       group.delay('a', {})
       group.delay('a', { reads: true })
     }
@@ -143,7 +204,7 @@ describe.each<[string, ConsensusFactory]>([
     expect(group.leader()).toBe('a')
   })
 
-  test('a leader stays if no disk answers', () => {
+  test('a group serves again after no disk has answered', () => {
     const group: Group = new CoreCluster({
       consensus,
       members: { voters: ['a', 'b', 'c'] },
@@ -158,6 +219,7 @@ describe.each<[string, ConsensusFactory]>([
     for (const flight of group.matching()) group.deliver(flight)
     for (const id of ['b', 'c']) group.persist(id, 1)
     write(group, 12_000, [])
-    expect(group.leader()).toBe('a')
+    for (const id of group.ids) group.delay(id, {})
+    expectService(group)
   })
 })

@@ -225,17 +225,26 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
   }
 
   /**
-   * As {@link watchDisk}, for reads. They are counted apart: a disk may complete only one of the two kinds.
+   * As {@link watchDisk}, for reads. They are counted apart: a disk may complete only one of the two kinds. The count runs
+   * while a read is pending and the leader has entries, but hands none on to be applied.
    *
-   * @param r - the algorithm sets its `unreadBeats` to 0 when a read completes
-   * @param othersWait - whether the others need a read to commit more. A read of entries to apply is counted too, but
-   * explains no failed transfer: the disk of the target may have stalled as well.
+   * @param r - the algorithm sets its `unreadBeats` to 0 when a read completes; `watchedIndex` is kept here
+   * @param peerWaits - whether a peer waits for a read
+   * @returns `true` also in place of a transfer to priority 0: a better voter may be silent while it waits for the read
    */
   watchReads(
-    r: R & { unreadBeats: number; readonly applyReading: number },
-    othersWait: boolean,
+    r: R & {
+      unreadBeats: number
+      watchedIndex: LogIndex
+      readonly applying: LogIndex
+      readonly applyReading: number
+      readonly log: { readonly lastIndex: LogIndex }
+    },
+    peerWaits: boolean,
   ): boolean {
-    return this.#watch(r, 'unreadBeats', othersWait || r.applyReading !== 0) && othersWait
+    const isStuck = r.applying === r.watchedIndex && r.applying < r.log.lastIndex
+    r.watchedIndex = r.applying
+    return this.#watch(r, 'unreadBeats', isStuck && (peerWaits || r.applyReading !== 0))
   }
 
   #watch<K extends string>(leader: R & Record<K, number>, count: K, isAwaited: boolean): boolean {
@@ -244,7 +253,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     if (!isAwaited || leader.transfer !== undefined) return false
     const { heartbeatIntervalMs, electionTimeoutMs } = leader.options
     const beats = Math.ceil((STALLED_TIMEOUTS * electionTimeoutMs) / heartbeatIntervalMs)
-    // The count reaches `beats` only with the start of a transfer.
+    // The count reaches `beats` only with the start of a transfer, or in its place.
     if (counts[count] === beats) {
       // The next count begins with this beat: 0 would say that the disk has answered.
       counts[count] = 1
@@ -252,8 +261,9 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     }
     if (counts[count] === beats - 1) {
       const target = this.best(leader)
-      if (target === undefined || target.priority === 0) return false
-      this.#start(leader, undefined, target, true)
+      if (target === undefined) return false
+      if (target.priority > 0) this.#start(leader, undefined, target, true)
+      else if (count === 'stalledBeats') return false
     }
     counts[count] += 1
     return false

@@ -26,36 +26,23 @@ export function tickLeader(r: PaxosState): void {
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   if (r.decided >= r.syncIndex && !r.sealed && canElect(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
-  const failed =
-    transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, othersWaitForRead(r))
+  const peerWaits = r.peers.some((p) => isUp(r, p) && awaitsRead(r, p))
+  const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
   if (failed && othersCanElect(r)) return abstain(r)
-  const idle = isIdle(r, r.decided) && r.peers.every((p) => mayHibernate(r, p))
+  const idle = isIdle(r, r.applying) && r.peers.every((p) => mayHibernate(r, p))
   if (!idle || !hibernate(r)) startRound(r, idle)
 }
 
 /** Whether the others have decided entries that are not durable here, or would if this disk kept nothing from them. */
 function waitsForDisk(r: PaxosState): boolean {
-  const index = decidableByOthers(r, (p) => awaitsRead(r, p) || p.state === 'snapshot')
-  return Math.max(r.decided, index) > r.log.stableIndex
-}
-
-/** Whether the others need a read of this disk to decide more without this leader, or to serve what it cannot apply. */
-function othersWaitForRead(r: PaxosState): boolean {
-  const waits = (p: Progress): boolean => awaitsRead(r, p)
-  const isHeldUp = (p: Progress): boolean => waits(p) || p.state === 'snapshot'
-  const successor = r.applyReading === 0 ? undefined : transfer.best(r)
-  const served = successor !== undefined && waits(successor) ? r.applying : r.decided
-  return r.peers.some(waits) && decidableByOthers(r, isHeldUp) > served
-}
-
-/** How far the others would decide without this leader if those that answer and wait had its whole log. */
-function decidableByOthers(r: PaxosState, waits: (p: Progress) => boolean): number {
   const { voters } = r.membership
-  return reachedBy(voters, acceptQuorum(voters.length, r.options), (id) => {
+  const index = reachedBy(voters, acceptQuorum(voters.length, r.options), (id) => {
     const p = r.progress.get(id)
     if (p === undefined) return 0
-    return isUp(r, p) && waits(p) ? r.log.lastIndex : r.matchOf(id)
+    const waits = awaitsRead(r, p) || p.state === 'snapshot'
+    return isUp(r, p) && waits ? r.log.lastIndex : r.matchOf(id)
   })
+  return Math.max(r.decided, index) > r.log.stableIndex
 }
 
 /** Whether a peer waits for old entries from this disk, and not for its own: it has written all that it was sent. */

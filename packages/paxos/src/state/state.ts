@@ -232,6 +232,8 @@ export class PaxosState {
   stalledBeats = 0
   /** The same for entries that wait for a read, without a completed one. */
   unreadBeats = 0
+  /** `applying` at the leader's last heartbeat. */
+  watchedIndex = 0
   /** Until then it promises no candidate: it has resigned for its stalled disk. */
   abstainsUntil: number = Number.NEGATIVE_INFINITY
   change: PendingChange | undefined

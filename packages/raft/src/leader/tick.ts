@@ -28,14 +28,14 @@ export function tickLeader(r: RaftState): void {
   if (!canCommit(r)) transfer.improve(r, undefined, r.change?.stage === 'learn')
   else if (r.commitIndex >= r.termStart && mayHandOver(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
-  const failed =
-    transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, othersWaitForRead(r))
+  const peerWaits = r.peers.some((p) => awaitsRead(r, p.id))
+  const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
   if (failed && r.peers.some((p) => othersElect(r, p))) {
     becomeFollower(r, r.term, undefined)
     return
   }
   // A peer that has lost its state needs heartbeats until it is readmitted.
-  const idle = isIdle(r, r.commitIndex) && !r.peers.some((p) => p.amnesiac)
+  const idle = isIdle(r, r.applying) && !r.peers.some((p) => p.amnesiac)
   if (!idle || !hibernate(r)) startRound(r, idle)
 }
 
@@ -46,20 +46,10 @@ function waitsForDisk(r: RaftState): boolean {
     r.configs.hasWitness(id) || awaitsRead(r, id) || awaitsSnapshot(r, id)
       ? lastIndex
       : r.matchOf(id)
-  return Math.max(r.commitIndex, committableAt(r, reach)) > stableIndex
-}
-
-/** Whether the others need a read of this disk to commit more without this leader. */
-function othersWaitForRead(r: RaftState): boolean {
-  if (!r.peers.some((p) => awaitsRead(r, p.id))) return false
-  const reach = (id: NodeId): number =>
-    awaitsRead(r, id) || awaitsSnapshot(r, id) ? r.log.lastIndex : id === r.id ? 0 : r.matchOf(id)
-  return committableAt(r, reach) > r.commitIndex
-}
-
-function committableAt(r: RaftState, reach: (id: NodeId) => number): number {
   const storedAt = (id: NodeId): number => Math.max(reach(id), storedIndex(r, id))
-  return committable(r.membership, r.options, reach, storedAt)
+  return (
+    Math.max(r.commitIndex, committable(r.membership, r.options, reach, storedAt)) > stableIndex
+  )
 }
 
 /** Whether a peer waits for old entries from this disk, and not for its own: it has written all that it was sent. */

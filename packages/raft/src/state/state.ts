@@ -228,6 +228,8 @@ export class RaftState {
   stalledBeats = 0
   /** The same for entries that wait for a read, without a completed one. */
   unreadBeats = 0
+  /** `applying` at the leader's last heartbeat. */
+  watchedIndex = 0
   /** When the last entries for a removed replica have arrived, even over a slow line. */
   tellRemovedAfter: number = Number.NEGATIVE_INFINITY
   change: PendingChange | undefined
