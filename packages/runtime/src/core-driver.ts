@@ -43,7 +43,7 @@ const FULL_PAUSE_MS = 5_000
 const STALLED_MS = 10_000
 /** A leader waits longer: by then the others have reported if the same commands take long for them too. */
 const LEADER_STALLED_MS = 15_000
-/** The most time that a slow read adds to the wait for the next one. */
+/** The most time that a slow read adds to the wait for later ones. */
 const READ_GRACE_MS_MAX = 60_000
 
 /** The replica around a core: it answers its callers with what the core and the lanes report. */
@@ -98,11 +98,9 @@ export class CoreDriver
   #pausedUntil: number | undefined
   /** Until then the last apply that took long counts. */
   #slowUntil: number | undefined
-  /** How many reads of the log are pending. */
-  #reads = 0
-  /** Since when none of them has ended. */
-  #readsSinceMs = 0
-  /** How long the last one took. A transfer discards pending reads, and they may be as slow at the next leader. */
+  /** When each pending read of the log began, the oldest first. */
+  readonly #readsBegunAt: number[] = []
+  /** How long the slowest read took. A transfer discards pending reads, and they may be as slow at the next leader. */
   #readGraceMs = 0
   #inputs: Input[] = []
   #driving = false
@@ -160,7 +158,8 @@ export class CoreDriver
 
   /** Whether the state machine, or a read of the log, has not answered for a long time, as when a database hangs. */
   get isStalled(): boolean {
-    const readMs = this.#reads === 0 ? 0 : this.#context.clock.now() - this.#readsSinceMs
+    const oldest = this.#readsBegunAt[0]
+    const readMs = oldest === undefined ? 0 : this.#context.clock.now() - oldest
     const waitedMs = Math.max(this.#apply.busyMs, readMs - this.#readGraceMs)
     return waitedMs >= (this.#owner.leads ? LEADER_STALLED_MS : STALLED_MS)
   }
@@ -334,12 +333,12 @@ export class CoreDriver
     const seq = this.#storage.lastSeq
     const { clock } = this.#context
     const begunAt = clock.now()
-    if (this.#reads++ === 0) this.#readsSinceMs = begunAt
+    this.#readsBegunAt.push(begunAt)
     readBack(this.log, range, () => this.#storage.truncatingSeq > seq).then(
       (entries) => {
-        this.#reads--
-        this.#readsSinceMs = clock.now()
-        this.#readGraceMs = Math.min(clock.now() - begunAt, READ_GRACE_MS_MAX)
+        this.#readsBegunAt.splice(this.#readsBegunAt.indexOf(begunAt), 1)
+        const tookMs = Math.min(clock.now() - begunAt, READ_GRACE_MS_MAX)
+        this.#readGraceMs = Math.max(this.#readGraceMs, tookMs)
         this.drive({ type: 'entriesRead', id, entries })
       },
       (error: QuorateError) => this.onFailed(error),

@@ -10,13 +10,15 @@ import { describe, expect, test } from 'vitest'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
 
 const voters = ['a', 'b', 'c']
+/** The last index at which a read can be slow. */
+const EARLY_INDEX_MAX = 20
 
 type Algorithm = (options: {
   readonly priority: number
   readonly hibernateAfterMs?: number
 }) => ConsensusFactory
 
-/** A group that has elected `a`, which has the highest priority. Each apply of a host takes `applyMs`, and each read `readMs`. */
+/** A group that has elected `a`, which has the highest priority. Each apply of a host takes `applyMs`, and each read of early entries `readMs`. */
 async function started(
   algorithm: Algorithm,
   applyMs: Readonly<Record<NodeId, number>>,
@@ -43,7 +45,8 @@ async function started(
     storage.group = (...args) => {
       const log = open(...args)
       const read = log.read.bind(log)
-      log.read = (range) => pause(readMs[id] ?? 1).then(() => read(range))
+      log.read = (range) =>
+        pause(range.first <= EARLY_INDEX_MAX ? (readMs[id] ?? 1) : 1).then(() => read(range))
       return log
     }
     const limits = { logWindowBytesMax: 256 }
@@ -122,6 +125,22 @@ describe.each<[string, Algorithm]>([
     for (let count = 0; count < 16; count++) await write(1_000)
     expect(leader()).not.toBe('a')
     expect(await write(1_000)).toBe('done')
+  })
+
+  test.each([
+    ['one read never ends', { a: 1_000_000 }],
+    ['early entries are slow everywhere', { a: 25_000, b: 25_000 }],
+  ])('a voter catches up beside quick reads if %s', async (_case, readMs) => {
+    const { network, replica, leader, outcome, write } = await started(algorithm, {}, readMs)
+    network.cut('c')
+    for (let count = 0; count < 20; count++) await write(200)
+    network.heal('c')
+    // These commands exceed the window of the log, so they are read back.
+    for (let count = 0; count < 30; count++) {
+      const writes = [1, 2].map(() => replica(leader()).propose(new Uint8Array(600)))
+      await outcome(Promise.all(writes), 4_000)
+    }
+    expect(replica('c').consensus().appliedIndex).toBeGreaterThan(20)
   })
 
   test('a leader stays if its state machine is slow but answers', async () => {

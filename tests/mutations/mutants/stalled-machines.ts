@@ -18,8 +18,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-machines-reads-unwatched',
     file: `${src}/core-driver.ts`,
-    find: 'this.#reads === 0 ? 0',
-    replace: 'this.#reads >= 0 ? 0',
+    find: 'this.#readsBegunAt[0]',
+    replace: 'this.#readsBegunAt[-1]',
     breaks: 'A leader whose log answers no read lets another voter lead.',
     killedBy: tests('answers no read'),
   },
@@ -38,6 +38,22 @@ export const mutants: readonly Mutant[] = [
     replace: '? this.#context.clock.now() :',
     breaks: 'A leader with a long backlog of applies lets another voter lead.',
     killedBy: tests('far behind'),
+  },
+  {
+    id: 'stalled-machines-read-hidden',
+    file: `${src}/core-driver.ts`,
+    find: 'this.#readsBegunAt.indexOf(begunAt)',
+    replace: '0',
+    breaks: 'Reads that end do not hide one that does not.',
+    killedBy: tests('one read never ends'),
+  },
+  {
+    id: 'stalled-machines-slow-read-forgotten',
+    file: `${src}/core-driver.ts`,
+    find: 'Math.max(this.#readGraceMs, tookMs)',
+    replace: 'tookMs',
+    breaks: 'A quick read does not shorten the wait for a slow one.',
+    killedBy: tests('early entries are slow'),
   },
   {
     id: 'stalled-machines-takes-over',
