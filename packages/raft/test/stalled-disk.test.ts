@@ -143,3 +143,30 @@ test('leadership does not return to a preferred voter that stepped down for a re
   }
   put(group, group.leader() as NodeId, 'x')
 })
+
+test('a leader is replaced in the end if only its stalled disk has the removal of a voter', () => {
+  const group = withLaggard()
+  for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
+  group.changeMembership('a', { voters: ['a', 'b'] })
+  leaveBothBehind(group)
+  stall(group, 40_000)
+  expectWrite(group)
+})
+
+test('a leader is replaced in the end if it has missed that its successor has the whole log', () => {
+  const members = { voters: ['a', 'b', 'c'], witnesses: ['c'] }
+  const group = groupOf({ tracer: noTracer }, members, {}, { limits: { logWindowBytesMax: 256 } })
+  elect(group, 'a')
+  for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
+  group.persist('a')
+  for (const flight of group.matching()) group.deliver(flight)
+  for (const id of ['b', 'c']) group.persist(id)
+  for (const flight of group.matching({ from: 'b' })) group.drop(flight)
+  for (const flight of group.matching()) group.deliver(flight)
+  group.delay('a', { reads: true })
+  group.step('a', { type: 'peerUnreachable', peer: 'b' })
+  group.step('a', { type: 'peerReachable', peer: 'b' })
+  group.propose('a', encodeUtf8('x'))
+  stall(group, 40_000)
+  expectWrite(group)
+})

@@ -69,6 +69,15 @@ describe.each<[string, (options?: { hibernateAfterMs: number }) => ConsensusFact
     expect(group.leader()).toBe('a')
   })
 
+  test('a leader steps down in the end although no other voter should lead', () => {
+    const group = started()
+    for (const id of ['b', 'c']) group.replica(id).running.avoidLeading?.(true)
+    write(group, 40_000, ['b', 'c'])
+    const call = group.propose(group.leader() as NodeId, Uint8Array.of(255))
+    write(group, 200, ['b', 'c'])
+    expect(group.calls.get(call).state).toBe('done')
+  })
+
   test('a leader stays if no other voter should lead', () => {
     const group = started()
     for (const id of ['b', 'c']) group.replica(id).running.avoidLeading?.(true)

@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-to-priority-0',
     file: 'packages/core/src/algorithm/transfer.ts',
-    find: 'if (target.priority > 0) this',
+    find: 'if (isWilling) this',
     replace: 'if (true) this',
     breaks: 'No leader transfers leadership to priority 0 by itself.',
     killedBy,
@@ -101,10 +101,24 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/raft/test/stalled-disk.test.ts'],
   },
   {
+    id: 'stalled-leaders-stays-in-the-end',
+    file: 'packages/core/src/algorithm/transfer.ts',
+    find: 'STALLED_ATTEMPTS = 6',
+    replace: 'STALLED_ATTEMPTS = 600',
+    breaks: 'A leader with a stalled disk steps down in the end without a willing successor.',
+    killedBy: [
+      { file: 'packages/raft/test/stalled-disk.test.ts', name: 'in the end' },
+      {
+        file: 'tests/integration/test/stalled-disk.test.ts',
+        name: 'paxos a leader steps down in the end',
+      },
+    ],
+  },
+  {
     id: 'stalled-leaders-never-steps-down',
     file: 'packages/core/src/algorithm/transfer.ts',
-    find: 'counts[count] = 1\n      return true',
-    replace: 'counts[count] = 1\n      return false',
+    find: 'return hasTried &&',
+    replace: 'return false &&',
     breaks: 'A leader with a stalled disk steps down if its transfer fails.',
     killedBy: [
       'packages/paxos/test/stalled-disk.test.ts',
@@ -226,8 +240,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-step-down-forgets-read',
     file: 'packages/core/src/algorithm/transfer.ts',
-    find: '      counts[count] = 1\n',
-    replace: '      counts[count] = 0\n',
+    find: 'counts[count] += 1',
+    replace: 'counts[count] = hasTried ? 0 : counts[count] + 1',
     breaks: 'Leadership does not return by priority to a voter that stepped down for a read.',
     killedBy: ['packages/raft/test/stalled-disk.test.ts'],
   },
@@ -242,8 +256,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-unread-beside-priority-0',
     file: 'packages/core/src/algorithm/transfer.ts',
-    find: "else if (count === 'stalledBeats')",
-    replace: 'else',
+    find: " || count === 'unreadBeats'",
+    replace: '',
     breaks: 'A Paxos leader that answers no read steps down beside a voter of priority 0.',
     killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
   },

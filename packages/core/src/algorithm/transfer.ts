@@ -15,6 +15,9 @@ const SLOW_TIMEOUTS = 150
 /** A leader's disk that completes no write, or no read, for so many election timeouts is stalled. */
 const STALLED_TIMEOUTS = 5
 
+/** After so many times that long, its leader steps down without a willing successor. */
+const STALLED_ATTEMPTS = 6
+
 /** So many election timeouts pass between automatic transfers of one leader. */
 const PAUSE_TIMEOUTS = 10
 
@@ -251,22 +254,25 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
     const counts: Record<K, number> = leader
     if (!isAwaited) counts[count] = 0
     if (!isAwaited || leader.transfer !== undefined) return false
-    const { heartbeatIntervalMs, electionTimeoutMs } = leader.options
-    const beats = Math.ceil((STALLED_TIMEOUTS * electionTimeoutMs) / heartbeatIntervalMs)
-    // The count reaches `beats` only with the start of a transfer, or in its place.
-    if (counts[count] === beats) {
-      // The next count begins with this beat: 0 would say that the disk has answered.
-      counts[count] = 1
-      return true
-    }
-    if (counts[count] === beats - 1) {
-      const target = this.best(leader)
+    const beats = stalledAfterBeats(leader)
+    const target = this.best(leader)
+    const isWilling = target !== undefined && target.priority > 0
+    // The count reaches a multiple of `beats` only with the start of a transfer, or in its place.
+    const hasTried = counts[count] > 0 && counts[count] % beats === 0
+    if (counts[count] % beats === beats - 1) {
       if (target === undefined) return false
-      if (target.priority > 0) this.#start(leader, undefined, target, true)
-      else if (count === 'stalledBeats') return false
+      if (isWilling) this.#start(leader, undefined, target, true)
     }
     counts[count] += 1
-    return false
+    return hasTried && (isWilling || count === 'unreadBeats')
+  }
+
+  /**
+   * Whether the disk has stalled for so long that the leader is to step down without a willing successor. It may misjudge the
+   * others, which then go on as if its host had failed.
+   */
+  mustLeave(r: R & { readonly stalledBeats: number; readonly unreadBeats: number }): boolean {
+    return Math.max(r.stalledBeats, r.unreadBeats) > STALLED_ATTEMPTS * stalledAfterBeats(r)
   }
 
   /**
@@ -401,4 +407,8 @@ export function abandonTransfer(r: Transferring<TransferPeer>): void {
   r.transfer = undefined
   if (transfer?.id === undefined) return
   r.out.reject(transfer.id, 'UNAVAILABLE', `"${transfer.to}" did not take over`, r.id)
+}
+
+function stalledAfterBeats({ options }: Pick<Transferring<TransferPeer>, 'options'>): number {
+  return Math.ceil((STALLED_TIMEOUTS * options.electionTimeoutMs) / options.heartbeatIntervalMs)
 }

@@ -28,7 +28,7 @@ export function tickLeader(r: PaxosState): void {
   transfer.chooseAgain(r)
   const peerWaits = r.peers.some((p) => isUp(r, p) && awaitsRead(r, p))
   const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
-  if (failed && othersCanElect(r)) return abstain(r)
+  if ((failed || transfer.mustLeave(r)) && othersCanElect(r)) return abstain(r)
   const idle = isIdle(r, r.applying) && r.peers.every((p) => mayHibernate(r, p))
   if (!idle || !hibernate(r)) startRound(r, idle)
 }

@@ -30,12 +30,13 @@ export function tickLeader(r: RaftState): void {
   transfer.chooseAgain(r)
   const peerWaits = r.peers.some((p) => awaitsRead(r, p.id))
   const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
-  if (failed && r.peers.some((p) => othersElect(r, p))) {
+  // A peer that has lost its state needs a leader, and its heartbeats, until it is readmitted.
+  const readmits = r.peers.some((p) => p.amnesiac)
+  if ((failed && r.peers.some((p) => othersElect(r, p))) || (transfer.mustLeave(r) && !readmits)) {
     becomeFollower(r, r.term, undefined)
     return
   }
-  // A peer that has lost its state needs heartbeats until it is readmitted.
-  const idle = isIdle(r, r.applying) && !r.peers.some((p) => p.amnesiac)
+  const idle = isIdle(r, r.applying) && !readmits
   if (!idle || !hibernate(r)) startRound(r, idle)
 }
 
