@@ -69,6 +69,7 @@ export class ApplyLane {
   #durableSeq = 0
   #busy: Promise<void> | undefined
   #busySinceMs = 0
+  #begunAtMs = 0
   #stopped = false
   #pumping = false
   /** Whether the rest waits for the next turn. */
@@ -92,6 +93,11 @@ export class ApplyLane {
   /** How long the current apply has been due, its wait in the queue included, or a restore has taken; 0 without one. */
   get busyMs(): number {
     return this.#busy === undefined ? 0 : this.#context.clock.now() - this.#busySinceMs
+  }
+
+  /** Like {@link ApplyLane.busyMs}, without the wait in the queue. */
+  get runningMs(): number {
+    return this.#busy === undefined ? 0 : this.#context.clock.now() - this.#begunAtMs
   }
 
   /** Adds committed entries. */
@@ -158,7 +164,8 @@ export class ApplyLane {
         this.#queue.shift()
         const pending = this.#perform(item)
         if (pending === undefined) continue
-        this.#busySinceMs = item.type === 'entries' ? item.since : this.#context.clock.now()
+        this.#begunAtMs = this.#context.clock.now()
+        this.#busySinceMs = item.type === 'entries' ? item.since : this.#begunAtMs
         this.#busy = pending
           .then(undefined, (error: unknown) => this.#fail(error))
           .then(() => {

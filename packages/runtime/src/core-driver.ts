@@ -43,6 +43,8 @@ const FULL_PAUSE_MS = 5_000
 const STALLED_MS = 10_000
 /** A leader waits longer: by then the others have reported if the same commands take long for them too. */
 const LEADER_STALLED_MS = 15_000
+/** How long a backlog counts after an apply: across a turn, but not until the next burst, or a stalled leader would stay. */
+const BACKLOG_GRACE_MS = 1_000
 /** The most time that a slow read adds to the wait for later ones. */
 const READ_GRACE_MS_MAX = 60_000
 
@@ -389,7 +391,9 @@ export class CoreDriver
   /** The apply lane: everything up to an index has been applied. */
   onApplied(index: LogIndex, entries: number, bytes: number): void {
     if (this.#apply.busyMs >= STALLED_MS) {
-      this.#slowUntil = this.#context.clock.now() + LEADER_STALLED_MS
+      const graceMs = this.#apply.runningMs >= STALLED_MS ? LEADER_STALLED_MS : BACKLOG_GRACE_MS
+      const until = this.#context.clock.now() + graceMs
+      this.#slowUntil = Math.max(this.#slowUntil ?? until, until)
     }
     this.drive({ type: 'applied', index })
     this.#owner.onApplied(index)

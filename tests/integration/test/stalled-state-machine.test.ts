@@ -127,6 +127,26 @@ describe.each<[string, Algorithm]>([
     expect(await write(1_000)).toBe('done')
   })
 
+  test('a stalled leader leaves although bursts put the others behind', async () => {
+    const { leader, outcome, write } = await started(algorithm, { a: 1_000_000, b: 500, c: 500 })
+    for (let burst = 0; burst < 3; burst++) {
+      // The last of these is applied after 12 s.
+      for (let count = 0; count < 26; count++) await write(40)
+      await outcome(Promise.resolve(), 15_000)
+    }
+    expect(leader()).not.toBe('a')
+    expect(await write(1_000)).toBe('done')
+  })
+
+  test('a leader stays if all replicas have about the same backlog', async () => {
+    const awake: Algorithm = (options) => algorithm({ ...options, hibernateAfterMs: 100_000 })
+    const { replica, write } = await started(awake, { a: 515, b: 500, c: 500 })
+    for (let count = 0; count < 50; count++) await write(40)
+    const { epoch } = replica('a').consensus()
+    expect(await write(30_000)).toBe('done')
+    expect(replica('a').consensus()).toMatchObject({ role: 'leader', epoch })
+  })
+
   test.each([
     ['one read never ends', { a: 1_000_000 }],
     ['early entries are slow everywhere', { a: 25_000, b: 25_000 }],

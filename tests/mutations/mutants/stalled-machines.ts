@@ -40,6 +40,22 @@ export const mutants: readonly Mutant[] = [
     killedBy: tests('far behind'),
   },
   {
+    id: 'stalled-machines-bursts-keep-leader',
+    file: `${src}/core-driver.ts`,
+    find: 'this.#apply.runningMs',
+    replace: 'this.#apply.busyMs',
+    breaks: 'A follower that has worked off a burst takes over from a stalled leader.',
+    killedBy: tests('although bursts'),
+  },
+  {
+    id: 'stalled-machines-backlog-no-grace',
+    file: `${src}/core-driver.ts`,
+    find: 'BACKLOG_GRACE_MS = 1_000',
+    replace: 'BACKLOG_GRACE_MS = 0',
+    breaks: 'A follower that works off a backlog just before its leader does not take over.',
+    killedBy: tests('same backlog'),
+  },
+  {
     id: 'stalled-machines-read-hidden',
     file: `${src}/core-driver.ts`,
     find: 'this.#readsBegunAt.indexOf(begunAt)',
