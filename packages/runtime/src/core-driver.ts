@@ -271,6 +271,18 @@ export class CoreDriver
     if (this.#taker.unreadable(id)) this.orderSnapshot()
   }
 
+  /** A read of entries or of a snapshot begins. It counts for {@link isStalled} until the result is called. */
+  readBegun(): () => void {
+    const { clock } = this.#context
+    const begunAt = clock.now()
+    this.#readsBegunAt.push(begunAt)
+    return () => {
+      this.#readsBegunAt.splice(this.#readsBegunAt.indexOf(begunAt), 1)
+      const tookMs = Math.min(clock.now() - begunAt, READ_GRACE_MS_MAX)
+      this.#readGraceMs = Math.max(this.#readGraceMs, tookMs)
+    }
+  }
+
   /** No input reaches the core from now on, and nothing leaves it. */
   stop(cause: QuorateError): void {
     this.running = false
@@ -333,14 +345,10 @@ export class CoreDriver
 
   #readEntries({ id, ...range }: Effects['readEntries'][number]): void {
     const seq = this.#storage.lastSeq
-    const { clock } = this.#context
-    const begunAt = clock.now()
-    this.#readsBegunAt.push(begunAt)
+    const ended = this.readBegun()
     readBack(this.log, range, () => this.#storage.truncatingSeq > seq).then(
       (entries) => {
-        this.#readsBegunAt.splice(this.#readsBegunAt.indexOf(begunAt), 1)
-        const tookMs = Math.min(clock.now() - begunAt, READ_GRACE_MS_MAX)
-        this.#readGraceMs = Math.max(this.#readGraceMs, tookMs)
+        ended()
         this.drive({ type: 'entriesRead', id, entries })
       },
       (error: QuorateError) => this.onFailed(error),

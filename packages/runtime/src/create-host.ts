@@ -184,6 +184,7 @@ class RunningHost implements Host {
         return replica?.log
       },
       ({ group, id: snapshot }) => this.#replicas.get(group)?.snapshotUnreadable(snapshot),
+      (group) => this.#replicas.get(group)?.readBegun(),
     )
     this.#context = {
       id,

@@ -108,6 +108,8 @@ export interface HostedReplica extends Replica {
   snapshotRequested(from: NodeId, id: string, offset: number): void
   /** Its log could not read a snapshot that a peer has requested. */
   snapshotUnreadable(id: string): void
+  /** Its log begins to read a chunk of a snapshot for a peer. The result is to be called when the read has ended. */
+  readBegun(): () => void
   /** Handles a message from a member's host. */
   receive(from: NodeId, message: unknown): void
   /** A connection to a host was made or lost. */

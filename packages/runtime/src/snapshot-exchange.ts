@@ -93,12 +93,16 @@ export interface SnapshotServer {
   close(): Promise<void>
 }
 
-/** Makes the server of a host; `logOf` finds the log that answers a request, and `onUnreadable` gets one that it cannot. */
+/**
+ * Makes the server of a host; `logOf` finds the log that answers a request, and `onUnreadable` gets one that it cannot.
+ * `onRead` is called before each read, and its result after it.
+ */
 export function createSnapshotServer(
   clock: Clock,
   limits: Limits,
   logOf: (from: NodeId, request: ChunkRequest) => LogStorage | undefined,
   onUnreadable: (request: ChunkRequest) => void = ignore,
+  onRead?: (group: GroupId) => (() => void) | undefined,
 ): SnapshotServer {
   // Chunks are requested in order: an open reader for each transfer saves a seek for each chunk.
   const readers = new Map<string, OpenReader>()
@@ -156,10 +160,13 @@ export function createSnapshotServer(
         rest: new Uint8Array(0),
         idle: false,
       }
+      const ended = onRead?.(group)
       const chunk = await fill(reader, bytes).catch((error: unknown) => {
+        ended?.()
         onUnreadable({ group, id, offset, bytes })
         throw error
       })
+      ended?.()
       reader.offset += chunk.length
       if (chunk.length < bytes) await reader.iterator.return?.()
       else {

@@ -1,0 +1,66 @@
+// A leader whose disk writes but answers no read, while the voters that it needs wait for its snapshot.
+import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
+import { paxos } from '@quorate/paxos'
+import { raft } from '@quorate/raft'
+import { createHost } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
+import { expect, test } from 'vitest'
+import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
+
+const voters = ['a', 'b', 'c', 'd', 'e']
+
+const stateMachine: StateMachine = {
+  apply: (commands) => commands.map(({ payload }) => payload),
+  query: (query) => query,
+  snapshot: () => [new Uint8Array(100)],
+  restore: () => Promise.resolve(),
+}
+
+const neverRead: AsyncIterable<Uint8Array> = {
+  [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => undefined) }),
+}
+
+test.each<[string, (priority: number) => ConsensusFactory]>([
+  ['raft', (priority) => raft({ priority }) as ConsensusFactory],
+  ['paxos', (priority) => paxos({ priority }) as ConsensusFactory],
+])('%s: another voter leads if the read of a snapshot never ends', async (_name, algorithm) => {
+  const clock = manualClock()
+  const network = memoryNetwork({ clock })
+  const replicas = new Map<NodeId, Replica>()
+  for (const id of voters) {
+    const storage = memoryStorage()
+    const open = storage.group.bind(storage)
+    if (id === 'a')
+      storage.group = (...args) => Object.assign(open(...args), { readSnapshot: () => neverRead })
+    const host = await createHost({ id, clock, storage, transport: network.transport() })
+    const consensus = algorithm(id === 'a' ? 2 : 1)
+    const options = { group: 'g', consensus, stateMachine, members: { voters } }
+    replicas.set(id, await host.createReplica({ ...options, snapshots: { keepEntries: 0 } }))
+  }
+  const replica = (id: NodeId): Replica => replicas.get(id) as Replica
+  const leader = (): NodeId => replica('b').consensus().leader ?? 'b'
+  /** Whether a call succeeds within some time. */
+  async function succeeds(call: Promise<unknown>, ms: number): Promise<boolean> {
+    let isDone = false
+    call.then(
+      () => (isDone = true),
+      () => undefined,
+    )
+    await clock.advance(ms)
+    return isDone
+  }
+  const write = (ms: number): Promise<boolean> =>
+    succeeds(replica(leader()).propose(Uint8Array.of(1)), ms)
+
+  await clock.advance(20_000)
+  expect(leader()).toBe('a')
+  for (const id of ['c', 'd']) network.cut(id)
+  for (let count = 0; count < 20; count++) await write(200)
+  expect(await succeeds(replica('a').takeSnapshot(), 500)).toBe(true)
+  network.cut('e')
+  for (const id of ['c', 'd']) network.heal(id)
+  for (let count = 0; count < 20; count++) await write(2_000)
+  expect(await write(1_000)).toBe(true)
+  expect(leader()).not.toBe('a')
+})

@@ -1,0 +1,15 @@
+// Bugs in how a host treats a read of a snapshot that does not end.
+import type { Mutant } from '../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'stalled-snapshots-read-unwatched',
+    file: 'packages/runtime/src/snapshot-exchange.ts',
+    find: 'onRead?.(group)',
+    replace: 'ignore',
+    breaks: 'A leader whose disk answers no read of a snapshot lets another voter lead.',
+    killedBy: [
+      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'never ends' },
+    ],
+  },
+]
