@@ -5,7 +5,7 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { manualClock } from '../../../packages/runtime/test/fixtures/manual-clock.ts'
 
 const voters = ['a', 'b', 'c', 'd', 'e']
@@ -21,10 +21,10 @@ const neverRead: AsyncIterable<Uint8Array> = {
   [Symbol.asyncIterator]: () => ({ next: () => new Promise(() => undefined) }),
 }
 
-test.each<[string, (priority: number) => ConsensusFactory]>([
-  ['raft', (priority) => raft({ priority }) as ConsensusFactory],
-  ['paxos', (priority) => paxos({ priority }) as ConsensusFactory],
-])('%s: another voter leads if the read of a snapshot never ends', async (_name, algorithm) => {
+type Algorithm = (priority: number) => ConsensusFactory
+
+/** A group that `first` leads. The voters c and d are cut off, and need a snapshot that a cannot read. */
+async function started(algorithm: Algorithm, first: NodeId) {
   const clock = manualClock()
   const network = memoryNetwork({ clock })
   const replicas = new Map<NodeId, Replica>()
@@ -34,7 +34,7 @@ test.each<[string, (priority: number) => ConsensusFactory]>([
     if (id === 'a')
       storage.group = (...args) => Object.assign(open(...args), { readSnapshot: () => neverRead })
     const host = await createHost({ id, clock, storage, transport: network.transport() })
-    const consensus = algorithm(id === 'a' ? 2 : 1)
+    const consensus = algorithm(id === first ? 3 : id === 'a' ? 2 : 1)
     const options = { group: 'g', consensus, stateMachine, members: { voters } }
     replicas.set(id, await host.createReplica({ ...options, snapshots: { keepEntries: 0 } }))
   }
@@ -54,13 +54,36 @@ test.each<[string, (priority: number) => ConsensusFactory]>([
     succeeds(replica(leader()).propose(Uint8Array.of(1)), ms)
 
   await clock.advance(20_000)
-  expect(leader()).toBe('a')
+  expect(leader()).toBe(first)
   for (const id of ['c', 'd']) network.cut(id)
   for (let count = 0; count < 20; count++) await write(200)
   expect(await succeeds(replica('a').takeSnapshot(), 500)).toBe(true)
-  network.cut('e')
-  for (const id of ['c', 'd']) network.heal(id)
-  for (let count = 0; count < 20; count++) await write(2_000)
-  expect(await write(1_000)).toBe(true)
-  expect(leader()).not.toBe('a')
+  async function expectWriteWithoutE(): Promise<void> {
+    network.cut('e')
+    for (const id of ['c', 'd']) network.heal(id)
+    await clock.advance(5_000)
+    expect(replica('a').consensus().role).toBe('leader')
+    network.heal('b')
+    for (let count = 0; count < 20; count++) await write(2_000)
+    expect(await write(1_000)).toBe(true)
+    expect(leader()).not.toBe('a')
+  }
+  return { network, write, expectWriteWithoutE }
+}
+
+describe.each<[string, Algorithm]>([
+  ['raft', (priority) => raft({ priority }) as ConsensusFactory],
+  ['paxos', (priority) => paxos({ priority }) as ConsensusFactory],
+])('%s', (_name, algorithm) => {
+  test('another voter leads if the read of a snapshot never ends', async () => {
+    const { expectWriteWithoutE } = await started(algorithm, 'a')
+    await expectWriteWithoutE()
+  })
+
+  test('a leader that cannot read its snapshot leaves before its first commit', async () => {
+    const { network, write, expectWriteWithoutE } = await started(algorithm, 'e')
+    network.cut('b')
+    await write(200)
+    await expectWriteWithoutE()
+  })
 })

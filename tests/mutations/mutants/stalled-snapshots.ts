@@ -12,4 +12,24 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'never ends' },
     ],
   },
+  {
+    id: 'stalled-snapshots-raft-awaits-commit',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: ' || r.avoidsLeading',
+    replace: '',
+    breaks: 'A leader that should not lead leaves before its first commit.',
+    killedBy: [
+      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'first commit' },
+    ],
+  },
+  {
+    id: 'stalled-snapshots-paxos-awaits-commit',
+    file: 'packages/paxos/src/leader/tick.ts',
+    find: ' || r.avoidsLeading',
+    replace: '',
+    breaks: 'A leader that should not lead leaves before its first commit.',
+    killedBy: [
+      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'first commit' },
+    ],
+  },
 ]

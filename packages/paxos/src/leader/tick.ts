@@ -24,7 +24,9 @@ export function tickLeader(r: PaxosState): void {
     return
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
-  if (r.decided >= r.syncIndex && !r.sealed && canElect(r)) transfer.improve(r, r.tookOverAt)
+  // A leader that should not lead may never decide the adopted log: a peer may need a snapshot that it cannot read.
+  const mayLeave = r.decided >= r.syncIndex || r.avoidsLeading
+  if (mayLeave && !r.sealed && canElect(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
   const peerWaits = r.peers.some((p) => isUp(r, p) && awaitsRead(r, p))
   const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
