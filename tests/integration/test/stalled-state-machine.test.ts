@@ -1,6 +1,6 @@
 // A leader whose state machine does not answer, as when its database hangs, or whose log writes but answers no read.
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
-import { noLogger } from '@quorate/core'
+import { silentLogger } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
@@ -39,7 +39,7 @@ async function started(
       snapshot: () => [],
       restore: () => Promise.resolve(),
     }
-    const logger = { ...noLogger, warn: () => void warned.push(id) }
+    const logger = { ...silentLogger, warn: () => void warned.push(id) }
     const [transport, storage] = [network.transport(), memoryStorage()]
     const open = storage.group.bind(storage)
     storage.group = (...args) => {
