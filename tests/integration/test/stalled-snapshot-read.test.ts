@@ -1,5 +1,6 @@
 // A leader whose disk writes but answers no read, while the voters that it needs wait for its snapshot.
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
+import { createRandom } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
@@ -33,7 +34,8 @@ async function started(algorithm: Algorithm, first: NodeId) {
     const open = storage.group.bind(storage)
     if (id === 'a')
       storage.group = (...args) => Object.assign(open(...args), { readSnapshot: () => neverRead })
-    const host = await createHost({ id, clock, storage, transport: network.transport() })
+    const random = createRandom(voters.indexOf(id))
+    const host = await createHost({ id, clock, random, storage, transport: network.transport() })
     const consensus = algorithm(id === first ? 3 : id === 'a' ? 2 : 1)
     const options = { group: 'g', consensus, stateMachine, members: { voters } }
     replicas.set(id, await host.createReplica({ ...options, snapshots: { keepEntries: 0 } }))
