@@ -31,6 +31,7 @@ import { readBack } from './read-back.ts'
 import type { SnapshotFetcher } from './snapshot-exchange.ts'
 import { createSnapshotFetcher } from './snapshot-exchange.ts'
 import { beingRestored, SnapshotTaker } from './snapshot-taker.ts'
+import { StallWatch } from './stall-watch.ts'
 import type { StorageLaneHandlers } from './storage-lane.ts'
 import { StorageLane } from './storage-lane.ts'
 import type { Sleeper } from './ticker.ts'
@@ -39,14 +40,6 @@ import { ignore } from './waiting.ts'
 const DEFAULT_POLICY: SnapshotPolicy = {}
 /** The least pause after a snapshot for a peer that did not fit on the disk. */
 const FULL_PAUSE_MS = 5_000
-/** A state machine, or a log that is read, counts as stalled after so long without an answer. */
-const STALLED_MS = 10_000
-/** A leader waits longer: by then the others have reported if the same commands take long for them too. */
-const LEADER_STALLED_MS = 15_000
-/** How long a backlog counts after an apply: across a turn, but not until the next burst, or a stalled leader would stay. */
-const BACKLOG_GRACE_MS = 1_000
-/** The most time that a slow read adds to the wait for later ones. */
-const READ_GRACE_MS_MAX = 60_000
 
 /** The replica around a core: it answers its callers with what the core and the lanes report. */
 export interface CoreDriverOwner extends HostedReplica {
@@ -86,6 +79,8 @@ export class CoreDriver
   installedIndex: LogIndex = 0
   /** Only for a durable state machine. */
   readonly checkpointer: Checkpointer | undefined
+  /** Whether its state machine or its reads are overdue. */
+  readonly stalls: StallWatch
   readonly #context: ReplicaContext
   readonly #owner: CoreDriverOwner
   readonly #core: ConsensusCore
@@ -98,12 +93,6 @@ export class CoreDriver
   #contained: ReplicaStart['contained']
   /** Until then no snapshot is taken for a peer. */
   #pausedUntil: number | undefined
-  /** Until then the last apply that took long counts. */
-  #slowUntil: number | undefined
-  /** When each pending read of the log began, the oldest first. */
-  readonly #readsBegunAt: number[] = []
-  /** How long the slowest read took. A transfer discards pending reads, and they may be as slow at the next leader. */
-  #readGraceMs = 0
   #inputs: Input[] = []
   #driving = false
   /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
@@ -131,6 +120,7 @@ export class CoreDriver
     this.#random = random
     this.#contained = contained
     this.#apply = new ApplyLane(context, options.stateMachine, appliedIndex, this)
+    this.stalls = new StallWatch(context.clock, owner, this.#apply)
     this.#storage = new StorageLane(log, context.clock, this)
     let policy = options.snapshots ?? DEFAULT_POLICY
     if (isDurableStateMachine(this.stateMachine)) {
@@ -156,20 +146,6 @@ export class CoreDriver
   /** Whether the state machine may have only a part of a snapshot. */
   get isRestoring(): boolean {
     return this.#apply.isRestoring && this.stateMachine.restoresAtomically !== true
-  }
-
-  /** Whether the state machine, or a read of the log, has not answered for a long time, as when a database hangs. */
-  get isStalled(): boolean {
-    const oldest = this.#readsBegunAt[0]
-    const readMs = oldest === undefined ? 0 : this.#context.clock.now() - oldest
-    const waitedMs = Math.max(this.#apply.busyMs, readMs - this.#readGraceMs)
-    return waitedMs >= (this.#owner.leads ? LEADER_STALLED_MS : STALLED_MS)
-  }
-
-  /** Whether it follows, and an apply has just taken long: the same commands may take longer still at its leader. */
-  get wasSlow(): boolean {
-    const until = this.#slowUntil
-    return until !== undefined && !this.#owner.leads && this.#context.clock.now() < until
   }
 
   /** How many restores have begun that a query could see a part of. */
@@ -226,7 +202,7 @@ export class CoreDriver
     if (avoid === this.#avoids) return
     this.#avoids = avoid
     this.#core.avoidLeading?.(avoid)
-    if (!this.isStalled || this.#apply.isRestoring) return
+    if (!this.stalls.isStalled || this.#apply.isRestoring) return
     const message = 'applies, or a read of the log, are overdue; check the storage'
     this.#context.logger.warn({ group: this.group }, message)
   }
@@ -269,18 +245,6 @@ export class CoreDriver
   /** A snapshot could not be read for a peer. */
   snapshotUnreadable(id: string): void {
     if (this.#taker.unreadable(id)) this.orderSnapshot()
-  }
-
-  /** A read of entries or of a snapshot begins. It counts for {@link isStalled} until the result is called. */
-  readBegun(): () => void {
-    const { clock } = this.#context
-    const begunAt = clock.now()
-    this.#readsBegunAt.push(begunAt)
-    return () => {
-      this.#readsBegunAt.splice(this.#readsBegunAt.indexOf(begunAt), 1)
-      const tookMs = Math.min(clock.now() - begunAt, READ_GRACE_MS_MAX)
-      this.#readGraceMs = Math.max(this.#readGraceMs, tookMs)
-    }
   }
 
   /** No input reaches the core from now on, and nothing leaves it. */
@@ -345,7 +309,7 @@ export class CoreDriver
 
   #readEntries({ id, ...range }: Effects['readEntries'][number]): void {
     const seq = this.#storage.lastSeq
-    const ended = this.readBegun()
+    const ended = this.stalls.readBegun()
     readBack(this.log, range, () => this.#storage.truncatingSeq > seq).then(
       (entries) => {
         ended()
@@ -398,11 +362,7 @@ export class CoreDriver
 
   /** The apply lane: everything up to an index has been applied. */
   onApplied(index: LogIndex, entries: number, bytes: number): void {
-    if (this.#apply.busyMs >= STALLED_MS) {
-      const graceMs = this.#apply.runningMs >= STALLED_MS ? LEADER_STALLED_MS : BACKLOG_GRACE_MS
-      const until = this.#context.clock.now() + graceMs
-      this.#slowUntil = Math.max(this.#slowUntil ?? until, until)
-    }
+    this.stalls.applied()
     this.drive({ type: 'applied', index })
     this.#owner.onApplied(index)
     if (this.#contained !== undefined) {
