@@ -170,3 +170,21 @@ test('a leader is replaced in the end if it has missed that its successor has th
   stall(group, 40_000)
   expectWrite(group)
 })
+
+test('a leader outlasts a stall of its disk if the voters that answer can commit but not elect', () => {
+  const voters = ['a', 'b', 'c', 'd', 'e']
+  const group = groupOf(
+    { tracer: noTracer },
+    { voters },
+    { commitSlack: 1 },
+    { commitQuorum: () => 2 },
+  )
+  elect(group, 'a')
+  group.crash('d')
+  group.crash('e')
+  group.propose('a', encodeUtf8('x'))
+  stall(group, 60_000)
+  live(group, 20_000)
+  expect(group.leader()).toBe('a')
+  put(group, 'a', 'y')
+})

@@ -115,6 +115,15 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
+    id: 'stalled-leaders-raft-leaves-too-few',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: '!readmits && mayHandOver(r)',
+    replace: '!readmits',
+    breaks:
+      'A leader with a stalled disk stays if the voters that answer can commit but not elect.',
+    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'commit but not elect' }],
+  },
+  {
     id: 'stalled-leaders-never-steps-down',
     file: 'packages/core/src/algorithm/transfer.ts',
     find: 'return hasTried &&',

@@ -34,7 +34,9 @@ export function tickLeader(r: RaftState): void {
   const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
   // A peer that has lost its state needs a leader, and its heartbeats, until it is readmitted.
   const readmits = r.peers.some((p) => p.amnesiac)
-  if ((failed && r.peers.some((p) => othersElect(r, p))) || (transfer.mustLeave(r) && !readmits)) {
+  // With slack, the voters that commit may be too few to elect any leader, also this one once its disk answers again.
+  const leaves = transfer.mustLeave(r) && !readmits && mayHandOver(r)
+  if ((failed && r.peers.some((p) => othersElect(r, p))) || leaves) {
     becomeFollower(r, r.term, undefined)
     return
   }
