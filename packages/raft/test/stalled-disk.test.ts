@@ -188,3 +188,23 @@ test('a leader outlasts a stall of its disk if the voters that answer can commit
   expect(group.leader()).toBe('a')
   put(group, 'a', 'y')
 })
+
+test('a leader that waits for a lost zone outlasts a stalled read, and can remove that zone', () => {
+  const voters = ['a', 'b', 'c', 'd', 'e']
+  const zones = { a: 'x', b: 'x', c: 'x', d: 'x', e: 'y' }
+  const limits = { logWindowBytesMax: 256 }
+  const group = groupOf({ tracer: noTracer }, { voters }, { commitZones: 2, zones }, { limits })
+  elect(group, 'a')
+  group.crash('c')
+  for (let n = 0; n < 20; n++) put(group, 'a', `${n}`.repeat(100))
+  group.crash('e')
+  group.delay('a', { reads: true })
+  group.restart('c')
+  group.propose('a', encodeUtf8('x'))
+  live(group, 8_000)
+  group.delay('a', {})
+  live(group, 10_000)
+  const call = group.changeMembership(group.leader() as NodeId, { voters: ['a', 'b', 'c', 'd'] })
+  live(group, 5_000)
+  expect(group.calls.get(call).state).toBe('done')
+})

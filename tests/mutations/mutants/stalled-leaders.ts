@@ -124,6 +124,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'commit but not elect' }],
   },
   {
+    id: 'stalled-leaders-raft-leaves-without-zone',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: ' && !staysForZone(r)',
+    replace: '',
+    breaks: 'A leader that misses a needed zone does not leave for the read of a peer.',
+    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'lost zone' }],
+  },
+  {
     id: 'stalled-leaders-never-steps-down',
     file: 'packages/core/src/algorithm/transfer.ts',
     find: 'return hasTried &&',

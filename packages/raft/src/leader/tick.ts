@@ -10,7 +10,7 @@ import { storedIndex } from './commit.ts'
 import { restateMembers } from './membership.ts'
 import { reofferSnapshot } from './replication.ts'
 import { startRound } from './rounds.ts'
-import { mayHandOver, passOn, transfer } from './transfer.ts'
+import { mayHandOver, passOn, staysForZone, transfer } from './transfer.ts'
 
 /** What a leader does when time has passed. */
 export function tickLeader(r: RaftState): void {
@@ -30,7 +30,7 @@ export function tickLeader(r: RaftState): void {
   if (!canCommit(r)) transfer.improve(r, undefined, r.change?.stage === 'learn')
   else if (mayLeave && mayHandOver(r)) transfer.improve(r, r.tookOverAt)
   transfer.chooseAgain(r)
-  const peerWaits = r.peers.some((p) => awaitsRead(r, p.id))
+  const peerWaits = r.peers.some((p) => awaitsRead(r, p.id)) && !staysForZone(r)
   const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
   // A peer that has lost its state needs a leader, and its heartbeats, until it is readmitted.
   const readmits = r.peers.some((p) => p.amnesiac)

@@ -23,9 +23,13 @@ export const transfer: Transfers<RaftState, Progress> = transfers({
   ask: (r, to) => r.out.send(to, { type: 'timeoutNow', term: r.term }),
   // The next leader may reach too few zones as well. In a fixed order, two such voters would alternate for ever.
   choose: (r, count) => (r.options.commitZones > 1 && count > 1 ? r.random.below(count) : 0),
-  // Until it commits in its term, the next leader would serve no reads and could not remove a lost zone.
-  stays: (r) => r.commitIndex >= r.termStart && missesZone(r),
+  stays: staysForZone,
 })
+
+/** Whether the next leader would serve no reads and could not remove a lost zone, since it could not commit in its term. */
+export function staysForZone(r: RaftState): boolean {
+  return r.commitIndex >= r.termStart && missesZone(r)
+}
 
 /** Whether too few zones have answered within an election timeout for the present voters to commit. */
 export function missesZone(r: RaftState): boolean {
