@@ -1,5 +1,11 @@
 // A leader whose disk writes but answers no read, while the voters that it needs wait for its snapshot.
-import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
+import type {
+  ConsensusFactory,
+  MembershipTarget,
+  NodeId,
+  Replica,
+  StateMachine,
+} from '@quorate/core'
 import { createRandom } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
@@ -60,12 +66,13 @@ async function started(algorithm: Algorithm, first: NodeId) {
   for (const id of ['c', 'd']) network.cut(id)
   for (let count = 0; count < 20; count++) await write(200)
   expect(await succeeds(replica('a').takeSnapshot(), 500)).toBe(true)
-  async function expectWriteWithoutE(): Promise<void> {
+  async function expectWriteWithoutE(change?: MembershipTarget): Promise<void> {
     network.cut('e')
     for (const id of ['c', 'd']) network.heal(id)
     await clock.advance(5_000)
     expect(replica('a').consensus().role).toBe('leader')
     network.heal('b')
+    if (change !== undefined) await succeeds(replica('a').changeMembership(change), 1_000)
     for (let count = 0; count < 20; count++) await write(2_000)
     expect(await write(1_000)).toBe(true)
     expect(leader()).not.toBe('a')
@@ -87,5 +94,10 @@ describe.each<[string, Algorithm]>([
     network.cut('b')
     await write(200)
     await expectWriteWithoutE()
+  })
+
+  test('a leader that cannot read its snapshot leaves during a change of members', async () => {
+    const { expectWriteWithoutE } = await started(algorithm, 'a')
+    await expectWriteWithoutE({ voters: ['a', 'b', 'c', 'd'] })
   })
 })

@@ -32,4 +32,24 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'first commit' },
     ],
   },
+  {
+    id: 'stalled-snapshots-raft-awaits-change',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: 'r.now >= r.change.deadline',
+    replace: 'r.now < 0',
+    breaks: 'A leader that should not lead leaves a change of members that does not commit.',
+    killedBy: [
+      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'change of members' },
+    ],
+  },
+  {
+    id: 'stalled-snapshots-paxos-awaits-change',
+    file: 'packages/paxos/src/leader/tick.ts',
+    find: 'r.now >= r.change.deadline',
+    replace: 'r.now < 0',
+    breaks: 'A leader that should not lead leaves a change of members that does not commit.',
+    killedBy: [
+      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'change of members' },
+    ],
+  },
 ]

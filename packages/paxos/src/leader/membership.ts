@@ -149,6 +149,7 @@ function canVoteNext(r: PaxosState, { target, joiners }: PendingChange): boolean
 /** The stop-sign. Never refused because of a limit: nothing follows it in this configuration. */
 function seal(r: PaxosState, change: PendingChange): void {
   change.stage = 'seal'
+  change.deadline = r.now + 10 * r.options.electionTimeoutMs
   const payload = membershipPayload(change.target)
   const entry = {
     index: r.log.lastIndex + 1,

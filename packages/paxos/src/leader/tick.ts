@@ -24,9 +24,11 @@ export function tickLeader(r: PaxosState): void {
     return
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
-  // A leader that should not lead may never decide the adopted log: a peer may need a snapshot that it cannot read.
-  const mayLeave = r.decided >= r.syncIndex || r.avoidsLeading
-  if (mayLeave && !r.sealed && canElect(r)) transfer.improve(r, r.tookOverAt)
+  // A leader that should not lead may never decide the adopted log or a stop-sign: a peer may need a snapshot that it cannot read.
+  const mayLeave = (r.decided >= r.syncIndex && !r.sealed) || r.avoidsLeading
+  const isOverdue = r.avoidsLeading && r.change?.stage === 'seal' && r.now >= r.change.deadline
+  const awaitsChange = r.change !== undefined && !isOverdue
+  if (mayLeave && canElect(r)) transfer.improve(r, r.tookOverAt, awaitsChange)
   transfer.chooseAgain(r)
   const peerWaits = r.peers.some((p) => isUp(r, p) && awaitsRead(r, p))
   const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)

@@ -269,6 +269,7 @@ function appendChange(
   outgoing: readonly NodeId[] = [],
   learnersNext: readonly NodeId[] = [],
 ): void {
+  if (r.change !== undefined) r.change.deadline = r.now + 10 * r.options.electionTimeoutMs
   const version = r.membership.version + 1
   appendMembership(r, { version, voters, learners, witnesses, outgoing, learnersNext })
 }

@@ -23,12 +23,14 @@ export function tickLeader(r: RaftState): void {
   }
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   appendReadmissionEntry(r)
-  // A leader that should not lead may never commit in its term: a peer may need a snapshot that it cannot read.
+  // A leader that should not lead may never commit in its term, or its change: a peer may need a snapshot that it cannot read.
   const mayLeave = r.commitIndex >= r.termStart || r.avoidsLeading
+  const isOverdue = r.avoidsLeading && r.change?.stage === 'change' && r.now >= r.change.deadline
+  const awaitsChange = r.change !== undefined && !isOverdue
   // A leader that cannot commit waits for nothing that needs a commit: another voter may reach the zones that it lacks.
   // A voter that catches up may bring such a zone, and that stage has a deadline.
   if (!canCommit(r)) transfer.improve(r, undefined, r.change?.stage === 'learn')
-  else if (mayLeave && mayHandOver(r)) transfer.improve(r, r.tookOverAt)
+  else if (mayLeave && mayHandOver(r)) transfer.improve(r, r.tookOverAt, awaitsChange)
   transfer.chooseAgain(r)
   const peerWaits = r.peers.some((p) => awaitsRead(r, p.id)) && !staysForZone(r)
   const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)

@@ -42,7 +42,7 @@ export interface PendingChange {
    * the members already match the target, as far as this leader knows.
    */
   stage: 'learn' | 'change' | 'confirm'
-  /** The deadline for catching up, extended while the lag shrinks. */
+  /** The deadline for catching up, extended while the lag shrinks. In `change`: until then a leader that should not lead stays. */
   deadline: number
   /** How many entries a new voter lacked at most when the deadline was set. */
   lag: number
