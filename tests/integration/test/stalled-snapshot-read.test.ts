@@ -77,13 +77,13 @@ async function started(algorithm: Algorithm, first: NodeId) {
     expect(await write(1_000)).toBe(true)
     expect(leader()).not.toBe('a')
   }
-  return { network, write, expectWriteWithoutE }
+  return { network, replica, succeeds, write, expectWriteWithoutE }
 }
 
 describe.each<[string, Algorithm]>([
   ['raft', (priority) => raft({ priority }) as ConsensusFactory],
   ['paxos', (priority) => paxos({ priority }) as ConsensusFactory],
-])('%s', (_name, algorithm) => {
+])('%s', (name, algorithm) => {
   test('another voter leads if the read of a snapshot never ends', async () => {
     const { expectWriteWithoutE } = await started(algorithm, 'a')
     await expectWriteWithoutE()
@@ -99,5 +99,20 @@ describe.each<[string, Algorithm]>([
   test('a leader that cannot read its snapshot leaves during a change of members', async () => {
     const { expectWriteWithoutE } = await started(algorithm, 'a')
     await expectWriteWithoutE({ voters: ['a', 'b', 'c', 'd'] })
+  })
+
+  test('a leader that cannot read its snapshot leaves between attempts to add a voter', async () => {
+    const { replica, succeeds, expectWriteWithoutE } = await started(algorithm, 'a')
+    const leader = replica('a')
+    // In Raft the first attempt commits f as a learner. In Paxos no attempt needs an entry.
+    if (name === 'raft') await succeeds(leader.changeMembership({ voters, learners: ['f'] }), 1_000)
+    async function repeat(): Promise<void> {
+      for (let count = 0; count < 10; count++) {
+        const change = leader.changeMembership({ voters: [...voters, 'f'] }, { timeoutMs: 60_000 })
+        await change.catch(() => undefined)
+      }
+    }
+    void repeat()
+    await expectWriteWithoutE()
   })
 })

@@ -52,4 +52,26 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'change of members' },
     ],
   },
+  {
+    id: 'stalled-snapshots-raft-repeated-change',
+    file: 'packages/raft/src/leader/membership.ts',
+    find: 'if (r.avoidsLeading && ',
+    replace: 'if (r.now < 0 && ',
+    breaks:
+      'A caller that repeats a change of members does not hold a leader that should not lead.',
+    killedBy: [
+      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'between attempts' },
+    ],
+  },
+  {
+    id: 'stalled-snapshots-paxos-repeated-change',
+    file: 'packages/paxos/src/leader/membership.ts',
+    find: 'if (r.avoidsLeading && ',
+    replace: 'if (r.now < 0 && ',
+    breaks:
+      'A caller that repeats a change of members does not hold a leader that should not lead.',
+    killedBy: [
+      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'between attempts' },
+    ],
+  },
 ]

@@ -10,6 +10,7 @@ import type { PaxosState } from '../state/state.ts'
 import type { PendingChange } from '../state/under-way.ts'
 import { appendOwn, becomeAmnesiac, broadcastAccept } from './replication.ts'
 import { joins, newVoters, startRound, wakeLeader } from './rounds.ts'
+import { canElect, transfer } from './transfer.ts'
 
 // A round of catching up lasts so many election timeouts.
 const CATCH_UP_TIMEOUTS = 3
@@ -187,6 +188,8 @@ export function tickChange(r: PaxosState): void {
   }
   r.mark('paxos/reconfigure/gave-up')
   r.change = undefined
+  // A leader that should not lead leaves at once: a caller may repeat the change before the next heartbeat.
+  if (r.avoidsLeading && canElect(r)) transfer.improve(r, r.tookOverAt)
   if (change.id !== undefined) {
     r.out.reject(change.id, 'UNAVAILABLE', 'voters did not catch up; nothing was changed', r.id)
   }

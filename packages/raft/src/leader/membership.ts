@@ -17,7 +17,7 @@ import type { RaftState } from '../state/state.ts'
 import type { VoteRequest } from '../wire/messages.ts'
 import { appendOwn, broadcastAppend, sendRequest } from './replication.ts'
 import { sendHeartbeat, startRound, wakeLeader } from './rounds.ts'
-import { missesZone, passOn } from './transfer.ts'
+import { mayHandOver, missesZone, passOn, transfer } from './transfer.ts'
 
 // The slowest line that is assumed to a removed replica: 0.5 Mbit/s.
 const SLOW_BYTES_PER_MS = 64
@@ -215,6 +215,8 @@ export function expireChange(r: RaftState): void {
   }
   r.mark('raft/membership/gave-up')
   r.change = undefined
+  // A leader that should not lead leaves at once: a caller may repeat the change before the next heartbeat.
+  if (r.avoidsLeading && mayHandOver(r)) transfer.improve(r, r.tookOverAt)
   r.out.reject(
     change.id,
     'OUTCOME_UNKNOWN',
