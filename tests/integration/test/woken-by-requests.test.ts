@@ -52,10 +52,10 @@ async function sleeping(consensus: ConsensusFactory, promises?: Promises): Promi
   })
   for (const id of HOSTS) cluster.start(id)
   await cluster.run(5_000, () => cluster.leaderOf(GROUP) !== undefined)
-  // Hosts compare their clocks every ten seconds, and have done so right before.
+  // Hosts compare their clocks every five seconds, and have done so right before.
   await cluster.run(cluster.nowMs + 10_000)
   const before = cluster.network.sent
-  await cluster.run(cluster.nowMs + 5_000)
+  await cluster.run(cluster.nowMs + 2_500)
   expect(cluster.network.sent).toBe(before)
   const lost = cluster.leaderOf(GROUP) as string
   const signal = AbortSignal.abort('nothing is handed over')

@@ -99,6 +99,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'got ahead' }],
   },
   {
+    id: 'kv-time-clocks-read-rarely',
+    file: `${time}/cluster-time.ts`,
+    find: 'const ASK_EVERY_MS = 5_000',
+    replace: 'const ASK_EVERY_MS = 10_000',
+    breaks: 'A fast and a slow clock among five end no key early.',
+    killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'no lasting lead' }],
+  },
+  {
     id: 'kv-time-lead-lost-by-each-reading',
     file: `${time}/shard-time.ts`,
     find: 'laterMs <= APART_MS',

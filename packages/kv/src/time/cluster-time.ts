@@ -5,7 +5,10 @@ import type { Gauge, NodeId, Timer, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { medianBounds } from './median.ts'
 
-const ASK_EVERY_MS = 10_000
+/** The errors of a clock that runs a twelfth too slow and of one as much too fast add up to less than a second. */
+const ASK_EVERY_MS = 5_000
+/** Listeners hear of a greater correction: each reading gives one to a clock that is a twelfth off. */
+const CHANGE_MS = 250
 const ASK_TIMEOUT_MS = 1_000
 /** Older readings are ignored. */
 const READING_MAX_MS = 35_000
@@ -319,7 +322,7 @@ export class ClusterTime {
     this.#report()
     const laterMs = this.#offset - last
     // Listeners first: they correct what the waiting commands are stamped with.
-    if (Math.abs(laterMs) > STEP_MS) for (const listener of this.#listeners) listener(laterMs)
+    if (Math.abs(laterMs) > CHANGE_MS) for (const listener of this.#listeners) listener(laterMs)
     this.#proceed()
   }
 

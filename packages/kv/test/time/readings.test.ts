@@ -82,7 +82,7 @@ test.each([
   },
 )
 
-test('clocks are read every ten seconds, and listeners hear where most have been set', async () => {
+test('clocks are read every five seconds, and listeners hear where most have been set', async () => {
   const ahead = { b: 0, c: 0 }
   const { clock, asked, start, errorOf } = hostAmong(ahead)
   const time = start()
@@ -94,9 +94,9 @@ test('clocks are read every ten seconds, and listeners hear where most have been
     await pass(clock, 0)
   }
   await round(0)
-  for (const aheadMs of [400, 60_000, 0]) {
+  for (const aheadMs of [200, 60_000, 0]) {
     ahead.b = ahead.c = aheadMs
-    clock.advance(10_000)
+    clock.advance(5_000)
     await round(aheadMs)
     expect(errorOf(time)).toBe(aheadMs)
     if (aheadMs === 60_000) stop()
