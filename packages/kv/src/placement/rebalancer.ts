@@ -24,6 +24,7 @@ import { isBusy } from './range-changes.ts'
 import { withMapHosts } from './map-group.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
 import { mayFence } from './as-mapped.ts'
+import { withoutBacklog } from './caught-up.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
 import { rateLimiter } from './rate-limiter.ts'
 import type { RateLimiter } from './rate-limiter.ts'
@@ -379,12 +380,10 @@ export class Rebalancer {
     const isOut = (id: NodeId): boolean =>
       isLost(id) || (!named.includes(id) && this.#unreached.lasts(group.leader, id))
     if (!hasPromoted(moving) && (await this.#givenUp(shard, move, group, isOut, epoch))) return
+    const ask = (id: NodeId, request: AdminRequest): Promise<unknown> =>
+      reconciler.ask(id, request, STEP_TIMEOUT_MS)
     const prepare = (id: NodeId): Promise<unknown> =>
-      reconciler.ask(
-        id,
-        { op: 'prepare', shard, isLearner: learners.includes(id) },
-        STEP_TIMEOUT_MS,
-      )
+      ask(id, { op: 'prepare', shard, isLearner: learners.includes(id) })
     await Promise.all(missing.map(prepare))
     if (missing.some((id) => !learners.includes(id))) {
       const bytes = group.bytes * missing.filter((id) => !learners.includes(id)).length
@@ -397,9 +396,13 @@ export class Rebalancer {
     const lagMax = options.lagEntriesMax ?? 64
     if (missing.some((id) => (behind[id] ?? Number.POSITIVE_INFINITY) > lagMax)) return
     if (!move.to.includes(group.leader)) {
+      const reached = move.to.filter((id) => this.#reachable(id))
+      const ready = await withoutBacklog(shard, reached, ask)
+      if (ready.length === 0) return
+      const successors = ready.filter((id) => voters.includes(id))
       // The leader goes first, so that no write waits for an election; where none of those that stay
       // should lead, it leaves all the same.
-      const stays = this.#successors.next(shard, move, voters)
+      const stays = this.#successors.next(shard, move, successors)
       if (stays !== undefined) return this.#transfer(shard, stays)
     }
     if ((await this.#uncancelled(shard, move)) === undefined) return
