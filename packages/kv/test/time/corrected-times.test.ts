@@ -133,29 +133,3 @@ test('a slow follower takes the stamp of a fast leader for no lasting lead', asy
   await pass(still.clock, 2_000, 100)
   expect(await still.run(kv.get('key'))).toBeUndefined()
 })
-
-test('a slow follower takes the stamp of a fast leader for no lasting lead', async () => {
-  const still = new StillHosts('a', 'b', 'c', 'd', 'e')
-  const options = { consensus: raft() }
-  const kv = await still.store('a', options)
-  for (const id of ['b', 'c', 'd', 'e']) await still.store(id, options)
-  await still.run(kv.put('key', 'v'))
-  await still.run(kv.admin.transferLeader(0, 'd'))
-  await pass(still.clock, 10_000 - still.clock.now(), 100)
-  await still.run(kv.put('key', 'v', { ttlMs: 60_000 }))
-  const endMs = still.clock.now() + 60_000
-
-  // Between two readings of the clocks, each is off by less than a second, and they are 1.5 s apart.
-  for (let step = 1; step <= 95; step++) {
-    still.gainsMs.set('d', step * 8).set('e', step * -8)
-    await pass(still.clock, 100)
-  }
-  await still.run(kv.put('other', 'v'))
-  await pass(still.clock, 15_000, 100)
-  await still.run(kv.admin.transferLeader(0, 'e'))
-
-  await pass(still.clock, endMs - 1_000 - still.clock.now(), 100)
-  expect(await still.run(kv.get('key'))).toBeDefined()
-  await pass(still.clock, 2_000, 100)
-  expect(await still.run(kv.get('key'))).toBeUndefined()
-})
