@@ -8,6 +8,14 @@ const test = (file: string, name: string): Mutant['killedBy'] => [
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'storage-upkeep-short-segment',
+    file: 'packages/storage-fs/src/format/segment.ts',
+    find: 'Math.min(until, segment.end)',
+    replace: 'until',
+    breaks: 'A segment that has lost its end is refused with a typed error.',
+    killedBy: ['packages/storage-fs/test/short-segment.test.ts'],
+  },
+  {
     id: 'storage-upkeep-no-reclaim',
     file: `${src}/fs-storage.ts`,
     find: 'if (freeBytes < this.#options.lowWaterBytes) this.#journal?.reclaim(freeBytes)',

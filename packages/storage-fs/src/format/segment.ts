@@ -74,13 +74,15 @@ export function offsetAt(header: SegmentHeader, position: number): number {
   return position - header.start + SEGMENT_HEADER_BYTES
 }
 
-/** Visits every valid frame in order, up to `stop`, until one is invalid or does not follow the one before. */
+/** Visits every valid frame in order, up to `until`; it ends at one that is invalid or does not follow the one before. */
 export function walkFrames(
   segment: SegmentBytes,
-  stop: number,
+  until: number,
   visit: (frame: FrameView) => void,
 ): WalkEnd {
   const { bytes, view, seed } = segment
+  // The file may have lost the end that the next segment names.
+  const stop = Math.min(until, segment.end)
   let end: WalkEnd = {
     offset: SEGMENT_HEADER_BYTES,
     lsn: segment.header.lsn,
