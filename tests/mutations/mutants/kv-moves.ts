@@ -561,12 +561,4 @@ export const mutants: readonly Mutant[] = [
       'A move of one of three replicas ends also under a load that keeps the new replica behind.',
     killedBy: [{ file: 'packages/kv/test/placement/restoring-learners.test.ts', name: 'a load' }],
   },
-  {
-    id: 'kv-moves-leaves-for-backlog',
-    file: 'packages/kv/src/placement/rebalancer.ts',
-    find: 'if (ready.length === 0) return',
-    replace: '',
-    breaks: 'A leader that a move removes stays until one of the next voters has no backlog.',
-    killedBy: [{ file: 'packages/kv/test/placement/restoring-learners.test.ts', name: 'all its' }],
-  },
 ]

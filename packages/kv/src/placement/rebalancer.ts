@@ -24,7 +24,6 @@ import { isBusy } from './range-changes.ts'
 import { withMapHosts } from './map-group.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
 import { mayFence } from './as-mapped.ts'
-import { withoutBacklog } from './caught-up.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
 import { rateLimiter } from './rate-limiter.ts'
 import type { RateLimiter } from './rate-limiter.ts'
@@ -380,10 +379,12 @@ export class Rebalancer {
     const isOut = (id: NodeId): boolean =>
       isLost(id) || (!named.includes(id) && this.#unreached.lasts(group.leader, id))
     if (!hasPromoted(moving) && (await this.#givenUp(shard, move, group, isOut, epoch))) return
-    const ask = (id: NodeId, request: AdminRequest): Promise<unknown> =>
-      reconciler.ask(id, request, STEP_TIMEOUT_MS)
     const prepare = (id: NodeId): Promise<unknown> =>
-      ask(id, { op: 'prepare', shard, isLearner: learners.includes(id) })
+      reconciler.ask(
+        id,
+        { op: 'prepare', shard, isLearner: learners.includes(id) },
+        STEP_TIMEOUT_MS,
+      )
     await Promise.all(missing.map(prepare))
     if (missing.some((id) => !learners.includes(id))) {
       const bytes = group.bytes * missing.filter((id) => !learners.includes(id)).length
@@ -396,13 +397,9 @@ export class Rebalancer {
     const lagMax = options.lagEntriesMax ?? 64
     if (missing.some((id) => (behind[id] ?? Number.POSITIVE_INFINITY) > lagMax)) return
     if (!move.to.includes(group.leader)) {
-      const reached = move.to.filter((id) => this.#reachable(id))
-      const ready = await withoutBacklog(shard, reached, ask)
-      if (ready.length === 0) return
-      const successors = ready.filter((id) => voters.includes(id))
       // The leader goes first, so that no write waits for an election; where none of those that stay
       // should lead, it leaves all the same.
-      const stays = this.#successors.next(shard, move, successors)
+      const stays = this.#successors.next(shard, move, voters)
       if (stays !== undefined) return this.#transfer(shard, stays)
     }
     if ((await this.#uncancelled(shard, move)) === undefined) return

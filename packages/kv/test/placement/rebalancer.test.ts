@@ -184,7 +184,7 @@ class World {
   }
 
   #onHost(host: string, request: AdminRequest): Uint8Array {
-    if ('isLearner' in request) this.#steps.push(`${request.shard}: prepare ${host}`)
+    if (request.op === 'prepare') this.#steps.push(`${request.shard}: prepare ${host}`)
     if (request.op === 'prepare-map') this.#steps.push(`map: prepare ${host}`)
     return encodeAnswerJson(this.failed[host] ?? { shards: [], isUnsound: false })
   }

@@ -92,32 +92,3 @@ test('one of three replicas moves under a load that keeps its database behind', 
   const { shards } = await still.run(kv.admin.placement())
   expect(shards).toEqual([{ epoch: 2, voters: ['a', 'b', 'd'], left: ['c'] }])
 })
-
-test('a shard is served while all its replicas move and the new ones have a backlog', async () => {
-  const still = new StillHosts('a', 'b', 'c', 'd', 'e', 'f')
-  const open = (id: string) => {
-    const database = new FakeDatabase()
-    database.beforeWrite = () => pause(still.clock, 200)
-    const partitioner = hashRing({ members: ['a', 'b', 'c'], shards: 1, replicas: 3 })
-    const options = { partitioner, managed: {}, database, databaseCacheBytes: 65_536 }
-    return still.store(id, { ...options, consensus: raft() })
-  }
-  const kv = await open('a')
-  for (const id of ['b', 'c', 'd', 'e', 'f']) await open(id)
-  let isLoaded = true
-  const write = async (key: string): Promise<void> => {
-    for (;;) {
-      await kv.put(key, new Uint8Array(20_000), { timeoutMs: 15_000 })
-      if (!isLoaded) return
-    }
-  }
-  const writers = ['k', 'l', 'm', 'n'].map((key) => tracked(write(key)))
-  await pass(still.clock, 40_000, 200)
-  for (const id of ['d', 'e', 'f']) await still.run(kv.admin.join(id))
-  for (const id of ['a', 'b', 'c']) await still.run(kv.admin.drain(id))
-  await pass(still.clock, 80_000, 200)
-  expect(writers.filter(({ isDone }) => isDone)).toEqual([])
-  isLoaded = false
-  await pass(still.clock, 50_000, 200)
-  expect((await still.run(kv.admin.placement())).shards[0]?.voters).toEqual(['d', 'e', 'f'])
-})
