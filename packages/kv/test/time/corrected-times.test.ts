@@ -7,21 +7,27 @@ import { encodeCommand } from '../../src/machine/command.ts'
 import { pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 
+/** A store of three hosts that `a` leads. It gets a key, which may have a lifetime, and then a log time that is ahead. */
+async function storeAhead(aheadMs: number, ttlMs?: number) {
+  const still = new StillHosts('a', 'b', 'c')
+  const options = { consensus: raft() }
+  const kv = await still.store('a', options)
+  for (const id of ['b', 'c']) await still.store(id, options)
+  await still.run(kv.put('earlier', 'v', { ttlMs }))
+  await still.run(kv.admin.transferLeader(0, 'a'))
+  const timeMs = still.clock.wallNow() + aheadMs
+  const tick = encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs })
+  await still.run((kv.replica(0) as Replica).propose(tick))
+  return { still, kv }
+}
+
 test.each([
   ['has a slow clock', -10_000, 0, 0],
   ['has a slow clock that catches up', -10_000, 80, 0],
   ['has a slow clock that catches up, and a shard that is ahead,', -10_000, 80, 3_600_000],
   ['has a clock that is set forward and gains, and a shard that is ahead,', 60_000, 80, 3_600_000],
 ])('a host that %s while it is cut off ends no key early', async (_, stepMs, gainMs, aheadMs) => {
-  const still = new StillHosts('a', 'b', 'c')
-  const options = { consensus: raft() }
-  const kv = await still.store('a', options)
-  for (const id of ['b', 'c']) await still.store(id, options)
-  await still.run(kv.put('key', 'v'))
-  await still.run(kv.admin.transferLeader(0, 'a'))
-  const timeMs = still.clock.wallNow() + aheadMs
-  const tick = encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs })
-  await still.run((kv.replica(0) as Replica).propose(tick))
+  const { still, kv } = await storeAhead(aheadMs)
   await still.run(kv.put('key', 'v', { ttlMs: 150_000 }))
   const endMs = still.clock.now() + 150_000
   await pass(still.clock, 1_000, 100)
@@ -57,15 +63,7 @@ test('a clock that is set back prolongs no key of an idle store on one host', as
 })
 
 test('a leader whose clock runs slow prolongs no key of a shard that is ahead', async () => {
-  const still = new StillHosts('a', 'b', 'c')
-  const options = { consensus: raft() }
-  const kv = await still.store('a', options)
-  for (const id of ['b', 'c']) await still.store(id, options)
-  await still.run(kv.put('key', 'v'))
-  await still.run(kv.admin.transferLeader(0, 'a'))
-  const timeMs = still.clock.wallNow() + 3_600_000
-  const tick = encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs })
-  await still.run((kv.replica(0) as Replica).propose(tick))
+  const { still, kv } = await storeAhead(3_600_000)
   await still.run(kv.put('key', 'v', { ttlMs: 60_000 }))
 
   const passSlowly = async (ms: number): Promise<void> => {
@@ -81,16 +79,8 @@ test('a leader whose clock runs slow prolongs no key of a shard that is ahead', 
 })
 
 test('a follower whose clock runs fast ends no key early after its shard got ahead', async () => {
-  const still = new StillHosts('a', 'b', 'c')
-  const options = { consensus: raft() }
-  const kv = await still.store('a', options)
-  for (const id of ['b', 'c']) await still.store(id, options)
-  // It ends first, so the next key sets no timer.
-  await still.run(kv.put('earlier', 'v', { ttlMs: 3_690_000 }))
-  await still.run(kv.admin.transferLeader(0, 'a'))
-  const timeMs = still.clock.wallNow() + 3_600_000
-  const tick = encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs })
-  await still.run((kv.replica(0) as Replica).propose(tick))
+  // The earlier key ends first, so the next one sets no timer.
+  const { still, kv } = await storeAhead(3_600_000, 3_690_000)
   await still.run(kv.put('key', 'v', { ttlMs: 100_000 }))
   const endMs = still.clock.now() + 100_000
 
