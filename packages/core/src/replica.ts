@@ -80,8 +80,8 @@ export interface Replica extends Closeable, EventSource<ReplicaEvents> {
    * Transfers leadership to a voter, by default to the one with the longest log; resolves when it
    * leads.
    *
-   * @throws QuorateError `CONFLICT` where that voter should not lead, because its host is closing
-   * or its disk is full or nearly full, `NOT_LEADER`, `INVALID_ARGUMENT`, `TIMEOUT`
+   * @throws QuorateError `CONFLICT` where that voter should not lead, because its host is closing,
+   * its disk is full or nearly full, or it has stalled; `NOT_LEADER`, `INVALID_ARGUMENT`, `TIMEOUT`
    */
   transferLeadership(to?: NodeId, options?: CallOptions): Promise<void>
   /**
