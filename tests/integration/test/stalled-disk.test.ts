@@ -1,5 +1,5 @@
 // A leader whose disk completes no write or no read, and reports no error either, while the others could commit without it.
-import type { ConsensusFactory, NodeId } from '@quorate/core'
+import type { ConsensusFactory, Limits, NodeId } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { CoreCluster } from '@quorate/sim'
@@ -29,16 +29,47 @@ function wait(group: Group, ms: number, disks: readonly NodeId[]): void {
   }
 }
 
+/** Gives a entries on its disk, which answers no read from now on. */
+function proposeUnread(group: Group, count: number): void {
+  group.delay('a', { reads: true })
+  for (let n = 0; n < count; n++) group.propose('a', new Uint8Array(100))
+  group.persist('a')
+}
+
+/** Makes c wait for entries from the disk of a, which answers no read from then on. */
+function leaveBehind(group: Group): void {
+  group.crash('c')
+  for (let n = 0; n < 20; n++) put(group, 'x'.repeat(100))
+  group.delay('a', { reads: true })
+  group.restart('c')
+}
+
+/** Lets time pass while the disk of a answers its reads every 3 s, and only some disks write. */
+function readSlowly(group: Group, disks: readonly NodeId[]): void {
+  for (let n = 0; n < 4; n++) {
+    wait(group, 3_000, disks)
+    group.delay('a', {})
+    group.delay('a', { reads: true })
+  }
+}
+
 describe.each<[string, (options?: { hibernateAfterMs: number }) => ConsensusFactory]>([
   ['raft', raft],
   ['paxos', paxos],
 ])('%s', (_name, algorithm) => {
   const consensus = algorithm()
 
-  function started(): Group {
-    const group: Group = new CoreCluster({ consensus, members: { voters: ['a', 'b', 'c'] } })
+  /** A group that a leads. */
+  function elected(limits: Partial<Limits> = {}, factory = consensus): Group {
+    const members = { voters: ['a', 'b', 'c'] }
+    const group: Group = new CoreCluster({ consensus: factory, members, limits })
     group.campaign('a')
     live(group, 200)
+    return group
+  }
+
+  function started(): Group {
+    const group = elected()
     put(group, 'x')
     return group
   }
@@ -88,16 +119,8 @@ describe.each<[string, (options?: { hibernateAfterMs: number }) => ConsensusFact
 
   /** A group whose leader a has entries only on its disk, which answers no read. The followers have missed them. */
   function withUnreadEntries(): Group {
-    const group: Group = new CoreCluster({
-      consensus,
-      members: { voters: ['a', 'b', 'c'] },
-      limits: { logWindowBytesMax: 256, messageBytesMax: 100, inflightMessagesMax: 1 },
-    })
-    group.campaign('a')
-    live(group, 200)
-    group.delay('a', { reads: true })
-    for (let n = 0; n < 40; n++) group.propose('a', new Uint8Array(100))
-    group.persist('a')
+    const group = elected({ logWindowBytesMax: 256, messageBytesMax: 100, inflightMessagesMax: 1 })
+    proposeUnread(group, 40)
     return group
   }
 
@@ -122,47 +145,22 @@ describe.each<[string, (options?: { hibernateAfterMs: number }) => ConsensusFact
   })
 
   test('a leader is replaced if it cannot read what it has to apply', () => {
-    const group: Group = new CoreCluster({
-      consensus,
-      members: { voters: ['a', 'b', 'c'] },
-      limits: { logWindowBytesMax: 256 },
-    })
-    group.campaign('a')
-    live(group, 200)
-    group.delay('a', { reads: true })
-    for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
-    group.persist('a')
+    const group = elected({ logWindowBytesMax: 256 })
+    proposeUnread(group, 10)
     write(group, 12_000, ['a', 'b', 'c'])
     expectSuccessor(group)
   })
 
   test('a leader does not hibernate while it cannot read what it has to apply', () => {
-    const group: Group = new CoreCluster({
-      consensus: algorithm({ hibernateAfterMs: 1 }),
-      members: { voters: ['a', 'b', 'c'] },
-      limits: { logWindowBytesMax: 256 },
-    })
-    group.campaign('a')
-    live(group, 200)
-    group.delay('a', { reads: true })
-    for (let n = 0; n < 10; n++) group.propose('a', new Uint8Array(100))
-    group.persist('a')
+    const group = elected({ logWindowBytesMax: 256 }, algorithm({ hibernateAfterMs: 1 }))
+    proposeUnread(group, 10)
     wait(group, 12_000, ['a', 'b', 'c'])
     expectSuccessor(group)
   })
 
   test('a leader that completes calls stays while one voter waits for its read', () => {
-    const group: Group = new CoreCluster({
-      consensus,
-      members: { voters: ['a', 'b', 'c'] },
-      limits: { logWindowBytesMax: 1_000 },
-    })
-    group.campaign('a')
-    live(group, 200)
-    group.crash('c')
-    for (let n = 0; n < 20; n++) put(group, 'x'.repeat(100))
-    group.delay('a', { reads: true })
-    group.restart('c')
+    const group = elected({ logWindowBytesMax: 1_000 })
+    leaveBehind(group)
     const { epoch } = group.replica('a').running.status()
     // Each heartbeat finds an entry that is not applied.
     for (let n = 0; n < 120; n++) {
@@ -176,33 +174,16 @@ describe.each<[string, (options?: { hibernateAfterMs: number }) => ConsensusFact
   test('a leader stays if its disk reads slowly', () => {
     const group = withUnreadEntries()
     const { epoch } = group.replica('a').running.status()
-    for (let n = 0; n < 4; n++) {
-      wait(group, 3_000, ['b', 'c'])
-      group.delay('a', {})
-      group.delay('a', { reads: true })
-    }
+    readSlowly(group, ['b', 'c'])
     expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
   })
 
   test('a leader stays while slow reads bring a needed voter up to date', () => {
-    const group: Group = new CoreCluster({
-      consensus,
-      members: { voters: ['a', 'b', 'c'] },
-      limits: { logWindowBytesMax: 256, messageBytesMax: 100, inflightMessagesMax: 1 },
-    })
-    group.campaign('a')
-    live(group, 200)
-    group.crash('c')
-    for (let n = 0; n < 20; n++) put(group, 'x'.repeat(100))
-    group.delay('a', { reads: true })
-    group.restart('c')
+    const group = elected({ logWindowBytesMax: 256, messageBytesMax: 100, inflightMessagesMax: 1 })
+    leaveBehind(group)
     group.propose('a', Uint8Array.of(1))
     const { epoch } = group.replica('a').running.status()
-    for (let n = 0; n < 4; n++) {
-      wait(group, 3_000, ['a', 'c'])
-      group.delay('a', {})
-      group.delay('a', { reads: true })
-    }
+    readSlowly(group, ['a', 'c'])
     expect(group.replica('a').running.status()).toMatchObject({ role: 'leader', epoch })
   })
 
@@ -214,13 +195,7 @@ describe.each<[string, (options?: { hibernateAfterMs: number }) => ConsensusFact
   })
 
   test('a group serves again after no disk has answered', () => {
-    const group: Group = new CoreCluster({
-      consensus,
-      members: { voters: ['a', 'b', 'c'] },
-      limits: { logWindowBytesMax: 256, messageBytesMax: 100, inflightMessagesMax: 2 },
-    })
-    group.campaign('a')
-    live(group, 200)
+    const group = elected({ logWindowBytesMax: 256, messageBytesMax: 100, inflightMessagesMax: 2 })
     for (let n = 0; n < 20; n++) group.propose('a', new Uint8Array(100))
     for (const id of group.ids) group.delay(id, { reads: true })
     group.persist('a')
