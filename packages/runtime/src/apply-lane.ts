@@ -68,7 +68,7 @@ export class ApplyLane {
   #queue: Item[] = []
   #durableSeq = 0
   #busy: Promise<void> | undefined
-  #busySinceMs = 0
+  #dueAtMs = 0
   #begunAtMs = 0
   #stopped = false
   #pumping = false
@@ -91,11 +91,11 @@ export class ApplyLane {
   }
 
   /** How long the current apply has been due, its wait in the queue included, or a restore has taken; 0 without one. */
-  get busyMs(): number {
-    return this.#busy === undefined ? 0 : this.#context.clock.now() - this.#busySinceMs
+  get dueForMs(): number {
+    return this.#busy === undefined ? 0 : this.#context.clock.now() - this.#dueAtMs
   }
 
-  /** Like {@link ApplyLane.busyMs}, without the wait in the queue. */
+  /** Like {@link ApplyLane.dueForMs}, without the wait in the queue. */
   get runningMs(): number {
     return this.#busy === undefined ? 0 : this.#context.clock.now() - this.#begunAtMs
   }
@@ -165,7 +165,7 @@ export class ApplyLane {
         const pending = this.#perform(item)
         if (pending === undefined) continue
         this.#begunAtMs = this.#context.clock.now()
-        this.#busySinceMs = item.type === 'entries' ? item.since : this.#begunAtMs
+        this.#dueAtMs = item.type === 'entries' ? item.since : this.#begunAtMs
         this.#busy = pending
           .then(undefined, (error: unknown) => this.#fail(error))
           .then(() => {

@@ -203,7 +203,7 @@ export class CoreDriver
     this.#avoids = avoid
     this.#core.avoidLeading?.(avoid)
     if (!this.stalls.isStalled || this.#apply.isRestoring) return
-    const message = 'applies, or a read of the log, are overdue; check the storage'
+    const message = 'applies, or a read of the log or of a snapshot, are overdue; check the storage'
     this.#context.logger.warn({ group: this.group }, message)
   }
 

@@ -16,7 +16,7 @@ const READ_GRACE_MS_MAX = 60_000
 export class StallWatch {
   readonly #clock: Pick<Clock, 'now'>
   readonly #replica: { readonly leads: boolean }
-  readonly #apply: Pick<ApplyLane, 'busyMs' | 'runningMs'>
+  readonly #apply: Pick<ApplyLane, 'dueForMs' | 'runningMs'>
   /** Until then the last apply that took long counts. */
   #slowUntil: number | undefined
   /** When each pending read began, the oldest first. */
@@ -28,7 +28,7 @@ export class StallWatch {
   constructor(
     clock: Pick<Clock, 'now'>,
     replica: { readonly leads: boolean },
-    apply: Pick<ApplyLane, 'busyMs' | 'runningMs'>,
+    apply: Pick<ApplyLane, 'dueForMs' | 'runningMs'>,
   ) {
     this.#clock = clock
     this.#replica = replica
@@ -39,7 +39,7 @@ export class StallWatch {
   get isStalled(): boolean {
     const oldest = this.#readsBegunAt[0]
     const readMs = oldest === undefined ? 0 : this.#clock.now() - oldest
-    const waitedMs = Math.max(this.#apply.busyMs, readMs - this.#readGraceMs)
+    const waitedMs = Math.max(this.#apply.dueForMs, readMs - this.#readGraceMs)
     return waitedMs >= (this.#replica.leads ? LEADER_STALLED_MS : STALLED_MS)
   }
 
@@ -51,7 +51,7 @@ export class StallWatch {
 
   /** An apply ends; the lane still has its times. */
   applied(): void {
-    if (this.#apply.busyMs < STALLED_MS) return
+    if (this.#apply.dueForMs < STALLED_MS) return
     const graceMs = this.#apply.runningMs >= STALLED_MS ? LEADER_STALLED_MS : BACKLOG_GRACE_MS
     const until = this.#clock.now() + graceMs
     this.#slowUntil = Math.max(this.#slowUntil ?? until, until)

@@ -43,7 +43,7 @@ export const mutants: readonly Mutant[] = [
     id: 'stalled-machines-bursts-keep-leader',
     file: `${src}/stall-watch.ts`,
     find: 'this.#apply.runningMs',
-    replace: 'this.#apply.busyMs',
+    replace: 'this.#apply.dueForMs',
     breaks: 'A follower that has worked off a burst takes over from a stalled leader.',
     killedBy: tests('although bursts'),
   },
