@@ -1,6 +1,6 @@
 // The close of a log resolves after the calls that began before it, and waits for nothing that may never end.
 import { expect, it } from 'vitest'
-import { ALGORITHM, MEMBERSHIP, settled, snapshotAt } from './fs/samples.ts'
+import { ALGORITHM, MEMBERSHIP, entry, failure, settled, snapshotAt } from './fs/samples.ts'
 import { codeOf, failing, store, storeWith } from './fs/stores.ts'
 
 const POSITION = { index: 3, epoch: 1, membership: MEMBERSHIP }
@@ -80,3 +80,37 @@ it('closes although a writer and a reader of snapshots are abandoned', async () 
   await one.log.close()
   expect((await one.storage.group('g', ALGORITHM).load()).lastIndex).toBe(3)
 })
+
+/** Closes the log while a batch, whose first 4 KiB the disk has taken, waits for another segment. The rest of it is zeros. */
+async function closedWithPartOfBatch(ringBytes: number) {
+  const one = await (await store({ ringBytes })).append(1, 1)
+  failing(one.fs, 'writev', 'ENOSPC', /spare-3/)
+  await one.append(2, 26)
+  await settled()
+  let writes = 0
+  one.fs.hook = ({ name }) => {
+    if (name !== 'writev') return undefined
+    if (writes++ === 0) return 4096
+    throw failure('ENOSPC')
+  }
+  const payload = new Uint8Array(5000).fill(7, 0, 100)
+  const outcome = codeOf(one.write({ append: [{ ...entry(27), payload }] }))
+  await settled()
+  await one.log.close()
+  return { one, outcome }
+}
+
+it.each([4096, 65_536])(
+  'refuses a batch only once it cannot return after a crash, with a ring of %i bytes',
+  async (ringBytes) => {
+    const { one, outcome } = await closedWithPartOfBatch(ringBytes)
+    const lastAfterCrash = async (): Promise<number> =>
+      (await (await store({}, one.fs.afterCrash(one.fs.effects))).log.load()).lastIndex
+    expect(await lastAfterCrash()).toBe(27)
+    expect(await Promise.race([outcome, settled()])).toBeUndefined()
+    one.fs.hook = undefined
+    await one.clock.pass(1000)
+    expect(await outcome).toBe('NO_SPACE')
+    expect(await lastAfterCrash()).toBe(26)
+  },
+)

@@ -529,4 +529,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot of a closed log does not rename the file of the next log.',
     killedBy: test('closed-log', 'finished again'),
   },
+  {
+    id: 'storage-upkeep-large-batch-refused-early',
+    file: `${src}/log/journal.ts`,
+    find: '    this.#apart = write\n',
+    replace: '',
+    breaks: 'A batch larger than the ring that was refused does not return after a crash.',
+    killedBy: test('closed-log', 'only once it cannot return'),
+  },
 ]
