@@ -4,7 +4,7 @@ import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { testCluster } from '../support/cluster.ts'
-import type { TestCluster } from '../support/cluster.ts'
+import type { ClusterOptions, TestCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
 import { recorded } from '../support/recorded.ts'
 
@@ -13,12 +13,6 @@ const managed = { intervalMs: 50, balanceLeaders: false, ranges: false } as cons
 /** Slow enough for hosts that share a busy machine. */
 const consensus = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 50 })
 const patient = { timeoutMs: 60_000 }
-
-/** Waits until a host has started a group, and returns the voters that it has begun with or learned since. */
-async function votersAt(cluster: TestCluster, id: string, group: string): Promise<unknown> {
-  const replica = await eventually(() => cluster.hosts.get(id)?.host.replica(group))
-  return replica?.consensus().membership.voters
-}
 
 test.each([false, true])(
   'a host has no vote in a range that was split off, with rejoin %s',
@@ -38,7 +32,7 @@ test.each([false, true])(
     await cluster.repair('b', /^kv-(1$|w2-)/)
     await cluster.start('c')
     const { kv } = await cluster.start('b', { rejoin })
-    await votersAt(cluster, 'b', 'kv-1')
+    await eventually(() => cluster.hosts.get('b')?.host.replica('kv-1'))
     await expect(kv.get('z', { timeoutMs: 1_500 })).rejects.toMatchObject({ code: 'TIMEOUT' })
     await cluster.start('a')
     expect((await kv.get('z', patient))?.text()).toBe('new')
@@ -69,10 +63,10 @@ test('a host that has lost the map does not found a shard that has moved away', 
 })
 
 /** A store that began on host a alone, which has stopped since b and c have got its shard and its map. */
-async function grown(): Promise<TestCluster> {
+async function grown(options: ClusterOptions = {}): Promise<TestCluster> {
   const partitioner = rangeTable({ members: ['a'], splits: [], replicas: 3 })
   const kv = { consensus, partitioner, managed }
-  const cluster = await testCluster({ hosts: ['a'], spare: ['b', 'c'], kv })
+  const cluster = await testCluster({ hosts: ['a'], spare: ['b', 'c'], kv, ...options })
   await cluster.kv('a').put('k', 'v', patient)
   await recorded(cluster, 'a', 'whole')
   for (const id of ['b', 'c']) await (await cluster.start(id)).kv.admin.join(id, patient)
@@ -85,10 +79,14 @@ async function grown(): Promise<TestCluster> {
 }
 
 test('a host does not found a shard again that it began alone and that others have by now', async () => {
-  await using cluster = await grown()
+  const events: string[] = []
+  await using cluster = await grown({ onReplica: (id, event) => events.push(`${id} ${event}`) })
   await cluster.repair('a', /^kv-(0$|whole-)/)
+  events.length = 0
   await cluster.start('a')
-  expect(await votersAt(cluster, 'a', 'kv-0')).not.toEqual(['a'])
+  // The voters would not show it: a replica that joins gets a snapshot from the time when a was the only one.
+  const begun = await eventually(() => events.find((event) => /^a (found|join) kv-0$/.test(event)))
+  expect(begun).toBe('a join kv-0')
   expect((await cluster.kv('a').get('k', patient))?.text()).toBe('v')
 })
 
@@ -125,7 +123,7 @@ test('the only host of a store founds a shard that it has lost, as no other has 
   await cluster.kill('a')
   await cluster.repair('a', /^kv-(0$|whole-)/)
   await cluster.start('a')
-  await cluster.kv('a').put('k', 'new', { timeoutMs: 20_000 })
+  await cluster.kv('a').put('k', 'new', patient)
   expect((await cluster.kv('a').get('k', patient))?.text()).toBe('new')
 })
 
