@@ -115,6 +115,22 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'runs slow' }],
   },
   {
+    id: 'kv-time-agreement-unannounced',
+    file: `${time}/cluster-time.ts`,
+    find: '!this.#isKnown || (isAgreed && !this.#isAgreed)',
+    replace: '!this.#isKnown',
+    breaks: 'A host whose slow clock caught up while no other answered ends no key early.',
+    killedBy: [{ file: 'packages/kv/test/time/readings.test.ts', name: 'no longer seems ahead' }],
+  },
+  {
+    id: 'kv-time-correction-unannounced',
+    file: `${time}/cluster-time.ts`,
+    find: 'const CHANGE_MS = 250',
+    replace: 'const CHANGE_MS = 500',
+    breaks: 'The timers of expiry are set again at a host whose clock runs a twelfth too slow.',
+    killedBy: [{ file: 'packages/kv/test/time/readings.test.ts', name: 'of a correction by' }],
+  },
+  {
     id: 'kv-time-commands-before-listeners',
     file: `${time}/cluster-time.ts`,
     find: '    // Listeners first: they correct what the waiting commands are stamped with.',

@@ -104,6 +104,45 @@ test('clocks are read every five seconds, and listeners hear where most have bee
   expect([found, asked.length]).toEqual([[0, 60_000], 8])
 })
 
+// Listeners set the timers of expiry again. A clock that is a twelfth off is corrected by 417 ms with each reading.
+test.each([
+  [250, []],
+  [251, [251]],
+  [417, [417]],
+  [-417, [-417]],
+])('of a correction by %i ms listeners hear %j', async (laterMs, expected) => {
+  const ahead = { b: 0, c: 0 }
+  const { clock, start, errorOf } = hostAmong(ahead)
+  const time = start()
+  await pass(clock, 0)
+  await pass(clock, 0)
+  const heard: number[] = []
+  time.onFound((ms) => void heard.push(ms))
+  ahead.b = ahead.c = laterMs
+  clock.advance(5_000)
+  await pass(clock, 0)
+  await pass(clock, 0)
+  expect([errorOf(time), heard]).toEqual([laterMs, expected])
+})
+
+test('a shard no longer seems ahead once the time is agreed, however small the correction', async () => {
+  const ahead: Record<NodeId, number | undefined> = { b: undefined, c: undefined }
+  const { clock, start } = hostAmong(ahead, -10_000)
+  const time = start()
+  const shard = shardTime(clock)
+  time.onFound((laterMs) => shard.found(time.now(), laterMs))
+  shard.applied(EPOCH, undefined)
+  const offsetMs = (): number => shard.at(time.now() as number) - (time.now() as number)
+  await pass(clock, 120_000, 500)
+  expect(time.isAgreed).toBe(false)
+  expect(offsetMs()).toBeGreaterThan(9_000)
+
+  // The clock of this host has run fast, and caught up. The others answer without a new connection.
+  ahead['b'] = ahead['c'] = -10_000
+  await pass(clock, 6_000, 100)
+  expect([time.isAgreed, offsetMs()]).toEqual([true, 0])
+})
+
 test('a reading counts for the middle of its request, and a slow one replaces no quick one', async () => {
   const { clock, way, start, errorOf } = hostAmong({ b: 0, c: 0 }, 60_000)
   Object.assign(way, { thereMs: 100, backMs: 100 })
