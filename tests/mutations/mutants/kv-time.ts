@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/kv/test/time/corrected-times.test.ts'],
   },
   {
-    id: 'kv-time-lead-by-a-fast-clock',
+    id: 'kv-time-offset-by-a-fast-clock',
     file: `${time}/shard-time.ts`,
     find: '(1 - DRIFT_MAX)',
     replace: 'PACE',
@@ -83,7 +83,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'catches up' }],
   },
   {
-    id: 'kv-time-lead-back-by-a-fast-clock',
+    id: 'kv-time-offset-back-by-a-fast-clock',
     file: `${time}/shard-time.ts`,
     find: 'if (wasAhead) time.at(clusterMs)',
     replace: 'if (wasAhead && laterMs < 0) time.at(clusterMs)',
@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'set forward' }],
   },
   {
-    id: 'kv-time-new-lead-noticed-late',
+    id: 'kv-time-new-offset-noticed-late',
     file: `${time}/shard-time.ts`,
     find: '(wasAhead || ahead.byMs > 0)',
     replace: '(ahead.byMs > 0)',
@@ -104,10 +104,12 @@ export const mutants: readonly Mutant[] = [
     find: 'const ASK_EVERY_MS = 5_000',
     replace: 'const ASK_EVERY_MS = 10_000',
     breaks: 'A fast and a slow clock among five end no key early.',
-    killedBy: [{ file: 'packages/kv/test/time/corrected-times.test.ts', name: 'no lasting lead' }],
+    killedBy: [
+      { file: 'packages/kv/test/time/corrected-times.test.ts', name: 'no lasting offset' },
+    ],
   },
   {
-    id: 'kv-time-lead-lost-by-each-reading',
+    id: 'kv-time-offset-lost-by-each-reading',
     file: `${time}/shard-time.ts`,
     find: 'laterMs <= APART_MS',
     replace: 'laterMs <= 0',

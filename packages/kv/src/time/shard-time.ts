@@ -32,7 +32,7 @@ export interface ShardTime {
  */
 export function shardTime(clock: Clock): ShardTime {
   let [logMs, sinceMs] = [0, clock.now()]
-  /** How far log time was ahead, at a time of the majority. */
+  /** The offset: how far log time was ahead, at a time of the majority. */
   let ahead = { byMs: 0, atMs: 0 }
   /** Whether log time was ahead at the last command, or may have been. */
   let wasAhead = false
@@ -56,16 +56,16 @@ export function shardTime(clock: Clock): ShardTime {
       logMs = Math.max(logMs, nowMs)
       sinceMs = clock.now()
       wasAhead = logMs > (clusterMs ?? 0) + APART_MS
-      // At once: later, a change of the lead could not be told from the drift of this clock.
+      // At once: later, a change of the offset could not be told from the drift of this clock.
       if ((wasAhead || ahead.byMs > 0) && clusterMs !== undefined) time.at(clusterMs)
     },
     found(clusterMs, laterMs) {
       // A clock that runs slow is corrected by less with each reading.
       if (clusterMs === undefined || laterMs <= APART_MS) return
-      // A lead that a fast time has hidden comes back first, so that the bound below holds for it too.
+      // An offset that a fast time has hidden comes back first, so that the bound below holds for it too.
       if (wasAhead) time.at(clusterMs)
       // After a long time without commands, `at` would take the correction for the drift of this clock.
-      // Only the lead that is certain at any rate of this clock is kept.
+      // Only the offset that is certain at any rate of this clock is kept.
       const byMs = Math.max(0, logMs + (clock.now() - sinceMs) * (1 - DRIFT_MAX) - clusterMs)
       if (byMs < aheadAt(clusterMs)) ahead = { byMs, atMs: clusterMs }
     },

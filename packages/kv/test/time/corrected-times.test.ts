@@ -98,7 +98,7 @@ test('a follower whose clock runs fast ends no key early after its shard got ahe
   expect(await still.run(kv.get('key'))).toBeUndefined()
 })
 
-test('a slow follower takes the stamp of a fast leader for no lasting lead', async () => {
+test('a slow follower takes the stamp of a fast leader for no lasting offset', async () => {
   const still = new StillHosts('a', 'b', 'c', 'd', 'e')
   const options = { consensus: raft() }
   const kv = await still.store('a', options)
