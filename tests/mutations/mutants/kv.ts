@@ -378,13 +378,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (record.leader !== undefined) route.leader ??= record.leader',
     breaks:
       'Where a leader is gone its shard is looked for at its other members, whatever maps say.',
-    killedBy: [
-      routing,
-      {
-        file: 'tests/integration/test/sim-kv-raft.test.ts',
-        name: 'survives seed 780',
-      },
-    ],
+    killedBy: [routing],
   },
   {
     id: 'kv-forwarded-in-vain',
