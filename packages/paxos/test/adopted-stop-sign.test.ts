@@ -44,3 +44,38 @@ test.each([[['a']], [['a', 'b']]])(
     expect(group.calls.get(read)).toMatchObject({ state: 'done', index: 2 })
   },
 )
+
+test('a leader that should not lead leaves an adopted stop-sign that it cannot decide', () => {
+  const voters = ['a', 'b', 'c', 'd', 'e']
+  const group: Group = new CoreCluster({ consensus: paxos(), members: { voters } })
+  group.campaign('a')
+  live(group, 200)
+  for (const id of ['d', 'e']) group.crash(id)
+  group.propose('a', Uint8Array.of(1))
+  live(group, 200)
+  for (const id of ['b', 'c']) group.snapshot(id)
+  group.stabilize()
+  group.changeMembership('a', { voters: ['a', 'b', 'c', 'd'] })
+  pass(group, ['a', 'b', 'c'], { disks: ['b', 'c'] })
+  group.crash('a')
+  loseAll(group)
+  // The majority needs d, which gets no snapshot.
+  group.restart('d')
+  const wait = (ms: number): void => {
+    for (let passed = 0; passed < ms; passed += 50) {
+      group.advance(50)
+      pass(group, ['b', 'c', 'd'])
+    }
+  }
+  wait(5_000)
+  // Such a leader reports itself as a candidate.
+  const first = statusOf(group, 'd').leader!
+  expect(statusOf(group, first)).toMatchObject({ commitIndex: 1, lastIndex: 2 })
+  group.replica(first).running.avoidLeading?.(true)
+  wait(3_000)
+  const next = first === 'b' ? 'c' : 'b'
+  expect(statusOf(group, 'd').leader).toBe(next)
+  group.fetchSnapshot('d', next)
+  wait(3_000)
+  expect(statusOf(group, 'd').membership.version).toBe(2)
+})

@@ -3,7 +3,7 @@ import type { NodeId } from '@quorate/core'
 import { encodeUtf8, noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
 import type { Group } from './scenarios.ts'
-import { elect, groupOf, live, put } from './scenarios.ts'
+import { elect, forget, groupOf, live, put } from './scenarios.ts'
 
 /** A group in which c has missed entries that its leader a no longer has in memory. */
 function withLaggard(): Group {
@@ -61,6 +61,10 @@ test('a leader of three with a stalled disk leaves the group to one other voter'
   const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] })
   elect(group, 'a')
   group.changeMembership('a', { voters: ['b'] })
+  // Sooner than a stall is noticed: a successor would end the change too.
+  stall(group, 1_000)
+  const { membership } = group.replica('b').running.status()
+  expect(membership).toMatchObject({ voters: ['b'], outgoing: [] })
   expectWrite(group)
 })
 
@@ -206,5 +210,44 @@ test('a leader that waits for a lost zone outlasts a stalled read, and can remov
   live(group, 10_000)
   const call = group.changeMembership(group.leader() as NodeId, { voters: ['a', 'b', 'c', 'd'] })
   live(group, 5_000)
+  expect(group.calls.get(call).state).toBe('done')
+})
+
+test('a leader outlasts a stall of its disk while a voter waits to be readmitted, and can remove a lost one', () => {
+  const own = { b: { priority: 0 }, c: { priority: 0 } }
+  const group = groupOf({ tracer: noTracer }, { voters: ['a', 'b', 'c'] }, {}, { own })
+  elect(group, 'a')
+  group.propose('a', encodeUtf8('x'))
+  stall(group, 1_000)
+  forget(group, 'c')
+  stall(group, 60_000)
+  // From here on no leader can be elected.
+  group.crash('b')
+  live(group, 2_000)
+  expect(group.leader()).toBe('a')
+  const call = group.changeMembership('a', { voters: ['a', 'c'] })
+  live(group, 5_000)
+  expect(group.calls.get(call).state).toBe('done')
+})
+
+test('a group does not sleep while the disk of a voter stalls on its readmission', () => {
+  const group = groupOf(
+    { tracer: noTracer },
+    { voters: ['a', 'b', 'c'] },
+    { hibernateAfterMs: 500 },
+  )
+  elect(group, 'a')
+  forget(group, 'c')
+  // It has the entry that repeats the members; the next heartbeat readmits it.
+  for (let n = 0; n < 300 && group.replica('c').durable.entries.length < 2; n++) live(group, 10)
+  for (let passed = 0; passed < 3_000; passed += 10) {
+    group.advance(10)
+    for (const flight of group.matching()) group.deliver(flight)
+  }
+  live(group, 3_000)
+  expect(group.replica('a').running.wakeAt).toBe(Number.POSITIVE_INFINITY)
+  // Only the answer to a heartbeat tells the leader that c counts again.
+  const call = group.transfer('a', 'c')
+  live(group, 1_000)
   expect(group.calls.get(call).state).toBe('done')
 })

@@ -294,4 +294,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader does not hibernate while it waits for a read of entries to apply.',
     killedBy,
   },
+  {
+    id: 'stalled-leaders-raft-leaves-before-readmission',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: 'mustLeave(r) && !readmits',
+    replace: 'mustLeave(r)',
+    breaks: 'A leader with a stalled disk stays while a member waits to be readmitted.',
+    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'readmitted' }],
+  },
+  {
+    id: 'stalled-leaders-raft-hibernates-before-readmission',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: 'r.applying) && !readmits',
+    replace: 'r.applying)',
+    breaks: 'A leader does not hibernate while a member waits to be readmitted.',
+    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'readmission' }],
+  },
 ]

@@ -74,4 +74,12 @@ export const mutants: readonly Mutant[] = [
       { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'between attempts' },
     ],
   },
+  {
+    id: 'stalled-snapshots-paxos-awaits-adopted-stop-sign',
+    file: 'packages/paxos/src/leader/tick.ts',
+    find: ' || r.avoidsLeading',
+    replace: ' || (r.avoidsLeading && !r.sealed)',
+    breaks: 'A leader that should not lead leaves an adopted stop-sign that it cannot decide.',
+    killedBy: [{ file: 'packages/paxos/test/adopted-stop-sign.test.ts', name: 'should not lead' }],
+  },
 ]
