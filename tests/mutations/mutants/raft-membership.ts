@@ -125,7 +125,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'raft-membership-stalled-before-witness',
-    file: 'packages/raft/src/leader/tick.ts',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
     find: 'r.configs.hasWitness(id) || awaitsRead',
     replace: 'awaitsRead',
     breaks: 'A leader whose stalled disk keeps entries from a witness lets another voter lead.',
@@ -183,7 +183,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'raft-membership-stalled-with-lost-zone',
-    file: `${src}/leader/tick.ts`,
+    file: `${src}/leader/stalled-disk.ts`,
     find: 'reach, storedAt)',
     replace: 'reach, (id) => Math.min(reach(id), storedAt(id)))',
     breaks:

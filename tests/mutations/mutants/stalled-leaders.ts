@@ -6,7 +6,7 @@ const killedBy = ['tests/integration/test/stalled-disk.test.ts']
 export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-raft-stays',
-    file: 'packages/raft/src/leader/tick.ts',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
     find: 'waitsForDisk(r))',
     replace: 'false)',
     breaks: 'A leader with a stalled disk lets another voter lead.',
@@ -22,7 +22,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-paxos-stays',
-    file: 'packages/paxos/src/leader/tick.ts',
+    file: 'packages/paxos/src/leader/stalled-disk.ts',
     find: 'waitsForDisk(r))',
     replace: 'false)',
     breaks: 'A leader with a stalled disk lets another voter lead.',
@@ -78,7 +78,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-raft-keeps-old-entries',
-    file: 'packages/raft/src/leader/tick.ts',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
     find: 'p.reading !== 0',
     replace: 'false',
     breaks: 'A leader is replaced if a needed voter waits for entries from its stalled disk.',
@@ -86,7 +86,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-raft-keeps-snapshot',
-    file: 'packages/raft/src/leader/tick.ts',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
     find: 'hasWitness(id) || awaitsRead(r, id) || awaitsSnapshot(r, id)',
     replace: 'hasWitness(id) || awaitsRead(r, id)',
     breaks: 'A leader is replaced if a needed voter waits for a snapshot from its stalled disk.',
@@ -116,16 +116,16 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-raft-leaves-too-few',
-    file: 'packages/raft/src/leader/tick.ts',
-    find: '!readmits && mayHandOver(r)',
-    replace: '!readmits',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
+    find: ' && mayHandOver(r)',
+    replace: '',
     breaks:
       'A leader with a stalled disk stays if the voters that answer can commit but not elect.',
     killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'commit but not elect' }],
   },
   {
     id: 'stalled-leaders-raft-leaves-without-zone',
-    file: 'packages/raft/src/leader/tick.ts',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
     find: ' && !staysForZone(r)',
     replace: '',
     breaks: 'A leader that misses a needed zone does not leave for the read of a peer.',
@@ -144,7 +144,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-paxos-keeps-old-entries',
-    file: 'packages/paxos/src/leader/tick.ts',
+    file: 'packages/paxos/src/leader/stalled-disk.ts',
     find: 'p.reading !== 0',
     replace: 'false',
     breaks: 'A leader is replaced if a needed voter waits for entries from its stalled disk.',
@@ -152,7 +152,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-paxos-keeps-stop-sign',
-    file: 'packages/paxos/src/leader/tick.ts',
+    file: 'packages/paxos/src/leader/stalled-disk.ts',
     find: 'to === id &&',
     replace: 'false &&',
     breaks: 'A leader is replaced if a needed voter waits for a stop-sign from its stalled disk.',
@@ -160,7 +160,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-paxos-leaves-no-leader',
-    file: 'packages/paxos/src/leader/tick.ts',
+    file: 'packages/paxos/src/leader/stalled-disk.ts',
     find: ' && othersCanElect(r)',
     replace: '',
     breaks: 'A leader with a stalled disk stays if no other can be elected.',
@@ -168,7 +168,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-raft-leaves-no-leader',
-    file: 'packages/raft/src/leader/tick.ts',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
     find: ' && p.match <= heir.match',
     replace: '',
     breaks: 'A leader with a stalled disk stays if no other can be elected.',
@@ -184,7 +184,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-raft-reads-unwatched',
-    file: 'packages/raft/src/leader/tick.ts',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
     find: 'peerWaits)',
     replace: 'false)',
     breaks: 'A leader is replaced if the others wait for a read of its disk.',
@@ -200,7 +200,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-paxos-reads-unwatched',
-    file: 'packages/paxos/src/leader/tick.ts',
+    file: 'packages/paxos/src/leader/stalled-disk.ts',
     find: 'peerWaits)',
     replace: 'false)',
     breaks: 'A leader is replaced if the others wait for a read of its disk.',
@@ -240,7 +240,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-paxos-dead-receiver',
-    file: 'packages/paxos/src/leader/tick.ts',
+    file: 'packages/paxos/src/leader/stalled-disk.ts',
     find: ' && !isLost',
     replace: '',
     breaks: 'A leader with a stalled disk does not count on a voter that is down.',
@@ -296,17 +296,17 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-leaders-raft-leaves-before-readmission',
-    file: 'packages/raft/src/leader/tick.ts',
-    find: 'mustLeave(r) && !readmits',
-    replace: 'mustLeave(r)',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
+    find: ' && !readmits(r)',
+    replace: '',
     breaks: 'A leader with a stalled disk stays while a member waits to be readmitted.',
     killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'readmitted' }],
   },
   {
     id: 'stalled-leaders-raft-hibernates-before-readmission',
     file: 'packages/raft/src/leader/tick.ts',
-    find: 'r.applying) && !readmits',
-    replace: 'r.applying)',
+    find: ' && !readmits(r)',
+    replace: '',
     breaks: 'A leader does not hibernate while a member waits to be readmitted.',
     killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'readmission' }],
   },

@@ -35,8 +35,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-snapshots-raft-awaits-change',
     file: 'packages/raft/src/leader/tick.ts',
-    find: 'r.now >= r.change.deadline',
-    replace: 'r.now < 0',
+    find: "awaitsChange(r, 'change')",
+    replace: 'r.change !== undefined',
     breaks: 'A leader that should not lead leaves a change of members that does not commit.',
     killedBy: [
       { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'change of members' },
@@ -45,8 +45,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-snapshots-paxos-awaits-change',
     file: 'packages/paxos/src/leader/tick.ts',
-    find: 'r.now >= r.change.deadline',
-    replace: 'r.now < 0',
+    find: "awaitsChange(r, 'seal')",
+    replace: 'r.change !== undefined',
     breaks: 'A leader that should not lead leaves a change of members that does not commit.',
     killedBy: [
       { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'change of members' },
@@ -81,5 +81,15 @@ export const mutants: readonly Mutant[] = [
     replace: ' || (r.avoidsLeading && !r.sealed)',
     breaks: 'A leader that should not lead leaves an adopted stop-sign that it cannot decide.',
     killedBy: [{ file: 'packages/paxos/test/adopted-stop-sign.test.ts', name: 'should not lead' }],
+  },
+  {
+    id: 'stalled-snapshots-change-never-overdue',
+    file: 'packages/core/src/algorithm/change.ts',
+    find: 'r.now >= change.deadline',
+    replace: 'r.now < 0',
+    breaks: 'A leader that should not lead leaves a change of members that does not commit.',
+    killedBy: [
+      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'change of members' },
+    ],
   },
 ]

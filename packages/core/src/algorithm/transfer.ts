@@ -269,7 +269,7 @@ export class Transfers<R extends Transferring<P>, P extends TransferPeer> {
 
   /**
    * Whether the disk has stalled for so long that the leader is to step down without a willing successor. It may misjudge the
-   * others, which then go on as if its host had failed.
+   * others, which may be able to elect a leader.
    */
   mustLeave(r: R & { readonly stalledBeats: number; readonly unreadBeats: number }): boolean {
     return Math.max(r.stalledBeats, r.unreadBeats) > STALLED_ATTEMPTS * stalledAfterBeats(r)

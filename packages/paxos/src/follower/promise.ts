@@ -10,8 +10,11 @@ import type { Prepare } from '../wire/messages.ts'
 import { becomeFollower } from './become-follower.ts'
 import { becomeContent, wake } from './election-timer.ts'
 
-// So many election timeouts an unanswered read for one candidate delays the promise to the next.
-const UNREAD_TIMEOUTS = 5
+/**
+ * So many election timeouts a voter whose disk would keep candidates waiting leaves the election to the others: a leader that has
+ * resigned for its disk, or a voter with an unanswered read for a candidate. After that its promise may be needed.
+ */
+export const ABSTAIN_TIMEOUTS = 5
 
 /** Promises a ballot, unless a larger one or a leader's lease forbids it. */
 export function handlePrepare(r: PaxosState, from: NodeId, m: Prepare): void {
@@ -32,7 +35,7 @@ function readsForCandidate(r: PaxosState): boolean {
   return [...r.donations.values()].some(({ ballot, since }) => {
     const ms = r.now - since
     return (
-      ballot === r.promised && ms > heartbeatIntervalMs && ms < UNREAD_TIMEOUTS * electionTimeoutMs
+      ballot === r.promised && ms > heartbeatIntervalMs && ms < ABSTAIN_TIMEOUTS * electionTimeoutMs
     )
   })
 }

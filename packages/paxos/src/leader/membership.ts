@@ -3,7 +3,7 @@
 // members has all entries before it.
 import type { CallId, LogIndex, Membership, MembershipTarget, NodeId } from '@quorate/core'
 import { isQuorateError, membershipOf, sameMembers } from '@quorate/core'
-import { membershipPayload } from '@quorate/core/algorithm'
+import { changeDeadline, membershipPayload } from '@quorate/core/algorithm'
 import type { Progress } from '../state/progress.ts'
 import { votersRefuse, workingQuorum } from '../state/quorums.ts'
 import type { PaxosState } from '../state/state.ts'
@@ -14,6 +14,9 @@ import { canElect, transfer } from './transfer.ts'
 
 // A round of catching up lasts so many election timeouts.
 const CATCH_UP_TIMEOUTS = 3
+
+// For so many election timeouts after a readmission began, a leader begins no other, and no automatic transfer.
+const READMIT_TIMEOUTS = 10
 
 /** Changes the members to a target: new voters catch up, then the stop-sign is proposed. */
 export function changeMembership(
@@ -88,7 +91,7 @@ function changeOf(
   target: Membership,
   stage: PendingChange['stage'],
 ): PendingChange {
-  const deadline = r.now + 10 * r.options.electionTimeoutMs
+  const deadline = changeDeadline(r)
   const lag = r.log.lastIndex
   return { id, target, stage, round: r.round + 1, deadline, lag, joiners: new Map() }
 }
@@ -150,7 +153,7 @@ function canVoteNext(r: PaxosState, { target, joiners }: PendingChange): boolean
 /** The stop-sign. Never refused because of a limit: nothing follows it in this configuration. */
 function seal(r: PaxosState, change: PendingChange): void {
   change.stage = 'seal'
-  change.deadline = r.now + 10 * r.options.electionTimeoutMs
+  change.deadline = changeDeadline(r)
   const payload = membershipPayload(change.target)
   const entry = {
     index: r.log.lastIndex + 1,
@@ -183,7 +186,7 @@ export function tickChange(r: PaxosState): void {
   const lag = r.log.lastIndex - least
   if (lag < change.lag) {
     change.lag = lag
-    change.deadline = r.now + 10 * r.options.electionTimeoutMs
+    change.deadline = changeDeadline(r)
     return
   }
   r.mark('paxos/reconfigure/gave-up')
@@ -207,6 +210,6 @@ export function noteAmnesiac(r: PaxosState, p: Progress, amnesiac: boolean): voi
     return
   if (r.transfer !== undefined || !isNear(r, p.decided)) return
   r.mark('paxos/reconfigure/for-an-amnesiac-voter')
-  r.readmitAfter = r.handOverAfter = r.now + 10 * r.options.electionTimeoutMs
+  r.readmitAfter = r.handOverAfter = r.now + READMIT_TIMEOUTS * r.options.electionTimeoutMs
   begin(r, undefined, { ...r.membership, version: r.config + 1 })
 }

@@ -1,19 +1,18 @@
 // What a leader does when time has passed: it resigns without a quorum, lets an idle group
 // hibernate, or begins another round of heartbeats.
 import type { NodeId } from '@quorate/core'
-import { hibernate, isIdle } from '@quorate/core/algorithm'
+import { awaitsChange, hibernate, isIdle } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import { becomeDiscontent } from '../follower/election-timer.ts'
-import { acceptQuorum, contentQuorum, prepareQuorum, reachedBy } from '../state/quorums.ts'
+import { ABSTAIN_TIMEOUTS } from '../follower/promise.ts'
+import { contentQuorum } from '../state/quorums.ts'
 import type { Progress } from '../state/progress.ts'
 import type { PaxosState } from '../state/state.ts'
 import { isIgnored } from '../state/state.ts'
 import { reofferSnapshot } from './replication.ts'
 import { sendHeartbeat, startRound } from './rounds.ts'
+import { watchStalledDisk } from './stalled-disk.ts'
 import { canElect, transfer } from './transfer.ts'
-
-// So many election timeouts a leader that has resigned for its disk leaves the election to the others.
-const ABSTAIN_TIMEOUTS = 5
 
 /** What a leader does when time has passed. */
 export function tickLeader(r: PaxosState): void {
@@ -26,48 +25,11 @@ export function tickLeader(r: PaxosState): void {
   for (const p of r.peers) if (p.state === 'snapshot') reofferSnapshot(r, p)
   // A leader that should not lead may never decide the adopted log or a stop-sign: a peer may need a snapshot that it cannot read.
   const mayLeave = (r.decided >= r.syncIndex && !r.sealed) || r.avoidsLeading
-  const isOverdue = r.avoidsLeading && r.change?.stage === 'seal' && r.now >= r.change.deadline
-  const awaitsChange = r.change !== undefined && !isOverdue
-  if (mayLeave && canElect(r)) transfer.improve(r, r.tookOverAt, awaitsChange)
+  if (mayLeave && canElect(r)) transfer.improve(r, r.tookOverAt, awaitsChange(r, 'seal'))
   transfer.chooseAgain(r)
-  const peerWaits = r.peers.some((p) => isUp(r, p) && awaitsRead(r, p))
-  const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
-  if ((failed || transfer.mustLeave(r)) && othersCanElect(r)) return abstain(r)
+  if (watchStalledDisk(r)) return abstain(r)
   const idle = isIdle(r, r.applying) && r.peers.every((p) => mayHibernate(r, p))
   if (!idle || !hibernate(r)) startRound(r, idle)
-}
-
-/** Whether the others have decided entries that are not durable here, or would if this disk kept nothing from them. */
-function waitsForDisk(r: PaxosState): boolean {
-  const { voters } = r.membership
-  const index = reachedBy(voters, acceptQuorum(voters.length, r.options), (id) => {
-    const p = r.progress.get(id)
-    if (p === undefined) return 0
-    const waits = awaitsRead(r, p) || p.state === 'snapshot'
-    return isUp(r, p) && waits ? r.log.lastIndex : r.matchOf(id)
-  })
-  return Math.max(r.decided, index) > r.log.stableIndex
-}
-
-/** Whether a peer waits for old entries from this disk, and not for its own: it has written all that it was sent. */
-function awaitsRead(r: PaxosState, p: Progress): boolean {
-  return (p.reading !== 0 && p.inflight.count === 0) || pulls(r, p)
-}
-
-/** Whether enough voters answer to elect a leader without this one. */
-function othersCanElect(r: PaxosState): boolean {
-  const { voters } = r.membership
-  const up = r.peers.filter((p) => voters.includes(p.id) && isUp(r, p))
-  return up.length >= prepareQuorum(voters.length, r.options)
-}
-
-function isUp(r: PaxosState, p: Progress): boolean {
-  return !p.amnesiac && (p.answeredAt > r.now - r.options.electionTimeoutMs || pulls(r, p))
-}
-
-/** Whether entries that a peer requested are being read. One that has missed a stop-sign sends nothing else. */
-function pulls(r: PaxosState, { id }: Progress): boolean {
-  return [...r.donations.values()].some(({ to, isLost }) => to === id && !isLost)
 }
 
 /**

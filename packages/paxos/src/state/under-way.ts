@@ -58,7 +58,10 @@ export interface PendingChange {
   stage: 'confirm' | 'learn' | 'seal' | 'start'
   /** In `confirm`: the round of heartbeats that proves that this is still the latest leader. */
   readonly round: number
-  /** The deadline for catching up, extended while the lag shrinks. In `seal`: until then a leader that should not lead stays. */
+  /**
+   * When the stage is overdue; unused in `confirm` and `start`. An overdue `learn` is abandoned unless the lag has shrunk. `seal`
+   * cannot be abandoned: once overdue, it no longer holds a leader that should not lead.
+   */
   deadline: number
   /** How many entries a new voter lacked at most when the deadline was set. */
   lag: number

@@ -9,7 +9,7 @@ import {
   membersOf,
   sameMembers,
 } from '@quorate/core'
-import { catchUpIndex, membershipPayload } from '@quorate/core/algorithm'
+import { catchUpIndex, changeDeadline, membershipPayload } from '@quorate/core/algorithm'
 import { becomeFollower } from '../follower/become-follower.ts'
 import { Progress } from '../state/progress.ts'
 import { committable, electionOutcome } from '../state/quorums.ts'
@@ -172,7 +172,7 @@ function beginLearning(r: RaftState): void {
   const change = r.change as NonNullable<RaftState['change']>
   change.stage = 'learn'
   change.lag = r.log.lastIndex
-  change.deadline = r.now + 10 * r.options.electionTimeoutMs
+  change.deadline = changeDeadline(r)
 }
 
 /** Continues a change whose new voters have caught up, or ends it if a zone that it needs was lost meanwhile. */
@@ -210,7 +210,7 @@ export function expireChange(r: RaftState): void {
   const lag = r.log.lastIndex - Math.min(...matched)
   if (lag < change.lag) {
     change.lag = lag
-    change.deadline = r.now + 10 * r.options.electionTimeoutMs
+    change.deadline = changeDeadline(r)
     return
   }
   r.mark('raft/membership/gave-up')
@@ -253,6 +253,11 @@ function leaveJoint(r: RaftState): void {
   appendChange(r, voters, [...learners, ...learnersNext].sort(), remaining)
 }
 
+/** Whether a peer has lost its state: it needs a leader, and its heartbeats, until it is readmitted. */
+export function readmits(r: RaftState): boolean {
+  return r.peers.some((p) => p.amnesiac)
+}
+
 /** Repeats the members in an entry for peers that have lost their state, unless a change is in progress. */
 export function restateMembers(r: RaftState): void {
   // Until then an earlier leader's change may still be committed, and no new entry can be.
@@ -271,7 +276,7 @@ function appendChange(
   outgoing: readonly NodeId[] = [],
   learnersNext: readonly NodeId[] = [],
 ): void {
-  if (r.change !== undefined) r.change.deadline = r.now + 10 * r.options.electionTimeoutMs
+  if (r.change !== undefined) r.change.deadline = changeDeadline(r)
   const version = r.membership.version + 1
   appendMembership(r, { version, voters, learners, witnesses, outgoing, learnersNext })
 }

@@ -42,7 +42,10 @@ export interface PendingChange {
    * the members already match the target, as far as this leader knows.
    */
   stage: 'learn' | 'change' | 'confirm'
-  /** The deadline for catching up, extended while the lag shrinks. In `change`: until then a leader that should not lead stays. */
+  /**
+   * When the stage is overdue. An overdue `confirm` is abandoned, and so is `learn` unless the lag has shrunk. `change` cannot
+   * be abandoned: once its last entry is overdue, it no longer holds a leader that should not lead.
+   */
   deadline: number
   /** How many entries a new voter lacked at most when the deadline was set. */
   lag: number

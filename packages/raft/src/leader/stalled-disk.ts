@@ -1,0 +1,61 @@
+// A leader leaves a disk that keeps the group waiting (ADR 50): who waits for it, and whether the others can do without it.
+import type { NodeId } from '@quorate/core'
+import type { Progress } from '../state/progress.ts'
+import { committable, electionOutcome } from '../state/quorums.ts'
+import type { RaftState } from '../state/state.ts'
+import { storedIndex } from './commit.ts'
+import { readmits } from './membership.ts'
+import { mayHandOver, staysForZone, transfer } from './transfer.ts'
+
+/**
+ * Counts a heartbeat interval in which the group waits for this disk, and transfers leadership once the disk is stalled.
+ *
+ * @returns whether the leader is to step down
+ */
+export function watchStalledDisk(r: RaftState): boolean {
+  const peerWaits = r.peers.some((p) => awaitsRead(r, p.id)) && !staysForZone(r)
+  const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
+  if (failed && r.peers.some((p) => othersElect(r, p))) return true
+  // With slack, the voters that commit may be too few to elect any leader, also this one once its disk answers again.
+  return transfer.mustLeave(r) && !readmits(r) && mayHandOver(r)
+}
+
+/** Whether the others have committed entries that are not durable here, or would if this disk kept nothing from them. */
+function waitsForDisk(r: RaftState): boolean {
+  const { lastIndex, stableIndex } = r.log
+  const reach = (id: NodeId): number =>
+    r.configs.hasWitness(id) || awaitsRead(r, id) || awaitsSnapshot(r, id)
+      ? lastIndex
+      : r.matchOf(id)
+  const storedAt = (id: NodeId): number => Math.max(reach(id), storedIndex(r, id))
+  return (
+    Math.max(r.commitIndex, committable(r.membership, r.options, reach, storedAt)) > stableIndex
+  )
+}
+
+/** Whether a peer waits for old entries from this disk, and not for its own: it has written all that it was sent. */
+function awaitsRead(r: RaftState, id: NodeId): boolean {
+  const p = peerIfUp(r, id)
+  return p !== undefined && p.reading !== 0 && p.inflight.count === 0
+}
+
+function awaitsSnapshot(r: RaftState, id: NodeId): boolean {
+  return peerIfUp(r, id)?.state === 'snapshot'
+}
+
+/** A peer that answers and counts. */
+function peerIfUp(r: RaftState, id: NodeId): Progress | undefined {
+  const p = r.progress.get(id)
+  return p?.amnesiac === false && p.answeredAt > r.now - r.options.electionTimeoutMs ? p : undefined
+}
+
+/** Whether a peer can be elected without this leader: enough voters answer whose logs are not longer. */
+function othersElect(r: RaftState, heir: Progress): boolean {
+  const votes = (id: NodeId): boolean => {
+    const p = peerIfUp(r, id)
+    return p !== undefined && p.match <= heir.match
+  }
+  return (
+    heir.priority > 0 && votes(heir.id) && electionOutcome(r.membership, r.options, votes) === 'won'
+  )
+}
