@@ -26,6 +26,7 @@ import { RedisHosts, isLoopback } from './store/hosts.ts'
 import { Lanes } from './store/lanes.ts'
 import { Users } from './users.ts'
 import type { RedisSignIn } from './users.ts'
+import { withEachList } from './revocation-lists.ts'
 
 /** Options of {@link serveRedis}. */
 export interface RedisOptions {
@@ -183,7 +184,7 @@ class Listening implements RedisServer {
     this.#server =
       options.tls === undefined
         ? createServer(sockets, accept)
-        : createSecureServer({ ...options.tls, ...sockets }, accept)
+        : createSecureServer({ ...withEachList({ ...options.tls }), ...sockets }, accept)
     this.#server.on('connection', (socket: Socket) => {
       this.#sockets.add(socket)
       socket.once('close', () => this.#sockets.delete(socket))
@@ -225,7 +226,7 @@ class Listening implements RedisServer {
   }
 
   reload({ tls }: { readonly tls: TlsOptions }): void {
-    if ('setSecureContext' in this.#server) return this.#server.setSecureContext(tls)
+    if ('setSecureContext' in this.#server) return this.#server.setSecureContext(withEachList(tls))
     throw new QuorateError('INVALID_OPTIONS', 'the server was opened without certificates')
   }
 

@@ -10,6 +10,7 @@ import { WebSocketServer, type WebSocket } from 'ws'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
 import { checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
+import { withEachList } from './revocation-lists.ts'
 
 /** Where to accept connections. */
 export interface ListenOptions {
@@ -95,8 +96,9 @@ export class Listening {
     this.#gate = gate
     this.#context = context
     this.#owned = !options.server
-    if (context.tls !== undefined && this.#owned) checkUsable(context.tls)
-    this.#server = options.server || ownServer(gate, context.tls)
+    const tls = context.tls && withEachList(context.tls)
+    if (tls !== undefined && this.#owned) checkUsable(tls)
+    this.#server = options.server || ownServer(gate, tls)
     this.#wss = new WebSocketServer({
       noServer: true,
       clientTracking: false,
@@ -148,7 +150,8 @@ export class Listening {
    * @returns whether they do: not without TLS, nor on a joined server
    * @throws QuorateError `INVALID_OPTIONS` if they cannot be used; the previous ones stay
    */
-  reload(tls: TlsOptions): boolean {
+  reload(given: TlsOptions): boolean {
+    const tls = withEachList(given)
     checkUsable(tls)
     if (!this.#owned || !('setSecureContext' in this.#server)) return false
     this.#server.setSecureContext(tls)

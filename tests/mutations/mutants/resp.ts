@@ -135,4 +135,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Clients of clusters are sent to the name under which they can reach the server.',
     killedBy: [{ file: server, name: 'sends clients of clusters to' }],
   },
+  {
+    id: 'resp-first-revocation-list-only',
+    file: `${src}/revocation-lists.ts`,
+    find: 'text.match(LIST) ?? [each]',
+    replace: '[text]',
+    breaks: 'Every revocation list of a text counts.',
+    killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'every revocation list' }],
+  },
 ]

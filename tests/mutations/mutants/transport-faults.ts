@@ -372,4 +372,14 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host that is named anew while its dead run is dialed may have another disk.',
     killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'run is dialed' }],
   },
+  {
+    id: 'transport-faults-first-revocation-list-only',
+    file: `${ws}/revocation-lists.ts`,
+    find: 'text.match(LIST) ?? [each]',
+    replace: '[text]',
+    breaks: 'Every revocation list of a text counts.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/tls-files.test.ts', name: 'every revocation list' },
+    ],
+  },
 ]
