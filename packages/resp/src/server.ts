@@ -17,6 +17,7 @@ import {
 import type { AbortOptions, Clock, Closeable, Lifecycle, Logger } from '@quorate/core'
 import { kvLimits } from '@quorate/kv'
 import type { Consistency, KvStore } from '@quorate/kv'
+import { checkKey } from './certificate-key.ts'
 import { Client } from './client.ts'
 import { cursors } from './commands/cursors.ts'
 import type { ServerState } from './commands/session.ts'
@@ -77,7 +78,11 @@ export interface RedisServer extends Closeable {
   readonly port: number
   /** How many clients are connected. */
   readonly connections: number
-  /** Uses other certificates for connections from now on; those that are open stay. */
+  /**
+   * Uses other certificates for connections from now on; those that are open stay.
+   *
+   * @throws QuorateError `INVALID_OPTIONS` for a key of another type than the certificate; the previous ones stay in use
+   */
   reload(options: { readonly tls: TlsOptions }): void
 }
 
@@ -110,8 +115,8 @@ const KEEP_ALIVE_MS = 300_000
  * Serves a store to Redis clients. Resolves once connections are accepted.
  *
  * @param kv - the store: one of `createKv`, or a client of `connect`
- * @throws QuorateError `PORT_IN_USE`; `INVALID_OPTIONS` for an option that is unknown or out of its range, and
- * for an address of a network without a password
+ * @throws QuorateError `PORT_IN_USE`; `INVALID_OPTIONS` for an option that is unknown or out of its range, for a
+ * key that is not the certificate's, and for an address of a network without a password
  */
 export async function serveRedis(kv: KvStore, options: RedisOptions = {}): Promise<RedisServer> {
   requirePart(
@@ -179,6 +184,7 @@ class Listening implements RedisServer {
     const logger = readableErrors(options.logger ?? silentLogger)
     this.#options = { ...options, logger }
     this.#clock = options.clock ?? systemClock()
+    this.#checkKey(options.tls)
     const sockets = { allowHalfOpen: true, noDelay: true }
     const accept = (socket: Socket): void => this.#accept(socket)
     this.#server =
@@ -226,6 +232,7 @@ class Listening implements RedisServer {
   }
 
   reload({ tls }: { readonly tls: TlsOptions }): void {
+    this.#checkKey(tls)
     if ('setSecureContext' in this.#server) return this.#server.setSecureContext(withEachList(tls))
     throw new QuorateError('INVALID_OPTIONS', 'the server was opened without certificates')
   }
@@ -277,6 +284,11 @@ class Listening implements RedisServer {
     this.#clients.clear()
     this.#state.users.close()
     this.#lifecycle = 'closed'
+  }
+
+  #checkKey(tls: TlsOptions | undefined): void {
+    // A callback supplies other certificates, so these may be unused. A reload keeps the callback.
+    if (tls && !this.#options.tls?.SNICallback) checkKey(tls)
   }
 
   #accept(socket: Socket): void {

@@ -8,7 +8,7 @@ import type { TlsOptions, TLSSocket } from 'node:tls'
 import { QuorateError, type Clock, type MaybePromise, type Timer } from '@quorate/core'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
-import { checkUsable } from './usable-certificates.ts'
+import { checkKey, checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
 import { withEachList } from './revocation-lists.ts'
 
@@ -98,6 +98,8 @@ export class Listening {
     this.#owned = !options.server
     const tls = context.tls && withEachList(context.tls)
     if (tls !== undefined && this.#owned) checkUsable(tls)
+    // A callback supplies other certificates, so these may be unused.
+    if (tls && this.#owned && !tls.SNICallback) checkKey(tls)
     this.#server = options.server || ownServer(gate, tls)
     this.#wss = new WebSocketServer({
       noServer: true,

@@ -35,9 +35,16 @@ export function checkComplete(first: SecureContextOptions, next: SecureContextOp
     const message = `the certificates cannot be used: ${name} is empty or cut off`
     throw new QuorateError('INVALID_OPTIONS', message)
   }
-  if (lacksItsKey(next)) {
-    const message = 'the certificates cannot be used: cert and key do not belong together'
-    throw new QuorateError('INVALID_OPTIONS', message)
+  checkKey(next)
+}
+
+/** @throws QuorateError `INVALID_OPTIONS` where no certificate has its key */
+export function checkKey(options: SecureContextOptions): void {
+  if (lacksItsKey(options)) {
+    throw new QuorateError(
+      'INVALID_OPTIONS',
+      'the certificates cannot be used: cert and key do not belong together; give the key that cert was issued for',
+    )
   }
 }
 

@@ -1,4 +1,5 @@
 // Certificates, keys and revocation lists that Node takes without an error, although it cannot use all of them.
+import { generateKeyPairSync } from 'node:crypto'
 import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { defaultLimits, noMetrics, silentLogger, systemClock } from '@quorate/core'
 import {
@@ -10,6 +11,7 @@ import {
 import { authority, type Authority, type Claims, type Credentials } from './certificates.ts'
 import { Caller, closeHosts, host, type TestHost } from './rig.ts'
 
+const refused = expect.objectContaining({ code: 'INVALID_OPTIONS' })
 let ca: Authority
 
 beforeAll(async () => {
@@ -72,5 +74,20 @@ describe('every revocation list of a text counts', () => {
     await expect(connect()).resolves.toBeUndefined()
     listener.reload(tls)
     await expect(connect()).resolves.toBeUndefined()
+  })
+})
+
+describe('a key of another type than the certificate', () => {
+  const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
+
+  test.each([0, undefined])('is refused at the start of a host with listen: %s', async (port) => {
+    const tls = { ...(await tlsOf('a')), key }
+    await expect(host('a', { tls, listen: port })).rejects.toThrow(refused)
+  })
+
+  test('is refused at the start of a listener, unless a callback chooses the certificates', async () => {
+    const tls = { ...(await tlsOf('a')), key }
+    await expect(listen({ tls })).rejects.toThrow(refused)
+    await listen({ tls: { ...tls, SNICallback: (_name, done) => done(null) } })
   })
 })

@@ -143,4 +143,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Every revocation list of a text counts.',
     killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'every revocation list' }],
   },
+  {
+    id: 'resp-key-of-another-type-taken',
+    file: `${src}/server.ts`,
+    find: 'SNICallback) checkKey(tls)',
+    replace: 'SNICallback) checkKey({})',
+    breaks: 'A start and a reload refuse a key of another type than the certificate.',
+    killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'a key of another type' }],
+  },
 ]

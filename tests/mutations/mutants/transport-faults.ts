@@ -202,7 +202,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'transport-faults-key-of-another-type-taken',
     file: `${ws}/usable-certificates.ts`,
-    find: 'if (lacksItsKey(next)) {',
+    find: 'if (lacksItsKey(options)) {',
     replace: 'if (lacksItsKey({})) {',
     breaks: 'A reload refuses a key of another type than the certificate.',
     killedBy: [{ file: tls, name: 'a key of another type' }],
@@ -380,6 +380,29 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Every revocation list of a text counts.',
     killedBy: [
       { file: 'packages/transport-ws/test/tls-files.test.ts', name: 'every revocation list' },
+    ],
+  },
+  {
+    id: 'transport-faults-start-with-key-of-another-type',
+    file: `${ws}/transport.ts`,
+    find: 'if (this.#tls) checkKey(this.#tls)',
+    replace: 'if (this.#tls) checkKey({})',
+    breaks: 'A start refuses a key of another type than the certificate.',
+    killedBy: [
+      {
+        file: 'packages/transport-ws/test/tls-files.test.ts',
+        name: 'start of a host with listen: undefined',
+      },
+    ],
+  },
+  {
+    id: 'transport-faults-listener-with-key-of-another-type',
+    file: `${ws}/listening.ts`,
+    find: 'checkKey(tls)',
+    replace: 'checkKey({})',
+    breaks: 'The start of a listener refuses a key of another type than the certificate.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/tls-files.test.ts', name: 'start of a listener' },
     ],
   },
 ]

@@ -1,4 +1,4 @@
-// A self-signed certificate for 127.0.0.1, and revocation lists. All are valid from 2000 to 9999.
+// A self-signed certificate for 127.0.0.1 and the name `a`, and revocation lists. All are valid from 2000 to 9999.
 export const cert = `-----BEGIN CERTIFICATE-----
 MIIBYzCCAQmgAwIBAgIUWhPGNz8OcB/OWeN2n7O0uKaU5IAwCgYIKoZIzj0EAwIw
 DjEMMAoGA1UEAwwDb3duMCAXDTAwMDEwMTAwMDAwMFoYDzk5OTkxMjMxMjM1OTU5
