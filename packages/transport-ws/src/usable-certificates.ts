@@ -1,7 +1,8 @@
 // Whether certificates can be used at all, found out before a port or a dial depends on them.
 import { createPrivateKey, X509Certificate } from 'node:crypto'
 import { createSecureContext, type SecureContextOptions } from 'node:tls'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, systemClock } from '@quorate/core'
+import { trialHandshake, type Trial } from './trial-handshake.ts'
 
 /**
  * Reads certificates and keys, so that a file that was read while it was being written is found before
@@ -32,19 +33,66 @@ export function checkUsable(options: SecureContextOptions): void {
 export function checkComplete(first: SecureContextOptions, next: SecureContextOptions): void {
   for (const name of ['ca', 'cert', 'key'] as const) {
     if (next[name] === undefined || isComplete(next[name]) || !isComplete(first[name])) continue
-    const message = `the certificates cannot be used: ${name} is empty or cut off`
-    throw new QuorateError('INVALID_OPTIONS', message)
+    throw unusable(`${name} is empty or cut off; give the whole file`)
   }
   checkKey(next)
+}
+
+/**
+ * Compares a trial handshake with `next` to one with `current`. A fault that both have is none of the reload.
+ *
+ * @param hasOwnPort - without one, a proxy that asks for no certificate may be all that the host meets
+ * @returns a fault that matters only if peers verify the certificate, where that is not known
+ * @throws QuorateError `INVALID_OPTIONS` where no new connection would open
+ */
+export function checkReplacement(
+  current: SecureContextOptions,
+  next: SecureContextOptions,
+  hasOwnPort: boolean,
+): string | undefined {
+  const before = trialOfCurrent(current)
+  if (before === undefined) return undefined
+  const after = trialHandshake(next)
+  if (after === undefined) {
+    if (!hasOwnPort && (next.cert ?? next.key ?? next.pfx) === undefined)
+      return 'there is no certificate'
+    throw unusable(
+      'no TLS handshake succeeds with them; give cert and key, or pfx, with a key of a type that TLS 1.3 supports here, such as ECDSA P-256 or RSA',
+    )
+  }
+  // After a start with the authorities in `pfx`, `checkComplete` has no `ca` to compare with.
+  const lacksAuthorities = next.ca !== undefined && !isComplete(next.ca)
+  if (lacksAuthorities && before.isTrusted && !after.isTrusted) {
+    throw unusable('ca is empty or cut off; give the whole file')
+  }
+  if (!hasExpired(after) || hasExpired(before)) return undefined
+  const fault = `the certificate expired on ${after.validTo}: renew it`
+  if (hasOwnPort) throw unusable(fault)
+  return fault
+}
+
+/** Before the start, nothing has checked that the current certificates can be read. */
+function trialOfCurrent(current: SecureContextOptions): Trial | undefined {
+  try {
+    return trialHandshake(current)
+  } catch {
+    return undefined
+  }
+}
+
+/** By the time of the system, as TLS judges it, whatever clock the host was given. */
+function hasExpired({ validTo }: Trial): boolean {
+  return systemClock().wallNow() > Date.parse(validTo)
+}
+
+function unusable(reason: string): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `the certificates cannot be used: ${reason}`)
 }
 
 /** @throws QuorateError `INVALID_OPTIONS` where no certificate has its key */
 export function checkKey(options: SecureContextOptions): void {
   if (lacksItsKey(options)) {
-    throw new QuorateError(
-      'INVALID_OPTIONS',
-      'the certificates cannot be used: cert and key do not belong together; give the key that cert was issued for',
-    )
+    throw unusable('cert and key do not belong together; give the key that cert was issued for')
   }
 }
 

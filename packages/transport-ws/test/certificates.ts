@@ -21,6 +21,8 @@ export interface Claims {
   readonly usage?: 'both' | 'client' | 'server'
   readonly fromDays?: number
   readonly toDays?: number
+  /** The public key as SPKI, in place of that of the returned key. */
+  readonly publicKey?: Uint8Array<ArrayBuffer>
 }
 
 /** An authority that issues and revokes. */
@@ -90,7 +92,7 @@ export async function authority(name: string): Promise<Authority> {
         notBefore: new Date(Date.now() + (claims.fromDays ?? -1) * DAY),
         notAfter: new Date(Date.now() + (claims.toDays ?? 5) * DAY),
         signingAlgorithm: algorithm,
-        publicKey: pair.publicKey,
+        publicKey: claims.publicKey ?? pair.publicKey,
         signingKey: own.privateKey,
         extensions: extensions(claims),
       })

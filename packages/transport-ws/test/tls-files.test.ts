@@ -5,10 +5,12 @@ import { defaultLimits, noMetrics, silentLogger, systemClock } from '@quorate/co
 import {
   webSocketDialer,
   webSocketListener,
+  type PeerTlsOptions,
   type WebSocketListener,
   type WebSocketListenerOptions,
 } from '../src/index.ts'
 import { authority, type Authority, type Claims, type Credentials } from './certificates.ts'
+import { pfx } from './pfx.ts'
 import { Caller, closeHosts, host, type TestHost } from './rig.ts'
 
 const refused = expect.objectContaining({ code: 'INVALID_OPTIONS' })
@@ -89,5 +91,75 @@ describe('a key of another type than the certificate', () => {
     const tls = { ...(await tlsOf('a')), key }
     await expect(listen({ tls })).rejects.toThrow(refused)
     await listen({ tls: { ...tls, SNICallback: (_name, done) => done(null) } })
+  })
+})
+
+describe('a reload', () => {
+  const expired = { fromDays: -3, toDays: -1 }
+
+  /** A certificate with its key, on a curve that TLS 1.3 does not have. */
+  async function unsupported(): Promise<PeerTlsOptions> {
+    const pair = generateKeyPairSync('ec', { namedCurve: 'secp256k1' })
+    const publicKey = new Uint8Array(pair.publicKey.export({ type: 'spki', format: 'der' }))
+    const key = pair.privateKey.export({ type: 'pkcs8', format: 'pem' })
+    return { ...(await tlsOf('a', { publicKey })), key }
+  }
+
+  test.each<[string, () => Promise<PeerTlsOptions>, RegExp]>([
+    ['an expired certificate', () => tlsOf('a', expired), /expired on .*: renew/],
+    ['a key that TLS cannot use', unsupported, /no TLS handshake/],
+    ['a missing key', async () => ({ ...(await tlsOf('a')), key: undefined }), /no TLS handshake/],
+    ['authorities alone', async () => ({ ca: ca.cert }), /no TLS handshake/],
+  ])('refuses %s, and keeps the previous files', async (_name, next, reason) => {
+    const a = await host('a', { tls: await tlsOf('a') })
+    const tls = await next()
+    expect(() => a.transport.reload({ tls })).toThrow(refused)
+    expect(() => a.transport.reload({ tls })).toThrow(reason)
+    expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
+    expect(await dial(await host('d', { tls: await tlsOf('d') }), a)).toBe('reachable')
+  })
+
+  test.each(['ca', 'cert', 'key'])('refuses an empty %s after pfx', async (name) => {
+    const a = await host('a', { tls: { pfx } })
+    const tls = await tlsOf('a')
+    expect(() => a.transport.reload({ tls: { ...tls, [name]: '' } })).toThrow(refused)
+    a.transport.reload({ tls: { pfx, ca: '' } })
+    a.transport.reload({ tls })
+    expect(() => a.transport.reload({ tls: { ...tls, [name]: '' } })).toThrow(refused)
+    expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
+  })
+
+  test('of a host that only dials refuses a missing key, and needs no serverAuth', async () => {
+    const a = await host('a', { tls: await tlsOf('a'), listen: undefined })
+    const tls = await tlsOf('a', { usage: 'client' })
+    expect(() => a.transport.reload({ tls: { ...tls, key: undefined } })).toThrow(refused)
+    a.transport.reload({ tls })
+    expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
+  })
+
+  test.each<[string, () => Promise<PeerTlsOptions>]>([
+    ['an expired certificate', () => tlsOf('a', expired)],
+    ['no certificate', async () => ({ ca: ca.cert })],
+  ])('of a host without a port of its own only warns of %s', async (_name, next) => {
+    const a = await host('a', { tls: await tlsOf('a'), listen: undefined })
+    a.transport.reload({ tls: await next() })
+    expect(a.log.lines.join()).toMatch(/peers that verify/)
+  })
+
+  test('takes a certificate that only the peers have the authority of', async () => {
+    const other = await authority('another authority')
+    const a = await host('a', { tls: await tlsOf('a') })
+    a.transport.reload({ tls: { ca: ca.cert, ...(await other.issue({ dns: 'a' })) } })
+    const b = await host('b', { tls: { ...(await tlsOf('b')), ca: other.cert } })
+    expect(await dial(a, b)).toBe('reachable')
+  })
+
+  test.each([
+    ['has expired', () => tlsOf('a', expired)],
+    ['cannot be used', unsupported],
+  ])('takes the same certificate again that %s', async (_name, first) => {
+    const tls = await first()
+    const a = await host('a', { tls })
+    expect(() => a.transport.reload({ tls })).not.toThrow()
   })
 })

@@ -256,6 +256,7 @@ describe('certificates that cannot be used, as a file has them that is being wri
       // Both files are whole, but only one has been replaced yet.
       const mixed = { ...of['a']!, key: of['b']!.key! }
       expect(() => a.transport.reload({ tls: mixed })).toThrow(refused)
+      expect(() => a.transport.reload({ tls: { ...of['a']!, crl: 'no list' } })).toThrow(refused)
       a.transport.setPeer('b', b.url)
       await b.inbox.until('a reachable')
     },

@@ -65,8 +65,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'transport-faults-certificates-unread',
     file: `${ws}/transport.ts`,
-    find: '      if (this.#listening === undefined) checkUsable(copy)\n      else',
-    replace: '      if (this.#listening !== undefined)',
+    find: 'checkUsable(copy)',
+    replace: 'checkUsable({})',
     breaks: 'A reload refuses certificates that cannot be used, also on a host that only dials.',
     killedBy: [{ file: tls, name: 'are refused by a reload of a host that only dials' }],
   },
@@ -205,7 +205,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (lacksItsKey(options)) {',
     replace: 'if (lacksItsKey({})) {',
     breaks: 'A reload refuses a key of another type than the certificate.',
-    killedBy: [{ file: tls, name: 'a key of another type' }],
+    killedBy: [{ file: tls, name: 'refused by a listener for clients' }],
   },
   {
     id: 'transport-faults-port-as-text-ignored',
@@ -403,6 +403,58 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The start of a listener refuses a key of another type than the certificate.',
     killedBy: [
       { file: 'packages/transport-ws/test/tls-files.test.ts', name: 'start of a listener' },
+    ],
+  },
+  {
+    id: 'transport-faults-reload-without-trial',
+    file: `${ws}/usable-certificates.ts`,
+    find: 'const after = trialHandshake(next)',
+    replace: 'const after = trialHandshake(current)',
+    breaks: 'A reload refuses certificates with which no handshake succeeds.',
+    killedBy: [
+      {
+        file: 'packages/transport-ws/test/tls-files.test.ts',
+        name: 'refuses a key that TLS cannot use',
+      },
+    ],
+  },
+  {
+    id: 'transport-faults-expired-certificate-taken',
+    file: `${ws}/usable-certificates.ts`,
+    find: 'if (hasOwnPort) throw unusable(fault)',
+    replace: '',
+    breaks: 'A reload refuses an expired certificate.',
+    killedBy: [
+      {
+        file: 'packages/transport-ws/test/tls-files.test.ts',
+        name: 'refuses an expired certificate',
+      },
+    ],
+  },
+  {
+    id: 'transport-faults-empty-authority-after-pfx',
+    file: `${ws}/usable-certificates.ts`,
+    find: 'lacksAuthorities && before.isTrusted',
+    replace: 'lacksAuthorities && !before.isTrusted',
+    breaks: 'A reload refuses an empty file in place of the authorities of a pfx.',
+    killedBy: [
+      {
+        file: 'packages/transport-ws/test/tls-files.test.ts',
+        name: 'refuses an empty ca after pfx',
+      },
+    ],
+  },
+  {
+    id: 'transport-faults-reload-refused-for-old-fault',
+    file: `${ws}/usable-certificates.ts`,
+    find: ' || hasExpired(before)',
+    replace: '',
+    breaks: 'A reload is not refused for a fault that the current certificate has too.',
+    killedBy: [
+      {
+        file: 'packages/transport-ws/test/tls-files.test.ts',
+        name: 'takes the same certificate again',
+      },
     ],
   },
 ]

@@ -1,0 +1,43 @@
+// A TLS handshake of a host with itself, in memory. It is synchronous, because `reload` is.
+import { Duplex } from 'node:stream'
+import { connect, createSecureContext, TLSSocket, type SecureContextOptions } from 'node:tls'
+
+/** What the dialing side has seen. */
+export interface Trial {
+  /** The end of the certificate's validity, as OpenSSL prints it. */
+  readonly validTo: string
+  /** Whether the host's own authorities accept the certificate. */
+  readonly isTrusted: boolean
+}
+
+/** Dials a host with these certificates; `undefined` if it cannot prove that one of them is its own. */
+export function trialHandshake(options: SecureContextOptions): Trial | undefined {
+  const secureContext = createSecureContext({ ...options, minVersion: 'TLSv1.3' })
+  const written: [to: Duplex, bytes: Buffer][] = []
+  const end = (other: () => Duplex): Duplex =>
+    new Duplex({
+      read() {},
+      write(bytes: Buffer, _encoding, done) {
+        written.push([other(), bytes])
+        done()
+      },
+    })
+  const near: Duplex = end(() => far)
+  const far: Duplex = end(() => near)
+  const acceptor = new TLSSocket(far, { isServer: true, secureContext })
+  const dialer = connect({
+    socket: near,
+    secureContext,
+    rejectUnauthorized: false,
+    checkServerIdentity: () => undefined,
+  })
+  let trial: Trial | undefined
+  dialer.once('secureConnect', () => {
+    trial = { validTo: dialer.getPeerCertificate().valid_to, isTrusted: dialer.authorized }
+  })
+  for (const socket of [acceptor, dialer]) socket.on('error', () => {})
+  // Answers are appended during the loop. `push` would deliver only in a later tick.
+  for (const [to, bytes] of written) to.emit('data', bytes)
+  for (const socket of [acceptor, dialer]) socket.destroy()
+  return trial
+}
