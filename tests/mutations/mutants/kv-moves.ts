@@ -511,8 +511,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-moves-unlisted-map-host-asked-late',
     file: 'packages/kv/src/store/store.ts',
-    find: '...this.unlistedHosts()',
-    replace: '...this.unlistedHosts().slice(1)',
+    find: '...context.unlistedHosts()',
+    replace: '...context.unlistedHosts().slice(1)',
     breaks: 'A host of the map that has run and failed does not delay the abandonment of a split.',
     killedBy: [
       { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'has run and failed' },

@@ -76,6 +76,8 @@ export interface ManagedPlacement {
   readonly readMap: (ask: AskLeader, options: CallOptions) => Promise<ShardMap>
   /** The zones that this host plans moves with. */
   readonly zones: HostZones
+  /** The hosts that hold only the map. */
+  unlistedHosts(): readonly NodeId[]
   /** Stops looking after the placement. */
   stop(): Promise<void>
   /** Closes this host's replica of the map's group. */
@@ -167,7 +169,6 @@ export async function managedPlacement(
     await held?.replica.close()
     throw error
   }
-  store.unlistedHosts = () => unlistedMapHosts(reconciler.placement)
   return {
     mapRoute: reconciler.mapRoute,
     async readMap(ask, within) {
@@ -178,6 +179,7 @@ export async function managedPlacement(
       return map
     },
     zones,
+    unlistedHosts: () => unlistedMapHosts(reconciler.placement),
     async stop() {
       await held?.rebalancer?.close()
       await reconciler.close()

@@ -172,9 +172,17 @@ export async function createKv(options: KvOptions): Promise<Kv> {
   const administration = options.managed === undefined ? placedOnce : () => starting
   // Any map of a managed store replaces the routes from the options.
   const version = options.managed && Math.min(1, partitioner.version)
-  const store = new Store({ host, name, partitioner, version, suspectAfterMs, administration })
-  const shards = new ShardReplicas(store, options)
   let managed: ManagedPlacement | undefined
+  const store = new Store({
+    host,
+    name,
+    partitioner,
+    version,
+    suspectAfterMs,
+    unlistedHosts: () => managed?.unlistedHosts() ?? [],
+    administration,
+  })
+  const shards = new ShardReplicas(store, options)
   try {
     await shards.open()
     if (options.managed === undefined) {

@@ -66,6 +66,8 @@ export interface StoreContext {
   readonly version?: number | undefined
   /** A host that was not reached for this many milliseconds is suspect. */
   readonly suspectAfterMs?: number | undefined
+  /** The hosts that hold only the map now. Their features are learned like those of the others. */
+  readonly unlistedHosts: () => readonly NodeId[]
   /** Makes what answers for its placement; called before the store can be reached. */
   readonly administration: (store: Store) => Administration
 }
@@ -100,8 +102,6 @@ export class Store {
   readonly #failed = new Map<ShardId, Replica>()
   readonly #addresses = new Map<NodeId, string>()
   #hosts: readonly NodeId[]
-  /** The hosts that hold only the map. Their features are learned like those of the others. */
-  unlistedHosts = (): readonly NodeId[] => []
   readonly #administration: Administration
   readonly #time: ClusterTime
   readonly #suspicion: Suspicion
@@ -110,7 +110,8 @@ export class Store {
   readonly #cleanup: Unsubscribe[] = []
   #learning: Promise<void> | undefined
 
-  constructor({ host, name, partitioner, version, suspectAfterMs, administration }: StoreContext) {
+  constructor(context: StoreContext) {
+    const { host, name, partitioner, version, suspectAfterMs, administration } = context
     this.host = host
     this.name = name
     this.partitioner = partitioner
@@ -178,7 +179,7 @@ export class Store {
           if (state === 'reachable') this.#addresses.delete(peer)
         }),
       )
-      const all = (): readonly NodeId[] => [...this.#hosts, ...this.unlistedHosts()]
+      const all = (): readonly NodeId[] => [...this.#hosts, ...context.unlistedHosts()]
       this.#cleanup.push(this.features.learnEarly({ host, hosts: all }))
     } catch (error) {
       // The metrics are the caller's, and may refuse a name.
