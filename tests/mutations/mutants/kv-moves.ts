@@ -561,4 +561,12 @@ export const mutants: readonly Mutant[] = [
       'A move of one of three replicas ends also under a load that keeps the new replica behind.',
     killedBy: [{ file: 'packages/kv/test/placement/restoring-learners.test.ts', name: 'a load' }],
   },
+  {
+    id: 'kv-moves-prepare-renamed-on-the-wire',
+    file: 'packages/kv/src/placement/admin.ts',
+    find: 'isLearner: mayVoteNext',
+    replace: 'mayVoteNext',
+    breaks: 'A released host is told that its new replica may vote next.',
+    killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'released hosts send' }],
+  },
 ]

@@ -10,16 +10,17 @@ const WAIT_MAX_MS = 1_000
 const LOOK_EVERY_MS = 50
 
 /**
- * Whether this host has the replica for a move. A learner also has to have restored its snapshot. If every majority will need it,
- * it has to apply soon all that it now knows to be committed. No repair waits for that: under load a backlog may never shrink.
+ * Whether this host has the replica for a move. One that may vote next also has to have restored its snapshot. If every majority
+ * will need it, it has to apply soon all that it now knows to be committed. No repair waits for that: under load a backlog may never
+ * shrink.
  */
 export async function isReady(
   store: Store,
   { shards }: ShardMap,
-  { shard, isLearner }: AdminRequest & { readonly op: 'prepare' },
+  { shard, mayVoteNext }: AdminRequest & { readonly op: 'prepare' },
 ): Promise<boolean> {
   const served = store.replica(shard)
-  if (served === undefined || isLearner !== true) return served !== undefined
+  if (served === undefined || mayVoteNext !== true) return served !== undefined
   const { replica } = served
   const { commitIndex, firstIndex } = replica.consensus()
   const isNeeded = (shards[shard]?.move?.to.length ?? 0) <= 2

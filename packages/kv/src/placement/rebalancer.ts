@@ -382,7 +382,7 @@ export class Rebalancer {
     const prepare = (id: NodeId): Promise<unknown> =>
       reconciler.ask(
         id,
-        { op: 'prepare', shard, isLearner: learners.includes(id) },
+        { op: 'prepare', shard, mayVoteNext: learners.includes(id) },
         STEP_TIMEOUT_MS,
       )
     await Promise.all(missing.map(prepare))

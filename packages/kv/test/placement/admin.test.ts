@@ -3,7 +3,7 @@
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, ErrorCode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
-import { decodeAdmin, encodeAnswerJson, kvAdmin } from '../../src/placement/admin.ts'
+import { decodeAdmin, encodeAdmin, encodeAnswerJson, kvAdmin } from '../../src/placement/admin.ts'
 import type { AdminContext, AdminRequest, KvAdmin } from '../../src/placement/admin.ts'
 import { planMap } from '../../src/placement/map-group.ts'
 import { planLeaders, planMoves } from '../../src/placement/planner.ts'
@@ -256,6 +256,13 @@ describe('a call of an administration', () => {
 })
 
 describe('a request', () => {
+  test('to prepare a voter has the bytes that released hosts send and read', () => {
+    const request = { op: 'prepare', shard: 0, mayVoteNext: true } as const
+    const released = json({ op: 'prepare', shard: 0, isLearner: true })
+    expect(encodeAdmin(request)).toEqual(released)
+    expect(decodeAdmin(released)).toEqual(request)
+  })
+
   test.each<object>([
     { op: 'change', command: {}, operation: 'o' },
     { op: 'outcome', operation: 'o' },
