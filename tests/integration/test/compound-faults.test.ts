@@ -1,5 +1,5 @@
 // Both algorithms with disks that are slower than several heartbeats, late results, and faults that overlap.
-// COMPOUND_SEED repeats one random run, COMPOUND_SEEDS sets their number.
+// COMPOUND_SEED repeats one random run, COMPOUND_SEEDS sets how many are run from it on.
 import type { CallId, ConsensusFactory, NodeId } from '@quorate/core'
 import { encodeUtf8 } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
@@ -8,11 +8,11 @@ import { CoreCluster } from '@quorate/sim'
 import { describe, expect, test } from 'vitest'
 import type { Group } from './compound-faults.ts'
 import { CompoundRun, expectService, live, liveUntil, put } from './compound-faults.ts'
+import { seedsOf } from './random-steps.ts'
 
 const three = ['a', 'b', 'c']
 const five = [...three, 'd', 'e']
-const firstSeed = Number(process.env['COMPOUND_SEED'] ?? 1)
-const seeds = 'COMPOUND_SEED' in process.env ? 1 : Number(process.env['COMPOUND_SEEDS'] ?? 20)
+const seeds = seedsOf('COMPOUND', 20)
 
 /** Whether a new group commits a write within 20 s, where each sync takes so long and serves all waiting batches. */
 function writesWith(group: Group, syncMs: number): boolean {
@@ -166,11 +166,11 @@ describe.each<[string, ConsensusFactory]>([
   })
 
   test('survives late results, repeated damage, and a lost disk beside it', () => {
-    for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
+    for (const seed of seeds) {
       const run = new CompoundRun(consensus, seed % 2 === 0 ? three : five, seed)
       expect(
         () => run.run(120),
-        `COMPOUND_SEED=${seed}, seeds ${firstSeed} to ${seed}`,
+        `COMPOUND_SEED=${seed}, seeds ${seeds[0]} to ${seed}`,
       ).not.toThrow()
     }
   })

@@ -4,16 +4,9 @@ import type { ConsensusFactory, NodeId, Random, SnapshotPosition } from '@quorat
 import { createRandom, encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect } from 'vitest'
+import { pick, stepAtRandom, tinyLimits, upIn } from './random-steps.ts'
 
 export type Group = CoreCluster<unknown>
-
-/** So small that entries leave memory at once, and are read from the log for peers and for the state machine. */
-const limits = {
-  messageBytesMax: 8,
-  inflightMessagesMax: 2,
-  applyBytesMax: 8,
-  logWindowBytesMax: 64,
-}
 
 /** Lets time pass with a network and disks that answer at once. */
 export function live(group: Group, ms: number): void {
@@ -26,7 +19,7 @@ export function live(group: Group, ms: number): void {
 /** Lets time pass in small steps until a condition holds, and stops right at the event that makes it hold. */
 export function liveUntil(group: Group, isDone: () => boolean): void {
   for (let steps = 0; steps < 10_000 && !isDone(); steps++) {
-    const up = group.ids.filter((id) => group.replica(id).up)
+    const up = upIn(group)
     const writer = up.find((id) => group.replica(id).pending.length > 0)
     const wishing = up.find((id) => group.replica(id).wish !== undefined)
     const [flight] = group.messages
@@ -72,7 +65,7 @@ export class CompoundRun {
 
   constructor(consensus: ConsensusFactory, voters: readonly NodeId[], seed: number) {
     this.#random = createRandom(seed)
-    this.#group = new CoreCluster({ consensus, members: { voters }, seed, limits })
+    this.#group = new CoreCluster({ consensus, members: { voters }, seed, limits: tinyLimits })
   }
 
   /** Faults in random order, and then none: the group has to serve again. */
@@ -173,22 +166,10 @@ export class CompoundRun {
   }
 
   #step(): boolean {
-    const group = this.#group
-    const up = group.ids.filter((id) => group.replica(id).up)
-    const writer = up.find((id) => !this.#slowDisks.has(id) && group.replica(id).pending.length > 0)
-    const [flight] = group.messages
-    const asked = up.find((id) => group.replica(id).asked)
-    const wishing = up.find((id) => group.replica(id).wish !== undefined)
-    if (writer !== undefined && (flight === undefined || this.#random.below(2) === 0)) {
-      group.persist(writer, 1)
-    } else if (flight !== undefined) group.deliver(flight)
-    else if (asked !== undefined) group.snapshot(asked)
-    else if (wishing !== undefined) group.fetchSnapshot(wishing)
-    else return false
-    return true
+    return stepAtRandom(this.#group, this.#random, { writes: this.#slowDisks })
   }
 
   #pick<T>(from: readonly T[]): T {
-    return from[this.#random.below(from.length)] as T
+    return pick(this.#random, from)
   }
 }

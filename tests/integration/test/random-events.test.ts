@@ -4,7 +4,8 @@ import type { ConsensusFactory, NodeId, Random } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { describe, expect, test } from 'vitest'
-import { RandomEvents, seedsOf } from './random-events.ts'
+import { RandomEvents } from './random-events.ts'
+import { seedsOf } from './random-steps.ts'
 
 const seeds = seedsOf('EVENTS', 40)
 const isDrawn = (random: Random): boolean => random.below(2) === 0

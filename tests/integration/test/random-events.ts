@@ -4,14 +4,10 @@ import type { ConsensusFactory, NodeId, Random } from '@quorate/core'
 import { createRandom, encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import type { Group } from './compound-faults.ts'
+import { pick, stepAtRandom, tinyLimits, upIn } from './random-steps.ts'
 
-/** So small that entries leave memory at once, and are read from the log for peers. */
-const tinyLimits = {
-  messageBytesMax: 8,
-  inflightMessagesMax: 2,
-  applyBytesMax: 8,
-  logWindowBytesMax: 256,
-}
+/** The last few entries stay in memory. */
+const smallLimits = { ...tinyLimits, logWindowBytesMax: 256 }
 const TICK_MS = 20
 
 /** What a run is drawn from. */
@@ -20,13 +16,6 @@ export interface RandomEventsOptions {
   /** How many voters a membership can have. */
   readonly sizes: readonly number[]
   readonly seed: number
-}
-
-/** The seeds that `NAME_SEED` and `NAME_SEEDS` ask for: one, or so many from it on. */
-export function seedsOf(name: string, byDefault: number): number[] {
-  const [first, count] = [process.env[`${name}_SEED`], process.env[`${name}_SEEDS`]]
-  const length = Number(count ?? (first === undefined ? byDefault : 1))
-  return Array.from({ length }, (_, offset) => Number(first ?? 1) + offset)
 }
 
 /** One random run. */
@@ -43,7 +32,7 @@ export class RandomEvents {
     this.#sizes = sizes
     const hosts = ['a', 'b', 'c', 'd', 'e', 'f'].slice(0, Math.max(...sizes) + 1)
     const voters = hosts.slice(0, this.pick(sizes))
-    const limits = this.pick([tinyLimits, undefined])
+    const limits = this.pick([smallLimits, undefined])
     this.group = new CoreCluster({
       consensus: consensus(this.random),
       members: { voters },
@@ -79,14 +68,14 @@ export class RandomEvents {
   start(id: NodeId): void {
     if (this.group.replica(id).up) return
     this.group.restart(id)
-    for (const peer of this.#up().filter((other) => other !== id)) {
+    for (const peer of upIn(this.group).filter((other) => other !== id)) {
       this.group.step(peer, { type: 'peerReachable', peer: id })
       this.group.step(id, { type: 'peerReachable', peer })
     }
   }
 
   pick<T>(from: readonly T[]): T {
-    return from[this.random.below(from.length)] as T
+    return pick(this.random, from)
   }
 
   #event(id: NodeId): void {
@@ -119,7 +108,8 @@ export class RandomEvents {
 
   #crash(id: NodeId): void {
     this.group.crash(id)
-    for (const other of this.#up()) this.group.step(other, { type: 'peerUnreachable', peer: id })
+    for (const other of upIn(this.group))
+      this.group.step(other, { type: 'peerUnreachable', peer: id })
     if (this.random.below(2) === 0) this.start(id)
   }
 
@@ -130,22 +120,6 @@ export class RandomEvents {
   }
 
   #step(): boolean {
-    const group = this.group
-    const working = this.#up().filter((id) => !this.stalled.has(id))
-    const writer = working.find((id) => group.replica(id).pending.length > 0)
-    const asked = working.find((id) => group.replica(id).asked)
-    const wishing = working.find((id) => group.replica(id).wish !== undefined)
-    const [flight] = group.messages
-    if (writer !== undefined && (flight === undefined || this.random.below(2) === 0)) {
-      group.persist(writer, 1)
-    } else if (flight !== undefined) group.deliver(flight)
-    else if (asked !== undefined) group.snapshot(asked)
-    else if (wishing !== undefined) group.fetchSnapshot(wishing)
-    else return false
-    return true
-  }
-
-  #up(): NodeId[] {
-    return this.group.ids.filter((id) => this.group.replica(id).up)
+    return stepAtRandom(this.group, this.random, { writes: this.stalled, snapshots: this.stalled })
   }
 }
