@@ -1,6 +1,6 @@
 // Both algorithms in what the simulator's sweeps leave out: groups of one and two voters, and disks that stall for good.
 // EVENTS_SEED repeats one run; EVENTS_SEEDS sets how many are run from it on.
-import type { ConsensusFactory, NodeId, Random } from '@quorate/core'
+import type { CallId, ConsensusFactory, NodeId, Random } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { describe, expect, test } from 'vitest'
@@ -41,27 +41,57 @@ function loseFollowerOfTwo(run: RandomEvents): void {
   group.recover()
 }
 
-/** Disks stall for good, fewer than half of any membership: the others have to go on committing. */
-function stallMinority(run: RandomEvents, voters: number): void {
-  const { group, random, stalled } = run
+/**
+ * Disks stall for good, fewer than half of any membership: the group has to go on completing calls. ADR 50 promises that, since
+ * the other disks answer at once, and there is no witness, no priority of 0 and no refill.
+ */
+function stallMinority(run: RandomEvents, voters: number, stall: (id: NodeId) => unknown): void {
+  const { group, random } = run
+  const faulty = new Set<NodeId>()
   for (let events = random.below(20); events > 0; events--) run.event()
-  while (stalled.size < (voters - 1) / 2) {
-    stalled.add(run.pick([group.leader() ?? 'a', run.pick(group.ids)]))
+  while (faulty.size < (voters - 1) / 2) {
+    const id = run.pick([group.leader() ?? 'a', run.pick(group.ids)])
+    faulty.add(id)
+    stall(id)
     for (let events = random.below(5); events > 0; events--) run.event()
   }
   group.heal()
   for (const id of group.ids) run.start(id)
-  // A leader has to know that a write is complete, which one with a stalled disk never does.
-  const isServing = (before: number): boolean => {
+  const calls: CallId[] = []
+  // A leader has to know that a write is complete, which one with stalled writes never does. One that needs no read may stay.
+  const isServing = (): boolean => {
     const leader = group.leader()
-    return leader !== undefined && !stalled.has(leader) && group.history.length > before + 20
+    const done = calls.filter((call) => group.calls.get(call).state === 'done')
+    return leader !== undefined && !run.stalled.has(leader) && done.length > 20
   }
-  const [before, untilMs] = [group.history.length, group.now + 60_000]
-  while (!isServing(before) && group.now < untilMs) {
-    run.write()
+  const untilMs = group.now + 60_000
+  while (!isServing() && group.now < untilMs) {
+    const call = run.write()
+    if (call !== undefined) calls.push(call)
     run.live(200)
   }
-  expect(isServing(before), `stalled: ${[...stalled].join()}`).toBe(true)
+  expect(isServing(), `stalled: ${[...faulty].join()}`).toBe(true)
+}
+
+/** Stalls the reads of a disk, and sometimes its writes too. Random events alone seldom leave a leader that needs a read. */
+function stallReads(run: RandomEvents, id: NodeId): void {
+  const { group, random } = run
+  run.stallReads(id)
+  if (isDrawn(random)) {
+    // After a restart its entries are only on its disk.
+    run.crash(id)
+    run.start(id)
+    run.live(200)
+    group.transfer(group.leader() ?? id, id)
+  } else {
+    // A backlog may leave the memory of the leader before its peers have it.
+    group.partition(group.ids.filter((other) => other !== id))
+    for (let writes = random.below(20); writes > 0; writes--) run.write()
+    run.live(20)
+    group.heal()
+  }
+  run.live(200)
+  if (random.below(4) === 0) run.stalled.add(id)
 }
 
 describe.each<[string, (random: Random) => ConsensusFactory]>([
@@ -91,12 +121,15 @@ describe.each<[string, (random: Random) => ConsensusFactory]>([
     }
   })
 
-  test('goes on while a minority of its disks has stalled for good', () => {
+  test.each<[string, (run: RandomEvents, id: NodeId) => unknown]>([
+    ['a minority of its disks has', (run, id) => run.stalled.add(id)],
+    ['the reads of a minority have', stallReads],
+  ])('goes on while %s stalled for good', (_what, stall) => {
     for (const seed of seeds) {
       const voters = seed % 3 === 0 ? 5 : 3
       const run = new RandomEvents({ consensus, sizes: [voters], seed })
       expect(
-        () => stallMinority(run, voters),
+        () => stallMinority(run, voters, (id) => stall(run, id)),
         `EVENTS_SEED=${seed}, seeds ${seeds[0]} to ${seed}`,
       ).not.toThrow()
     }

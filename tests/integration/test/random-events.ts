@@ -1,6 +1,6 @@
 // A group of cores whose members change at random, between crashes, partitions and disks that stall. The model checks
 // every guarantee after every step.
-import type { ConsensusFactory, NodeId, Random } from '@quorate/core'
+import type { CallId, ConsensusFactory, NodeId, Random } from '@quorate/core'
 import { createRandom, encodeUtf8 } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import type { Group } from './compound-faults.ts'
@@ -24,6 +24,7 @@ export class RandomEvents {
   readonly random: Random
   /** The replicas whose disks complete no write and no snapshot. */
   readonly stalled: Set<NodeId> = new Set()
+  readonly #unreadable = new Set<NodeId>()
   readonly #sizes: readonly number[]
   #commands = 0
 
@@ -51,9 +52,16 @@ export class RandomEvents {
   }
 
   /** Proposes a command at the leader, if there is one. */
-  write(): void {
+  write(): CallId | undefined {
     const leader = this.group.leader()
-    if (leader !== undefined) this.group.propose(leader, encodeUtf8(`${this.#commands++}`))
+    if (leader === undefined) return undefined
+    return this.group.propose(leader, encodeUtf8(`${this.#commands++}`))
+  }
+
+  /** The disk of a replica completes no read of entries from now on, also after a restart. Its snapshots can be read. */
+  stallReads(id: NodeId): void {
+    this.#unreadable.add(id)
+    if (this.group.replica(id).up) this.group.delay(id, { reads: true })
   }
 
   /** Lets time pass; all that can happen without more time does. */
@@ -64,10 +72,18 @@ export class RandomEvents {
     }
   }
 
+  /** Stops a replica, and reports the closed connections as a transport does: that wakes its hibernating followers. */
+  crash(id: NodeId): void {
+    this.group.crash(id)
+    for (const other of upIn(this.group))
+      this.group.step(other, { type: 'peerUnreachable', peer: id })
+  }
+
   /** Starts a replica that is down, and reports the new connections as a transport does. */
   start(id: NodeId): void {
     if (this.group.replica(id).up) return
     this.group.restart(id)
+    if (this.#unreadable.has(id)) this.stallReads(id)
     for (const peer of upIn(this.group).filter((other) => other !== id)) {
       this.group.step(peer, { type: 'peerReachable', peer: id })
       this.group.step(id, { type: 'peerReachable', peer })
@@ -82,7 +98,7 @@ export class RandomEvents {
     const group = this.group
     if (!group.replica(id).up) return this.start(id)
     const leader = group.leader() ?? id
-    const write = (): void => this.write()
+    const write = (): unknown => this.write()
     const change = (): unknown => group.changeMembership(leader, { voters: this.#drawVoters() })
     this.pick([
       write,
@@ -107,9 +123,7 @@ export class RandomEvents {
   }
 
   #crash(id: NodeId): void {
-    this.group.crash(id)
-    for (const other of upIn(this.group))
-      this.group.step(other, { type: 'peerUnreachable', peer: id })
+    this.crash(id)
     if (this.random.below(2) === 0) this.start(id)
   }
 

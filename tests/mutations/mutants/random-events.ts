@@ -30,4 +30,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader whose disk has stalled is replaced.',
     killedBy: runs('paxos goes on while a minority'),
   },
+  {
+    id: 'random-events-raft-stalled-read-unnoticed',
+    file: 'packages/raft/src/leader/tick.ts',
+    find: 'transfer.watchReads(r, peerWaits)',
+    replace: '(r.now < 0 && transfer.watchReads(r, peerWaits))',
+    breaks: 'A leader that waits for a stalled read is replaced.',
+    killedBy: runs('raft goes on while the reads'),
+  },
+  {
+    id: 'random-events-paxos-stalled-read-unnoticed',
+    file: 'packages/paxos/src/leader/tick.ts',
+    find: 'transfer.watchReads(r, peerWaits)',
+    replace: '(r.now < 0 && transfer.watchReads(r, peerWaits))',
+    breaks: 'A leader that waits for a stalled read is replaced.',
+    killedBy: runs('paxos goes on while the reads'),
+  },
 ]
