@@ -308,4 +308,38 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An entry that a lost disk had acknowledged fails a run of a correct algorithm.',
     killedBy: ['tests/integration/test/simulated-lost-disk.test.ts'],
   },
+  {
+    id: 'sim-cores-hide-a-new-witness',
+    file: 'packages/sim/src/model/core-cluster.ts',
+    find: 'this.history.appended(effects.persist.append)',
+    replace: 'this.history.appended([])',
+    breaks: 'A witness whose change is not applied yet fails a correct run of cores.',
+    killedBy: [{ file: 'tests/integration/test/witness-history.test.ts', name: 'a new witness' }],
+  },
+  {
+    id: 'sim-cores-hide-a-wiped-witness',
+    file: 'packages/sim/src/model/core-cluster.ts',
+    find: 'this.history.wiped(id)',
+    replace: 'void id',
+    breaks: 'A former witness that has lost its disk fails a correct run of cores.',
+    killedBy: [
+      { file: 'tests/integration/test/witness-history.test.ts', name: 'a former witness' },
+    ],
+  },
+  {
+    id: 'sim-watch-hides-a-new-witness',
+    file: 'packages/sim/src/run/group-watch.ts',
+    find: 'this.history.appended(effects.persist.append)',
+    replace: 'this.history.appended([])',
+    breaks: 'A witness whose change is not applied yet fails a correct run of hosts.',
+    killedBy: [{ file: 'packages/sim/test/group-watch.test.ts', name: 'appends its change' }],
+  },
+  {
+    id: 'sim-watch-hides-a-wiped-witness',
+    file: 'packages/sim/src/run/group-watch.ts',
+    find: 'this.history.wiped(id)',
+    replace: 'void id',
+    breaks: 'A former witness that has lost its disk fails a correct run of hosts.',
+    killedBy: [{ file: 'packages/sim/test/group-watch.test.ts', name: 'a former witness' }],
+  },
 ]
