@@ -251,3 +251,18 @@ test('a group does not sleep while the disk of a voter stalls on its readmission
   live(group, 1_000)
   expect(group.calls.get(call).state).toBe('done')
 })
+
+test('a leader is replaced in the end beside voters of priority 0, though a new learner has died', () => {
+  const voters = ['a', 'b', 'c']
+  const own = { b: { priority: 0 }, c: { priority: 0 } }
+  const group = groupOf({ tracer: noTracer }, { voters }, {}, { own })
+  elect(group, 'a')
+  group.join('d')
+  group.changeMembership('a', { voters, learners: ['d'] })
+  group.stabilize()
+  // It has answered as a replica without state, and no heartbeat has readmitted it.
+  group.crash('d')
+  group.propose('a', encodeUtf8('x'))
+  stall(group, 40_000)
+  expectWrite(group)
+})

@@ -297,10 +297,18 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-leaders-raft-leaves-before-readmission',
     file: 'packages/raft/src/leader/stalled-disk.ts',
-    find: ' && !readmits(r)',
+    find: ' && !staysToReadmit(r)',
     replace: '',
     breaks: 'A leader with a stalled disk stays while a member waits to be readmitted.',
     killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'readmitted' }],
+  },
+  {
+    id: 'stalled-leaders-raft-stays-for-any-readmission',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
+    find: ' && !staysToReadmit(r)',
+    replace: ' && !readmits(r)',
+    breaks: 'A member without state holds no stalled leader if the others can elect one.',
+    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'new learner has died' }],
   },
   {
     id: 'stalled-leaders-raft-hibernates-before-readmission',

@@ -17,7 +17,13 @@ export function watchStalledDisk(r: RaftState): boolean {
   const failed = transfer.watchDisk(r, waitsForDisk(r)) || transfer.watchReads(r, peerWaits)
   if (failed && r.peers.some((p) => othersElect(r, p))) return true
   // With slack, the voters that commit may be too few to elect any leader, also this one once its disk answers again.
-  return transfer.mustLeave(r) && !readmits(r) && mayHandOver(r)
+  return transfer.mustLeave(r) && !staysToReadmit(r) && mayHandOver(r)
+}
+
+/** Whether a peer has lost its state, and the other voters that answer are too few to elect a leader that readmits it. */
+function staysToReadmit(r: RaftState): boolean {
+  const votes = (id: NodeId): boolean => peerIfUp(r, id) !== undefined
+  return readmits(r) && electionOutcome(r.membership, r.options, votes) !== 'won'
 }
 
 /** Whether the others have committed entries that are not durable here, or would if this disk kept nothing from them. */
