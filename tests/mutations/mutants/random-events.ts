@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'random-events-raft-stalled-read-unnoticed',
-    file: 'packages/raft/src/leader/tick.ts',
+    file: 'packages/raft/src/leader/stalled-disk.ts',
     find: 'transfer.watchReads(r, peerWaits)',
     replace: '(r.now < 0 && transfer.watchReads(r, peerWaits))',
     breaks: 'A leader that waits for a stalled read is replaced.',
@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'random-events-paxos-stalled-read-unnoticed',
-    file: 'packages/paxos/src/leader/tick.ts',
+    file: 'packages/paxos/src/leader/stalled-disk.ts',
     find: 'transfer.watchReads(r, peerWaits)',
     replace: '(r.now < 0 && transfer.watchReads(r, peerWaits))',
     breaks: 'A leader that waits for a stalled read is replaced.',
