@@ -24,8 +24,8 @@ it.each([1, 2, 3, 4, 5, 6, 7, 8])('keeps the entries that are moved (seed %s)', 
   const snapshot = await snapshotAt(busy, last)
   await busy.write({ seq: last + 1, append: [], snapshot, compactTo: last })
   const vote = quiet.write({ seq: last + 1, append: [], hardState: Uint8Array.of(1) })
-  await Promise.all([quiet.close(), busy.close()])
-  await Promise.all([storage.close(), vote])
+  // Nothing waits for the close of a log first: it ends after the vote, when the collection has begun.
+  await Promise.all([quiet.close(), busy.close(), storage.close(), vote])
   const again = await opened(fs.afterCrash(fs.effects))
   const { tail } = await again.group('quiet', ALGORITHM).load()
   expect(tail).toEqual(Array.from({ length: last }, (_, at) => entry(at + 1, 8)))
