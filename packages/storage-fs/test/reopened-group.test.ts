@@ -6,6 +6,7 @@ import { expect, it } from 'vitest'
 import { crashFs } from '@quorate/sim'
 import { HandClock } from './fs/crash-run.ts'
 import { ALGORITHM, entry, failure, opened, settled } from './fs/samples.ts'
+import { store } from './fs/stores.ts'
 
 const outcome = (write: Promise<void>): Promise<string> =>
   write.then(
@@ -14,10 +15,8 @@ const outcome = (write: Promise<void>): Promise<string> =>
   )
 
 it('knows of every write that was acknowledged while a vote waited for its second place', async () => {
-  const fs = crashFs()
-  const clock = new HandClock()
-  const storage = await opened(fs, {}, clock)
-  const log = storage.group('g', ALGORITHM)
+  const one = await store()
+  const { fs, clock, storage, log } = one
   await log.write({ seq: 1, append: [entry(1)] })
   fs.hook = ({ name, path }) => {
     if (name === 'writev' && path.endsWith('/meta')) throw failure('ENOSPC')
@@ -25,12 +24,16 @@ it('knows of every write that was acknowledged while a vote waited for its secon
   }
   const vote = log.write({ seq: 2, append: [], hardState: Uint8Array.of(2) })
   await settled()
+  // The disk is slower than a close that does not wait for it.
+  const resume = one.stall()
   const late = outcome(log.write({ seq: 3, append: [entry(2)] }))
-  await log.close()
-  const { lastIndex } = await storage.group('g', ALGORITHM).load()
+  const loaded = log.close().then(() => storage.group('g', ALGORITHM).load())
+  await settled()
+  resume()
+  const { lastIndex } = await loaded
   fs.hook = undefined
   await settled()
-  clock.fire()
+  await clock.pass(1000)
   await vote
   expect(lastIndex).toBe((await late) === 'acknowledged' ? 2 : 1)
   await storage.close()
