@@ -4,6 +4,8 @@ import { createSecureContext, type SecureContextOptions } from 'node:tls'
 import { QuorateError, systemClock } from '@quorate/core'
 import { trialHandshake, type Trial } from './trial-handshake.ts'
 
+const WRONG_KEY = 'cert and key do not belong together; give the key that cert was issued for'
+
 /**
  * Reads certificates and keys, so that a file that was read while it was being written is found before
  * anything depends on it.
@@ -61,7 +63,7 @@ export function checkReplacement(
     )
   }
   // After a start with the authorities in `pfx`, `checkComplete` has no `ca` to compare with.
-  const lacksAuthorities = next.ca !== undefined && !isComplete(next.ca)
+  const lacksAuthorities = hasIncompleteCa(next) && !hasIncompleteCa(current)
   if (lacksAuthorities && before.isTrusted && !after.isTrusted) {
     throw unusable('ca is empty or cut off; give the whole file')
   }
@@ -69,6 +71,10 @@ export function checkReplacement(
   const fault = `the certificate expired on ${after.validTo}: renew it`
   if (hasOwnPort) throw unusable(fault)
   return fault
+}
+
+function hasIncompleteCa({ ca }: SecureContextOptions): boolean {
+  return ca !== undefined && !isComplete(ca)
 }
 
 /** Before the start, nothing has checked that the current certificates can be read. */
@@ -92,8 +98,23 @@ function unusable(reason: string): QuorateError {
 /** @throws QuorateError `INVALID_OPTIONS` where no certificate has its key */
 export function checkKey(options: SecureContextOptions): void {
   if (lacksItsKey(options)) {
-    throw unusable('cert and key do not belong together; give the key that cert was issued for')
+    throw unusable(WRONG_KEY)
   }
+}
+
+/**
+ * {@link checkKey} at the start of a host. Without a port of its own it may never use the key: a joined
+ * server has another, and a proxy may ask for none.
+ *
+ * @returns the fault of such a host
+ */
+export function checkFirstKey(
+  options: SecureContextOptions,
+  hasOwnPort: boolean,
+): string | undefined {
+  if (!lacksItsKey(options)) return undefined
+  if (hasOwnPort) throw unusable(WRONG_KEY)
+  return WRONG_KEY
 }
 
 /** Node compares a key only with a certificate of its type: it takes an RSA key beside an ECDSA certificate. */

@@ -1,5 +1,7 @@
 // Certificates, keys and revocation lists that Node takes without an error, although it cannot use all of them.
 import { generateKeyPairSync } from 'node:crypto'
+import { once } from 'node:events'
+import { createServer } from 'node:https'
 import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { defaultLimits, noMetrics, silentLogger, systemClock } from '@quorate/core'
 import {
@@ -82,9 +84,19 @@ describe('every revocation list of a text counts', () => {
 describe('a key of another type than the certificate', () => {
   const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
 
-  test.each([0, undefined])('is refused at the start of a host with listen: %s', async (port) => {
+  test('is refused at the start of a host with a port of its own', async () => {
     const tls = { ...(await tlsOf('a')), key }
-    await expect(host('a', { tls, listen: port })).rejects.toThrow(refused)
+    await expect(host('a', { tls })).rejects.toThrow(refused)
+  })
+
+  test('is only warned of on a joined server, which has its own key', async () => {
+    const tls = await tlsOf('a')
+    const server = createServer({ ...tls, requestCert: true }).listen(0, '127.0.0.1')
+    onTestFinished(() => void server.close())
+    await once(server, 'listening')
+    const a = await host('a', { tls: { ...tls, key }, listen: { server } })
+    expect(a.log.lines.join()).toMatch(/peers that verify.*do not belong together/)
+    expect(await dial(await host('b', { tls: await tlsOf('b') }), a)).toBe('reachable')
   })
 
   test('is refused at the start of a listener, unless a callback chooses the certificates', async () => {
@@ -126,6 +138,17 @@ describe('a reload', () => {
     a.transport.reload({ tls: { pfx, ca: '' } })
     a.transport.reload({ tls })
     expect(() => a.transport.reload({ tls: { ...tls, [name]: '' } })).toThrow(refused)
+    expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
+  })
+
+  test('takes the same authorities again, with an empty file among them', async () => {
+    const authorities = [ca.cert, '']
+    const a = await host('a', {
+      tls: { ...(await tlsOf('a')), ca: authorities },
+      listen: undefined,
+    })
+    // Without `serverAuth`, the trial does not trust it.
+    a.transport.reload({ tls: { ...(await tlsOf('a', { usage: 'client' })), ca: authorities } })
     expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
   })
 

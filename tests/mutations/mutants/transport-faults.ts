@@ -385,13 +385,13 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'transport-faults-start-with-key-of-another-type',
     file: `${ws}/transport.ts`,
-    find: 'if (this.#tls) checkKey(this.#tls)',
-    replace: 'if (this.#tls) checkKey({})',
-    breaks: 'A start refuses a key of another type than the certificate.',
+    find: 'checkFirstKey(this.#tls, this.#hasOwnPort)',
+    replace: 'checkFirstKey(this.#tls, true)',
+    breaks: 'A host on a joined server starts with a key that it may never use.',
     killedBy: [
       {
         file: 'packages/transport-ws/test/tls-files.test.ts',
-        name: 'start of a host with listen: undefined',
+        name: 'only warned of on a joined server',
       },
     ],
   },
@@ -442,6 +442,16 @@ export const mutants: readonly Mutant[] = [
         file: 'packages/transport-ws/test/tls-files.test.ts',
         name: 'refuses an empty ca after pfx',
       },
+    ],
+  },
+  {
+    id: 'transport-faults-reload-refused-for-old-authorities',
+    file: `${ws}/usable-certificates.ts`,
+    find: ' && !hasIncompleteCa(current)',
+    replace: '',
+    breaks: 'A reload is not refused for an empty file that the current authorities have too.',
+    killedBy: [
+      { file: 'packages/transport-ws/test/tls-files.test.ts', name: 'the same authorities again' },
     ],
   },
   {
