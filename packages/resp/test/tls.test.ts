@@ -28,6 +28,12 @@ it('uses every revocation list of a text', async () => {
   expect(await ping(open.port)).toBe('+PONG')
 })
 
+it('skips a revocation list that is commented out', async () => {
+  const crl = `${otherList.replace(/^/gm, '# ')}\n${ownList}`
+  await using open = await openServer({ tls: { cert, key, ca: cert, crl, requestCert: true } })
+  expect(await ping(open.port)).toBe('+PONG')
+})
+
 const otherType = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
 
 it('refuses a key of another type than the certificate, and keeps the previous one', async () => {

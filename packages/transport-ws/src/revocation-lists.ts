@@ -1,7 +1,8 @@
 // Node reads only the first revocation list of a text. `@quorate/resp` has the same function.
 import type { SecureContextOptions } from 'node:tls'
 
-const LIST = /-----BEGIN X509 CRL-----[^-]+-----END X509 CRL-----/g
+// OpenSSL skips a list that is commented out: one counts at the start of a line, or right behind another.
+const LIST = /(?<=^\uFEFF?|-----)-----BEGIN X509 CRL-----[^-]+-----END X509 CRL-----/gm
 
 /** The same options, inherited ones too, with each revocation list in a text of its own. */
 export function withEachList<Options extends SecureContextOptions>(options: Options): Options {

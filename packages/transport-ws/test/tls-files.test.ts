@@ -67,6 +67,13 @@ describe('every revocation list of a text counts', () => {
     expect(await dial(a, await host('r', { tls: revoked }))).toMatch(/revoked/i)
   })
 
+  test('but for one that is commented out', async () => {
+    const tls = await tlsOf('b')
+    const crl = `${(await ca.revoke(tls)).replace(/^/gm, '# ')}\n${await lists()}`
+    const a = await host('a', { tls: { ...(await tlsOf('a')), crl } })
+    expect(await dial(a, await host('b', { tls }))).toBe('reachable')
+  })
+
   test('between a client and a listener', async () => {
     const tls = { ...(await tlsOf('a')), crl: await lists() }
     const listener = await listen({ tls: { ...tls, requestCert: true } })

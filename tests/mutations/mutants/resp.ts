@@ -136,6 +136,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: server, name: 'sends clients of clusters to' }],
   },
   {
+    id: 'resp-commented-revocation-list-read',
+    file: `${src}/revocation-lists.ts`,
+    find: '|-----)',
+    replace: '|)',
+    breaks: 'A revocation list that is commented out is skipped.',
+    killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'commented out' }],
+  },
+  {
     id: 'resp-first-revocation-list-only',
     file: `${src}/revocation-lists.ts`,
     find: 'text.match(LIST) ?? [each]',
