@@ -27,7 +27,6 @@ import { RedisHosts, isLoopback } from './store/hosts.ts'
 import { Lanes } from './store/lanes.ts'
 import { Users } from './users.ts'
 import type { RedisSignIn } from './users.ts'
-import { withEachList } from './revocation-lists.ts'
 
 /** Options of {@link serveRedis}. */
 export interface RedisOptions {
@@ -190,7 +189,7 @@ class Listening implements RedisServer {
     this.#server =
       options.tls === undefined
         ? createServer(sockets, accept)
-        : createSecureServer({ ...withEachList({ ...options.tls }), ...sockets }, accept)
+        : createSecureServer({ ...options.tls, ...sockets }, accept)
     this.#server.on('connection', (socket: Socket) => {
       this.#sockets.add(socket)
       socket.once('close', () => this.#sockets.delete(socket))
@@ -233,7 +232,7 @@ class Listening implements RedisServer {
 
   reload({ tls }: { readonly tls: TlsOptions }): void {
     this.#checkKey(tls)
-    if ('setSecureContext' in this.#server) return this.#server.setSecureContext(withEachList(tls))
+    if ('setSecureContext' in this.#server) return this.#server.setSecureContext(tls)
     throw new QuorateError('INVALID_OPTIONS', 'the server was opened without certificates')
   }
 

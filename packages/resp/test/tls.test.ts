@@ -17,20 +17,14 @@ async function ping(port: number): Promise<string> {
   return String(answer).trim()
 }
 
-it('uses every revocation list of a text', async () => {
+it('uses every revocation list of an array', async () => {
   // A client is refused unless there is a list of its authority.
-  const tls = { ca: cert, cert, key, requestCert: true, crl: otherList + ownList }
+  const tls = { ca: cert, cert, key, requestCert: true, crl: [otherList, ownList] }
   await using open = await openServer({ tls })
   expect(await ping(open.port)).toBe('+PONG')
   open.server.reload({ tls: { ...tls, crl: otherList } })
   await expect(ping(open.port)).rejects.toBeInstanceOf(Error)
   open.server.reload({ tls })
-  expect(await ping(open.port)).toBe('+PONG')
-})
-
-it('skips a revocation list that is commented out', async () => {
-  const crl = `${otherList.replace(/^/gm, '# ')}\n${ownList}`
-  await using open = await openServer({ tls: { cert, key, ca: cert, crl, requestCert: true } })
   expect(await ping(open.port)).toBe('+PONG')
 })
 

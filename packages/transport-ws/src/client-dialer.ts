@@ -18,7 +18,6 @@ import { nodeConnection } from './client-socket.ts'
 import { addressLimit } from './dial.ts'
 import { FRAGMENTS_MAX, payloadBytesMax } from './paced-sender.ts'
 import { positive } from './positive.ts'
-import { withEachList } from './revocation-lists.ts'
 
 /** Options of {@link webSocketDialer}. */
 export interface WebSocketDialerOptions {
@@ -205,7 +204,7 @@ function connect(
     generateMask: (mask) => void mask.fill(0),
     lookup,
     ...addressLimit(isPatient),
-    ...(tls && withEachList(tls)),
+    ...tls,
     ...(headers === undefined ? {} : { headers: { ...headers } }),
   }
   try {

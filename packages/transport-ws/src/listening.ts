@@ -10,7 +10,6 @@ import { WebSocketServer, type WebSocket } from 'ws'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
 import { checkKey, checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
-import { withEachList } from './revocation-lists.ts'
 
 /** Where to accept connections. */
 export interface ListenOptions {
@@ -96,7 +95,7 @@ export class Listening {
     this.#gate = gate
     this.#context = context
     this.#owned = !options.server
-    const tls = context.tls && withEachList(context.tls)
+    const { tls } = context
     if (tls !== undefined && this.#owned) checkUsable(tls)
     // A callback supplies other certificates, so these may be unused.
     if (tls && this.#owned && !tls.SNICallback) checkKey(tls)
@@ -152,8 +151,7 @@ export class Listening {
    * @returns whether they do: not without TLS, nor on a joined server
    * @throws QuorateError `INVALID_OPTIONS` if they cannot be used; the previous ones stay
    */
-  reload(given: TlsOptions): boolean {
-    const tls = withEachList(given)
+  reload(tls: TlsOptions): boolean {
     checkUsable(tls)
     if (!this.#owned || !('setSecureContext' in this.#server)) return false
     this.#server.setSecureContext(tls)

@@ -5,7 +5,6 @@ import { checkId, QuorateError, rejectUnknownOptions, type NodeId } from '@quora
 import type { BackoffOptions } from './backoff.ts'
 import type { ListenOptions } from './listening.ts'
 import { positive } from './positive.ts'
-import { withEachList } from './revocation-lists.ts'
 
 /** Certificates of this host, for both roles: it accepts and it dials. */
 export interface PeerTlsOptions extends Pick<
@@ -118,7 +117,7 @@ export function copyTls(options: PeerTlsOptions): PeerTlsOptions {
   for (const name of ['ca', 'cert', 'key', 'passphrase', 'crl', 'pfx'] as const) {
     Object.assign(copy, { [name]: copyPart(options[name]) })
   }
-  return withEachList(copy)
+  return copy
 }
 
 /** Node takes a text, bytes, or a list of them, each perhaps in an object with its passphrase. */

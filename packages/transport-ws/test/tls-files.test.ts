@@ -1,4 +1,4 @@
-// Certificates, keys and revocation lists that Node takes without an error, although it cannot use all of them.
+// Several revocation lists, and certificates and keys that Node takes without an error although it cannot use them.
 import { generateKeyPairSync } from 'node:crypto'
 import { once } from 'node:events'
 import { createServer } from 'node:https'
@@ -49,29 +49,22 @@ async function listen(options: WebSocketListenerOptions): Promise<WebSocketListe
   return listener
 }
 
-describe('every revocation list of a text counts', () => {
+describe('every revocation list of an array counts', () => {
   /** The list of the authority comes second. Without it, every certificate is refused. */
-  async function lists(...revoked: Credentials[]): Promise<string> {
+  async function lists(...revoked: Credentials[]): Promise<string[]> {
     const other = await authority('another authority')
-    return `${await other.revoke()}\n${await ca.revoke(...revoked)}\n`
+    return [await other.revoke(), await ca.revoke(...revoked)]
   }
 
   test.each(['the start', 'a reload'])('between hosts, after %s', async (when) => {
     const revoked = await tlsOf('r')
     const own = await tlsOf('a')
-    const tls = { ...own, crl: [Buffer.from(await lists(revoked))] }
+    const tls = { ...own, crl: await lists(revoked) }
     const a = await host('a', { tls: when === 'the start' ? tls : own })
     if (when === 'a reload') a.transport.reload({ tls })
     expect(await dial(a, await host('b', { tls: await tlsOf('b') }))).toBe('reachable')
     expect(await dial(await host('d', { tls: await tlsOf('d') }), a)).toBe('reachable')
     expect(await dial(a, await host('r', { tls: revoked }))).toMatch(/revoked/i)
-  })
-
-  test('but for one that is commented out', async () => {
-    const tls = await tlsOf('b')
-    const crl = `${(await ca.revoke(tls)).replace(/^/gm, '# ')}\n${await lists()}`
-    const a = await host('a', { tls: { ...(await tlsOf('a')), crl } })
-    expect(await dial(a, await host('b', { tls }))).toBe('reachable')
   })
 
   test('between a client and a listener', async () => {

@@ -136,22 +136,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: server, name: 'sends clients of clusters to' }],
   },
   {
-    id: 'resp-commented-revocation-list-read',
-    file: `${src}/revocation-lists.ts`,
-    find: '|-----)',
-    replace: '|)',
-    breaks: 'A revocation list that is commented out is skipped.',
-    killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'commented out' }],
-  },
-  {
-    id: 'resp-first-revocation-list-only',
-    file: `${src}/revocation-lists.ts`,
-    find: 'text.match(LIST) ?? [each]',
-    replace: '[text]',
-    breaks: 'Every revocation list of a text counts.',
-    killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'every revocation list' }],
-  },
-  {
     id: 'resp-key-of-another-type-taken',
     file: `${src}/server.ts`,
     find: 'SNICallback) checkKey(tls)',

@@ -373,24 +373,6 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/transport-ws/test/identity.test.ts', name: 'run is dialed' }],
   },
   {
-    id: 'transport-faults-commented-revocation-list-read',
-    file: `${ws}/revocation-lists.ts`,
-    find: '|-----)',
-    replace: '|)',
-    breaks: 'A revocation list that is commented out is skipped.',
-    killedBy: [{ file: 'packages/transport-ws/test/tls-files.test.ts', name: 'commented out' }],
-  },
-  {
-    id: 'transport-faults-first-revocation-list-only',
-    file: `${ws}/revocation-lists.ts`,
-    find: 'text.match(LIST) ?? [each]',
-    replace: '[text]',
-    breaks: 'Every revocation list of a text counts.',
-    killedBy: [
-      { file: 'packages/transport-ws/test/tls-files.test.ts', name: 'every revocation list' },
-    ],
-  },
-  {
     id: 'transport-faults-start-with-key-of-another-type',
     file: `${ws}/transport.ts`,
     find: 'checkFirstKey(this.#tls, this.#hasOwnPort)',
