@@ -71,6 +71,26 @@ test('a new leader repairs a log no faster than it is written', () => {
   expect(group.replica('c').appliedIndex).toBe(ENTRIES)
 })
 
+test('a log that ends after its decided index is repaired in writes of one message', () => {
+  const group = started()
+  group.propose('a', Uint8Array.of(1))
+  group.stabilize()
+  group.crash('c')
+  write(group)
+  group.transfer('a', 'b')
+  live(group, 200)
+  // A storage limits the size of a write, and a refused write stops the replica.
+  let longest = 0
+  group.watch = (event) => {
+    if (event.type === 'persisted') longest = Math.max(longest, event.batch.append?.length ?? 0)
+  }
+  group.restart('c')
+  expect(statusOf(group, 'c')).toMatchObject({ lastIndex: 1, commitIndex: 0 })
+  live(group, 1_500)
+  expect(group.replica('c').appliedIndex).toBe(1 + ENTRIES)
+  expect(longest).toBe(1)
+})
+
 test('a proposer adopts a log no faster than it is written', () => {
   const group = started()
   group.partition(['a', 'b'], ['c'])

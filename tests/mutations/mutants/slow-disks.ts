@@ -28,4 +28,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A proposer adopts a log no faster than it is written.',
     killedBy,
   },
+  {
+    id: 'slow-disks-repair-in-one-write',
+    file: 'packages/paxos/src/follower/accept.ts',
+    find: '  advanceDecided(r, Math.min(decided, first - 1, r.log.lastIndex))\n',
+    replace: '  if (first > r.decided + 1) return\n',
+    breaks: 'The decided entries of a repair are written as they arrive, however many there are.',
+    killedBy,
+  },
 ]

@@ -109,11 +109,16 @@ function ownEnd(r: PaxosState): LogIndex {
   return r.log.lastEpoch === r.promised ? r.log.lastIndex : 0
 }
 
-/** Decided entries of a current repair can be used at once. */
+/**
+ * Decided entries of a current repair are written at once: memory and the size of a write are limited, and the backlog is not.
+ * Before its first entry this log is the leader's, so the leader's decided index holds there too.
+ */
 function takeDecided(r: PaxosState, decided: LogIndex): void {
   const { first, entries } = r.repair as NonNullable<PaxosState['repair']>
+  advanceDecided(r, Math.min(decided, first - 1, r.log.lastIndex))
   const count = Math.min(decided, first + entries.length - 1) - first + 1
-  if (count <= 0 || first > r.decided + 1) return
+  // A stop-sign among the earlier entries has ended the repair.
+  if (count <= 0 || r.repair === undefined) return
   r.repair = { first: first + count, entries: entries.slice(count) }
   learn(r, entries.slice(0, count))
 }
