@@ -15,7 +15,7 @@ import {
 import { heartbeatReply } from './follower/heartbeats.ts'
 import { tellRemoved, trackMembers } from './leader/membership.ts'
 import { appendNoop, broadcastAppend } from './leader/replication.ts'
-import { barriers, electsAlone } from './leader/rounds.ts'
+import { barriers } from './leader/rounds.ts'
 import { passToRelay } from './leader/transfer.ts'
 import { electionOutcome } from './state/quorums.ts'
 import type { RaftState } from './state/state.ts'
@@ -26,8 +26,9 @@ import type { HeartbeatReply, VoteReply, VoteRequest } from './wire/messages.ts'
 
 /** The election timeout has passed. */
 export function timedOut(r: RaftState): void {
-  // The only voter waits for nothing but its disk, and another campaign would wait as long.
-  if (r.role === 'candidate' && r.durableSeq < r.voteSeq && electsAlone(r)) resetElectionDeadline(r)
+  // No request leaves before its vote is durable, and another campaign would wait as long. That one would only raise the
+  // term, which deposes each leader that the others elect meanwhile.
+  if (r.role === 'candidate' && r.durableSeq < r.voteSeq) resetElectionDeadline(r)
   else if (mayCampaign(r)) campaign(r, false)
   else missLeader(r)
 }

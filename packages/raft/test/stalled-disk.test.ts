@@ -266,3 +266,12 @@ test('a leader is replaced in the end beside voters of priority 0, though a new 
   stall(group, 40_000)
   expectWrite(group)
 })
+
+test.each([1, 4])('a former leader that stores no vote deposes no successor, seed %i', (seed) => {
+  const members = { voters: ['a', 'b', 'c'], witnesses: ['c'] }
+  const group = groupOf({ tracer: noTracer }, members, {}, { own: { b: { priority: 0 } }, seed })
+  elect(group, 'a')
+  group.propose('a', encodeUtf8('x'))
+  stall(group, 45_000)
+  expect(group.leader()).toBe('b')
+})

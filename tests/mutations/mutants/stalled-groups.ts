@@ -23,10 +23,19 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-groups-only-voter-gives-up',
     file: 'packages/raft/src/election.ts',
-    find: '&& electsAlone(r)',
-    replace: '&& electsAlone(r) && r.now < 0',
+    find: 'r.durableSeq < r.voteSeq) resetElectionDeadline(r)',
+    replace: 'r.now < 0) resetElectionDeadline(r)',
     breaks: 'The only voter of Raft leads however slow its disk is.',
     killedBy: both('the only voter'),
+  },
+  {
+    id: 'stalled-groups-candidate-raises-term',
+    file: 'packages/raft/src/election.ts',
+    find: 'r.durableSeq < r.voteSeq) resetElectionDeadline(r)',
+    replace:
+      'r.durableSeq < r.voteSeq && r.membership.voters.length === 1) resetElectionDeadline(r)',
+    breaks: 'A candidate whose disk stores no vote does not depose one leader after another.',
+    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'deposes no successor' }],
   },
   {
     id: 'stalled-groups-outsider-without-members',
