@@ -249,3 +249,17 @@ it.each([false, true])(
     expect(() => salvageStoreOn(fs, DIRECTORY, { dryRun: true })).toThrow(mismatch)
   },
 )
+
+it('can read its first entry after a salvage that lost the compaction before a lower one', async () => {
+  const one = await storeWith(8)
+  await one.write({ snapshot: await snapshotAt(one.log, 6) })
+  await one.write({ compactTo: 6 })
+  await one.write({ compactTo: 3 })
+  await one.append(9, 9)
+  const fs = await one.closed()
+  flip(fs, positionOf(fs, 'compact', 6))
+  salvageStoreOn(fs, DIRECTORY, { dryRun: false })
+  const { log } = await store({ onDamage: 'repair' }, fs)
+  const { firstIndex } = await log.load({ tailBytesMax: 1 })
+  expect(await log.read({ first: firstIndex, last: firstIndex, bytesMax: 1 })).toHaveLength(1)
+})

@@ -37,4 +37,17 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A salvage does not silently drop a record that a newer version has written.',
     killedBy: ['packages/storage-fs/test/salvage-versions.test.ts'],
   },
+  {
+    id: 'storage-salvage-first-index-not-held',
+    file: `${src}/salvage-scan.ts`,
+    find: 'Math.max(to, base)',
+    replace: 'to',
+    breaks: 'After a salvage, a log has the entry at its first index.',
+    killedBy: [
+      {
+        file: 'packages/storage-fs/test/salvage-snapshots.test.ts',
+        name: 'can read its first entry',
+      },
+    ],
+  },
 ]

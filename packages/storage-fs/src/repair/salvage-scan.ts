@@ -391,7 +391,8 @@ function compact(image: GroupImage, to: LogIndex, retained: LogIndex, doubt: Dou
   const base = retained - 1
   const isHeld = base >= table.first && base <= table.last
   const isUnknown = isHeld && (doubt.entries || table.isMissing(base))
-  image.compact(to, retained)
+  // A compaction below the first entry changed nothing, but its record shows an earlier one, which may be lost.
+  image.compact(Math.max(to, base), retained)
   if (isUnknown && table.first === retained) epochs.put(base, UNKNOWN_EPOCH)
 }
 
