@@ -5,12 +5,17 @@ import { QuorateError } from '@quorate/core'
 
 /** @throws QuorateError `INVALID_OPTIONS` where no certificate has its key */
 export function checkKey(options: SecureContextOptions): void {
-  if (lacksItsKey(options)) {
-    throw new QuorateError(
-      'INVALID_OPTIONS',
-      'the certificates cannot be used: cert and key do not belong together; give the key that cert was issued for',
-    )
+  // Node takes an empty text, as of a file that is being written, for a part that was left out.
+  if (!options.pfx && (options.cert === '' || options.key === '')) {
+    throw unusable('cert or key is empty; give the whole file')
   }
+  if (lacksItsKey(options)) {
+    throw unusable('cert and key do not belong together; give the key that cert was issued for')
+  }
+}
+
+function unusable(reason: string): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `the certificates cannot be used: ${reason}`)
 }
 
 /** Node compares a key only with a certificate of its type: it takes an RSA key beside an ECDSA certificate. */

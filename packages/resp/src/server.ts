@@ -80,7 +80,7 @@ export interface RedisServer extends Closeable {
   /**
    * Uses other certificates for connections from now on; those that are open stay.
    *
-   * @throws QuorateError `INVALID_OPTIONS` for a key of another type than the certificate; the previous ones stay in use
+   * @throws QuorateError `INVALID_OPTIONS` for an empty part, or a key of another type than the certificate; the previous ones stay
    */
   reload(options: { readonly tls: TlsOptions }): void
 }

@@ -30,9 +30,12 @@ it('uses every revocation list of an array', async () => {
 
 const otherType = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
 
-it('refuses a key of another type than the certificate, and keeps the previous one', async () => {
+it.each([
+  ['a key of another type than the certificate', { cert, key: otherType }],
+  ['an empty key', { cert, key: '' }],
+  ['an empty certificate', { cert: '', key }],
+])('refuses %s, and keeps the previous ones', async (_name, tls) => {
   const refused = expect.objectContaining({ code: 'INVALID_OPTIONS' })
-  const tls = { cert, key: otherType }
   await using open = await openServer({ tls: { cert, key } })
   await expect(serveRedis(open.kv, { port: 0, tls })).rejects.toThrow(refused)
   expect(() => open.server.reload({ tls })).toThrow(refused)

@@ -143,4 +143,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start and a reload refuse a key of another type than the certificate.',
     killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'a key of another type' }],
   },
+  {
+    id: 'resp-empty-key-taken',
+    file: `${src}/certificate-key.ts`,
+    find: " || options.key === ''",
+    replace: '',
+    breaks: 'A start and a reload refuse an empty key.',
+    killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'an empty key' }],
+  },
 ]
