@@ -111,7 +111,7 @@ export const elections: readonly Exploration[] = [
   {
     name: 'two candidates',
     options: { ...base, ...nothing, timeouts: 2 },
-    expected: { states: 100_001, transitions: 290_789, depth: 13, complete: false },
+    expected: { states: 100_003, transitions: 290_156, depth: 13, complete: false },
   },
   {
     name: 'a first election with a crash at any moment',
@@ -121,7 +121,7 @@ export const elections: readonly Exploration[] = [
   {
     name: 'elections from logs that differ',
     options: { ...base, ...nothing, prepare: diverged, timeouts: 2 },
-    expected: { states: 100_000, transitions: 290_841, depth: 18, complete: false },
+    expected: { states: 100_001, transitions: 290_837, depth: 18, complete: false },
   },
   {
     name: 'elections from logs that differ, with a crash and a disk that answers at once',
