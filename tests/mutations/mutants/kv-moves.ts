@@ -569,4 +569,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A released host is told that its new replica may vote next.',
     killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'released hosts send' }],
   },
+  {
+    id: 'kv-moves-first-map-not-stored',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: 'map.replica.consensus().appliedIndex === 0',
+    replace: 'map.replica.consensus().appliedIndex < 0',
+    breaks: 'A map that has never changed is stored, so other options do not replace it.',
+    killedBy: ['tests/integration/test/unchanged-map.test.ts'],
+  },
 ]

@@ -187,6 +187,10 @@ export class Rebalancer {
       await map.replica.readBarrier('quorum', this.#options())
     })
     if (!isKnown) return
+    // The first map comes from the options until an entry causes its snapshot, and Paxos commits none by itself.
+    if (map.replica.consensus().appliedIndex === 0) {
+      await this.#attempt(() => map.replica.propose(encodeChange(NO_CHANGE), this.#options()))
+    }
     const now = (): ShardMap => map.machine.placement
     const dead = this.#dead(now())
     this.#measure(now())
@@ -205,7 +209,7 @@ export class Rebalancer {
   }
 
   /** Runs one part of a check; resolves with whether it succeeded. */
-  async #attempt(part: () => Promise<void>): Promise<boolean> {
+  async #attempt(part: () => Promise<unknown>): Promise<boolean> {
     try {
       await part()
       return true
