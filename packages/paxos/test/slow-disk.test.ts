@@ -91,6 +91,29 @@ test('a log that ends after its decided index is repaired in writes of one messa
   expect(longest).toBe(1)
 })
 
+test.each(['a', 'c'])('a restart after fast writes causes no long write when %s leads', (id) => {
+  const group = started()
+  group.crash('c')
+  // No time passes, so none makes `a` store its decided index.
+  for (let n = 0; n < ENTRIES; n++) {
+    group.propose('a', new Uint8Array(ENTRY_BYTES).fill(n))
+    group.stabilize()
+  }
+  group.crash('a')
+  group.crash('b')
+  let longest = 0
+  group.watch = (event) => {
+    if (event.type === 'persisted') longest = Math.max(longest, event.batch.append?.length ?? 0)
+  }
+  group.restart('a')
+  group.restart('c')
+  live(group, 1_000)
+  expect(group.campaign(id)).toBe(true)
+  live(group, 1_500)
+  expect(group.replica('c').appliedIndex).toBe(ENTRIES)
+  expect(longest).toBeLessThanOrEqual(WAITING_MAX)
+})
+
 test('a proposer adopts a log no faster than it is written', () => {
   const group = started()
   group.partition(['a', 'b'], ['c'])

@@ -36,4 +36,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The decided entries of a repair are written as they arrive, however many there are.',
     killedBy,
   },
+  {
+    id: 'slow-disks-decided-stored-late',
+    file: 'packages/paxos/src/core.ts',
+    find: '  if (r.savedDecided + 1 < r.log.windowFirst) return true\n',
+    replace: '',
+    breaks: 'A restart forgets of only a limited number of bytes that they are decided.',
+    killedBy,
+  },
 ]
