@@ -78,9 +78,11 @@ export interface RedisServer extends Closeable {
   /** How many clients are connected. */
   readonly connections: number
   /**
-   * Uses other certificates for connections from now on; those that are open stay.
+   * Uses other certificates for connections from now on; those that are open stay. If it throws, the
+   * previous ones stay in use. It does not check that `ca` is complete.
    *
-   * @throws QuorateError `INVALID_OPTIONS` for an empty part, or a key of another type than the certificate; the previous ones stay
+   * @throws QuorateError `INVALID_OPTIONS` if `cert` or `key` is `''`, or for a key of another type than
+   * the certificate; Node's own error for files that it cannot read, such as an empty buffer
    */
   reload(options: { readonly tls: TlsOptions }): void
 }
