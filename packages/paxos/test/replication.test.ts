@@ -65,14 +65,15 @@ describe('a proposal', () => {
     expect(r.status.lastIndex).toBe(2 + waiting.length + (code === undefined ? sizes.length : 0))
   })
 
-  test('has the room that proposals of an earlier ballot took', () => {
+  test('has the room that undecided proposals of an earlier ballot leave', () => {
     const r = leader({ limits: { uncommittedBytesMax: 10 } })
-    r.propose(10)
+    r.propose(4)
     r.from('b', bare('nack', b1))
     r.campaign()
     r.sync()
     r.from('b', promise(r.status.epoch))
-    expect(r.outcome(r.propose(10))).toBeUndefined()
+    expect(r.outcome(r.propose(6))).toBeUndefined()
+    expect(r.outcome(r.propose(1))?.code).toBe('PROPOSAL_DROPPED')
   })
 
   test('is sent while the leader writes, and applied only once it has written', () => {

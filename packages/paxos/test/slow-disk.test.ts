@@ -1,5 +1,5 @@
 // Slow or full disks: the entries that wait for one are limited, and a stalled leader does not stop the others.
-import type { NodeId } from '@quorate/core'
+import type { Limits, NodeId } from '@quorate/core'
 import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import { paxos } from '../src/index.ts'
@@ -12,7 +12,7 @@ const ENTRY_BYTES = 1_000
 const WAITING_MAX = 12
 
 /** A group that `a` leads, with one entry in each message, and two in a window or in flight. */
-function started(): Group {
+function started(limits: Partial<Limits> = {}): Group {
   const group: Group = new CoreCluster({
     consensus: paxos(),
     members: { voters: ['a', 'b', 'c'] },
@@ -20,6 +20,7 @@ function started(): Group {
       messageBytesMax: ENTRY_BYTES,
       inflightBytesMax: 2 * ENTRY_BYTES,
       logWindowBytesMax: 2 * ENTRY_BYTES,
+      ...limits,
     },
   })
   group.campaign('a')
@@ -113,6 +114,39 @@ test.each(['a', 'c'])('a restart after fast writes causes no long write when %s 
   expect(group.replica('c').appliedIndex).toBe(ENTRIES)
   expect(longest).toBeLessThanOrEqual(WAITING_MAX)
 })
+
+test.each([2, ENTRIES])(
+  'undecided entries do not pile up over leaderships, with %i in memory',
+  (inMemory) => {
+    const undecidedMax = 8
+    const group = started({
+      uncommittedBytesMax: undecidedMax * ENTRY_BYTES,
+      logWindowBytesMax: inMemory * ENTRY_BYTES,
+    })
+    // Each time `a` is elected, and cut off before its entries arrive.
+    for (let round = 0; round < 5; round++) {
+      for (let n = 0; n < undecidedMax; n++) group.propose('a', new Uint8Array(ENTRY_BYTES))
+      for (let beat = 0; beat < 30; beat++) {
+        group.persist('a')
+        group.advance(100)
+        loseAll(group)
+      }
+      expect(statusOf(group, 'a').role).toBe('follower')
+      group.wake('a')
+      pass(group, group.ids, { held: ['accept'] })
+      expect(statusOf(group, 'a').role).toBe('leader')
+    }
+    let longest = 0
+    group.watch = (event) => {
+      if (event.type === 'persisted') longest = Math.max(longest, event.batch.append?.length ?? 0)
+    }
+    live(group, 500)
+    expect(longest).toBe(undecidedMax)
+    group.propose('a', new Uint8Array(ENTRY_BYTES))
+    live(group, 200)
+    expect(group.replica('c').appliedIndex).toBe(undecidedMax + 1)
+  },
+)
 
 test('a proposer adopts a log no faster than it is written', () => {
   const group = started()

@@ -44,4 +44,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A restart forgets of only a limited number of bytes that they are decided.',
     killedBy,
   },
+  {
+    id: 'slow-disks-adopted-bytes-not-counted',
+    file: 'packages/paxos/src/leader/lead.ts',
+    find: '  if (r.decided < r.syncIndex) r.undecided.add(r.syncIndex, adoptedBytes(r))\n',
+    replace: '',
+    breaks: 'The limit on undecided bytes holds across leaderships.',
+    killedBy,
+  },
 ]

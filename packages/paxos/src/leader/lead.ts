@@ -36,11 +36,22 @@ export function lead(r: PaxosState, adopted: Ballot, decided: LogIndex): void {
   stopPull(r)
   if (decided > r.decided) decide(r, decided)
   if (r.role !== 'leader') return
+  if (r.decided < r.syncIndex) r.undecided.add(r.syncIndex, adoptedBytes(r))
   broadcastAccept(r)
   // The first round announces the leader to voters that did not promise, and renews the lease.
   startRound(r)
   barriers.addForwarded(r)
   configurationStarted(r)
+}
+
+/**
+ * The bytes of the adopted entries that are not decided; the whole limit where some are not in memory. They count like
+ * proposals: a peer takes them in one write, whose size is limited, and each leader could otherwise add as many again.
+ */
+function adoptedBytes({ log, decided, limits }: PaxosState): number {
+  if (decided + 1 < log.windowFirst) return limits.uncommittedBytesMax
+  const entries = log.slice(decided + 1, log.lastIndex, Number.POSITIVE_INFINITY)
+  return entries.reduce((sum, { payload }) => sum + payload.length, 0)
 }
 
 function trackMembers(r: PaxosState): void {

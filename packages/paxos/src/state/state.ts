@@ -196,7 +196,7 @@ export class PaxosState {
   leaderSince = 0
   /** The same, if the previous leader asked it to lead while it reached a member without a leader. */
   tookOverAt: number | undefined = undefined
-  /** Undecided entries that it proposed, by batch. */
+  /** Undecided entries that it adopted or proposed, by batch. */
   readonly undecided: Inflight = inflight()
   /** The last round of heartbeats. */
   round = 0
