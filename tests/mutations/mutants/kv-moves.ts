@@ -577,4 +577,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A map that has never changed is stored, so other options do not replace it.',
     killedBy: ['tests/integration/test/unchanged-map.test.ts'],
   },
+  {
+    id: 'kv-moves-founds-with-other-replicas',
+    file: 'packages/kv/src/placement/first-voters.ts',
+    find: 'map.replicas !== initial.replicas',
+    replace: 'map.replicas < 0',
+    breaks: 'A host that first starts after `replicas` has changed founds no second group.',
+    killedBy: ['tests/integration/test/late-founder.test.ts'],
+  },
 ]

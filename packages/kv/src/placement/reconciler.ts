@@ -16,6 +16,7 @@ import type { AdminRequest, FailedReplicas } from './admin.ts'
 import { proposeOrder } from './as-mapped.ts'
 import { isReady } from './caught-up.ts'
 import { withFullDisk } from './failures.ts'
+import { firstVoters } from './first-voters.ts'
 import { answerForGroup } from './group-requests.ts'
 import type { Loss } from './loss.ts'
 import { MapReader, briefAnswer } from './map-reader.ts'
@@ -464,7 +465,7 @@ export class Reconciler implements Administration {
     const { id } = store.host
     // The options may name a host that only a move brings to the shard.
     if (held?.voters.includes(id) !== true) return undefined
-    const first = held.founders ?? initial.shards[shard]?.voters ?? []
+    const first = held.founders ?? firstVoters(initial, this.#placement, shard)
     return first.includes(id) && held.left?.includes(id) !== true ? first : undefined
   }
 
