@@ -37,3 +37,30 @@ test.each([
   await still.run(other.close())
   await still.run(kv.put('key', 'next'))
 })
+
+test.each([
+  ['raft', raft],
+  ['paxos', paxos],
+])(
+  'a shard on %s begins with a voter that first starts with more replicas',
+  async (_, algorithm) => {
+    const still = new StillHosts(...members)
+    const ring = (replicas: number) => hashRing({ members, shards: 1, replicas })
+    const [first, late] = ring(2).owners(0) as [string, string]
+    const start = (id: string, replicas: number) =>
+      still.store(id, {
+        consensus: algorithm(),
+        partitioner: ring(replicas),
+        managed: { mapHosts: [first] },
+      })
+    // One of two voters elects no leader, so nobody could admit a host that joins.
+    const early = await start(first, 2)
+    await pass(still.clock, 4_000, 100)
+    await still.run(early.close())
+    await start(first, 3)
+    const kv = await start(late, 3)
+    await pass(still.clock, 8_000, 100)
+    await still.run(kv.put('key', 'value'))
+    expect(kv.replica(0)?.consensus().membership.voters).toEqual([first, late].toSorted())
+  },
+)

@@ -585,4 +585,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host that first starts after `replicas` has changed founds no second group.',
     killedBy: ['tests/integration/test/late-founder.test.ts'],
   },
+  {
+    id: 'kv-moves-first-voter-only-joins',
+    file: 'packages/kv/src/placement/first-voters.ts',
+    find: 'held?.epoch === 1',
+    replace: 'held?.epoch === 1 && !hasChanged',
+    breaks: 'A shard begins also if a voter that it needs first starts with another `replicas`.',
+    killedBy: ['tests/integration/test/late-founder.test.ts'],
+  },
 ]
