@@ -53,7 +53,7 @@ test.each([
         partitioner: ring(replicas),
         managed: { mapHosts: [first] },
       })
-    // One of two voters elects no leader, so nobody could admit a host that joins.
+    // One of two voters elects no leader, so a host that joins would never be admitted.
     const early = await start(first, 2)
     await pass(still.clock, 4_000, 100)
     await still.run(early.close())
