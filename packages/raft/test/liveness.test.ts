@@ -242,5 +242,5 @@ test('without pre-vote, a voter of priority 0 overtakes the term of a member tha
     group.stabilize()
   }
   expect(group.leader()).toBe('w')
-  group.recover(20_000)
+  group.recover(10_000)
 })

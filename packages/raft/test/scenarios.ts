@@ -125,6 +125,8 @@ export const scenarios: Readonly<Record<string, Scenario>> = {
       group.heal()
       live(group, 15_000)
       expect(group.leader()).toBe('d')
+      // The witness has ignored the requests of c.
+      expect(group.replica('b').running.status().epoch).toBeLessThan(5)
     }
   },
 

@@ -143,7 +143,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-membership-last-leader-waits',
     file: 'packages/raft/src/follower/election-timer.ts',
-    find: ' && (r.options.preVote || !r.ledLast)',
+    find: 'r.ledLast || ',
     replace: '',
     breaks:
       'Without pre-vote, a member that does not know a leader of priority 0 stops deposing it.',

@@ -62,6 +62,15 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/raft/test/scenarios.test.ts', name: 'a removed voter without' }],
   },
   {
+    id: 'stalled-groups-removed-outruns-draining',
+    file: 'packages/raft/src/follower/election-timer.ts',
+    find: 'r.timeouts > TIMEOUTS_MAX',
+    replace: 'r.timeouts < 0',
+    breaks:
+      'Without pre-vote, a draining voter leads where no other can, also beside a removed one.',
+    killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'outruns' }],
+  },
+  {
     id: 'stalled-groups-pair-waits-for-lost-entry',
     file: 'packages/paxos/src/promises.ts',
     find: 'whole.length >= inspectQuorum(',

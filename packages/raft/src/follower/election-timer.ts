@@ -16,10 +16,12 @@ export function resetElectionDeadline(r: RaftState): void {
 
 /**
  * One that should not lead waits until all others have had their chance. Without pre-vote the last leader does not: a
- * member that does not know it as a voter would raise its own term faster, and depose it after each election.
+ * member that does not know it as a voter would raise its own term faster, and depose it after each election. Nor does one
+ * that has long had no leader: a removed replica may raise the term of the voters that it needs between any two campaigns.
  */
 function nextDeadline(r: RaftState): number {
-  const isLast = (r.avoidsLeading || r.standsIn) && (r.options.preVote || !r.ledLast)
+  const races = r.ledLast || r.timeouts > TIMEOUTS_MAX
+  const isLast = (r.avoidsLeading || r.standsIn) && (r.options.preVote || !races)
   return r.now + r.electionTimeout + (isLast ? 2 * r.options.electionTimeoutMs : 0)
 }
 

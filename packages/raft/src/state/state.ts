@@ -218,7 +218,7 @@ export class RaftState {
   avoidsLeading = false
   /** Whether it campaigns despite a priority of 0, because no other replica may be able to win. */
   standsIn = false
-  /** With a priority of 0: how many election timeouts have passed without a leader. */
+  /** If it should not lead: how many election timeouts have passed without a leader. */
   timeouts = 0
   transfer: Transfer | undefined
   /** The current round of catching up. */
