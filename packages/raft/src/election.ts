@@ -43,7 +43,6 @@ function campaign(r: RaftState, transfer: boolean): void {
   // The last campaign had no result: a quorum may be reachable only through other voters.
   r.relaying = !transfer && r.role !== 'follower'
   r.relayedBy = undefined
-  if (r.avoidsLeading || r.standsIn) r.timeouts += 1
   // An earlier answer may name a voter that is out of reach now, and this leader would not step down for another.
   if (!r.options.checkQuorum) r.relays = []
   const alone = r.isVoter && membersOf(r.membership).length === 1

@@ -60,6 +60,7 @@ export function receive(r: RaftState, from: NodeId, m: RaftMessage): void {
   if (m.type === 'voteReply') {
     noteProbeAnswer(r, from)
     if (m.granted) noteRelay(r, from)
+    else if (r.avoidsLeading || r.standsIn) r.timeouts += 1
   }
   if (m.term > r.term) {
     // A granted pre-vote has the requested term, which no replica has entered yet.

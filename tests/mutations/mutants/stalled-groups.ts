@@ -71,6 +71,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'outruns' }],
   },
   {
+    id: 'stalled-groups-draining-removed-races',
+    file: 'packages/raft/src/follower/election-timer.ts',
+    find: 'r.timeouts > TIMEOUTS_MAX',
+    replace: 'r.timeouts >= 0',
+    breaks: 'Without pre-vote, a removed replica that drains campaigns less often than the voters.',
+    killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'stays slow' }],
+  },
+  {
     id: 'stalled-groups-pair-waits-for-lost-entry',
     file: 'packages/paxos/src/promises.ts',
     find: 'whole.length >= inspectQuorum(',
