@@ -566,7 +566,7 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/kv/src/placement/admin.ts',
     find: 'isLearner: mayVoteNext',
     replace: 'mayVoteNext',
-    breaks: 'A released host is told that its new replica may vote next.',
+    breaks: 'A released host can read that its new replica may vote next.',
     killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'released hosts send' }],
   },
   {
