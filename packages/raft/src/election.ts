@@ -232,6 +232,7 @@ function grantVote(r: RaftState, to: NodeId, m: VoteRequest): void {
   r.vote = candidate
   r.ledLast = false
   r.out.hardStateChanged = true
+  if (r.avoidsLeading || r.standsIn) r.timeouts += 1
   resetElectionDeadline(r)
   r.event('grant-vote', { to: candidate })
   r.out.sendAfterPersist(to, reply)

@@ -79,6 +79,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'stays slow' }],
   },
   {
+    id: 'stalled-groups-votes-in-vain-for-ever',
+    file: 'packages/raft/src/election.ts',
+    find: 'if (r.avoidsLeading || r.standsIn) r.timeouts += 1',
+    replace: '',
+    breaks: 'Without pre-vote, a voter that should not lead outruns a candidate that cannot win.',
+    killedBy: [{ file: 'packages/raft/test/hopeless-candidate.test.ts', name: 'outruns' }],
+  },
+  {
     id: 'stalled-groups-pair-waits-for-lost-entry',
     file: 'packages/paxos/src/promises.ts',
     find: 'whole.length >= inspectQuorum(',

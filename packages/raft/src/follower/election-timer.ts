@@ -18,6 +18,7 @@ export function resetElectionDeadline(r: RaftState): void {
  * One that should not lead waits until all others have had their chance. Without pre-vote the last leader does not: a
  * member that does not know it as a voter would raise its own term faster, and depose it after each election. Nor does one
  * that is refused again and again: a removed replica may raise the term of the voters that it needs between any two campaigns.
+ * Nor one that votes again and again: a candidate that cannot win would always reset its timer in time.
  */
 function nextDeadline(r: RaftState): number {
   const races = r.ledLast || r.timeouts > TIMEOUTS_MAX
