@@ -7,6 +7,7 @@ import { becomeFollower } from './follower/become-follower.ts'
 import {
   mayCampaign,
   missLeader,
+  noteSetback,
   promotable,
   resetElectionDeadline,
   standIn,
@@ -232,7 +233,7 @@ function grantVote(r: RaftState, to: NodeId, m: VoteRequest): void {
   r.vote = candidate
   r.ledLast = false
   r.out.hardStateChanged = true
-  if (r.avoidsLeading || r.standsIn) r.timeouts += 1
+  noteSetback(r)
   resetElectionDeadline(r)
   r.event('grant-vote', { to: candidate })
   r.out.sendAfterPersist(to, reply)

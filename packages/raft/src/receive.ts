@@ -11,7 +11,7 @@ import {
 } from './election.ts'
 import { handleAppend, handleCommit } from './follower/append.ts'
 import { becomeFollower } from './follower/become-follower.ts'
-import { hearLeader, wake, wakeFollower } from './follower/election-timer.ts'
+import { hearLeader, noteSetback, wake, wakeFollower } from './follower/election-timer.ts'
 import { handleHeartbeat, heartbeatReply } from './follower/heartbeats.ts'
 import { handleOffer } from './follower/snapshot.ts'
 import { noteProbeAnswer } from './follower/zone-probe.ts'
@@ -60,7 +60,7 @@ export function receive(r: RaftState, from: NodeId, m: RaftMessage): void {
   if (m.type === 'voteReply') {
     noteProbeAnswer(r, from)
     if (m.granted) noteRelay(r, from)
-    else if (r.avoidsLeading || r.standsIn) r.timeouts += 1
+    else noteSetback(r)
   }
   if (m.term > r.term) {
     // A granted pre-vote has the requested term, which no replica has entered yet.

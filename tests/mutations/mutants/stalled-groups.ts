@@ -79,9 +79,17 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'stays slow' }],
   },
   {
+    id: 'stalled-groups-refused-for-ever',
+    file: 'packages/raft/src/receive.ts',
+    find: 'else noteSetback(r)',
+    replace: '',
+    breaks: 'Without pre-vote, refused votes end the longer wait of a voter that should not lead.',
+    killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'outruns' }],
+  },
+  {
     id: 'stalled-groups-votes-in-vain-for-ever',
     file: 'packages/raft/src/election.ts',
-    find: 'if (r.avoidsLeading || r.standsIn) r.timeouts += 1',
+    find: '  noteSetback(r)\n',
     replace: '',
     breaks: 'Without pre-vote, a voter that should not lead outruns a candidate that cannot win.',
     killedBy: [{ file: 'packages/raft/test/hopeless-candidate.test.ts', name: 'outruns' }],

@@ -17,13 +17,20 @@ export function resetElectionDeadline(r: RaftState): void {
 /**
  * One that should not lead waits until all others have had their chance. Without pre-vote the last leader does not: a
  * member that does not know it as a voter would raise its own term faster, and depose it after each election. Nor does one
- * that is refused again and again: a removed replica may raise the term of the voters that it needs between any two campaigns.
- * Nor one that votes again and again: a candidate that cannot win would always reset its timer in time.
+ * for which elections have failed again and again, see {@link noteSetback}.
  */
 function nextDeadline(r: RaftState): number {
   const races = r.ledLast || r.timeouts > TIMEOUTS_MAX
   const isLast = (r.avoidsLeading || r.standsIn) && (r.options.preVote || !races)
   return r.now + r.electionTimeout + (isLast ? 2 * r.options.electionTimeoutMs : 0)
+}
+
+/**
+ * A replica that should not lead has given its vote, or was refused one. If that goes on without a leader, a candidate that
+ * cannot win may be restarting its timer, or raising the term, before each of its campaigns.
+ */
+export function noteSetback(r: RaftState): void {
+  if (r.avoidsLeading || r.standsIn) r.timeouts += 1
 }
 
 /**
