@@ -190,10 +190,7 @@ export const mutants: readonly Mutant[] = [
     replace: '[snapshot?.id, previous?.id]',
     breaks:
       'The file of a snapshot that is finished and not yet in force goes when an older one comes into force (the simulator found this one).',
-    killedBy: [
-      { file: 'packages/storage-fs/test/base-epoch.test.ts', name: 'keeps its file' },
-      { file: 'tests/integration/test/sim-files.test.ts', name: 'survives seed 282' },
-    ],
+    killedBy: [{ file: 'packages/storage-fs/test/base-epoch.test.ts', name: 'keeps its file' }],
   },
   {
     id: 'cluster-epoch-goes-with-its-segment',
@@ -202,11 +199,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'const told = image.stateAt',
     breaks:
       'The epoch before the first entry of a log is forgotten with the segment that told it (the simulator found this one).',
-    killedBy: [
-      { file: 'packages/storage-fs/test/base-epoch.test.ts', name: 'goes only when' },
-      { file: 'tests/integration/test/sim-files.test.ts', name: 'survives seed 1887' },
-      { file: 'tests/integration/test/sim-files.test.ts', name: 'survives seed 1984' },
-    ],
+    killedBy: [{ file: 'packages/storage-fs/test/base-epoch.test.ts', name: 'goes only when' }],
   },
 ]
 
