@@ -83,7 +83,7 @@ function writeFingerprint(writer: ByteWriter, r: RaftState): void {
     Math.max(0, r.readmittedSeq - r.durableSeq),
     r.fetch?.snapshot.index ?? 0,
     r.failedFetch.times,
-    r.timeouts,
+    r.setbacks,
     r.change?.id ?? 0,
     r.refill === undefined ? 0 : r.refill.installed + 1,
   ]) {

@@ -521,7 +521,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'raft-faults-no-last-resort',
     file: `${src}/follower/election-timer.ts`,
-    find: '  if (r.timeouts >= TIMEOUTS_MAX) standIn(r)\n',
+    find: '  if (r.setbacks >= SETBACKS_MAX) standIn(r)\n',
     replace: '',
     breaks: 'A voter of priority 0 leads where those that should have lost their disks.',
     killedBy: [{ file: `${tests}/scenarios.test.ts`, name: 'where those that should have lost' }],

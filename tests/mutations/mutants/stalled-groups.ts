@@ -64,8 +64,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-groups-removed-outruns-draining',
     file: 'packages/raft/src/follower/election-timer.ts',
-    find: 'r.timeouts > TIMEOUTS_MAX',
-    replace: 'r.timeouts < 0',
+    find: 'r.setbacks > SETBACKS_MAX',
+    replace: 'r.setbacks < 0',
     breaks:
       'Without pre-vote, a draining voter leads where no other can, also beside a removed one.',
     killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'outruns' }],
@@ -73,8 +73,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-groups-draining-removed-races',
     file: 'packages/raft/src/follower/election-timer.ts',
-    find: 'r.timeouts > TIMEOUTS_MAX',
-    replace: 'r.timeouts >= 0',
+    find: 'r.setbacks > SETBACKS_MAX',
+    replace: 'r.setbacks >= 0',
     breaks: 'Without pre-vote, a removed replica that drains campaigns less often than the voters.',
     killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'stays slow' }],
   },

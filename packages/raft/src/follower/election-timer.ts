@@ -4,8 +4,8 @@ import { isMember, isVoter, membersOf } from '@quorate/core'
 import type { RaftState } from '../state/state.ts'
 import { lacksCommands } from '../state/witness.ts'
 
-// After this many election timeouts without a leader a voter of priority 0 campaigns too.
-const TIMEOUTS_MAX = 5
+// After this many setbacks without a leader a voter of priority 0 campaigns too, and after more it no longer waits for others.
+const SETBACKS_MAX = 5
 
 /** Sets a random election timeout. */
 export function resetElectionDeadline(r: RaftState): void {
@@ -20,7 +20,7 @@ export function resetElectionDeadline(r: RaftState): void {
  * for which elections have failed again and again, see {@link noteSetback}.
  */
 function nextDeadline(r: RaftState): number {
-  const races = r.ledLast || r.timeouts > TIMEOUTS_MAX
+  const races = r.ledLast || r.setbacks > SETBACKS_MAX
   const isLast = (r.avoidsLeading || r.standsIn) && (r.options.preVote || !races)
   return r.now + r.electionTimeout + (isLast ? 2 * r.options.electionTimeoutMs : 0)
 }
@@ -30,7 +30,7 @@ function nextDeadline(r: RaftState): number {
  * cannot win may be restarting its timer, or raising the term, before each of its campaigns.
  */
 export function noteSetback(r: RaftState): void {
-  if (r.avoidsLeading || r.standsIn) r.timeouts += 1
+  if (r.avoidsLeading || r.standsIn) r.setbacks += 1
 }
 
 /**
@@ -60,15 +60,15 @@ export function missLeader(r: RaftState): void {
   if (seeks(r)) seekLeader(r)
   resetElectionDeadline(r)
   if (!promotable(r)) return
-  r.timeouts += 1
-  if (r.timeouts >= TIMEOUTS_MAX) standIn(r)
+  r.setbacks += 1
+  if (r.setbacks >= SETBACKS_MAX) standIn(r)
 }
 
 /** A message from this term's leader has arrived: resets the election timer. */
 export function hearLeader(r: RaftState, from: NodeId): void {
   r.heardAt = r.now
   r.heardFrom = from
-  r.timeouts = 0
+  r.setbacks = 0
   if (r.standsIn) {
     r.standsIn = false
     resetElectionDeadline(r)

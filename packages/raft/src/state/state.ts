@@ -219,7 +219,7 @@ export class RaftState {
   /** Whether it campaigns despite a priority of 0, because no other replica may be able to win. */
   standsIn = false
   /** If it should not lead: its timeouts without a campaign, and the votes that it gave or was refused, since it had a leader. */
-  timeouts = 0
+  setbacks = 0
   transfer: Transfer | undefined
   /** The current round of catching up. */
   catchUp: CatchingUp['catchUp']
