@@ -1,66 +1,99 @@
 // The first members of a shard come from the options, which name others once `replicas` has changed.
+import type { NodeId, Partitioner } from '@quorate/core'
+import type { Kv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
-import { hashRing } from '@quorate/ring'
-import { expect, test } from 'vitest'
+import { rangeTable } from '@quorate/ring'
+import { describe, expect, test } from 'vitest'
 import { StillHosts } from '../../../packages/kv/test/support/still-hosts.ts'
 import { pass } from '../../../packages/kv/test/support/turns.ts'
 
-const members = ['a', 'b', 'c']
+const members = ['a', 'b', 'c', 'd', 'e']
+const table = (replicas: number): Partitioner => rangeTable({ members, splits: [], replicas })
+/** In the order in which a higher `replicas` adds them. */
+const [one, two, three, four] = table(4).owners(0) as [NodeId, NodeId, NodeId, NodeId]
 
-test.each([
+const votersAt = (kv: Kv): readonly NodeId[] | undefined =>
+  kv.replica(0)?.consensus().membership.voters
+
+describe.each([
   ['raft', raft],
   ['paxos', paxos],
-])('a host on %s that first starts with a lower replicas joins its shard', async (_, algorithm) => {
-  const still = new StillHosts(...members)
-  const ring = (replicas: number) => hashRing({ members, shards: 1, replicas })
-  const late = ring(1).owners(0)[0] as string
-  const [first, second] = members.filter((id) => id !== late) as [string, string]
-  const start = (id: string, replicas: number) =>
-    still.store(id, {
-      consensus: algorithm(),
-      partitioner: ring(replicas),
-      managed: { mapHosts: [first] },
-    })
-  const early = await start(first, 3)
-  const stores = [early, await start(second, 3)]
-  await still.run(early.put('key', 'value'))
-  await pass(still.clock, 3_000, 100)
-  for (const store of stores) await still.run(store.close())
-  await start(first, 1)
-  const other = await start(second, 1)
-  const kv = await start(late, 1)
-  await pass(still.clock, 8_000, 100)
-  expect((await still.run(kv.get('key')))?.text()).toBe('value')
-  expect(kv.replica(0)?.consensus().membership.voters).toEqual(members)
-  // It counts for the majority.
-  await still.run(other.close())
-  await still.run(kv.put('key', 'next'))
-})
-
-test.each([
-  ['raft', raft],
-  ['paxos', paxos],
-])(
-  'a shard on %s begins with a voter that first starts with more replicas',
-  async (_, algorithm) => {
+])('a host on %s that first starts after replicas has changed', (_, algorithm) => {
+  function hosts(mapHost: NodeId): {
+    readonly still: StillHosts
+    readonly start: (id: NodeId, replicas: number) => Promise<Kv>
+  } {
     const still = new StillHosts(...members)
-    const ring = (replicas: number) => hashRing({ members, shards: 1, replicas })
-    const [first, late] = ring(2).owners(0) as [string, string]
-    const start = (id: string, replicas: number) =>
-      still.store(id, {
-        consensus: algorithm(),
-        partitioner: ring(replicas),
-        managed: { mapHosts: [first] },
-      })
+    const managed = { mapHosts: [mapHost] }
+    return {
+      still,
+      start: (id, replicas) =>
+        still.store(id, { consensus: algorithm(), partitioner: table(replicas), managed }),
+    }
+  }
+
+  test('founds no second group', async () => {
+    const { still, start } = hosts(two)
+    const early = await start(two, 3)
+    const stores = [early, await start(three, 3)]
+    await still.run(early.put('key', 'value'))
+    await pass(still.clock, 3_000, 100)
+    for (const store of stores) await still.run(store.close())
+    await start(two, 1)
+    const other = await start(three, 1)
+    const kv = await start(one, 1)
+    await pass(still.clock, 8_000, 100)
+    expect((await still.run(kv.get('key')))?.text()).toBe('value')
+    expect(votersAt(kv)).toEqual([one, two, three].toSorted())
+    // It counts for the majority.
+    await still.run(other.close())
+    await still.run(kv.put('key', 'next'))
+  })
+
+  test('begins a shard that needs its vote', async () => {
+    const { still, start } = hosts(one)
     // One of two voters elects no leader, so a host that joins would never be admitted.
-    const early = await start(first, 2)
+    const early = await start(one, 2)
     await pass(still.clock, 4_000, 100)
     await still.run(early.close())
-    await start(first, 3)
-    const kv = await start(late, 3)
+    await start(one, 3)
+    const kv = await start(two, 3)
     await pass(still.clock, 8_000, 100)
     await still.run(kv.put('key', 'value'))
-    expect(kv.replica(0)?.consensus().membership.voters).toEqual([first, late].toSorted())
-  },
-)
+    expect(votersAt(kv)).toEqual([one, two].toSorted())
+  })
+
+  test('votes in a shard that has been split, while another voter is down', async () => {
+    const { still, start } = hosts(one)
+    const early = await start(one, 3)
+    const stores = [early, await start(two, 3)]
+    await still.run(early.put('a', 'value'))
+    await still.run(early.admin.split('m'))
+    await pass(still.clock, 6_000, 100)
+    for (const store of stores) await still.run(store.close())
+    await start(one, 5)
+    const kv = await start(three, 5)
+    await pass(still.clock, 10_000, 100)
+    expect((await still.run(kv.get('a')))?.text()).toBe('value')
+    await still.run(kv.put('a', 'next'))
+  })
+
+  test('votes in a shard that has been moved, while another voter is down', async () => {
+    const { still, start } = hosts(one)
+    const early = await start(one, 3)
+    const stores = [early, await start(two, 3), await start(four, 3)]
+    await still.run(early.put('a', 'value'))
+    await still.run(early.admin.pause())
+    await still.run(early.admin.move(0, two, four))
+    await pass(still.clock, 10_000, 100)
+    const [moved] = (await still.run(early.admin.placement())).shards
+    expect(moved).toMatchObject({ epoch: 2, firstVoters: [one, two, three].toSorted() })
+    for (const store of stores) await still.run(store.close())
+    await start(one, 5)
+    const kv = await start(three, 5)
+    await pass(still.clock, 10_000, 100)
+    expect((await still.run(kv.get('a')))?.text()).toBe('value')
+    await still.run(kv.put('a', 'next'))
+  })
+})

@@ -3,6 +3,7 @@
 import type { ShardId } from '@quorate/core'
 import { isRangeJson, joined, rangeFromJson, rangeJson, without } from '../machine/key-range.ts'
 import type { KeyRange, RangeJson } from '../machine/key-range.ts'
+import { inNextEpoch } from './first-voters.ts'
 import type { ShardMap, ShardPlacement } from './shard-map.ts'
 
 /** Most shard numbers that a store of ranges can ever use. */
@@ -135,11 +136,10 @@ function ended(
   const own = taker.range && rangeFromJson(taker.range)
   const all = joined(own, given)
   if (all === undefined) return `handover ${id} is not between adjacent ranges`
-  const epoch = held.epoch + 1
-  const giver = { ...rest, epoch, forgetting: id, ...ranged(left) }
+  const giver = { ...inNextEpoch(rest), forgetting: id, ...ranged(left) }
   return withShards(placement, [
     [shard, giver],
-    [handover.to, { ...taker, epoch: taker.epoch + 1, ...ranged(all) }],
+    [handover.to, { ...inNextEpoch(taker), ...ranged(all) }],
   ])
 }
 

@@ -4,6 +4,7 @@ import { QuorateError, compareIds, crc32c, decodeUtf8, encodeUtf8, isId } from '
 import type { StoredUsers } from '../access/requests.ts'
 import type { UserRecords } from '../access/users.ts'
 import { isRangeJson } from '../machine/key-range.ts'
+import { inNextEpoch } from './first-voters.ts'
 import { rangeChanged, isBusy, isRangeChange, isWholeChange } from './range-changes.ts'
 import type { RangeChange } from './range-changes.ts'
 import { isMapChange, mapChanged } from './map-group.ts'
@@ -123,7 +124,7 @@ export function changed(
   if (command.type === 'cancel') return put(rest)
   const gone = [...(held.left ?? []), ...held.voters.filter((id) => !move.to.includes(id))]
   const left = gone.length === 0 ? {} : { left: [...new Set(gone)].sort(compareIds) }
-  return put({ ...rest, epoch: held.epoch + 1, voters: move.to, ...left })
+  return put({ ...inNextEpoch(rest), voters: move.to, ...left })
 }
 
 function withHost(

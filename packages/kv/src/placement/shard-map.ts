@@ -29,6 +29,8 @@ export interface ShardPlacement {
   readonly range?: RangeJson | undefined
   /** The founding members of its group, if the shard was created by a split. */
   readonly founders?: readonly NodeId[] | undefined
+  /** The same for a shard that the store began with, from its second epoch on; earlier releases do not record them. */
+  readonly firstVoters?: readonly NodeId[] | undefined
   /** Hosts that have given their replica of it up at some time, and so never found its group. */
   readonly left?: readonly NodeId[] | undefined
   /** Keys on their way from it to another shard. */

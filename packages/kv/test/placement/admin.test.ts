@@ -380,7 +380,7 @@ describe('the map', () => {
     results.push(outcome(machine, { type: 'map-plan', to, reason: '' }))
     expect(results).toEqual([2, 3, 4, 5].map((version) => ({ ok: true, version })))
     expect(machine.placement.shards).toEqual([
-      { epoch: 2, voters: ['a', 'b', 'd'], left: ['c', 'e'] },
+      { epoch: 2, voters: ['a', 'b', 'd'], firstVoters: ['a', 'b', 'c'], left: ['c', 'e'] },
     ])
   })
 

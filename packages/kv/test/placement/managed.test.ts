@@ -446,7 +446,7 @@ describe('a managed placement', () => {
     await until(kv, (now) => settled(now) && now.shards.every(({ voters }) => voters.length === 3))
     expect(grown.map?.hosts).toEqual(all)
     const { shards } = await kv.admin.placement()
-    expect(shards).toEqual([{ epoch: 2, voters: all }])
+    expect(shards).toEqual([{ epoch: 2, voters: all, firstVoters: ['a'] }])
     const client = await cluster.client(['client:b', 'client:c'])
     await cluster.kill('a')
     expect((await client.get('k'))?.text()).toBe('v')

@@ -180,7 +180,7 @@ describe('range transfers in the map', () => {
     expect(changed(split, move, 6)).toMatch(/being moved/)
     const handed = must(changed(split, { type: 'handed', shard: 0, handover: 5 }, 6))
     expect(handed.shards).toEqual([
-      { epoch: 2, voters, range: { start: '', end: '6d' }, forgetting: 5 },
+      { epoch: 2, voters, firstVoters: voters, range: { start: '', end: '6d' }, forgetting: 5 },
       { epoch: 2, voters, founders: voters, range: { start: '6d' } },
     ])
     expect(changed(handed, { type: 'handed', shard: 0, handover: 5 }, 7)).toMatch(/not under way/)
@@ -190,7 +190,7 @@ describe('range transfers in the map', () => {
   test('leave a merged shard its hosts until it is retired, and its number for ever', () => {
     const two = carriedOut(start, { type: 'split', shard: 0, epoch: 1, at: '6d' }, 5)
     const one = carriedOut(two, { type: 'merge', shard: 1, epoch: 2 }, 9)
-    expect(one.shards[0]).toEqual({ epoch: 3, voters, range: { start: '' } })
+    expect(one.shards[0]).toEqual({ epoch: 3, voters, firstVoters: voters, range: { start: '' } })
     expect(one.shards[1]).toEqual({ epoch: 3, voters, founders: voters })
     expect(changed(one, { type: 'retire', shard: 0, epoch: 3 }, 12)).toMatch(/has keys/)
     const retired = must(changed(one, { type: 'retire', shard: 1, epoch: 3 }, 12))

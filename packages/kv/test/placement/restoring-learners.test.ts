@@ -45,7 +45,7 @@ test('a shard is served while its new replica restores, and moves after that', a
   await still.run(kv.put('during', 'v'))
   restore.resolve()
   await pass(still.clock, 5_000, 50)
-  expect(await shard()).toEqual({ epoch: 2, voters: ['b'], left: ['a'] })
+  expect(await shard()).toEqual({ epoch: 2, voters: ['b'], firstVoters: ['a'], left: ['a'] })
   expect((await still.run(kv.get('during')))?.text()).toBe('v')
 })
 
@@ -90,5 +90,6 @@ test('one of three replicas moves under a load that keeps its database behind', 
   await pass(still.clock, 30_000, 50)
   expect(writers.filter(({ isDone }) => isDone)).toEqual([])
   const { shards } = await still.run(kv.admin.placement())
-  expect(shards).toEqual([{ epoch: 2, voters: ['a', 'b', 'd'], left: ['c'] }])
+  const firstVoters = ['a', 'c', 'd']
+  expect(shards).toEqual([{ epoch: 2, voters: ['a', 'b', 'd'], firstVoters, left: ['c'] }])
 })

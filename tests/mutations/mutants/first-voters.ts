@@ -1,0 +1,32 @@
+// The first voters of a shard, for a host that first starts after `replicas` has changed.
+import type { Mutant } from '../src/mutant.ts'
+
+const file = 'packages/kv/src/placement/first-voters.ts'
+const direct = ['packages/kv/test/placement/first-voters.test.ts']
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'first-voters-not-read',
+    file,
+    find: '(held?.firstVoters ?? [])',
+    replace: '[]',
+    breaks: 'A first voter that starts late votes in a shard that has been moved or split.',
+    killedBy: ['tests/integration/test/late-founder.test.ts'],
+  },
+  {
+    id: 'first-voters-are-the-current-ones',
+    file,
+    find: '(held?.firstVoters ?? [])',
+    replace: '(held?.firstVoters ?? held?.voters ?? [])',
+    breaks: 'No host founds a shard with the voters that a move has given it.',
+    killedBy: direct,
+  },
+  {
+    id: 'first-voters-recorded-again',
+    file,
+    find: 'held.epoch === 1 && ',
+    replace: '',
+    breaks: 'Only the voters of the first epoch are recorded as the first ones.',
+    killedBy: direct,
+  },
+]
