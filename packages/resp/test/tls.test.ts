@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { connect, createSecureContext } from 'node:tls'
 import { expect, it } from 'vitest'
 import { serveRedis } from '../src/index.ts'
-import { cert, key, otherList, ownList } from './support/certificate.ts'
+import { cert, key, otherList, ownList, pfx } from './support/certificate.ts'
 import { openServer } from './support/store.ts'
 
 /** The answer to a PING on a new connection; rejects if there is none. */
@@ -39,6 +39,14 @@ it.each([
   await using open = await openServer({ tls: { cert, key } })
   await expect(serveRedis(open.kv, { port: 0, tls })).rejects.toThrow(refused)
   expect(() => open.server.reload({ tls })).toThrow(refused)
+  expect(await ping(open.port)).toBe('+PONG')
+})
+
+it('takes an empty certificate and key beside pfx', async () => {
+  const tls = { pfx, cert: '', key: '' }
+  await using open = await openServer({ tls })
+  expect(await ping(open.port)).toBe('+PONG')
+  open.server.reload({ tls })
   expect(await ping(open.port)).toBe('+PONG')
 })
 

@@ -151,4 +151,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start and a reload refuse an empty key.',
     killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'an empty key' }],
   },
+  {
+    id: 'resp-empty-key-beside-pfx-refused',
+    file: `${src}/certificate-key.ts`,
+    find: '!options.pfx && ',
+    replace: '',
+    breaks: 'A start and a reload take an empty certificate or key beside `pfx`.',
+    killedBy: [{ file: 'packages/resp/test/tls.test.ts', name: 'beside pfx' }],
+  },
 ]
