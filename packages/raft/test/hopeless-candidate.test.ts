@@ -1,6 +1,7 @@
 // Without pre-vote, a candidate that cannot win gets every vote of the voters that could, and resets their timers.
 import { noTracer } from '@quorate/core'
 import { expect, test } from 'vitest'
+import { follower, vote } from './driven.ts'
 import type { Group } from './scenarios.ts'
 import { elect, groupOf, live } from './scenarios.ts'
 
@@ -34,4 +35,17 @@ test.each([1, 2, 3])('a draining voter outruns a hopeless candidate, seed %i', (
   const group = afterLostChange(seed, 1)
   for (const id of ['b', 'c']) group.replica(id).running.avoidLeading?.(true)
   expectLeader(group)
+})
+
+test.each([
+  ['before', 3_500],
+  ['while', 1_500],
+])('after six votes given %s it drains, a voter waits %i ms', (when, waitMs) => {
+  const a = follower({ options: { preVote: false, checkQuorum: false } })
+  a.core.avoidLeading?.(when === 'while')
+  for (let term = 2; term <= 7; term++) a.from('c', vote({ term }))
+  a.core.avoidLeading?.(true)
+  // The next vote restarts its timer.
+  a.from('c', vote({ term: 8 }))
+  expect(a.core.wakeAt).toBe(waitMs)
 })

@@ -95,6 +95,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/raft/test/hopeless-candidate.test.ts', name: 'outruns' }],
   },
   {
+    id: 'stalled-groups-setbacks-of-willing-voter',
+    file: 'packages/raft/src/follower/election-timer.ts',
+    find: 'if (r.avoidsLeading || r.standsIn) r.setbacks += 1',
+    replace: 'r.setbacks += 1',
+    breaks: 'Votes that a voter gave before it began to drain do not end its longer wait.',
+    killedBy: [{ file: 'packages/raft/test/hopeless-candidate.test.ts', name: 'six votes' }],
+  },
+  {
     id: 'stalled-groups-pair-waits-for-lost-entry',
     file: 'packages/paxos/src/promises.ts',
     find: 'whole.length >= inspectQuorum(',
