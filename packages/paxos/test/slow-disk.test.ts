@@ -41,6 +41,15 @@ function waiting(group: Group, id: NodeId): number {
   return statusOf(group, id).lastIndex - group.replica(id).durable.entries.length
 }
 
+/** Watches the writes from now on. The result tells the most entries that one has appended. */
+function watchLongestWrite(group: Group): () => number {
+  let longest = 0
+  group.watch = (event) => {
+    if (event.type === 'persisted') longest = Math.max(longest, event.batch.append?.length ?? 0)
+  }
+  return () => longest
+}
+
 test('a voter that reaches only a follower stops fetching until its disk has written', () => {
   const group = started()
   group.partition(['a', 'b'], ['b', 'c'])
@@ -81,15 +90,12 @@ test('a log that ends after its decided index is repaired in writes of one messa
   group.transfer('a', 'b')
   live(group, 200)
   // A storage limits the size of a write, and a refused write stops the replica.
-  let longest = 0
-  group.watch = (event) => {
-    if (event.type === 'persisted') longest = Math.max(longest, event.batch.append?.length ?? 0)
-  }
+  const longest = watchLongestWrite(group)
   group.restart('c')
   expect(statusOf(group, 'c')).toMatchObject({ lastIndex: 1, commitIndex: 0 })
   live(group, 1_500)
   expect(group.replica('c').appliedIndex).toBe(1 + ENTRIES)
-  expect(longest).toBe(1)
+  expect(longest()).toBe(1)
 })
 
 test.each(['a', 'c'])('a restart after fast writes causes no long write when %s leads', (id) => {
@@ -102,17 +108,14 @@ test.each(['a', 'c'])('a restart after fast writes causes no long write when %s 
   }
   group.crash('a')
   group.crash('b')
-  let longest = 0
-  group.watch = (event) => {
-    if (event.type === 'persisted') longest = Math.max(longest, event.batch.append?.length ?? 0)
-  }
+  const longest = watchLongestWrite(group)
   group.restart('a')
   group.restart('c')
   live(group, 1_000)
   expect(group.campaign(id)).toBe(true)
   live(group, 1_500)
   expect(group.replica('c').appliedIndex).toBe(ENTRIES)
-  expect(longest).toBeLessThanOrEqual(WAITING_MAX)
+  expect(longest()).toBeLessThanOrEqual(WAITING_MAX)
 })
 
 test.each([2, ENTRIES])(
@@ -136,12 +139,9 @@ test.each([2, ENTRIES])(
       pass(group, group.ids, { held: ['accept'] })
       expect(statusOf(group, 'a').role).toBe('leader')
     }
-    let longest = 0
-    group.watch = (event) => {
-      if (event.type === 'persisted') longest = Math.max(longest, event.batch.append?.length ?? 0)
-    }
+    const longest = watchLongestWrite(group)
     live(group, 500)
-    expect(longest).toBe(undecidedMax)
+    expect(longest()).toBe(undecidedMax)
     group.propose('a', new Uint8Array(ENTRY_BYTES))
     live(group, 200)
     expect(group.replica('c').appliedIndex).toBe(undecidedMax + 1)
