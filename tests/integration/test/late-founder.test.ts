@@ -4,7 +4,7 @@ import type { Kv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
 import { StillHosts } from '../../../packages/kv/test/support/still-hosts.ts'
 import { pass } from '../../../packages/kv/test/support/turns.ts'
 
@@ -20,12 +20,15 @@ describe.each([
   ['raft', raft],
   ['paxos', paxos],
 ])('a host on %s that first starts after replicas has changed', (_, algorithm) => {
-  function hosts(mapHost: NodeId): {
+  function hosts(
+    mapHost: NodeId,
+    replaceAfterMs?: number,
+  ): {
     readonly still: StillHosts
     readonly start: (id: NodeId, replicas: number) => Promise<Kv>
   } {
     const still = new StillHosts(...members)
-    const managed = { mapHosts: [mapHost] }
+    const managed = { mapHosts: [mapHost], replaceAfterMs }
     return {
       still,
       start: (id, replicas) =>
@@ -72,6 +75,31 @@ describe.each([
     await still.run(early.admin.split('m'))
     await pass(still.clock, 6_000, 100)
     for (const store of stores) await still.run(store.close())
+    await start(one, 5)
+    const kv = await start(three, 5)
+    await pass(still.clock, 10_000, 100)
+    expect((await still.run(kv.get('a')))?.text()).toBe('value')
+    await still.run(kv.put('a', 'next'))
+  })
+
+  test('votes in a shard whose split was abandoned, while another voter is down', async () => {
+    const { still, start } = hosts(one, 4_000)
+    const stores: Kv[] = []
+    // An abandonment needs the features of all hosts. Without the map, the late one founds nothing.
+    const late = await start(three, 3)
+    for (const id of members) if (id !== one && id !== three) stores.push(await start(id, 3))
+    await pass(still.clock, 1_000, 100)
+    await still.run(late.close())
+    const early = await start(one, 3)
+    await still.run(early.admin.pause())
+    await still.run(early.put('a', 'value'))
+    vi.spyOn(await still.host(two), 'createReplica').mockRejectedValue(
+      new Error('it does not open'),
+    )
+    await still.run(early.admin.split('m'))
+    await pass(still.clock, 20_000, 100)
+    expect((await still.run(early.admin.placement())).shards[0]?.epoch).toBe(3)
+    for (const store of [early, ...stores]) await still.run(store.close())
     await start(one, 5)
     const kv = await start(three, 5)
     await pass(still.clock, 10_000, 100)

@@ -29,4 +29,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Only the voters of the first epoch are recorded as the first ones.',
     killedBy: direct,
   },
+  {
+    id: 'first-voters-lost-by-abandoned-split',
+    file: 'packages/kv/src/placement/range-changes.ts',
+    find: '...inNextEpoch(rest), epoch: epochAfterKeep(held)',
+    replace: '...rest, epoch: epochAfterKeep(held)',
+    breaks: 'A shard whose first split is abandoned keeps its first voters.',
+    killedBy: ['packages/kv/test/placement/abandoned-splits.test.ts'],
+  },
 ]

@@ -153,7 +153,7 @@ function abandoned(
   const receiver = placement.shards[handover.to]
   if (receiver === undefined || receiver.range !== undefined) return `handover ${id} is no split`
   return withShards(placement, [
-    [shard, { ...rest, epoch: epochAfterKeep(held) }],
+    [shard, { ...inNextEpoch(rest), epoch: epochAfterKeep(held) }],
     [handover.to, { epoch: receiver.epoch, voters: [] }],
   ])
 }

@@ -107,7 +107,7 @@ class Split {
 }
 
 const ABANDONED = [
-  { epoch: 3, voters: ['a'], range: { start: '' } },
+  { epoch: 3, voters: ['a'], firstVoters: ['a'], range: { start: '' } },
   { epoch: 1, voters: [] },
 ]
 
