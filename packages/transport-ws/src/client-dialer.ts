@@ -17,6 +17,7 @@ import { WebSocket, type ClientOptions } from 'ws'
 import { nodeConnection } from './client-socket.ts'
 import { addressLimit } from './dial.ts'
 import { FRAGMENTS_MAX, payloadBytesMax } from './paced-sender.ts'
+import { answerPings } from './pongs.ts'
 import { positive } from './positive.ts'
 
 /** Options of {@link webSocketDialer}. */
@@ -73,6 +74,7 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
       const lookup = options.timeoutMs === undefined ? new Lookup(lookUp) : undefined
       const isPatient = hurried.delete(address)
       const ws = connect(address, options, limits.frameBytesMax, lookup?.run ?? lookUp, isPatient)
+      answerPings(ws)
       if (!isPatient) hurried.add(address)
       // In the turn in which it opens: the first frame may be right behind.
       return opened(ws, address, { clock, timeoutMs, signal, lookup }, (socket) => {
@@ -200,6 +202,7 @@ function connect(
     followRedirects: false,
     maxPayload: payloadBytesMax(frameBytesMax),
     maxFragments: FRAGMENTS_MAX,
+    autoPong: false,
     // Masks guard proxies against pages that choose what is sent; a program chooses its own bytes.
     generateMask: (mask) => void mask.fill(0),
     lookup,

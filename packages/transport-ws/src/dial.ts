@@ -5,6 +5,7 @@ import type { PeerCertificate, SecureContextOptions } from 'node:tls'
 import type { Clock, Timer } from '@quorate/core'
 import { WebSocket, type ClientOptions } from 'ws'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
+import { answerPings } from './pongs.ts'
 
 /**
  * Node gives up each address of a name but the last after 250 ms by default, which is less than a
@@ -70,11 +71,13 @@ export function dial(options: DialOptions): WebSocket {
     followRedirects: false,
     maxPayload: options.payloadBytesMax,
     maxFragments: FRAGMENTS_MAX,
+    autoPong: false,
     // Masks guard proxies against pages that choose what is sent; a host chooses its own bytes.
     generateMask: (mask) => void mask.fill(0),
     // The types of `ws` give `checkServerIdentity` another result type than TLS requires.
     ...(options.tls === undefined ? {} : (secure as unknown as ClientOptions)),
   })
+  answerPings(ws)
   if (!needsLookup(options.url)) startTimer()
   ws.once('upgrade', (response) => {
     socket = response.socket

@@ -8,6 +8,7 @@ import type { TlsOptions, TLSSocket } from 'node:tls'
 import { QuorateError, type Clock, type MaybePromise, type Timer } from '@quorate/core'
 import { WebSocketServer, type WebSocket } from 'ws'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
+import { answerPings } from './pongs.ts'
 import { checkKey, checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
 
@@ -106,6 +107,7 @@ export class Listening {
       perMessageDeflate: false,
       maxPayload: gate.payloadBytesMax,
       maxFragments: FRAGMENTS_MAX,
+      autoPong: false,
     })
     this.#server.on('upgrade', this.#onUpgrade)
     if (this.#owned) this.#server.on('connection', this.#onConnection)
@@ -241,6 +243,7 @@ export class Listening {
       this.#wss.handleUpgrade(request, stream, head, (ws) => {
         // The new owner adds its own listener; an error without a listener would end the process.
         ws.on('error', () => {})
+        answerPings(ws)
         const settled = (): void => settle(counted)
         this.#context.onAccepted({ ws, socket: stream, request, identity, settled })
       })

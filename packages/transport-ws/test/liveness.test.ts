@@ -196,3 +196,58 @@ describe('over a line of 230 kbit/s the connection to a host stays', () => {
     expect(await eventsOf([new Uint8Array(30_000_000)], true)).toEqual(['b reachable'])
   })
 })
+
+describe.each(['there', 'back'] as const)('while a large frame waits on the way %s', (slow) => {
+  const large = new Uint8Array(16_000_000)
+  // Their pings are more than the 60 for which `ws` lets answers wait.
+  const others = Array.from({ length: 70 }, () => new Uint8Array(262_144))
+  const signal = AbortSignal.abort()
+  afterEach(closeHosts)
+
+  test('a host receives any amount, and the frame arrives', async () => {
+    const clock = new ManualClock()
+    const b = await host('b', { peers: { a: '' } }, { clock })
+    const line = await lineTo(b.transport.port!, slow)
+    const a = await host('a', { peers: { b: `ws://127.0.0.1:${line.port}` } }, { clock })
+    clock.advance(0)
+    await a.inbox.until('b reachable')
+    const [from, to] = slow === 'there' ? [a, b] : [b, a]
+    const lost = `${to.id} unreachable`
+    line.slow = true
+    from.transport.send(to.id, large)
+    for (const frame of others) to.transport.send(from.id, frame)
+    await from.inbox.until((lines) => lines.includes(lost) || lines.length > others.length)
+    expect(from.inbox.lines).not.toContain(lost)
+    line.slow = false
+    line.carry(Infinity)
+    await to.inbox.until(`${from.id}:${large.length} bytes`)
+    await Promise.all([a, b].map((each) => each.transport.close({ signal })))
+    await line.close()
+  })
+
+  test('an end of a client connection receives any amount, and the frame arrives', async () => {
+    const clock = new ManualClock()
+    const [server, client] = [new Caller(), new Caller()]
+    const queueBytesMax = 32_000_000
+    const listener = webSocketListener({ port: 0, queueBytesMax })
+    await listener.start(context('a', { clock }), (connection) => {
+      server.connection = connection
+      return server
+    })
+    const line = await lineTo(listener.port!, slow)
+    const dialer = webSocketDialer({ clock, queueBytesMax })
+    client.connection = await dialer.dial(`ws://127.0.0.1:${line.port}`, client)
+    const [from, to] = slow === 'there' ? [client, server] : [server, client]
+    const ends = (): string[] => from.lines.filter((each) => each.startsWith('closed'))
+    line.slow = true
+    from.connection!.send(large)
+    for (const frame of others) to.connection!.send(frame)
+    await from.until((lines) => ends().length > 0 || lines.length === others.length)
+    expect(ends()).toEqual([])
+    line.slow = false
+    line.carry(Infinity)
+    await to.until(`${large.length} bytes`)
+    await listener.close({ signal })
+    await line.close()
+  })
+})

@@ -10,6 +10,7 @@ import { Channel } from '../src/channel.ts'
 import { nodeConnection } from '../src/client-socket.ts'
 import type { Peer } from '../src/handshake.ts'
 import { PacedSender } from '../src/paced-sender.ts'
+import { answerPings } from '../src/pongs.ts'
 import { WaitingBudget } from '../src/waiting-budget.ts'
 import { kind } from '../src/wire.ts'
 import { Caller } from './rig.ts'
@@ -222,6 +223,25 @@ test('a ping follows each 256 KiB, and no message has more pieces than released 
   sender.send(new Uint8Array(20_000_000), () => {})
   expect(ws.sizes.length).toBeLessThanOrEqual(64)
   expect(ws.sizes.reduce((sum, size) => sum + size)).toBe(20_000_000)
+})
+
+test('of the pings that come while 60 answers wait, only the last is answered', () => {
+  const answered: string[] = []
+  const waiting: (() => void)[] = []
+  const ws = Object.assign(new EventEmitter(), {
+    readyState: WebSocket.OPEN,
+    pong(data: Buffer, _mask: undefined, written: () => void): void {
+      answered.push(data.toString())
+      waiting.push(written)
+    },
+  })
+  answerPings(ws as unknown as WebSocket)
+  const pings = Array.from({ length: 100 }, (_, at) => `${at}`)
+  for (const ping of pings) ws.emit('ping', Buffer.from(ping))
+  expect(answered.splice(0)).toEqual(pings.slice(0, 60))
+  for (const written of waiting) written()
+  ws.emit('ping', Buffer.from('later'))
+  expect(answered).toEqual(['99', 'later'])
 })
 
 describe('the budget of all clients', () => {
