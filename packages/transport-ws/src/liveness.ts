@@ -11,8 +11,8 @@ const BAD_CHECKS_MAX = 3
 const BUSY_BYTES_MIN = 65_536
 /** Receiving so much between two checks is reported to the sender; pings and pongs alone stay below it. */
 const REPORTED_BYTES_MIN = 4_096
-/** An answer waits at most behind the largest message and what a socket buffers. */
-const BUFFERED_BYTES_MAX = 2_097_152
+/** An answer waits behind the largest message and what the sockets and proxies on its way buffer, often 4 MiB each. */
+const BUFFERED_BYTES_MAX = 16_777_216
 
 /** Watches one socket. */
 export class Liveness {

@@ -49,8 +49,9 @@ test.each([16_777_216, 67_108_864])(
     for (; check() === undefined && received < 1e9; received += 1_000_000) {
       socket.bytesRead += 1_000_000
     }
-    expect(received).toBeGreaterThan(frameBytesMax)
-    expect(received).toBeLessThan(frameBytesMax + 15_000_000)
+    // The sockets and proxies on the way hold more than the largest frame.
+    expect(received).toBeGreaterThan(frameBytesMax + 16_000_000)
+    expect(received).toBeLessThan(frameBytesMax + 30_000_000)
   },
 )
 

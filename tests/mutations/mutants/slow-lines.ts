@@ -174,4 +174,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Answers to the pings of a side that does not read use little memory.',
     killedBy: [{ file: 'packages/transport-ws/test/writing.test.ts', name: '60 answers wait' }],
   },
+  {
+    id: 'slow-lines-small-buffers-only',
+    file: 'packages/transport-ws/src/liveness.ts',
+    find: 'const BUFFERED_BYTES_MAX = 16_777_216',
+    replace: 'const BUFFERED_BYTES_MAX = 2_097_152',
+    breaks: 'A connection stays while its answers wait behind the buffers of sockets and proxies.',
+    killedBy: [{ file: liveness, name: 'as long as they can take' }],
+  },
 ]
