@@ -151,6 +151,7 @@ function writeFingerprint(writer: ByteWriter, r: PaxosState): void {
     Math.max(0, r.acceptedSeq - r.durableSeq),
     Math.max(0, r.briefedSeq - r.durableSeq),
     r.fetch?.snapshot.index ?? 0,
+    r.fetch?.leader === undefined ? 0 : 1,
     r.askRound,
     r.asking ? r.firstAskRound : 0,
     r.patience,

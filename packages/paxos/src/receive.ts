@@ -11,7 +11,7 @@ import { handleHeartbeat } from './follower/heartbeats.ts'
 import { follow, handlePrepare } from './follower/promise.ts'
 import { startPull } from './follower/pull.ts'
 import { handleInspect, handleInspected } from './follower/quorum-read.ts'
-import { handleOffer } from './follower/snapshot.ts'
+import { handleOffer, preferLeader } from './follower/snapshot.ts'
 import { handleAccepted, handleHeartbeatReply } from './leader/acknowledgements.ts'
 import { handleRead } from './leader/reads.ts'
 import { handleRefill } from './leader/refill.ts'
@@ -31,6 +31,7 @@ export function receive(r: PaxosState, from: NodeId, m: PaxosMessage): void {
   if (m.type === 'pulled') return handlePulled(r, from, m)
   if (m.type === 'offer') return handleOffer(r, from, m)
   if (m.type === 'refill') return handleRefill(r, from, m)
+  if (m.type === 'heartbeat') preferLeader(r, from, m)
   // This replica does not know its configuration; but it can send requests to the sender, unless that knows none either.
   if (r.relearn !== undefined) return m.config === 0 ? undefined : startPull(r, from)
   if (m.config === r.config && r.config > 0) return handle(r, from, m)

@@ -164,15 +164,47 @@ describe('a replica that lacks decided entries', () => {
     expect(r.status).toMatchObject({ lastIndex: 0, membership: membershipOf(abc) })
   })
 
-  test('that starts empty stores that at once, and asks again where a snapshot fails', () => {
+  test('that starts empty stores that at once, and asks the next sender where a snapshot fails', () => {
     const r = new Recorded({ joins: true })
     expect([r.core.wakeAt, r.tick().persist?.hardState]).toEqual([0, expect.any(Uint8Array)])
     const snapshot = snapshotAt(5, b1)
-    r.from('c', offer(snapshot))
+    r.step({ type: 'peerReachable', peer: 'c' })
+    r.clear().from('c', offer(snapshot))
     r.step({ type: 'snapshotFetchFailed', snapshot: snapshotAt(4, b1) })
+    r.from('b', answerOf(0))
     expect(pulls(r)).toEqual([])
     r.step({ type: 'snapshotFetchFailed', snapshot })
-    expect(pulls(r)).toEqual(['c 1-0'])
+    // A hibernating group sends nothing by itself.
+    r.now = r.core.wakeAt
+    r.tick()
+    expect(r.receivers('wake')).toEqual(['c'])
+    r.from('b', answerOf(0))
+    expect(pulls(r)).toEqual(['b 1-0'])
+  })
+
+  test.each([
+    ['empty', () => new Recorded({ joins: true })],
+    ['behind', () => new Recorded()],
+  ])('that is %s prefers the snapshot of the leader to that of its follower', (_, start) => {
+    const r = start()
+    const fetched = (from: NodeId, index: number): SnapshotMeta | undefined =>
+      r.from(from, offer(snapshotAt(index, b1))).fetchSnapshot?.snapshot
+    expect(fetched('c', 5)).toEqual(snapshotAt(5, b1))
+    r.from('b', beat({ decided: 9 }))
+    expect(fetched('b', 4)).toEqual(snapshotAt(4, b1))
+    // A later one would restart the transfer again and again.
+    r.from('b', beat({ decided: 9 }))
+    expect([fetched('b', 8), fetched('c', 8)]).toEqual([undefined, undefined])
+  })
+
+  test('that is empty asks the leader while it fetches from its follower, and no other', () => {
+    const r = new Recorded({ joins: true })
+    r.from('c', offer(snapshotAt(5, b1)))
+    r.from('c', answerOf(0))
+    r.from('d', beat({ ballot: a1 }))
+    expect(pulls(r)).toEqual([])
+    r.from('b', beat())
+    expect(pulls(r)).toEqual(['b 1-0'])
   })
 
   test('asks another member where a donor is silent for three heartbeat intervals', () => {

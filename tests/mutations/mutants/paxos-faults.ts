@@ -269,8 +269,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'paxos-faults-lost-snapshot',
     file: `${src}/follower/snapshot.ts`,
-    find: 'if (times % FAILURES_MAX === 0) {',
-    replace: 'if (times < 0) {',
+    find: 'if (times % FAILURES_MAX !== 0) return',
+    replace: 'if (times > 0) return',
     breaks: 'A snapshot that cannot be fetched is replaced by a later one.',
     killedBy: [{ file: scenarios, name: 'a member that needs a snapshot' }],
   },

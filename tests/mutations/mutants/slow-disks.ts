@@ -15,8 +15,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'slow-disks-requests-pile-up',
     file: 'packages/paxos/src/follower/pull.ts',
-    find: '> r.decided) || isDiskBehind(r)',
-    replace: '> r.decided)',
+    find: '!== from) || isDiskBehind(r)',
+    replace: '!== from)',
     breaks: 'A request that waits for the disk is not repeated.',
     killedBy,
   },

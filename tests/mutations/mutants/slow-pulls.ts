@@ -217,4 +217,46 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A draining voter leads where no other can, also if another keeps campaigning.',
     killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'keep failing' }],
   },
+  {
+    id: 'slow-pulls-keeps-to-follower',
+    file: 'packages/paxos/src/follower/snapshot.ts',
+    find: ' && fetch.leader !== from',
+    replace: '',
+    breaks:
+      'A follower whose snapshot cannot be read does not keep a replica from that of the leader.',
+    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'prefers the snapshot' }],
+  },
+  {
+    id: 'slow-pulls-leader-not-asked',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: '(isCovered && r.fetch?.leader !== from)',
+    replace: 'isCovered',
+    breaks: 'An empty replica asks its leader for a snapshot while it fetches one from a follower.',
+    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks the leader while' }],
+  },
+  {
+    id: 'slow-pulls-leader-replaces-own-offer',
+    file: 'packages/paxos/src/follower/snapshot.ts',
+    find: ' && fetch.donor !== from) r.fetch',
+    replace: ') r.fetch',
+    breaks: 'A leader that takes snapshots faster than they travel does not restart a transfer.',
+    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'prefers the snapshot' }],
+  },
+  {
+    id: 'slow-pulls-any-leader-preferred',
+    file: 'packages/paxos/src/follower/snapshot.ts',
+    find: 'fetch?.ballot === ballot &&',
+    replace: 'fetch !== undefined && ballot > 0 &&',
+    breaks: 'Two leaders do not take turns as the donor of a snapshot.',
+    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks the leader while' }],
+  },
+  {
+    id: 'slow-pulls-failed-donor-asked-again',
+    file: 'packages/paxos/src/follower/snapshot.ts',
+    find: '  if (times % FAILURES_MAX !== 0) return\n',
+    replace:
+      '  r.out.send(fetch.donor, { type: `pull`, config: 0, ballot: 0, first: 1, last: 0 })\n  if (times % FAILURES_MAX !== 0) return\n',
+    breaks: 'An empty replica does not keep to a donor whose snapshot it could not fetch.',
+    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks the next sender' }],
+  },
 ]

@@ -24,7 +24,8 @@ const BACKOFF_BEATS_MAX = 768
  */
 export function startPull(r: PaxosState, from: NodeId, isSender: boolean = true): void {
   // A state transfer fetches a snapshot even if the others have all entries, and its replica remains an acceptor.
-  if ((!r.refilling && (r.fetch?.snapshot.index ?? 0) > r.decided) || isDiskBehind(r)) return
+  const isCovered = !r.refilling && (r.fetch?.snapshot.index ?? 0) > r.decided
+  if ((isCovered && r.fetch?.leader !== from) || isDiskBehind(r)) return
   // The leader may have sent the requested entries meanwhile, and there may be no request for the
   // rest.
   if (r.pulling !== undefined) settle(r, r.pulling)

@@ -5,11 +5,20 @@ import { activate } from '../activate.ts'
 import { giveWay } from '../adopt.ts'
 import { decide } from '../leader/decide.ts'
 import type { PaxosState } from '../state/state.ts'
-import type { Offer } from '../wire/messages.ts'
+import type { Heartbeat, Offer } from '../wire/messages.ts'
 import { report } from './accept.ts'
 import { advanceDecided, relearned } from './learn.ts'
-import { pullGoesOn, startPull } from './pull.ts'
+import { pullGoesOn } from './pull.ts'
 import { FAILURES_MAX, refillInstalled, refillsFrom } from './refill.ts'
+
+/**
+ * A leader is the better donor, since only a leader leaves a disk that does not answer (ADR 50). A fetch from one of its
+ * followers goes on only until the leader makes an offer.
+ */
+export function preferLeader(r: PaxosState, from: NodeId, { ballot }: Heartbeat): void {
+  const { fetch } = r
+  if (fetch?.ballot === ballot && fetch.donor !== from) r.fetch = { ...fetch, leader: from }
+}
 
 /** Handles a donor's offer. */
 export function handleOffer(r: PaxosState, from: NodeId, m: Offer): void {
@@ -33,7 +42,7 @@ export function handleOffer(r: PaxosState, from: NodeId, m: Offer): void {
   // are transferred, none would ever arrive. Nor by that of a smaller ballot: two donors could take turns.
   // With the same snapshot, a larger ballot only changes the donor: the earlier one may be lost.
   const isWanted = fetch !== undefined && (same || fetch.snapshot.index > r.decided || r.refilling)
-  if (isWanted && fetch.ballot >= m.ballot) {
+  if (isWanted && fetch.leader !== from && fetch.ballot >= m.ballot) {
     r.mark('paxos/snapshot/fetch-goes-on')
     return
   }
@@ -79,21 +88,18 @@ export function install(r: PaxosState, snapshot: SnapshotMeta): void {
   if (r.relearn !== undefined) relearned(r, before)
 }
 
-/** The driver could not fetch it; the next offer, or the next donor, starts again. */
+/** The driver could not fetch it. The next offer or sender starts again: this donor would only repeat its offer. */
 export function snapshotFetchFailed(r: PaxosState, { id, index }: SnapshotMeta): void {
   const { fetch, failedFetch } = r
   if (fetch?.snapshot.id !== id) return
   r.fetch = undefined
   const times = failedFetch.id === id ? failedFetch.times + 1 : 1
   r.failedFetch = { id, index, times }
+  if (times % FAILURES_MAX !== 0) return
+  // Its bytes may be lost or damaged at all replicas that should have it, which no core notices.
+  r.mark('paxos/snapshot/another-wanted')
   const donor = r.leader ?? fetch.donor
-  if (times % FAILURES_MAX === 0) {
-    // Its bytes may be lost or damaged at all replicas that should have it, which no core notices.
-    r.mark('paxos/snapshot/another-wanted')
-    r.out.send(donor, { type: 'refill', config: r.config, ballot: r.promised, index })
-  } else if (r.config === 0) {
-    startPull(r, donor)
-  }
+  r.out.send(donor, { type: 'refill', config: r.config, ballot: r.promised, index })
 }
 
 /**

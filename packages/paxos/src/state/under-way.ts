@@ -96,6 +96,8 @@ export interface PendingFetch {
   /** The largest ballot that its donor has promised. */
   readonly ballot: Ballot
   readonly donor: NodeId
+  /** The leader of that ballot, if it is not the donor and has been heard since. */
+  readonly leader?: NodeId
 }
 
 /** A part of the decided entries, requested from one donor. */
