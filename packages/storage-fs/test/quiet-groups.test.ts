@@ -31,9 +31,9 @@ it.each([
   fs.tracks = false
   const storage = await opened(fs)
   await fill(storage.group('quiet', ALGORITHM), entries, bytes)
-  // About thirty segments of 16 KiB, of which hardly any is needed.
-  await workOn(storage.group('busy', ALGORITHM), 360)
-  expect(segmentCount(fs)).toBeLessThan(12)
+  // About fifty segments of 16 KiB, of which hardly any is needed.
+  await workOn(storage.group('busy', ALGORITHM), 600)
+  expect(segmentCount(fs)).toBeLessThan(10)
   await storage.close()
   const kept = Array.from({ length: entries }, (_, at) => `${at + 1}: ${bytes} of ${at + 1}`)
   expect(await entriesOfQuiet(fs)).toEqual(kept)
