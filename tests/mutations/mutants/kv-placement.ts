@@ -13,6 +13,7 @@ const managed = 'packages/kv/test/placement/managed.test.ts'
 const ranges = 'packages/kv/test/placement/ranges.test.ts'
 const founding = 'packages/kv/test/placement/founding.test.ts'
 const repaired = 'packages/kv/test/placement/repaired.test.ts'
+const splits = 'packages/kv/test/placement/writes-during-splits.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -70,7 +71,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (some.length === PIECE_ENTRIES || (some.length > 0 && inAll > bytesMax)) {',
     replace: 'if (some.length < 0) {',
     breaks: 'A split ends however many of its keys are deleted meanwhile.',
-    killedBy: [{ file: rangeTransfer, name: 'are forgotten where they are deleted' }],
+    killedBy: [{ file: rangeTransfer, name: 'are forgotten where they are deleted' }, splits],
   },
   {
     id: 'kv-placement-piece-of-any-bytes',

@@ -284,4 +284,26 @@ export const mutants: readonly Mutant[] = [
       { file: 'packages/kv/test/time/transferred-lifetimes.test.ts', name: 'late in a long copy' },
     ],
   },
+  {
+    id: 'kv-ranges-silent-host-forgotten',
+    file: 'packages/kv/src/placement/ranges.ts',
+    find: 'const asked = new Map(before?.asked)',
+    replace:
+      'const asked = new Map(before?.asked)\n      for (const id of asked.keys()) if (!replicas.some(({ host }) => host === id)) asked.set(id, { requests: 0, atMs: now })',
+    breaks: 'A quiet range is not split because a host answers again.',
+    killedBy: [{ file: 'packages/kv/test/placement/ranges.test.ts', name: 'a host answers again' }],
+  },
+  {
+    id: 'kv-ranges-urgent-copy-waits',
+    file: 'packages/kv/src/placement/rebalancer.ts',
+    find: 'if (isUrgent) this.#limiter.owe(bytes)',
+    replace: 'if (isUrgent && bytes < 0) this.#limiter.owe(bytes)',
+    breaks: 'A put does not wait for moveBytesPerSecond while no shard serves its key.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/writes-during-splits.test.ts',
+        name: 'a put does not wait',
+      },
+    ],
+  },
 ]
