@@ -202,6 +202,22 @@ export const mutants: readonly Mutant[] = [
     killedBy: ['packages/kv/test/closing.test.ts'],
   },
   {
+    id: 'kv-client-timer-before-taken-name',
+    file: `${store}/store.ts`,
+    find: '      this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })\n',
+    replace: '',
+    also: [
+      {
+        file: `${store}/store.ts`,
+        find: '    this.#cleanup.push(host.serve(this.service,',
+        replace:
+          '    this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })\n    this.#cleanup.push(host.serve(this.service,',
+      },
+    ],
+    breaks: 'A store whose name is taken leaves no timer.',
+    killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'whose name is taken' }],
+  },
+  {
     id: 'kv-client-reads-wait-without-bound',
     file: `${store}/shard-replica.ts`,
     find: 'if (this.#readsWaiting >= READS_MAX) {',

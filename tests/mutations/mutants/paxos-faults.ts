@@ -574,4 +574,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A voter whose log needs no snapshot gets entries during its state transfer.',
     killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'has the entries of an offered' }],
   },
+  {
+    id: 'paxos-faults-read-answered-twice',
+    file: `${src}/follower/quorum-read.ts`,
+    find: '  r.inspections.clear()\n',
+    replace: '',
+    also: [
+      {
+        file: `${src}/follower/quorum-read.ts`,
+        find: '  send(r, inspection)\n  settle(r, inspection)\n',
+        replace:
+          '  send(r, inspection)\n  for (const each of r.inspections.values()) settle(r, each)\n',
+      },
+    ],
+    breaks: 'A read that waits when the members change is answered once.',
+    killedBy: [{ file: edges, name: 'are answered once each' }],
+  },
 ]

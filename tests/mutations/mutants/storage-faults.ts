@@ -240,6 +240,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [snapshots],
   },
   {
+    id: 'storage-faults-kept-transfer-left-open',
+    file: `${src}/snapshots/snapshot-writer.ts`,
+    find: '    } finally {\n      closeQuietly(this.#file)\n    }\n',
+    replace: '      return\n    }\n    closeQuietly(this.#file)\n',
+    breaks: 'A transfer that is put aside on a full disk leaves no file open.',
+    killedBy: [{ file: snapshots, name: 'a transfer that is put aside' }],
+  },
+  {
     id: 'storage-faults-checksum-ahead-of-offset',
     file: `${src}/snapshots/snapshot-writer.ts`,
     find: 'this.#crc = crc32c(part, this.#crc)',
