@@ -174,12 +174,26 @@ describe('a replica that lacks decided entries', () => {
     r.from('b', answerOf(0))
     expect(pulls(r)).toEqual([])
     r.step({ type: 'snapshotFetchFailed', snapshot })
+    r.from('b', answerOf(0))
+    expect(pulls(r)).toEqual(['b 1-0'])
     // A hibernating group sends nothing by itself.
     r.now = r.core.wakeAt
     r.tick()
     expect(r.receivers('wake')).toEqual(['c'])
-    r.from('b', answerOf(0))
-    expect(pulls(r)).toEqual(['b 1-0'])
+  })
+
+  test('that is empty asks a failed donor again if no other sends for five heartbeat intervals', () => {
+    const r = new Recorded({ joins: true })
+    const snapshot = snapshotAt(5, b1)
+    r.step({ type: 'peerReachable', peer: 'c' })
+    r.from('c', offer(snapshot))
+    const dueAt = r.core.wakeAt
+    r.now = dueAt - 1
+    r.clear().step({ type: 'snapshotFetchFailed', snapshot })
+    expect(r.core.wakeAt).toBeGreaterThan(dueAt)
+    expect(pulls(r)).toEqual([])
+    r.tick()
+    expect(pulls(r)).toEqual(['c 1-0'])
   })
 
   test.each([

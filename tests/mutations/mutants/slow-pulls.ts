@@ -259,4 +259,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An empty replica does not keep to a donor whose snapshot it could not fetch.',
     killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks the next sender' }],
   },
+  {
+    id: 'slow-pulls-only-donor-forgotten',
+    file: 'packages/paxos/src/follower/pull.ts',
+    find: ' ?? r.failedDonor',
+    replace: '',
+    breaks: 'An empty replica that reaches only a follower catches up after a failed transfer.',
+    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks a failed donor' }],
+  },
 ]

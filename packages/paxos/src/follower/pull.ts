@@ -222,7 +222,7 @@ export function pullGoesOn(r: PaxosState, donor: NodeId): boolean {
  */
 export function askToRelearn(r: PaxosState): void {
   const donors = membersOf(r.membership).filter((id) => id !== r.id)
-  const donor = donors[(r.askRound + 1) % Math.max(1, donors.length)]
+  const donor = donors[(r.askRound + 1) % Math.max(1, donors.length)] ?? r.failedDonor
   if (donor !== undefined) {
     startPull(r, donor, false)
     // Its turn ends only with a request: a wait of a whole number of rounds would always end at the same member.

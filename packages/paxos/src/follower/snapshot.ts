@@ -7,6 +7,7 @@ import { decide } from '../leader/decide.ts'
 import type { PaxosState } from '../state/state.ts'
 import type { Heartbeat, Offer } from '../wire/messages.ts'
 import { report } from './accept.ts'
+import { actLater } from './election-timer.ts'
 import { advanceDecided, relearned } from './learn.ts'
 import { pullGoesOn } from './pull.ts'
 import { FAILURES_MAX, refillInstalled, refillsFrom } from './refill.ts'
@@ -88,13 +89,18 @@ export function install(r: PaxosState, snapshot: SnapshotMeta): void {
   if (r.relearn !== undefined) relearned(r, before)
 }
 
-/** The driver could not fetch it. The next offer or sender starts again: this donor would only repeat its offer. */
+/**
+ * The driver could not fetch it. The next offer or sender starts again, since this donor may only repeat its offer. A replica
+ * without members returns to it after a pause: it may reach no other, and a follower sends nothing by itself.
+ */
 export function snapshotFetchFailed(r: PaxosState, { id, index }: SnapshotMeta): void {
   const { fetch, failedFetch } = r
   if (fetch?.snapshot.id !== id) return
   r.fetch = undefined
   const times = failedFetch.id === id ? failedFetch.times + 1 : 1
   r.failedFetch = { id, index, times }
+  r.failedDonor = fetch.donor
+  if (r.config === 0) actLater(r)
   if (times % FAILURES_MAX !== 0) return
   // Its bytes may be lost or damaged at all replicas that should have it, which no core notices.
   r.mark('paxos/snapshot/another-wanted')

@@ -246,6 +246,8 @@ export class PaxosState {
   fetch: PendingFetch | undefined
   /** The last one that could not be fetched. */
   failedFetch: FailedFetch = { id: '', index: 0, times: 0 }
+  /** Its donor: the only member that a replica without members knows. */
+  failedDonor: NodeId | undefined
   pulling: Pulling | undefined
   /** The hosts that a damaged or empty replica asks to wake its group, the next one first. */
   hostsToWake: readonly NodeId[] = []
