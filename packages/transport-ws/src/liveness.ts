@@ -28,6 +28,7 @@ export class Liveness {
   #answered = false
   /** What has been received since the last answer. */
   #unanswered = 0
+  #isReporting = false
 
   /** @param frameBytesMax - the largest frame of the other side */
   constructor(ws: WebSocket, socket: Socket, frameBytesMax: number) {
@@ -60,7 +61,7 @@ export class Liveness {
     if (this.#stuck >= BAD_CHECKS_MAX) return 'the other side does not read'
     if (this.#silent > 0) this.#ping()
     // The sender's next ping may be far behind in a large message (RFC 6455, section 5.5.3).
-    if (received >= REPORTED_BYTES_MIN && this.#isWritable()) this.#ws.pong()
+    if (received >= REPORTED_BYTES_MIN) this.#report()
     return undefined
   }
 
@@ -69,6 +70,13 @@ export class Liveness {
     this.#silent = Math.max(this.#silent, BAD_CHECKS_MAX - 1)
     this.#bytesRead = this.#socket.bytesRead
     this.#ping()
+  }
+
+  /** Also into a full socket, where one report waits at most. */
+  #report(): void {
+    if (this.#isReporting || this.#ws.readyState !== WebSocket.OPEN) return
+    this.#isReporting = true
+    this.#ws.pong(undefined, undefined, () => (this.#isReporting = false))
   }
 
   #ping(): void {

@@ -10,13 +10,16 @@ import { Caller, closeHosts, context, host, ManualClock } from './rig.ts'
 
 function watched(frameBytesMax = defaultLimits.frameBytesMax) {
   const socket = { bytesRead: 0, bytesWritten: 0, writableLength: 0, writableNeedDrain: false }
-  const ws = { readyState: WebSocket.OPEN, ping() {}, pong() {}, on() {} }
+  /** For each report, what is called once it is written. */
+  const reports: (() => void)[] = []
+  const pong = (_data: undefined, _mask: undefined, written: () => void) => reports.push(written)
+  const ws = { readyState: WebSocket.OPEN, ping() {}, pong, on() {} }
   const liveness = new Liveness(
     ws as unknown as WebSocket,
     socket as unknown as Socket,
     frameBytesMax,
   )
-  return { socket, check: () => liveness.check() }
+  return { socket, reports, check: () => liveness.check() }
 }
 
 test('a peer that sends and never reads is given up after three checks, and not before', () => {
@@ -37,6 +40,19 @@ test('a peer that reads a little between checks stays', () => {
     socket.writableLength -= 1
     expect(check()).toBeUndefined()
   }
+})
+
+test('a receiver reports progress also into a full socket, one report at a time', () => {
+  const { socket, reports, check } = watched()
+  socket.writableNeedDrain = true
+  const receive = (): number => {
+    socket.bytesRead += 100_000
+    check()
+    return reports.length
+  }
+  expect([receive(), receive()]).toEqual([1, 1])
+  reports[0]!()
+  expect(receive()).toBe(2)
 })
 
 test.each([16_777_216, 67_108_864])(

@@ -182,4 +182,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A connection stays while its answers wait behind the buffers of sockets and proxies.',
     killedBy: [{ file: liveness, name: 'as long as they can take' }],
   },
+  {
+    id: 'slow-lines-busy-receiver-reports-nothing',
+    file: 'packages/transport-ws/src/liveness.ts',
+    find: 'this.#isReporting || this.#ws.readyState !== WebSocket.OPEN',
+    replace: 'this.#isReporting || !this.#isWritable()',
+    breaks: 'A large frame arrives over a slow line while the other direction is saturated.',
+    killedBy: [{ file: liveness, name: 'also into a full socket' }],
+  },
+  {
+    id: 'slow-lines-reports-pile-up',
+    file: 'packages/transport-ws/src/liveness.ts',
+    find: 'this.#isReporting = true',
+    replace: 'this.#isReporting = false',
+    breaks: 'Reports to a side that does not read use little memory.',
+    killedBy: [{ file: liveness, name: 'also into a full socket' }],
+  },
 ]
