@@ -26,7 +26,7 @@ export class Liveness {
   #stuck = 0
   /** Whether a ping was answered since the last check, such as one between parts of a message. */
   #answered = false
-  /** What has been received since the last answer. */
+  /** What has been received since the last answer, while something waited to be sent. */
   #unanswered = 0
   #isReporting = false
 
@@ -50,10 +50,11 @@ export class Liveness {
     // whole buffer at once, and counts it after the last byte: on a slow line only the answers show
     // progress.
     const taken = bytesWritten - this.#socket.writableLength
-    this.#unanswered = this.#answered ? 0 : this.#unanswered + received
+    const waits = this.#socket.writableLength > 0
+    this.#unanswered = waits && !this.#answered ? this.#unanswered + received : 0
     const mayFollow = received >= BUSY_BYTES_MIN && this.#unanswered <= this.#aheadBytesMax
     const reads = this.#answered || mayFollow
-    const stuck = this.#socket.writableLength > 0 && taken === this.#pending && !reads
+    const stuck = waits && taken === this.#pending && !reads
     this.#answered = false
     this.#stuck = stuck ? this.#stuck + 1 : 0
     this.#pending = taken

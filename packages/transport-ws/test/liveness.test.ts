@@ -55,6 +55,17 @@ test('a receiver reports progress also into a full socket, one report at a time'
   expect(receive()).toBe(2)
 })
 
+test('what arrived while nothing waited to be sent does not shorten the wait for an answer', () => {
+  const { socket, check } = watched()
+  socket.bytesRead += 40_000_000
+  check()
+  Object.assign(socket, { bytesWritten: 1_000, writableLength: 600 })
+  for (let count = 0; count < 16; count++) {
+    socket.bytesRead += 1_000_000
+    expect(check()).toBeUndefined()
+  }
+})
+
 test.each([16_777_216, 67_108_864])(
   'a peer whose answers wait behind what it sends stays as long as they can take: %i bytes',
   (frameBytesMax) => {

@@ -198,4 +198,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Reports to a side that does not read use little memory.',
     killedBy: [{ file: liveness, name: 'also into a full socket' }],
   },
+  {
+    id: 'slow-lines-earlier-stream-counts',
+    file: 'packages/transport-ws/src/liveness.ts',
+    find: 'waits && !this.#answered',
+    replace: '!this.#answered',
+    breaks: 'A large frame is sent over a slow line also after much has only been received.',
+    killedBy: [{ file: liveness, name: 'while nothing waited' }],
+  },
 ]
