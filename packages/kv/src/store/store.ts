@@ -20,6 +20,7 @@ import { rangeOfBytes } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import type { ShardMachine } from '../machine/shard-machine.ts'
 import { fingerprint, isRanged } from '../routing/fingerprint.ts'
+import { redirectOf } from '../routing/redirect.ts'
 import type { Exchange } from '../routing/routed-call.ts'
 import { createRouter } from '../routing/router.ts'
 import type { Router } from '../routing/router.ts'
@@ -437,8 +438,7 @@ export class Store {
     const served = this.#shards.get(shard)
     if (served !== undefined) return served
     const route = this.routes.all[shard]
-    // Not a former member: two of them could name each other for ever.
-    const leader = route?.members.find((id) => id === route.leader)
+    const leader = route && redirectOf(route, this.host)
     throw new QuorateError('NOT_LEADER', `host ${this.host.id} has no replica of shard ${shard}`, {
       details: leader === undefined || leader === this.host.id ? {} : { leader },
     })
