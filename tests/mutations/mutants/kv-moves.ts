@@ -98,9 +98,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-redirect-to-former-member',
-    file: 'packages/kv/src/routing/redirect.ts',
-    find: ' && members.includes(leader)',
-    replace: '',
+    file: 'packages/kv/src/store/store.ts',
+    find: 'route?.members.find((id) => id === route.leader)',
+    replace: 'route?.leader',
     breaks: 'Two former leaders of a shard redirect its calls to each other for ever.',
     killedBy: ['packages/kv/test/placement/former-leaders.test.ts'],
   },

@@ -20,7 +20,6 @@ import { rangeOfBytes } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import type { ShardMachine } from '../machine/shard-machine.ts'
 import { fingerprint, isRanged } from '../routing/fingerprint.ts'
-import { redirectOf } from '../routing/redirect.ts'
 import type { Exchange } from '../routing/routed-call.ts'
 import { createRouter } from '../routing/router.ts'
 import type { Router } from '../routing/router.ts'
@@ -438,7 +437,8 @@ export class Store {
     const served = this.#shards.get(shard)
     if (served !== undefined) return served
     const route = this.routes.all[shard]
-    const leader = route && redirectOf(route, this.host)
+    // Not a former member: two of them could name each other for ever.
+    const leader = route?.members.find((id) => id === route.leader)
     throw new QuorateError('NOT_LEADER', `host ${this.host.id} has no replica of shard ${shard}`, {
       details: leader === undefined || leader === this.host.id ? {} : { leader },
     })
