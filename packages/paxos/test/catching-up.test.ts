@@ -196,6 +196,16 @@ describe('a replica that lacks decided entries', () => {
     expect(pulls(r)).toEqual(['c 1-0'])
   })
 
+  test('that is a voter does not put off its campaign because a snapshot fails', () => {
+    const r = new Recorded()
+    const snapshot = snapshotAt(5, b1)
+    r.from('c', offer(snapshot))
+    const dueAt = r.core.wakeAt
+    r.now = dueAt - 1
+    r.step({ type: 'snapshotFetchFailed', snapshot })
+    expect(r.core.wakeAt).toBe(dueAt)
+  })
+
   test.each([
     ['empty', () => new Recorded({ joins: true })],
     ['behind', () => new Recorded()],

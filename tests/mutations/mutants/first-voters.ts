@@ -37,4 +37,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A shard whose first split is abandoned keeps its first voters.',
     killedBy: ['packages/kv/test/placement/abandoned-splits.test.ts'],
   },
+  {
+    id: 'first-voters-lost-in-a-merge',
+    file: 'packages/kv/src/placement/range-changes.ts',
+    find: '...inNextEpoch(taker)',
+    replace: '...taker, epoch: taker.epoch + 1',
+    breaks: 'A first voter that starts late votes in a shard that has taken the keys of another.',
+    killedBy: direct,
+  },
 ]

@@ -267,4 +267,12 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An empty replica that reaches only a follower catches up after a failed transfer.',
     killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks a failed donor' }],
   },
+  {
+    id: 'slow-pulls-failure-puts-off-campaign',
+    file: 'packages/paxos/src/follower/snapshot.ts',
+    find: 'if (r.config === 0) actLater(r)',
+    replace: 'actLater(r)',
+    breaks: 'Snapshots that fail do not keep a voter from looking for a leader.',
+    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'does not put off' }],
+  },
 ]

@@ -1,8 +1,9 @@
 // A host that founds a shard with other voters than its first ones begins a second group.
-import { hashRing } from '@quorate/ring'
+import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { firstVoters, inNextEpoch } from '../../src/placement/first-voters.ts'
 import { initialShardMap } from '../../src/placement/reconciler.ts'
+import { changed } from '../../src/placement/shard-map-machine.ts'
 import type { ShardMap, ShardPlacement } from '../../src/placement/shard-map.ts'
 
 const members = ['a', 'b', 'c']
@@ -28,4 +29,11 @@ test('a shard that an earlier release has moved has no known first voters', () =
 test('a shard from a split names its founders once', () => {
   const split = { ...first, founders: members }
   expect(inNextEpoch(split)).toEqual({ ...split, epoch: 2 })
+})
+
+test('a first shard that takes the keys of a merge keeps its first voters', () => {
+  const start = initialShardMap(rangeTable({ members, splits: ['m'], replicas: 3 }), members)
+  const planned = changed(start, { type: 'merge', shard: 1, epoch: 1 }, 5) as ShardMap
+  const { shards } = changed(planned, { type: 'handed', shard: 1, handover: 5 }, 6) as ShardMap
+  expect(shards[0]).toMatchObject({ epoch: 2, firstVoters: members })
 })
