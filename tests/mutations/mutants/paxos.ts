@@ -24,7 +24,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!isWhole(standing) || !isBetter(standing, best)) continue',
     replace: 'if (standing.blank || !isBetter(standing, best)) continue',
     breaks: 'A log that lacks its end is not adopted for the ballot of that end.',
-    killedBy: [edges, { file: 'tests/integration/test/sim-paxos.test.ts', name: 'seed 31000104,' }],
+    killedBy: [edges],
   },
   {
     id: 'paxos-lowest-vote',
