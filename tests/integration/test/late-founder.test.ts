@@ -16,6 +16,17 @@ const [one, two, three, four] = table(4).owners(0) as [NodeId, NodeId, NodeId, N
 const votersAt = (kv: Kv): readonly NodeId[] | undefined =>
   kv.replica(0)?.consensus().membership.voters
 
+type Start = (id: NodeId, replicas: number) => Promise<Kv>
+
+/** Starts the host of the map and a late voter, with more replicas than before. The shard needs both. */
+async function expectLateVote(still: StillHosts, start: Start): Promise<void> {
+  await start(one, 5)
+  const kv = await start(three, 5)
+  await pass(still.clock, 10_000, 100)
+  expect((await still.run(kv.get('a')))?.text()).toBe('value')
+  await still.run(kv.put('a', 'next'))
+}
+
 describe.each([
   ['raft', raft],
   ['paxos', paxos],
@@ -25,7 +36,7 @@ describe.each([
     replaceAfterMs?: number,
   ): {
     readonly still: StillHosts
-    readonly start: (id: NodeId, replicas: number) => Promise<Kv>
+    readonly start: Start
   } {
     const still = new StillHosts(...members)
     const managed = { mapHosts: [mapHost], replaceAfterMs }
@@ -75,11 +86,7 @@ describe.each([
     await still.run(early.admin.split('m'))
     await pass(still.clock, 6_000, 100)
     for (const store of stores) await still.run(store.close())
-    await start(one, 5)
-    const kv = await start(three, 5)
-    await pass(still.clock, 10_000, 100)
-    expect((await still.run(kv.get('a')))?.text()).toBe('value')
-    await still.run(kv.put('a', 'next'))
+    await expectLateVote(still, start)
   })
 
   test('votes in a shard whose split was abandoned, while another voter is down', async () => {
@@ -100,11 +107,7 @@ describe.each([
     await pass(still.clock, 20_000, 100)
     expect((await still.run(early.admin.placement())).shards[0]?.epoch).toBe(3)
     for (const store of [early, ...stores]) await still.run(store.close())
-    await start(one, 5)
-    const kv = await start(three, 5)
-    await pass(still.clock, 10_000, 100)
-    expect((await still.run(kv.get('a')))?.text()).toBe('value')
-    await still.run(kv.put('a', 'next'))
+    await expectLateVote(still, start)
   })
 
   test('votes in a shard that has been moved, while another voter is down', async () => {
@@ -118,10 +121,6 @@ describe.each([
     const [moved] = (await still.run(early.admin.placement())).shards
     expect(moved).toMatchObject({ epoch: 2, firstVoters: [one, two, three].toSorted() })
     for (const store of stores) await still.run(store.close())
-    await start(one, 5)
-    const kv = await start(three, 5)
-    await pass(still.clock, 10_000, 100)
-    expect((await still.run(kv.get('a')))?.text()).toBe('value')
-    await still.run(kv.put('a', 'next'))
+    await expectLateVote(still, start)
   })
 })
