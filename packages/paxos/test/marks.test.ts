@@ -4,11 +4,11 @@ import { readFileSync, readdirSync } from 'node:fs'
 import type { Limits, Tracer } from '@quorate/core'
 import { runTranscript } from '@quorate/sim'
 import { expect, test } from 'vitest'
-import { chaos, chaosGroups } from './chaos.ts'
-import { commands, consensusIn, optionsIn } from './commands.ts'
-import { edges } from './edges.ts'
-import { format } from './format.ts'
-import { scenarios } from './scenarios.ts'
+import { chaos, chaosGroups } from './simulation/chaos.ts'
+import { commands, consensusIn, optionsIn } from './support/commands.ts'
+import { edges } from './edges/edges.ts'
+import { format } from './support/format.ts'
+import { scenarios } from './scenarios/scenarios.ts'
 
 /** What a pattern finds in the sources of a folder. */
 function namesIn(folder: string, pattern: RegExp): readonly string[] {

@@ -4,8 +4,8 @@ import { readFileSync, readdirSync, writeFileSync } from 'node:fs'
 import type { Limits } from '@quorate/core'
 import { runTranscript } from '@quorate/sim'
 import { expect, test } from 'vitest'
-import { commands, consensusIn, optionsIn } from './commands.ts'
-import { format } from './format.ts'
+import { commands, consensusIn, optionsIn } from './support/commands.ts'
+import { format } from './support/format.ts'
 
 const folder = new URL('testdata/', import.meta.url)
 const files = readdirSync(folder).filter((name) => name.endsWith('.txt'))

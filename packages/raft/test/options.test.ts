@@ -4,7 +4,7 @@ import { CoreCluster } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import type { RaftOptions } from '../src/index.ts'
 import { raft } from '../src/index.ts'
-import { elect } from './scenarios.ts'
+import { elect } from './scenarios/scenarios.ts'
 
 test.each<[string, RaftOptions]>([
   ['an unknown one', { electionTimeout: 5 } as RaftOptions],

@@ -6,8 +6,8 @@ import { runTranscript } from '@quorate/sim'
 import { expect, test } from 'vitest'
 import type { RaftOptions } from '../src/index.ts'
 import { raft } from '../src/index.ts'
-import { commands, optionsIn } from './commands.ts'
-import { format } from './format.ts'
+import { commands, optionsIn } from './support/commands.ts'
+import { format } from './support/format.ts'
 
 const folder = new URL('testdata/', import.meta.url)
 

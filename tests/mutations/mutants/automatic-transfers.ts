@@ -2,8 +2,12 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const file = 'packages/core/src/algorithm/transfer.ts'
-const pauses = [{ file: 'packages/raft/test/changes.test.ts', name: 'pauses after each failure' }]
-const killer = (name: string) => [{ file: 'packages/raft/test/connectivity.test.ts', name }]
+const pauses = [
+  { file: 'packages/raft/test/membership/changes.test.ts', name: 'pauses after each failure' },
+]
+const killer = (name: string) => [
+  { file: 'packages/raft/test/election/connectivity.test.ts', name },
+]
 
 export const mutants: readonly Mutant[] = [
   {
@@ -52,7 +56,9 @@ export const mutants: readonly Mutant[] = [
     find: 'r.now < pauseEnd',
     replace: 'r.now < 0',
     breaks: 'Leadership settles where each voter misses another.',
-    killedBy: [{ file: 'tests/integration/test/steady-writes.test.ts', name: 'misses another' }],
+    killedBy: [
+      { file: 'tests/integration/test/consensus/steady-writes.test.ts', name: 'misses another' },
+    ],
   },
   {
     id: 'automatic-transfers-member-left-out-for-ever',
@@ -101,7 +107,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.transferring',
     breaks: 'A leader that took over on request transfers leadership for a member without a pause.',
     killedBy: [
-      { file: 'tests/integration/test/steady-writes.test.ts', name: 'took over on request' },
+      {
+        file: 'tests/integration/test/consensus/steady-writes.test.ts',
+        name: 'took over on request',
+      },
     ],
   },
   {
@@ -111,7 +120,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.transferring',
     breaks: 'A leader that took over on request transfers leadership for a member without a pause.',
     killedBy: [
-      { file: 'tests/integration/test/steady-writes.test.ts', name: 'took over on request' },
+      {
+        file: 'tests/integration/test/consensus/steady-writes.test.ts',
+        name: 'took over on request',
+      },
     ],
   },
   {
@@ -120,6 +132,6 @@ export const mutants: readonly Mutant[] = [
     find: 'r.options.priority || 0.5',
     replace: 'r.options.priority',
     breaks: 'A leader of priority 0 repeats a failing transfer less and less often.',
-    killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'from priority 0' }],
+    killedBy: [{ file: 'packages/raft/test/membership/changes.test.ts', name: 'from priority 0' }],
   },
 ]

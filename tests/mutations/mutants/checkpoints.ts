@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const checkpointer = 'packages/runtime/src/checkpointer.ts'
-const file = 'tests/integration/test/sim-durable.test.ts'
+const file = 'tests/integration/test/simulation/hosts/durable.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {

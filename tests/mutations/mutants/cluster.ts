@@ -12,7 +12,7 @@ function runs(algorithm: 'raft' | 'paxos', seeds: number): Killer {
 
 function directed(algorithm: 'raft' | 'paxos', direction: string, seeds: number): Killer {
   return {
-    file: 'tests/integration/test/sim-directed.test.ts',
+    file: 'tests/integration/test/simulation/hosts/directed.test.ts',
     name: `${algorithm} survives ${direction}`,
     env: { SIM_SEEDS: String(seeds) },
   }
@@ -58,7 +58,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.out.truncateFrom = r.leftoverFrom',
     breaks:
       'A log is cut back only from what a disk had lost, though it conflicts earlier (the simulator found this one).',
-    killedBy: [{ file: 'tests/integration/test/sim-raft.test.ts', name: 'survives seed 20118' }],
+    killedBy: [
+      { file: 'tests/integration/test/simulation/hosts/raft.test.ts', name: 'survives seed 20118' },
+    ],
   },
   {
     id: 'cluster-always-truncates',

@@ -1,8 +1,8 @@
 // Bugs of a start after a cut or a salvage has left a hard state that does not fit the log.
 import type { Mutant } from '../src/mutant.ts'
 
-const repaired = 'tests/integration/test/repaired-store.test.ts'
-const older = 'packages/raft/test/older-hard-state.test.ts'
+const repaired = 'tests/integration/test/recovery/repaired-store.test.ts'
+const older = 'packages/raft/test/formats/older-hard-state.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
     find: '  r.promised = Math.max(r.promised, r.snapshot?.epoch ?? 0)\n',
     replace: '',
     breaks: 'A Paxos replica starts with no smaller promise than the ballot of its snapshot.',
-    killedBy: ['packages/paxos/test/earlier-hard-state.test.ts'],
+    killedBy: ['packages/paxos/test/formats/earlier-hard-state.test.ts'],
   },
   {
     id: 'cuts-term-before-entries',
@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (isAlone) r.promised =',
     replace: 'r.promised =',
     breaks: 'One of several voters takes no part with entries of a ballot that it has forgotten.',
-    killedBy: ['packages/paxos/test/earlier-hard-state.test.ts'],
+    killedBy: ['packages/paxos/test/formats/earlier-hard-state.test.ts'],
   },
   {
     id: 'cuts-passed-stop-sign-undecided',
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isAlone ? Math.max(known, latest.index) : known',
     replace: 'known',
     breaks: 'A sole Paxos voter takes a stop-sign that an entry follows for decided.',
-    killedBy: ['packages/paxos/test/earlier-hard-state.test.ts'],
+    killedBy: ['packages/paxos/test/formats/earlier-hard-state.test.ts'],
   },
   {
     id: 'cuts-alone-by-older-membership',
@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'configs.at(known)',
     breaks: 'The log, not an older hard state, shows whether a Paxos voter is the only one.',
     killedBy: [
-      { file: 'packages/paxos/test/earlier-hard-state.test.ts', name: 'was the only one' },
+      { file: 'packages/paxos/test/formats/earlier-hard-state.test.ts', name: 'was the only one' },
     ],
   },
   {
@@ -85,7 +85,9 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.min(stored.commit, state.lastIndex)',
     replace: 'stored.commit',
     breaks: 'The survivor of a forced recovery starts although its log has lost committed entries.',
-    killedBy: [{ file: 'packages/raft/test/quorum-loss.test.ts', name: 'lost committed entries' }],
+    killedBy: [
+      { file: 'packages/raft/test/election/quorum-loss.test.ts', name: 'lost committed entries' },
+    ],
   },
   {
     id: 'cuts-led-last-by-raised-term',
@@ -126,7 +128,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A forced recovery gives the vote to a replica that was cut within its catching up.',
     killedBy: [
-      { file: 'tests/integration/test/lost-majority.test.ts', name: 'is made the whole group' },
+      {
+        file: 'tests/integration/test/recovery/lost-majority.test.ts',
+        name: 'is made the whole group',
+      },
     ],
   },
   {
@@ -135,7 +140,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || isShared)',
     replace: ')',
     breaks: 'A host does not serve a shard that has moved away behind the cut of its log.',
-    killedBy: [{ file: 'tests/integration/test/repaired-store.test.ts', name: 'has moved away' }],
+    killedBy: [
+      { file: 'tests/integration/test/recovery/repaired-store.test.ts', name: 'has moved away' },
+    ],
   },
   {
     id: 'cuts-sole-map-awaited',
@@ -143,7 +150,9 @@ export const mutants: readonly Mutant[] = [
     find: '.some((id) => id !== host.id)',
     replace: '.length > 0',
     breaks: 'A repaired host that alone holds the map serves its shards while that has no leader.',
-    killedBy: [{ file: 'tests/integration/test/repaired-store.test.ts', name: 'without the map' }],
+    killedBy: [
+      { file: 'tests/integration/test/recovery/repaired-store.test.ts', name: 'without the map' },
+    ],
   },
   {
     id: 'cuts-map-asked-late',

@@ -1,7 +1,9 @@
 // Voters that cannot read entries which they acknowledged, and the model that judges them.
 import type { Mutant } from '../src/mutant.ts'
 
-const groups = (name: string) => [{ file: 'tests/integration/test/compound-faults.test.ts', name }]
+const groups = (name: string) => [
+  { file: 'tests/integration/test/simulation/cores/compound-faults.test.ts', name },
+]
 const model = [{ file: 'packages/sim/test/core-cluster.test.ts', name: 'a fault destroyed' }]
 
 export const mutants: readonly Mutant[] = [
@@ -44,7 +46,9 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A voter that a leader has repaired with a shorter log refuses its vote to an equal log.',
-    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'a replica whose repair' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'a replica whose repair' },
+    ],
   },
   {
     id: 'damaged-logs-record-outlives-conflicting-snapshot',
@@ -53,7 +57,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'index < 0) forgetLost(r)',
     breaks:
       'A voter that a snapshot has repaired with a shorter log cannot replace a failed leader.',
-    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'a snapshot has repaired' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'a snapshot has repaired' },
+    ],
   },
   {
     id: 'damaged-logs-known-term-ignored',
@@ -61,7 +67,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || recovered.lastEpochKnown === true',
     replace: '',
     breaks: 'A voter with an unreadable last entry elects a log that has this entry.',
-    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'a term without entries' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'a term without entries' },
+    ],
   },
   {
     id: 'damaged-logs-unknown-term-trusted',
@@ -69,7 +77,7 @@ export const mutants: readonly Mutant[] = [
     find: 'recovered.lastEpochKnown === true',
     replace: 'recovered.lastEpochKnown !== false',
     breaks: 'A voter does not rely on the term of an entry for which its storage does not vouch.',
-    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'of an unknown term' }],
+    killedBy: [{ file: 'packages/raft/test/recovery/damage.test.ts', name: 'of an unknown term' }],
   },
   {
     id: 'damaged-logs-guessed-epoch-known',

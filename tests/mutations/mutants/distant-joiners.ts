@@ -1,7 +1,9 @@
 // Members of Paxos that catch up while the log grows by more than `promoteLagEntries` in a round trip.
 import type { Mutant } from '../src/mutant.ts'
 
-const killedBy = [{ file: 'packages/paxos/test/distant-voters.test.ts', name: 'during writes,' }]
+const killedBy = [
+  { file: 'packages/paxos/test/election/distant-voters.test.ts', name: 'during writes,' },
+]
 
 export const mutants: readonly Mutant[] = [
   {

@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const file = 'packages/paxos/src/election.ts'
-const killedBy = ['packages/paxos/test/distant-voters.test.ts']
+const killedBy = ['packages/paxos/test/election/distant-voters.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {
@@ -14,7 +14,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       ...killedBy,
       {
-        file: 'tests/integration/test/sim-distant.test.ts',
+        file: 'tests/integration/test/simulation/hosts/distant.test.ts',
         name: 'groups of paxos',
         env: { SIM_MINIMISE: '0' },
       },

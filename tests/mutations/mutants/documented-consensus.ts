@@ -40,7 +40,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A forwarded read that is not yet overdue at one check is not scheduled for another.',
     killedBy: [
       {
-        file: 'packages/raft/test/reads.test.ts',
+        file: 'packages/raft/test/replication/reads.test.ts',
         name: 'at a follower each request is repeated three heartbeat intervals after it was sent',
       },
     ],
@@ -67,7 +67,7 @@ export const mutants: readonly Mutant[] = [
       'A transfer to a named voter is reported as done when a different replica became the leader.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'raft a transfer to a named voter fails if another one is elected',
       },
     ],
@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
       'A restarted voter grants a real vote while a leader may still rely on its promise from before the restart.',
     killedBy: [
       {
-        file: 'packages/raft/test/timeouts.test.ts',
+        file: 'packages/raft/test/election/timeouts.test.ts',
         name: 'a voter refuses for a timeout after a restart',
       },
     ],
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
       'A leader trusts its lease although checkQuorum is off and voters may elect another at any time.',
     killedBy: [
       {
-        file: 'packages/raft/test/reads.test.ts',
+        file: 'packages/raft/test/replication/reads.test.ts',
         name: 'at a leader there is no lease without checkQuorum, and no proof of freshness',
       },
     ],
@@ -108,7 +108,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'During joint consensus commitZones is not required of the outgoing voters.',
     killedBy: [
       {
-        file: 'packages/raft/test/quorums.test.ts',
+        file: 'packages/raft/test/membership/quorums.test.ts',
         name: 'against every subset an index is committable exactly where a committing set of both halves holds it',
       },
     ],
@@ -122,7 +122,7 @@ export const mutants: readonly Mutant[] = [
       'With commitSlack a change of one voter skips joint consensus, although old and new quorums need not meet.',
     killedBy: [
       {
-        file: 'packages/raft/test/changes.test.ts',
+        file: 'packages/raft/test/membership/changes.test.ts',
         name: 'a change of members that removes a voter under commitSlack is done when its last entry commits',
       },
     ],
@@ -135,7 +135,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A change whose new voter makes no progress is never abandoned.',
     killedBy: [
       {
-        file: 'packages/raft/test/scenarios.test.ts',
+        file: 'packages/raft/test/scenarios/scenarios.test.ts',
         name: 'new voters that never come are given up, and stay learners',
       },
     ],
@@ -148,7 +148,7 @@ export const mutants: readonly Mutant[] = [
     breaks: '`bestSurvivor` prefers the longest log, whatever the term of its last entry.',
     killedBy: [
       {
-        file: 'packages/raft/test/formats.test.ts',
+        file: 'packages/raft/test/formats/formats.test.ts',
         name: 'after a lost majority the best survivor has a later last term, not a longer log',
       },
     ],
@@ -162,7 +162,7 @@ export const mutants: readonly Mutant[] = [
       'A read with maxStalenessMs does not wait until the entries that make the follower fresh are applied.',
     killedBy: [
       {
-        file: 'packages/raft/test/reads.test.ts',
+        file: 'packages/raft/test/replication/reads.test.ts',
         name: 'at a follower staleness counts from the answer that was echoed, up to the commit index of the leader',
       },
     ],
@@ -175,7 +175,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that has made itself a learner does not step down.',
     killedBy: [
       {
-        file: 'packages/raft/test/changes.test.ts',
+        file: 'packages/raft/test/membership/changes.test.ts',
         name: 'a change of members that demotes the leader ends with a successor that knows of the commit',
       },
     ],
@@ -201,7 +201,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A learner becomes a voter however many entries it lacks after the last membership.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'raft promoteLagEntries of 3 decides on a learner that lacks 4 entries',
       },
     ],
@@ -242,7 +242,7 @@ export const mutants: readonly Mutant[] = [
       'A new leader adopts a longer log of an older ballot over a shorter one of a later ballot.',
     killedBy: [
       {
-        file: 'packages/paxos/test/adoption.test.ts',
+        file: 'packages/paxos/test/election/adoption.test.ts',
         name: 'in any order of promises',
       },
     ],
@@ -256,7 +256,7 @@ export const mutants: readonly Mutant[] = [
       'A new leader counts its own log as accepted in its ballot before that ballot is durable.',
     killedBy: [
       {
-        file: 'packages/paxos/test/election.test.ts',
+        file: 'packages/paxos/test/election/election.test.ts',
         name: 'a proposer counts its log for a decision only once that is durable under its own ballot',
       },
     ],
@@ -270,7 +270,7 @@ export const mutants: readonly Mutant[] = [
       'A late takeover from an earlier ballot makes voters ignore the lease of the current leader.',
     killedBy: [
       {
-        file: 'packages/paxos/test/scenarios.test.ts',
+        file: 'packages/paxos/test/scenarios/scenarios.test.ts',
         name: 'a request to take over that comes late does not set the lease of a later ballot aside',
       },
     ],
@@ -297,7 +297,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A voter of priority 0 never prepares, even when no other voter can lead.',
     killedBy: [
       {
-        file: 'packages/paxos/test/election.test.ts',
+        file: 'packages/paxos/test/election/election.test.ts',
         name: 'the election timer runs five times in a row at priority 0, anew after each leader',
       },
     ],
@@ -310,7 +310,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader without a lease still tells followers that their state is fresh.',
     killedBy: [
       {
-        file: 'packages/paxos/test/reads.test.ts',
+        file: 'packages/paxos/test/replication/reads.test.ts',
         name: 'a leader echoes the latest stamp of each follower, only while it has a lease',
       },
     ],
@@ -324,7 +324,7 @@ export const mutants: readonly Mutant[] = [
       'In a group without writes, the leader does not append the entry that a state transfer needs.',
     killedBy: [
       {
-        file: 'packages/paxos/test/catching-up.test.ts',
+        file: 'packages/paxos/test/replication/catching-up.test.ts',
         name: 'a donor that leads has a snapshot taken for a state transfer, after another entry if need be',
       },
     ],

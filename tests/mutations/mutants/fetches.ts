@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/runtime/src'
-const lostDonor = 'tests/integration/test/lost-donor.test.ts'
+const lostDonor = 'tests/integration/test/snapshots/lost-donor.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -52,7 +52,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A read during a state transfer waits no longer than for the entry of its snapshot.',
     killedBy: [
-      { file: 'packages/paxos/test/idle-refill.test.ts', name: 'waits for no repetition' },
+      { file: 'packages/paxos/test/recovery/idle-refill.test.ts', name: 'waits for no repetition' },
     ],
   },
   {
@@ -61,7 +61,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (same && fetch.term === r.term) return',
     replace: 'if (same) return',
     breaks: 'A fetch goes on at a later leader that offers the same snapshot.',
-    killedBy: [{ file: 'tests/integration/test/same-offer.test.ts', name: 'a Raft follower' }],
+    killedBy: [
+      { file: 'tests/integration/test/snapshots/same-offer.test.ts', name: 'a Raft follower' },
+    ],
   },
   {
     id: 'fetches-paxos-same-offer-ignored',
@@ -69,6 +71,8 @@ export const mutants: readonly Mutant[] = [
     find: 'if (same && fetch.donor === from) return',
     replace: 'if (same) return',
     breaks: 'A fetch goes on at a later leader that offers the same snapshot.',
-    killedBy: [{ file: 'tests/integration/test/same-offer.test.ts', name: 'a Paxos follower' }],
+    killedBy: [
+      { file: 'tests/integration/test/snapshots/same-offer.test.ts', name: 'a Paxos follower' },
+    ],
   },
 ]

@@ -3,7 +3,7 @@ import type { Mutant } from '../src/mutant.ts'
 
 const file = 'packages/paxos/src/leader/transfer.ts'
 const killer = (name: string): Mutant['killedBy'] => [
-  { file: 'packages/paxos/test/flexible-quorums.test.ts', name },
+  { file: 'packages/paxos/test/membership/flexible-quorums.test.ts', name },
 ]
 
 export const mutants: readonly Mutant[] = [
@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.options.quorums === undefined || canElect(r)',
     replace: 'r.now >= 0 || canElect(r)',
     breaks: 'Neither a request nor a stalled disk ends a leadership that no other can follow.',
-    killedBy: ['packages/paxos/test/flexible-quorums.test.ts'],
+    killedBy: ['packages/paxos/test/membership/flexible-quorums.test.ts'],
   },
   {
     id: 'flexible-quorums-links-counted-together',

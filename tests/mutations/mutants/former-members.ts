@@ -8,6 +8,6 @@ export const mutants: readonly Mutant[] = [
     find: 'NEXT_DONOR_BEATS = 5',
     replace: 'NEXT_DONOR_BEATS = 3',
     breaks: 'A replica of Paxos whose known members are all gone gets its entries from the leader.',
-    killedBy: ['tests/integration/test/former-members.test.ts'],
+    killedBy: ['tests/integration/test/membership/former-members.test.ts'],
   },
 ]

@@ -1,6 +1,6 @@
 import type { Mutant } from '../src/mutant.ts'
 
-const BURSTS = 'tests/integration/test/client-bursts.test.ts'
+const BURSTS = 'tests/integration/test/capacity/client-bursts.test.ts'
 const SERVE = 'packages/kv/test/client/serve.test.ts'
 const FRAMES = 'packages/kv/test/small-frames.test.ts'
 

@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const killer = (name: string) => [
-  { file: 'tests/integration/test/hibernating-repairs.test.ts', name },
+  { file: 'tests/integration/test/hibernation/hibernating-repairs.test.ts', name },
 ]
 
 export const mutants: readonly Mutant[] = [
@@ -36,7 +36,9 @@ export const mutants: readonly Mutant[] = [
     find: 'recovered.faulty.length > 0',
     replace: 'false',
     breaks: 'A replica that is opened with a damaged log asks all connected hosts.',
-    killedBy: [{ file: 'tests/integration/test/reopened-replica.test.ts', name: 'raft repairs' }],
+    killedBy: [
+      { file: 'tests/integration/test/recovery/reopened-replica.test.ts', name: 'raft repairs' },
+    ],
   },
   {
     id: 'hibernating-repairs-raft-trusts-damaged-members',
@@ -44,7 +46,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || r.lostIndex > 0)) {',
     replace: ')) {',
     breaks: 'A damaged replica of Raft asks hosts that its log does not name.',
-    killedBy: [{ file: 'tests/integration/test/reopened-replica.test.ts', name: 'raft repairs' }],
+    killedBy: [
+      { file: 'tests/integration/test/recovery/reopened-replica.test.ts', name: 'raft repairs' },
+    ],
   },
   {
     id: 'hibernating-repairs-paxos-trusts-damaged-members',
@@ -52,7 +56,9 @@ export const mutants: readonly Mutant[] = [
     find: 'else if (r.relearn !== undefined)',
     replace: 'else if (r.now < 0)',
     breaks: 'A damaged replica of Paxos asks hosts that its log does not name.',
-    killedBy: [{ file: 'tests/integration/test/reopened-replica.test.ts', name: 'paxos repairs' }],
+    killedBy: [
+      { file: 'tests/integration/test/recovery/reopened-replica.test.ts', name: 'paxos repairs' },
+    ],
   },
   {
     id: 'hibernating-repairs-raft-asks-once',
@@ -60,7 +66,9 @@ export const mutants: readonly Mutant[] = [
     find: '  if (!r.contacts.includes(peer)) r.contacts = [...r.contacts, peer]\n',
     replace: '',
     breaks: 'A replica of Raft that does not know the members asks again after a lost message.',
-    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'asks again after a lost' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'asks again after a lost' },
+    ],
   },
   {
     id: 'hibernating-repairs-raft-trusts-late-heartbeat',
@@ -68,7 +76,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.contacts.length > 0) return true',
     replace: 'if (r.contacts.length > 0) return r.leader === undefined',
     breaks: 'An empty or damaged replica of Raft goes on asking after a late heartbeat.',
-    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'after a late heartbeat' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'after a late heartbeat' },
+    ],
   },
   {
     id: 'hibernating-repairs-raft-asks-for-ever',
@@ -76,7 +86,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.lostIndex === 0) r.contacts = []',
     replace: 'r.lostIndex < 0) r.contacts = []',
     breaks: 'A replica of Raft that is repaired asks no host for a leader.',
-    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'stops asking once' }],
+    killedBy: [{ file: 'packages/raft/test/recovery/damage.test.ts', name: 'stops asking once' }],
   },
   {
     id: 'hibernating-repairs-raft-trusts-late-entries',
@@ -84,7 +94,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && !r.amnesiac && r.lostIndex === 0',
     replace: '',
     breaks: 'An empty or damaged replica of Raft goes on asking after late entries.',
-    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'after late entries' }],
+    killedBy: [{ file: 'packages/raft/test/recovery/damage.test.ts', name: 'after late entries' }],
   },
   {
     id: 'hibernating-repairs-raft-woken-by-any-host',
@@ -92,6 +102,8 @@ export const mutants: readonly Mutant[] = [
     find: '  if (!isMember(r.membership, from)) return\n',
     replace: '',
     breaks: 'A replica that is no member lets a group of Raft hibernate.',
-    killedBy: [{ file: 'packages/raft/test/damage.test.ts', name: 'of which it is no member' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/damage.test.ts', name: 'of which it is no member' },
+    ],
   },
 ]

@@ -1,6 +1,6 @@
 import type { Mutant } from '../src/mutant.ts'
 
-const file = 'tests/integration/test/host-limits.test.ts'
+const file = 'tests/integration/test/capacity/host-limits.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -42,7 +42,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'isFull',
     breaks: 'A command that is larger than the send queue stops all writes of its group.',
     killedBy: [
-      { file: 'tests/integration/test/host-limits.test.ts', name: 'larger than the send queue' },
+      {
+        file: 'tests/integration/test/capacity/host-limits.test.ts',
+        name: 'larger than the send queue',
+      },
     ],
   },
   {

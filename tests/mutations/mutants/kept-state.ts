@@ -1,7 +1,9 @@
 // Replicas whose state machine keeps its state on disk, and starts ahead of the hard state or of a damaged log.
 import type { Mutant } from '../src/mutant.ts'
 
-const groups = (name: string) => [{ file: 'tests/integration/test/kept-state.test.ts', name }]
+const groups = (name: string) => [
+  { file: 'tests/integration/test/recovery/kept-state.test.ts', name },
+]
 
 export const mutants: readonly Mutant[] = [
   {
@@ -114,6 +116,8 @@ export const mutants: readonly Mutant[] = [
     find: 'appliedIndex > state.lastIndex',
     replace: 'appliedIndex < 0',
     breaks: 'No survivor carries a group with a log that may be behind its state.',
-    killedBy: [{ file: 'packages/raft/test/quorum-loss.test.ts', name: 'repaired in part' }],
+    killedBy: [
+      { file: 'packages/raft/test/election/quorum-loss.test.ts', name: 'repaired in part' },
+    ],
   },
 ]

@@ -40,7 +40,9 @@ export const mutants: readonly Mutant[] = [
     find: "if (revisionMin !== undefined) return { mode: 'local', revisionMin }",
     replace: "if (revisionMin !== undefined) return { mode: 'local', revisionMin: 0 }",
     breaks: 'A read at the level session sees what its client has written or read.',
-    killedBy: [{ file: 'tests/integration/test/sim-kv-sessions.test.ts', name: 'raft.*slots' }],
+    killedBy: [
+      { file: 'tests/integration/test/simulation/store/sessions.test.ts', name: 'raft.*slots' },
+    ],
   },
   {
     id: 'kv-calls-waiting-writes-overflow-stack',

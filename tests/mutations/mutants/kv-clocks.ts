@@ -1,7 +1,7 @@
 // Sessions, locks, leases and rights that go wrong when a clock is set, runs fast or is suspended.
 import type { Mutant } from '../src/mutant.ts'
 
-const faults = 'tests/integration/test/sim-kv-clock-faults.test.ts'
+const faults = 'tests/integration/test/simulation/store/clock-faults.test.ts'
 const clocks = 'packages/kv/test/access/clocks.test.ts'
 const accessTime = 'packages/kv/src/access/access-time.ts'
 

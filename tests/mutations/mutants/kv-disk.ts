@@ -161,7 +161,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host with quorum reads can make a record of itself when it starts.',
     killedBy: [
       {
-        file: 'tests/integration/test/sim-kv-database.test.ts',
+        file: 'tests/integration/test/simulation/store/database.test.ts',
         name: 'paxos.*slots',
         env: { SIM_KV_SEEDS: '3' },
       },

@@ -575,7 +575,7 @@ export const mutants: readonly Mutant[] = [
     find: 'map.replica.consensus().appliedIndex === 0',
     replace: 'map.replica.consensus().appliedIndex < 0',
     breaks: 'A map that has never changed is stored, so other options do not replace it.',
-    killedBy: ['tests/integration/test/unchanged-map.test.ts'],
+    killedBy: ['tests/integration/test/membership/unchanged-map.test.ts'],
   },
   {
     id: 'kv-moves-founds-with-other-replicas',
@@ -583,7 +583,7 @@ export const mutants: readonly Mutant[] = [
     find: 'map.replicas !== initial.replicas',
     replace: 'map.replicas < 0',
     breaks: 'A host that first starts after `replicas` has changed founds no second group.',
-    killedBy: ['tests/integration/test/late-founder.test.ts'],
+    killedBy: ['tests/integration/test/membership/late-founder.test.ts'],
   },
   {
     id: 'kv-moves-first-voter-only-joins',
@@ -591,6 +591,6 @@ export const mutants: readonly Mutant[] = [
     find: 'held?.epoch === 1',
     replace: 'held?.epoch === 1 && !hasChanged',
     breaks: 'A shard begins also if a voter that it needs first starts with another `replicas`.',
-    killedBy: ['tests/integration/test/late-founder.test.ts'],
+    killedBy: ['tests/integration/test/membership/late-founder.test.ts'],
   },
 ]

@@ -325,7 +325,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#consensus = consensus.alone ?? consensus',
     replace: 'this.#consensus = consensus',
     breaks: 'A host that has lost its disk starts again also if it should never lead.',
-    killedBy: ['tests/integration/test/rejoin-options.test.ts'],
+    killedBy: ['tests/integration/test/membership/rejoin-options.test.ts'],
   },
   {
     id: 'kv-placement-paxos-alone-keeps-quorums',
@@ -334,7 +334,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'priority: 1',
     breaks:
       'A host that has lost its disk starts again also with quorums that need several voters.',
-    killedBy: ['tests/integration/test/rejoin-options.test.ts'],
+    killedBy: ['tests/integration/test/membership/rejoin-options.test.ts'],
   },
   {
     id: 'kv-placement-peers-not-asked',
@@ -570,7 +570,10 @@ export const mutants: readonly Mutant[] = [
     replace: "await replica.readBarrier('quorum', this.#options())",
     breaks: 'A move changes the voters only when no cancellation of it can be decided any more.',
     killedBy: [
-      { file: 'tests/integration/test/revived-cancellation.test.ts', name: 'deletes no voter' },
+      {
+        file: 'tests/integration/test/reads/revived-cancellation.test.ts',
+        name: 'deletes no voter',
+      },
     ],
   },
   {

@@ -24,7 +24,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#context.host.clock.now() + (this.#offset as number)',
     replace: 'this.#context.host.clock.wallNow()',
     breaks: 'A wall clock that is wrong or steps ends no key and no session.',
-    killedBy: ['tests/integration/test/sim-kv-clocks.test.ts'],
+    killedBy: ['tests/integration/test/simulation/store/clocks.test.ts'],
   },
   {
     id: 'kv-time-suspended-unnoticed',
@@ -238,7 +238,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader whose machine was suspended has no lease from before.',
     killedBy: [
       { file: suspensions, name: 'finds itself' },
-      { file: 'tests/integration/test/suspended-host.test.ts', name: '(raft)' },
+      { file: 'tests/integration/test/reads/suspended-host.test.ts', name: '(raft)' },
     ],
   },
   {
@@ -388,7 +388,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A key that a fresh read has found absent does not come back by a renewal that a later leader adopts.',
     killedBy: [
-      { file: 'tests/integration/test/revived-renewal.test.ts', name: 'brings back no key' },
+      { file: 'tests/integration/test/reads/revived-renewal.test.ts', name: 'brings back no key' },
     ],
   },
   {
@@ -399,7 +399,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'Expired keys can be read at a new leader that commits nothing, if every member has its log.',
     killedBy: [
-      { file: 'tests/integration/test/revived-renewal.test.ts', name: 'once all have its log' },
+      {
+        file: 'tests/integration/test/reads/revived-renewal.test.ts',
+        name: 'once all have its log',
+      },
     ],
   },
   {
@@ -409,7 +412,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'commitIndex < this.#inheritedCommitIndex',
     breaks: 'Expired keys can be read while a member is down and nothing is committed any more.',
     killedBy: [
-      { file: 'tests/integration/test/revived-renewal.test.ts', name: 'without the old one' },
+      { file: 'tests/integration/test/reads/revived-renewal.test.ts', name: 'without the old one' },
     ],
   },
   {

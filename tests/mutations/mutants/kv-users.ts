@@ -220,6 +220,8 @@ export const mutants: readonly Mutant[] = [
     replace: "await askLeader({ op: 'placement' }, READ)",
     breaks:
       'A host keeps its promise to check its clients while the first user can still be committed.',
-    killedBy: [{ file: 'tests/integration/test/revived-first-user.test.ts', name: 'decided late' }],
+    killedBy: [
+      { file: 'tests/integration/test/reads/revived-first-user.test.ts', name: 'decided late' },
+    ],
   },
 ]

@@ -192,7 +192,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.#believe(shard, leader)',
     breaks:
       'Where the leader cannot be asked, the others are, whatever a replica that sleeps believes.',
-    killedBy: [{ file: 'tests/integration/test/woken-by-requests.test.ts', name: 'a write' }],
+    killedBy: [
+      { file: 'tests/integration/test/hibernation/woken-by-requests.test.ts', name: 'a write' },
+    ],
   },
   {
     id: 'kv-follower-read-asks-no-core',
@@ -201,7 +203,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'respond(reply)',
     breaks: 'A read at the level follower finds that the leader of a group that sleeps is gone.',
     killedBy: [
-      { file: 'tests/integration/test/woken-by-requests.test.ts', name: 'level follower' },
+      {
+        file: 'tests/integration/test/hibernation/woken-by-requests.test.ts',
+        name: 'level follower',
+      },
     ],
   },
   {
@@ -319,7 +324,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A write at a follower finds out that the leader of a sleeping group is gone.',
     killedBy: [
       {
-        file: 'packages/raft/test/sleeping.test.ts',
+        file: 'packages/raft/test/replication/sleeping.test.ts',
         name: 'a write at a follower has a leader elected where that of a sleeping group has died',
       },
     ],
@@ -332,7 +337,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A write at a follower finds out that the leader of a sleeping group is gone.',
     killedBy: [
       {
-        file: 'packages/paxos/test/scenarios.test.ts',
+        file: 'packages/paxos/test/scenarios/scenarios.test.ts',
         name: 'a write at a follower has a leader elected where that of a sleeping group has died',
       },
     ],
@@ -345,7 +350,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'No replica is reported missing because a group sleeps.',
     killedBy: [
       {
-        file: 'packages/raft/test/sleeping.test.ts',
+        file: 'packages/raft/test/replication/sleeping.test.ts',
         name: 'a leader that sleeps holds the others for there, whatever happens meanwhile',
       },
     ],
@@ -365,7 +370,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A store whose groups sleep takes writes soon after it has lost a host.',
     killedBy: [
       {
-        file: 'tests/integration/test/sim-kv-raft.test.ts',
+        file: 'tests/integration/test/simulation/store/raft.test.ts',
         name: 'keeps its promises while shards move and hosts come and go',
         env: { SIM_KV_SEEDS: '40' },
       },

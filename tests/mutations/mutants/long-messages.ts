@@ -1,7 +1,7 @@
 // Messages with more entries than a call can have arguments.
 import type { Mutant } from '../src/mutant.ts'
 
-const file = 'packages/paxos/test/long-messages.test.ts'
+const file = 'packages/paxos/test/replication/long-messages.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {

@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const simulated = (name: string) => ({
-  file: 'tests/integration/test/sim-options.test.ts',
+  file: 'tests/integration/test/simulation/hosts/options.test.ts',
   name,
   env: { SIM_MINIMISE: '0' },
 })
@@ -14,7 +14,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.out.complete(change.id, change.target)',
     replace: 'r.out.complete(change.id)',
     breaks: 'A membership change resolves with its own members.',
-    killedBy: ['packages/paxos/test/change-outcome.test.ts'],
+    killedBy: ['packages/paxos/test/membership/change-outcome.test.ts'],
   },
   {
     id: 'outcomes-members-read-late',

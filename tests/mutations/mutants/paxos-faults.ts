@@ -25,7 +25,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.round',
     breaks: 'A lease that was given up for a ballot does not come back in it.',
     killedBy: [
-      { file: 'tests/integration/test/lease-after-transfer.test.ts', name: 'paxos: that lease' },
+      {
+        file: 'tests/integration/test/reads/lease-after-transfer.test.ts',
+        name: 'paxos: that lease',
+      },
     ],
   },
   {
@@ -218,7 +221,7 @@ export const mutants: readonly Mutant[] = [
     find: '    renounceLease(r)\n',
     replace: '',
     breaks: 'A leader has no lease once the target of a transfer may prepare.',
-    killedBy: ['tests/integration/test/lease-after-transfer.test.ts'],
+    killedBy: ['tests/integration/test/reads/lease-after-transfer.test.ts'],
   },
   {
     id: 'paxos-faults-fresh-before-sync',
@@ -226,7 +229,7 @@ export const mutants: readonly Mutant[] = [
     find: 'leaseHolds(r) && r.decided >= r.syncIndex',
     replace: 'leaseHolds(r)',
     breaks: 'A leader confirms the freshness of followers once all that it adopted is decided.',
-    killedBy: ['tests/integration/test/bounded-staleness.test.ts'],
+    killedBy: ['tests/integration/test/reads/bounded-staleness.test.ts'],
   },
   {
     id: 'paxos-faults-stamps-only-grow',
@@ -241,7 +244,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A follower that starts again answers reads with a bound on staleness by itself.',
-    killedBy: ['tests/integration/test/bounded-staleness.test.ts'],
+    killedBy: ['tests/integration/test/reads/bounded-staleness.test.ts'],
   },
   {
     id: 'paxos-faults-members-unconfirmed',

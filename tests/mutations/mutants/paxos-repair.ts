@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
     find: 'ballot === r.promised && !r.amnesiac ?',
     replace: 'ballot === r.promised ?',
     breaks: 'A voter that has lost its disk gives a proposer only decided entries.',
-    killedBy: ['packages/paxos/test/emptied-donor.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/emptied-donor.test.ts'],
   },
   {
     id: 'paxos-repair-emptied-donor-adopted',
@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     find: 'else if (!blank) adoptionArrived(r, from, m)',
     replace: 'else adoptionArrived(r, from, m)',
     breaks: 'A proposer adopts no entries from the promise of a voter that has lost its disk.',
-    killedBy: ['packages/paxos/test/emptied-donor.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/emptied-donor.test.ts'],
   },
   {
     id: 'paxos-repair-briefed-by-a-late-answer',

@@ -9,7 +9,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.resendAt = r.now + r.options.heartbeatIntervalMs',
     breaks: 'A proposer repeats a request for entries once before its deadline.',
     killedBy: [
-      { file: 'packages/paxos/test/election.test.ts', name: 'fetches the adopted log in parts' },
+      {
+        file: 'packages/paxos/test/election/election.test.ts',
+        name: 'fetches the adopted log in parts',
+      },
     ],
   },
   {
@@ -27,7 +30,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica without members repeats its wake.',
     killedBy: [
       {
-        file: 'tests/integration/test/hibernating-repairs.test.ts',
+        file: 'tests/integration/test/hibernation/hibernating-repairs.test.ts',
         name: 'whose first messages are lost',
       },
     ],
@@ -38,7 +41,9 @@ export const mutants: readonly Mutant[] = [
     find: 'r.now < r.readmitAfter',
     replace: 'r.now < r.handOverAfter',
     breaks: 'Failing transfers do not put off a readmission.',
-    killedBy: [{ file: 'packages/paxos/test/membership.test.ts', name: 'that keeps failing' }],
+    killedBy: [
+      { file: 'packages/paxos/test/membership/membership.test.ts', name: 'that keeps failing' },
+    ],
   },
   {
     id: 'paxos-repetitions-change-open-for-ever',
@@ -48,7 +53,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A change whose new voter falls behind is given up.',
     killedBy: [
       {
-        file: 'packages/paxos/test/distant-voters.test.ts',
+        file: 'packages/paxos/test/election/distant-voters.test.ts',
         name: 'more slowly than they are written',
       },
     ],
@@ -60,7 +65,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       '  if (!synced && index >= r.syncIndex) barriers.commitKnown(r)\n  if (r.configs.at(index).membership.version !== r.config) activate(r)\n  else if',
     breaks: 'A leader that decides a stop-sign again answers no read in the old configuration.',
-    killedBy: ['packages/paxos/test/adopted-stop-sign.test.ts'],
+    killedBy: ['packages/paxos/test/membership/adopted-stop-sign.test.ts'],
   },
   {
     id: 'paxos-repetitions-round-of-previous-configuration',
@@ -69,7 +74,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       'if (m.decided > r.decided) startPull(r, from)\n    sendHeartbeatReply(r, from, m.round, true)',
     breaks: 'A heartbeat is answered in the configuration in which it was sent.',
-    killedBy: ['packages/paxos/test/late-heartbeat.test.ts'],
+    killedBy: ['packages/paxos/test/election/late-heartbeat.test.ts'],
   },
   {
     id: 'paxos-repetitions-inspection-retry-rounded',
@@ -77,7 +82,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.now >= inspection.sentAt + retryMs(r)',
     replace: 'r.now - inspection.sentAt >= retryMs(r)',
     breaks: 'A read without a leader asks again at the tick that was requested for it.',
-    killedBy: [{ file: 'packages/paxos/test/reads.test.ts', name: 'time is rounded' }],
+    killedBy: [{ file: 'packages/paxos/test/replication/reads.test.ts', name: 'time is rounded' }],
   },
   {
     id: 'paxos-repetitions-priority-0-never-backs-off',
@@ -85,7 +90,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.options.priority || 0.5',
     replace: 'r.options.priority',
     breaks: 'A leader of priority 0 repeats a failing transfer less and less often.',
-    killedBy: [{ file: 'packages/paxos/test/election.test.ts', name: 'from priority 0' }],
+    killedBy: [{ file: 'packages/paxos/test/election/election.test.ts', name: 'from priority 0' }],
   },
   {
     id: 'paxos-repetitions-priority-0-waits-again',
@@ -93,7 +98,9 @@ export const mutants: readonly Mutant[] = [
     find: '  r.leaderSince = r.now\n',
     replace: '  r.leaderSince = r.now\n  r.timeouts = 0\n',
     breaks: 'A leader of priority 0 campaigns again at once after a failed transfer.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'preempted in vain' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'preempted in vain' },
+    ],
   },
   {
     id: 'paxos-repetitions-null-quorums',
@@ -117,7 +124,9 @@ export const mutants: readonly Mutant[] = [
     find: '    if (!p.amnesiac) p.briefed = false\n',
     replace: '',
     breaks: 'A stop-sign waits for the briefing of a needed voter that has just lost its disk.',
-    killedBy: [{ file: 'packages/paxos/test/empty-voters.test.ts', name: 'its earlier briefing' }],
+    killedBy: [
+      { file: 'packages/paxos/test/recovery/empty-voters.test.ts', name: 'its earlier briefing' },
+    ],
   },
   {
     id: 'paxos-repetitions-briefing-renewed-by-any-answer',
@@ -125,7 +134,9 @@ export const mutants: readonly Mutant[] = [
     find: '  p.heardAt = r.now\n',
     replace: '  p.heardAt = p.answeredAt = r.now\n',
     breaks: 'A stop-sign waits for the briefing of a needed voter that has lost its disk again.',
-    killedBy: [{ file: 'packages/paxos/test/empty-voters.test.ts', name: 'its earlier briefing' }],
+    killedBy: [
+      { file: 'packages/paxos/test/recovery/empty-voters.test.ts', name: 'its earlier briefing' },
+    ],
   },
   {
     id: 'paxos-repetitions-old-promise-counts-as-answer',
@@ -133,6 +144,8 @@ export const mutants: readonly Mutant[] = [
     find: '  p.decided = standing.decided\n',
     replace: '  p.decided = standing.decided\n  if (!standing.blank) p.answeredAt = r.now\n',
     breaks: 'A stop-sign waits for a needed voter that has failed since its promise.',
-    killedBy: [{ file: 'packages/paxos/test/empty-voters.test.ts', name: 'a long adoption' }],
+    killedBy: [
+      { file: 'packages/paxos/test/recovery/empty-voters.test.ts', name: 'a long adoption' },
+    ],
   },
 ]

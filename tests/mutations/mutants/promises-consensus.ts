@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
       'In joint consensus an entry commits although the outgoing voters have it in fewer than `commitZones` zones.',
     killedBy: [
       {
-        file: 'packages/raft/test/quorums.test.ts',
+        file: 'packages/raft/test/membership/quorums.test.ts',
         name: 'is committable exactly where a committing set of both halves holds it',
       },
     ],
@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
       '`bestSurvivor` chooses a replica with a damaged log, from which no group can be recovered.',
     killedBy: [
       {
-        file: 'packages/raft/test/quorum-loss.test.ts',
+        file: 'packages/raft/test/election/quorum-loss.test.ts',
         name: 'of equal logs the first by id survives, and a damaged one never',
       },
     ],
@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
       'A read with `maxStalenessMs` is answered from a state that a refill is about to replace.',
     killedBy: [
       {
-        file: 'packages/raft/test/refills.test.ts',
+        file: 'packages/raft/test/recovery/refills.test.ts',
         name: 'no read is answered from a state that is to be replaced',
       },
     ],
@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
       'A voter that a joint change makes a learner is removed instead, if the group has another learner.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'raft every change of roles ends with exactly the members of its target',
       },
     ],
@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Learners do not count for `membersMax`.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'raft membersMax counts voters and learners together',
       },
     ],
@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read at a follower does not wake a hibernating group whose leader is down.',
     killedBy: [
       {
-        file: 'tests/integration/test/woken-by-requests.test.ts',
+        file: 'tests/integration/test/hibernation/woken-by-requests.test.ts',
         name: 'sleeping group .raft. finds that its leader is gone by a read barrier',
       },
     ],
@@ -94,7 +94,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A change of members that has added learners is reported as not made.',
     killedBy: [
       {
-        file: 'packages/raft/test/scenarios.test.ts',
+        file: 'packages/raft/test/scenarios/scenarios.test.ts',
         name: 'new voters that never come are given up, and stay learners',
       },
     ],
@@ -115,7 +115,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A learner becomes a voter although it lacks more than `promoteLagEntries` entries.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'raft promoteLagEntries of 3 decides on a learner that lacks 4 entries',
       },
     ],
@@ -129,7 +129,7 @@ export const mutants: readonly Mutant[] = [
       'A `quorum` read at a follower is answered by the lease of the leader, and so depends on clocks.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'raft a quorum read at b takes no lease for a quorum, and times out',
       },
     ],
@@ -143,7 +143,7 @@ export const mutants: readonly Mutant[] = [
       'With a small accept quorum, a read without the leader asks only a majority, and misses decided entries.',
     killedBy: [
       {
-        file: 'packages/paxos/test/intersection.test.ts',
+        file: 'packages/paxos/test/membership/intersection.test.ts',
         name: 'a read without the leader meets every accept quorum of 1',
       },
     ],
@@ -157,7 +157,7 @@ export const mutants: readonly Mutant[] = [
       'A log that has lost accepted entries counts for a read without the leader, which then misses them.',
     killedBy: [
       {
-        file: 'packages/paxos/test/intersection.test.ts',
+        file: 'packages/paxos/test/membership/intersection.test.ts',
         name: 'that has lost accepted entries counts for no read, here or elsewhere',
       },
     ],
@@ -171,7 +171,7 @@ export const mutants: readonly Mutant[] = [
       'A read without the leader counts answers of the voters before a stop-sign for the membership after it.',
     killedBy: [
       {
-        file: 'packages/paxos/test/edges.test.ts',
+        file: 'packages/paxos/test/edges/edges.test.ts',
         name: 'several reads that wait when the members change are answered once each',
       },
     ],
@@ -184,7 +184,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica restarts with `quorums` that need not meet among its voters.',
     killedBy: [
       {
-        file: 'packages/paxos/test/intersection.test.ts',
+        file: 'packages/paxos/test/membership/intersection.test.ts',
         name: 'quorums that do not fit the voters are refused at a restart',
       },
     ],
@@ -197,7 +197,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read at a follower is answered from a state that a refill is about to replace.',
     killedBy: [
       {
-        file: 'packages/paxos/test/scenarios.test.ts',
+        file: 'packages/paxos/test/scenarios/scenarios.test.ts',
         name: 'no read is answered from a state that is to be replaced',
       },
     ],
@@ -211,7 +211,7 @@ export const mutants: readonly Mutant[] = [
       'The stop-sign is proposed while a new voter lacks more than `promoteLagEntries` entries.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'paxos promoteLagEntries of 3 decides on a learner that lacks 4 entries',
       },
     ],
@@ -224,7 +224,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read without the leader that no quorum answers is never rejected with `NO_QUORUM`.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'reads a quorum read at b takes no lease for a quorum, and times out',
       },
     ],
@@ -238,7 +238,7 @@ export const mutants: readonly Mutant[] = [
       'Entries of a losing ballot stay in storage after a snapshot, and return at the next start.',
     killedBy: [
       {
-        file: 'packages/paxos/test/chaos.test.ts',
+        file: 'packages/paxos/test/simulation/chaos.test.ts',
         name: 'and the group works again afterwards a group that sleeps when idle',
       },
     ],
@@ -252,7 +252,7 @@ export const mutants: readonly Mutant[] = [
       'After a leader has resigned, a replica that should not lead prepares as early as the others.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'not lead is not elected, also if it is the first to miss the leader',
       },
     ],
@@ -265,7 +265,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A transfer to a named voter succeeds although another replica became the leader.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'raft a transfer to a named voter fails if another one is elected',
       },
     ],
@@ -279,7 +279,7 @@ export const mutants: readonly Mutant[] = [
       'A transfer without a target chooses a voter of priority 0 although another could lead.',
     killedBy: [
       {
-        file: 'tests/integration/test/consensus-promises.test.ts',
+        file: 'tests/integration/test/consensus/consensus-promises.test.ts',
         name: 'without a target passes over b of priority 0, although c lags',
       },
     ],

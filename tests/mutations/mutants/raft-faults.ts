@@ -65,7 +65,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A follower behind a slow line gets its entries from one leader, and catches up.',
     killedBy: [
       { file: `${tests}/scenarios.test.ts`, name: 'entries take long' },
-      'tests/integration/test/sim-slow-links.test.ts',
+      'tests/integration/test/simulation/hosts/slow-links.test.ts',
     ],
   },
   {
@@ -99,7 +99,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.round',
     breaks: 'A lease that was given up for a term does not come back in it.',
     killedBy: [
-      { file: 'tests/integration/test/lease-after-transfer.test.ts', name: 'raft: that lease' },
+      {
+        file: 'tests/integration/test/reads/lease-after-transfer.test.ts',
+        name: 'raft: that lease',
+      },
     ],
   },
   {
@@ -214,7 +217,7 @@ export const mutants: readonly Mutant[] = [
         file: `${tests}/scenarios.test.ts`,
         name: 'a replica that should not lead is elected only where no other can be',
       },
-      'tests/integration/test/drained-host.test.ts',
+      'tests/integration/test/membership/drained-host.test.ts',
     ],
   },
   {
@@ -223,7 +226,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#core.avoidLeading?.(avoid)',
     replace: '',
     breaks: 'The core knows that its host is about to leave.',
-    killedBy: ['tests/integration/test/drained-host.test.ts'],
+    killedBy: ['tests/integration/test/membership/drained-host.test.ts'],
   },
   {
     id: 'raft-faults-lost-snapshot-for-ever',
@@ -572,6 +575,8 @@ export const mutants: readonly Mutant[] = [
     find: '    acknowledge(r, from, m.id, r.commitIndex)\n',
     replace: '    if (!refills) acknowledge(r, from, m.id, r.commitIndex)\n',
     breaks: 'A voter whose log needs no snapshot gets entries during its refill.',
-    killedBy: [{ file: 'packages/raft/test/refills.test.ts', name: 'entries of an offered' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/refills.test.ts', name: 'entries of an offered' },
+    ],
   },
 ]

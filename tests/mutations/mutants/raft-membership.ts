@@ -81,7 +81,9 @@ export const mutants: readonly Mutant[] = [
     replace: '!p.witness',
     breaks:
       'A transfer to a witness is refused also during a change of members, and stops no proposals.',
-    killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'a transfer to a witness' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/changes.test.ts', name: 'a transfer to a witness' },
+    ],
   },
   {
     id: 'raft-membership-witness-ahead-of-successor',
@@ -89,7 +91,7 @@ export const mutants: readonly Mutant[] = [
     find: ' || leavesWitnesses(r)',
     replace: '',
     breaks: 'A leader that leaves a group with witnesses appends no command after its removal.',
-    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'removes itself' }],
+    killedBy: [{ file: 'packages/raft/test/membership/witnesses.test.ts', name: 'removes itself' }],
   },
   {
     id: 'raft-membership-witnesses-commit-removal',
@@ -97,7 +99,9 @@ export const mutants: readonly Mutant[] = [
     find: 'leavesWitnesses(r) && !hasSuccessor(r)',
     replace: 'false',
     breaks: 'A voter that can lead has the whole log when the removal of a leader is committed.',
-    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'removal of their leader' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'removal of their leader' },
+    ],
   },
   {
     id: 'raft-membership-only-witnesses-answer',
@@ -105,7 +109,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (canLead && commits)',
     replace: 'if (commits)',
     breaks: 'A change waits while none of its voters that can lead answers.',
-    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'only witnesses answer' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'only witnesses answer' },
+    ],
   },
   {
     id: 'raft-membership-witness-ahead-of-leader',
@@ -113,7 +119,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || r.configs.hasWitness(to)',
     replace: '',
     breaks: 'A witness gets no entry that a crash of its leader can lose.',
-    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'its leader can lose' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'its leader can lose' },
+    ],
   },
   {
     id: 'raft-membership-removal-overtakes',
@@ -121,7 +129,9 @@ export const mutants: readonly Mutant[] = [
     find: 'sendRequest(r, to, {',
     replace: 'r.out.send(to, {',
     breaks: 'A removed witness gets its removal after the entries before it.',
-    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'its leader can lose' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'its leader can lose' },
+    ],
   },
   {
     id: 'raft-membership-stalled-before-witness',
@@ -129,7 +139,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.configs.hasWitness(id) || awaitsRead',
     replace: 'awaitsRead',
     breaks: 'A leader whose stalled disk keeps entries from a witness lets another voter lead.',
-    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'stalled disk' }],
+    killedBy: [{ file: 'packages/raft/test/membership/witnesses.test.ts', name: 'stalled disk' }],
   },
   {
     id: 'raft-membership-leaving-by-stored-commit',
@@ -138,7 +148,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.configs.at(r.commitIndex)',
     breaks:
       'A voter whose removal may not be committed campaigns, whatever commit index it has stored.',
-    killedBy: [{ file: 'packages/raft/test/witnesses.test.ts', name: 'right after it was added' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/witnesses.test.ts', name: 'right after it was added' },
+    ],
   },
   {
     id: 'raft-membership-last-leader-waits',
@@ -147,7 +159,9 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'Without pre-vote, a member that does not know a leader of priority 0 stops deposing it.',
-    killedBy: [{ file: 'packages/raft/test/liveness.test.ts', name: 'overtakes the term' }],
+    killedBy: [
+      { file: 'packages/raft/test/election/liveness.test.ts', name: 'overtakes the term' },
+    ],
   },
   {
     id: 'raft-membership-restore-after-repeated-members',
@@ -196,7 +210,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (needsSilentZone(r, wished))',
     replace: 'if (needsSilentZone(r, r.membership))',
     breaks: 'A change that needs a lost zone does not block the removal of that zone.',
-    killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'the removal of that zone' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/changes.test.ts', name: 'the removal of that zone' },
+    ],
   },
   {
     id: 'raft-membership-snapshot-undecided',

@@ -2,7 +2,11 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const runs = (name: string): Mutant['killedBy'] => [
-  { file: 'tests/integration/test/random-events.test.ts', name, env: { EVENTS_SEEDS: '400' } },
+  {
+    file: 'tests/integration/test/simulation/cores/random-events.test.ts',
+    name,
+    env: { EVENTS_SEEDS: '400' },
+  },
 ]
 
 export const mutants: readonly Mutant[] = [

@@ -1,7 +1,7 @@
 // Messages that are repeated faster than a slow line or a full disk takes them.
 import type { Mutant } from '../src/mutant.ts'
 
-const slowLine = 'packages/raft/test/slow-line.test.ts'
+const slowLine = 'packages/raft/test/replication/slow-line.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {

@@ -7,7 +7,7 @@ export const mutants: readonly Mutant[] = [
     find: '    this.isRestoring = true\n',
     replace: '',
     breaks: 'A query during a restore is answered from a part of the snapshot.',
-    killedBy: ['tests/integration/test/queries-during-restores.test.ts'],
+    killedBy: ['tests/integration/test/snapshots/queries-during-restores.test.ts'],
   },
   {
     id: 'restores-delay-local-reads',
@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
       'An asynchronous query that a restore overtakes is answered from a part of the snapshot.',
     killedBy: [
       {
-        file: 'tests/integration/test/queries-during-restores.test.ts',
+        file: 'tests/integration/test/snapshots/queries-during-restores.test.ts',
         name: 'is repeated if it began earlier',
       },
     ],

@@ -4,7 +4,9 @@ import type { Mutant } from '../src/mutant.ts'
 const storage = 'packages/storage-fs/src'
 const logs = ['packages/storage-fs/test/rewritten-log.test.ts']
 const traceless = [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'without a trace' }]
-const hosts = (name: string) => [{ file: 'tests/integration/test/repaired-store.test.ts', name }]
+const hosts = (name: string) => [
+  { file: 'tests/integration/test/recovery/repaired-store.test.ts', name },
+]
 
 export const mutants: readonly Mutant[] = [
   {

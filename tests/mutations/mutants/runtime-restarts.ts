@@ -214,7 +214,9 @@ export const mutants: readonly Mutant[] = [
     find: 'await replica.firstWrites()',
     replace: 'await Promise.resolve()',
     breaks: 'A host that has started with `rejoin` does not vote after a crash.',
-    killedBy: [{ file: 'tests/integration/test/rejoin-crash.test.ts', name: 'loses power' }],
+    killedBy: [
+      { file: 'tests/integration/test/membership/rejoin-crash.test.ts', name: 'loses power' },
+    ],
   },
   {
     id: 'runtime-restarts-rejoin-waits-for-room',
@@ -222,7 +224,9 @@ export const mutants: readonly Mutant[] = [
     find: 'durable({}, false)',
     replace: 'durable({}, true)',
     breaks: 'On a host that rejoins, `createReplica` does not hang on a full disk.',
-    killedBy: [{ file: 'tests/integration/test/rejoin-crash.test.ts', name: 'NO_SPACE' }],
+    killedBy: [
+      { file: 'tests/integration/test/membership/rejoin-crash.test.ts', name: 'NO_SPACE' },
+    ],
   },
   {
     id: 'runtime-restarts-failed-flush-skipped',

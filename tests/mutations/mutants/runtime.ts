@@ -10,7 +10,10 @@ const forwarding = 'packages/runtime/test/forwarding.test.ts'
 const barriers = 'packages/runtime/test/barriers.test.ts'
 const frames = 'packages/runtime/test/frames.test.ts'
 const room = 'packages/runtime/test/room.test.ts'
-const soak = { file: 'tests/integration/test/runtime-soak.test.ts', name: 'hosts that stay' }
+const soak = {
+  file: 'tests/integration/test/capacity/runtime-soak.test.ts',
+  name: 'hosts that stay',
+}
 const peers = 'packages/runtime/test/peers.test.ts'
 const waiting = 'packages/runtime/test/waiting.test.ts'
 const composing = 'packages/runtime/test/composing.test.ts'
@@ -40,8 +43,8 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A follower that sleeps wakes by whatever is asked of it in its leader’s place.',
     killedBy: [
       forwarding,
-      { file: 'tests/integration/test/woken-by-requests.test.ts', name: 'a transfer' },
-      { file: 'tests/integration/test/woken-by-requests.test.ts', name: 'a change' },
+      { file: 'tests/integration/test/hibernation/woken-by-requests.test.ts', name: 'a transfer' },
+      { file: 'tests/integration/test/hibernation/woken-by-requests.test.ts', name: 'a change' },
     ],
   },
   {
@@ -435,7 +438,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A drained host follows also in groups that it opens later.',
     killedBy: [
-      { file: 'tests/integration/test/drained-host.test.ts', name: 'opened after a drain' },
+      {
+        file: 'tests/integration/test/membership/drained-host.test.ts',
+        name: 'opened after a drain',
+      },
     ],
   },
   {

@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader whose machine was suspended reads by a lease that has ended.',
     killedBy: [
       {
-        file: 'tests/integration/test/sim-directed.test.ts',
+        file: 'tests/integration/test/simulation/hosts/directed.test.ts',
         name: 'raft survives suspended-leaders',
         env: { SIM_SEEDS: '30' },
       },
@@ -256,7 +256,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'return record.result === undefined && isRefused(record)',
     breaks:
       'A host stays down that a change in no log yet needs, and a correct algorithm fails the run.',
-    killedBy: [{ file: 'tests/integration/test/sim-paxos.test.ts', name: 'seed 103006596' }],
+    killedBy: [
+      { file: 'tests/integration/test/simulation/hosts/paxos.test.ts', name: 'seed 103006596' },
+    ],
   },
   {
     id: 'sim-second-loss-hides-the-first',
@@ -265,7 +267,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.#lost.set(id, [image])',
     breaks:
       'An entry that a disk acknowledged before two losses counts as never stored, and a correct algorithm fails the run.',
-    killedBy: [{ file: 'tests/integration/test/sim-paxos.test.ts', name: 'seed 104002814' }],
+    killedBy: [
+      { file: 'tests/integration/test/simulation/hosts/paxos.test.ts', name: 'seed 104002814' },
+    ],
   },
   {
     id: 'sim-founding-witness-unknown',
@@ -273,7 +277,12 @@ export const mutants: readonly Mutant[] = [
     find: '      this.#addWitnesses(bootstrap)\n',
     replace: '',
     breaks: 'The log of a founding witness fails a run of a correct algorithm.',
-    killedBy: [{ file: 'tests/integration/test/simulated-witnesses.test.ts', name: 'founds' }],
+    killedBy: [
+      {
+        file: 'tests/integration/test/simulation/hosts/simulated-witnesses.test.ts',
+        name: 'founds',
+      },
+    ],
   },
   {
     id: 'sim-added-witness-unknown',
@@ -306,7 +315,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#watches.get(group)?.wiped(id, image)',
     replace: 'void [id, group, image]',
     breaks: 'An entry that a lost disk had acknowledged fails a run of a correct algorithm.',
-    killedBy: ['tests/integration/test/simulated-lost-disk.test.ts'],
+    killedBy: ['tests/integration/test/simulation/hosts/simulated-lost-disk.test.ts'],
   },
   {
     id: 'sim-cores-hide-a-new-witness',
@@ -314,7 +323,12 @@ export const mutants: readonly Mutant[] = [
     find: 'this.history.appended(effects.persist.append)',
     replace: 'this.history.appended([])',
     breaks: 'A witness whose change is not applied yet fails a correct run of cores.',
-    killedBy: [{ file: 'tests/integration/test/witness-history.test.ts', name: 'a new witness' }],
+    killedBy: [
+      {
+        file: 'tests/integration/test/simulation/cores/witness-history.test.ts',
+        name: 'a new witness',
+      },
+    ],
   },
   {
     id: 'sim-cores-hide-a-wiped-witness',
@@ -323,7 +337,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'void id',
     breaks: 'A former witness that has lost its disk fails a correct run of cores.',
     killedBy: [
-      { file: 'tests/integration/test/witness-history.test.ts', name: 'a former witness' },
+      {
+        file: 'tests/integration/test/simulation/cores/witness-history.test.ts',
+        name: 'a former witness',
+      },
     ],
   },
   {

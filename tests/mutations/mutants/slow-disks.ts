@@ -1,7 +1,7 @@
 // Replicas of Paxos that catch up while their disk is slow or full.
 import type { Mutant } from '../src/mutant.ts'
 
-const killedBy = ['packages/paxos/test/slow-disk.test.ts']
+const killedBy = ['packages/paxos/test/replication/slow-disk.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {

@@ -1,7 +1,7 @@
 // Promises of Paxos that fill a slow line with copies of entries.
 import type { Mutant } from '../src/mutant.ts'
 
-const killedBy = ['packages/paxos/test/slow-line.test.ts']
+const killedBy = ['packages/paxos/test/replication/slow-line.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {

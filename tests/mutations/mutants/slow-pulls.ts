@@ -1,8 +1,8 @@
 // Replicas of Paxos that fetch decided entries over a slow line.
 import type { Mutant } from '../src/mutant.ts'
 
-const killedBy = ['packages/paxos/test/slow-line.test.ts']
-const silent = ['packages/paxos/test/silent-donors.test.ts']
+const killedBy = ['packages/paxos/test/replication/slow-line.test.ts']
+const silent = ['packages/paxos/test/replication/silent-donors.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {
@@ -107,7 +107,12 @@ export const mutants: readonly Mutant[] = [
     find: 'm.config === 0 ? undefined : startPull(r, from)',
     replace: 'startPull(r, from)',
     breaks: 'A damaged replica does not fetch from another one that only asks for a leader.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'the donor of another' }],
+    killedBy: [
+      {
+        file: 'packages/paxos/test/replication/silent-donors.test.ts',
+        name: 'the donor of another',
+      },
+    ],
   },
   {
     id: 'slow-pulls-snapshot-refused-for-ever',
@@ -115,7 +120,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || r.now >= stretch.since + r.options.electionTimeoutMs',
     replace: '',
     breaks: 'Requests to members that are gone do not keep a replica from a snapshot.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'takes the snapshot' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'takes the snapshot' },
+    ],
   },
   {
     id: 'slow-pulls-parts-only-shrink',
@@ -123,7 +130,9 @@ export const mutants: readonly Mutant[] = [
     find: 'hadRoom ? 2 * entries.length',
     replace: 'hadRoom ? entries.length',
     breaks: 'A replica fetches full messages again after a long entry.',
-    killedBy: [{ file: 'packages/paxos/test/distant-voters.test.ts', name: 'one long entry' }],
+    killedBy: [
+      { file: 'packages/paxos/test/election/distant-voters.test.ts', name: 'one long entry' },
+    ],
   },
   {
     id: 'slow-pulls-first-members-end-wakes',
@@ -131,7 +140,9 @@ export const mutants: readonly Mutant[] = [
     find: 'r.amnesiacUpTo === NO_CONFIGURATION',
     replace: 'r.config === 0',
     breaks: 'An empty voter that knows only former members wakes its group.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'is none of them' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'is none of them' },
+    ],
   },
   {
     id: 'slow-pulls-first-member-wakes-no-host',
@@ -139,7 +150,9 @@ export const mutants: readonly Mutant[] = [
     find: 'seekLeader(r)\n    wakeAgain(r)',
     replace: 'seekLeader(r)',
     breaks: 'An empty voter wakes its group if the others of its first members are gone.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'is one of them' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'is one of them' },
+    ],
   },
   {
     id: 'slow-pulls-early-parts-without-limit',
@@ -147,7 +160,9 @@ export const mutants: readonly Mutant[] = [
     find: 'DONORS_MAX * bytesOf(stretch.entries) >=',
     replace: '0 >=',
     breaks: 'Entries that arrive early are limited in bytes.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'limited in bytes' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'limited in bytes' },
+    ],
   },
   {
     id: 'slow-pulls-old-snapshot-ends-wakes',
@@ -155,7 +170,9 @@ export const mutants: readonly Mutant[] = [
     find: 'seekGroup(r, fetch.donor)',
     replace: 'stopPull(r)',
     breaks: 'An empty voter goes on at once after a snapshot that does not name it.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'before it joined' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'before it joined' },
+    ],
   },
   {
     id: 'slow-pulls-old-removal-ends-wakes',
@@ -163,7 +180,9 @@ export const mutants: readonly Mutant[] = [
     find: 'wakeAgain(r)\n  } else if (joining(r))',
     replace: '} else if (joining(r))',
     breaks: 'An empty voter wakes its group, also when it has learned of an earlier removal.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'added again' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'added again' },
+    ],
   },
   {
     id: 'slow-pulls-old-entries-end-wakes',
@@ -171,7 +190,12 @@ export const mutants: readonly Mutant[] = [
     find: ' || wakesHosts(r)',
     replace: ' || (wakesHosts(r) && seeks(r))',
     breaks: 'An empty voter wakes its group, also with a complete old log that does not name it.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'fetched all entries' }],
+    killedBy: [
+      {
+        file: 'packages/paxos/test/replication/silent-donors.test.ts',
+        name: 'fetched all entries',
+      },
+    ],
   },
   {
     id: 'slow-pulls-old-leader-ends-wakes',
@@ -179,7 +203,9 @@ export const mutants: readonly Mutant[] = [
     find: '  actLater(r)\n',
     replace: '  actLater(r)\n  r.actAt = Number.POSITIVE_INFINITY\n',
     breaks: 'An empty voter wakes its group, also when an old configuration had a leader.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'reported a leader' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'reported a leader' },
+    ],
   },
   {
     id: 'slow-pulls-restart-ends-wakes',
@@ -188,7 +214,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (false) {',
     breaks: 'An empty voter wakes its group, also after a restart with an old membership.',
     killedBy: [
-      { file: 'packages/paxos/test/silent-donors.test.ts', name: 'restarts with members' },
+      {
+        file: 'packages/paxos/test/replication/silent-donors.test.ts',
+        name: 'restarts with members',
+      },
     ],
   },
   {
@@ -197,7 +226,9 @@ export const mutants: readonly Mutant[] = [
     find: "(r.role === 'follower' && r.isVoter)",
     replace: "(r.role === 'follower' && r.isVoter && r.leftoverFrom === undefined)",
     breaks: 'A voter misses its leader, also when the last message has repaired its log.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'the last message' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'the last message' },
+    ],
   },
   {
     id: 'slow-pulls-empty-voter-starts-campaigns',
@@ -206,7 +237,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'isContent(r) || mayCount(r) ? m.round : m.round',
     breaks: 'A voter campaigns only if those that answer can elect it.',
     killedBy: [
-      { file: 'packages/paxos/test/flexible-quorums.test.ts', name: 'completes no quorum' },
+      {
+        file: 'packages/paxos/test/membership/flexible-quorums.test.ts',
+        name: 'completes no quorum',
+      },
     ],
   },
   {
@@ -215,7 +249,9 @@ export const mutants: readonly Mutant[] = [
     find: '  if (r.avoidsLeading) r.timeouts += 1\n',
     replace: '',
     breaks: 'A draining voter leads where no other can, also if another keeps campaigning.',
-    killedBy: [{ file: 'packages/paxos/test/silent-donors.test.ts', name: 'keep failing' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/silent-donors.test.ts', name: 'keep failing' },
+    ],
   },
   {
     id: 'slow-pulls-keeps-to-follower',
@@ -224,7 +260,9 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A follower whose snapshot cannot be read does not keep a replica from that of the leader.',
-    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'prefers the snapshot' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/catching-up.test.ts', name: 'prefers the snapshot' },
+    ],
   },
   {
     id: 'slow-pulls-leader-not-asked',
@@ -232,7 +270,12 @@ export const mutants: readonly Mutant[] = [
     find: '(isCovered && r.fetch?.leader !== from)',
     replace: 'isCovered',
     breaks: 'An empty replica asks its leader for a snapshot while it fetches one from a follower.',
-    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks the leader while' }],
+    killedBy: [
+      {
+        file: 'packages/paxos/test/replication/catching-up.test.ts',
+        name: 'asks the leader while',
+      },
+    ],
   },
   {
     id: 'slow-pulls-leader-replaces-own-offer',
@@ -240,7 +283,9 @@ export const mutants: readonly Mutant[] = [
     find: ' && fetch.donor !== from) r.fetch',
     replace: ') r.fetch',
     breaks: 'A leader that takes snapshots faster than they travel does not restart a transfer.',
-    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'prefers the snapshot' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/catching-up.test.ts', name: 'prefers the snapshot' },
+    ],
   },
   {
     id: 'slow-pulls-any-leader-preferred',
@@ -248,7 +293,12 @@ export const mutants: readonly Mutant[] = [
     find: 'fetch?.ballot === ballot &&',
     replace: 'fetch !== undefined && ballot > 0 &&',
     breaks: 'Two leaders do not take turns as the donor of a snapshot.',
-    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks the leader while' }],
+    killedBy: [
+      {
+        file: 'packages/paxos/test/replication/catching-up.test.ts',
+        name: 'asks the leader while',
+      },
+    ],
   },
   {
     id: 'slow-pulls-failed-donor-asked-again',
@@ -257,7 +307,9 @@ export const mutants: readonly Mutant[] = [
     replace:
       '  r.out.send(fetch.donor, { type: `pull`, config: 0, ballot: 0, first: 1, last: 0 })\n  if (times % FAILURES_MAX !== 0) return\n',
     breaks: 'An empty replica does not keep to a donor whose snapshot it could not fetch.',
-    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks the next sender' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/catching-up.test.ts', name: 'asks the next sender' },
+    ],
   },
   {
     id: 'slow-pulls-only-donor-forgotten',
@@ -265,7 +317,9 @@ export const mutants: readonly Mutant[] = [
     find: ' ?? r.failedDonor',
     replace: '',
     breaks: 'An empty replica that reaches only a follower catches up after a failed transfer.',
-    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'asks a failed donor' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/catching-up.test.ts', name: 'asks a failed donor' },
+    ],
   },
   {
     id: 'slow-pulls-failure-puts-off-campaign',
@@ -273,6 +327,8 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.config === 0) actLater(r)',
     replace: 'actLater(r)',
     breaks: 'Snapshots that fail do not keep a voter from looking for a leader.',
-    killedBy: [{ file: 'packages/paxos/test/catching-up.test.ts', name: 'does not put off' }],
+    killedBy: [
+      { file: 'packages/paxos/test/replication/catching-up.test.ts', name: 'does not put off' },
+    ],
   },
 ]

@@ -7,7 +7,7 @@ export const mutants: readonly Mutant[] = [
     find: '        window.size = 1\n',
     replace: '',
     breaks: 'Groups repeat their late requests for chunks until no answer is in time any more.',
-    killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'raft' }],
+    killedBy: [{ file: 'tests/integration/test/snapshots/slow-snapshots.test.ts', name: 'raft' }],
   },
   {
     id: 'slow-snapshots-deadline-ignores-size',
@@ -15,7 +15,9 @@ export const mutants: readonly Mutant[] = [
     find: 'const SLOW_BYTES_PER_MS = 16',
     replace: 'const SLOW_BYTES_PER_MS = Infinity',
     breaks: 'No snapshot arrives over a line on which a chunk takes more than five seconds.',
-    killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'gets chunks of' }],
+    killedBy: [
+      { file: 'tests/integration/test/snapshots/slow-snapshots.test.ts', name: 'gets chunks of' },
+    ],
   },
   {
     id: 'slow-snapshots-full-disk-is-reported',
@@ -23,7 +25,9 @@ export const mutants: readonly Mutant[] = [
     find: 'const FULL_WAIT_MS = 300_000',
     replace: 'const FULL_WAIT_MS = 0',
     breaks: 'A follower with a full disk makes its leader take one snapshot after the other.',
-    killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'with a full disk' }],
+    killedBy: [
+      { file: 'tests/integration/test/snapshots/slow-snapshots.test.ts', name: 'with a full disk' },
+    ],
   },
   {
     id: 'slow-snapshots-full-disk-is-forgotten',
@@ -33,7 +37,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A follower with a full disk makes its leader copy a durable state machine every minute.',
     killedBy: [
-      { file: 'tests/integration/test/slow-snapshots.test.ts', name: 'no further copies' },
+      {
+        file: 'tests/integration/test/snapshots/slow-snapshots.test.ts',
+        name: 'no further copies',
+      },
     ],
   },
   {
@@ -50,7 +57,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || this.#served.mayAwaitTurn(hold.count)',
     replace: '',
     breaks: 'A donor drops the copies of groups that wait their turns on a slow line.',
-    killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'wait their turns' }],
+    killedBy: [
+      { file: 'tests/integration/test/snapshots/slow-snapshots.test.ts', name: 'wait their turns' },
+    ],
   },
   {
     id: 'slow-snapshots-dropped-during-a-chunk',
@@ -59,7 +68,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'SILENCE_MS',
     breaks: 'A donor drops its copy while a large chunk travels.',
     killedBy: [
-      { file: 'tests/integration/test/slow-snapshots.test.ts', name: 'have large chunks' },
+      {
+        file: 'tests/integration/test/snapshots/slow-snapshots.test.ts',
+        name: 'have large chunks',
+      },
     ],
   },
   {
@@ -92,7 +104,9 @@ export const mutants: readonly Mutant[] = [
     find: '(await context.log.snapshotWriter(meta)).close()',
     replace: '(await context.log.snapshotWriter(meta)).close({ keep: true })',
     breaks: 'The part of a snapshot that is no longer offered keeps a disk full.',
-    killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'frees the part' }],
+    killedBy: [
+      { file: 'tests/integration/test/snapshots/slow-snapshots.test.ts', name: 'frees the part' },
+    ],
   },
   {
     id: 'slow-snapshots-full-disk-wait-only-once',
@@ -109,7 +123,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'const ABANDONED_MS = Infinity',
     breaks: 'The part of a snapshot whose donor has failed leaves no room for entries.',
     killedBy: [
-      { file: 'tests/integration/test/slow-snapshots.test.ts', name: 'no room for entries' },
+      {
+        file: 'tests/integration/test/snapshots/slow-snapshots.test.ts',
+        name: 'no room for entries',
+      },
     ],
   },
   {
@@ -119,7 +136,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'false',
     breaks:
       'A snapshot that the core ignores takes the room of the next one, and the log fills the disk.',
-    killedBy: [{ file: 'tests/integration/test/slow-snapshots.test.ts', name: 'have overtaken' }],
+    killedBy: [
+      { file: 'tests/integration/test/snapshots/slow-snapshots.test.ts', name: 'have overtaken' },
+    ],
   },
   {
     id: 'slow-snapshots-named-snapshot-goes',
@@ -153,7 +172,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A snapshot whose request is replaced while it is synced takes the room of the next one.',
     killedBy: [
-      { file: 'tests/integration/test/slow-snapshots.test.ts', name: 'while it is synced' },
+      {
+        file: 'tests/integration/test/snapshots/slow-snapshots.test.ts',
+        name: 'while it is synced',
+      },
     ],
   },
   {

@@ -1,7 +1,9 @@
 // Groups that wait for ever: for an election on slow or damaged disks or beside a removed replica, or for their first snapshot.
 import type { Mutant } from '../src/mutant.ts'
 
-const both = (name: string) => [{ file: 'tests/integration/test/compound-faults.test.ts', name }]
+const both = (name: string) => [
+  { file: 'tests/integration/test/simulation/cores/compound-faults.test.ts', name },
+]
 
 export const mutants: readonly Mutant[] = [
   {
@@ -35,7 +37,9 @@ export const mutants: readonly Mutant[] = [
     replace:
       'r.durableSeq < r.voteSeq && r.membership.voters.length === 1) resetElectionDeadline(r)',
     breaks: 'A candidate whose disk stores no vote does not depose one leader after another.',
-    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'deposes no successor' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'deposes no successor' },
+    ],
   },
   {
     id: 'stalled-groups-outsider-without-members',
@@ -43,7 +47,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!knowsRole(r)) return false',
     replace: 'if (r.now < 0 && !knowsRole(r)) return false',
     breaks: 'A replica that knows no members takes no candidate for a removed one.',
-    killedBy: [{ file: 'packages/raft/test/pairs.test.ts', name: 'after it has lost an entry' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/pairs.test.ts', name: 'after it has lost an entry' },
+    ],
   },
   {
     id: 'stalled-groups-last-leader-elects-removed',
@@ -51,7 +57,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (keepsLead(r, m)) return false',
     replace: 'if (r.now < 0 && keepsLead(r, m)) return false',
     breaks: 'The last leader of two stays that beside a removed voter.',
-    killedBy: [{ file: 'packages/raft/test/pairs.test.ts', name: 'no vote to a removed voter' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/pairs.test.ts', name: 'no vote to a removed voter' },
+    ],
   },
   {
     id: 'stalled-groups-outsider-raises-term',
@@ -59,7 +67,9 @@ export const mutants: readonly Mutant[] = [
     find: '!r.options.preVote && isOutsider(r, m)',
     replace: 'm.transfer && isOutsider(r, m)',
     breaks: 'A removed replica without pre-vote prevents no election.',
-    killedBy: [{ file: 'packages/raft/test/scenarios.test.ts', name: 'a removed voter without' }],
+    killedBy: [
+      { file: 'packages/raft/test/scenarios/scenarios.test.ts', name: 'a removed voter without' },
+    ],
   },
   {
     id: 'stalled-groups-removed-outruns-draining',
@@ -68,7 +78,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.setbacks < 0',
     breaks:
       'Without pre-vote, a draining voter leads where no other can, also beside a removed one.',
-    killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'outruns' }],
+    killedBy: [{ file: 'packages/raft/test/election/removed-candidate.test.ts', name: 'outruns' }],
   },
   {
     id: 'stalled-groups-draining-removed-races',
@@ -76,7 +86,9 @@ export const mutants: readonly Mutant[] = [
     find: 'r.setbacks > SETBACKS_MAX',
     replace: 'r.setbacks >= 0',
     breaks: 'Without pre-vote, a removed replica that drains campaigns less often than the voters.',
-    killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'stays slow' }],
+    killedBy: [
+      { file: 'packages/raft/test/election/removed-candidate.test.ts', name: 'stays slow' },
+    ],
   },
   {
     id: 'stalled-groups-refused-for-ever',
@@ -84,7 +96,7 @@ export const mutants: readonly Mutant[] = [
     find: 'else noteSetback(r)',
     replace: '',
     breaks: 'Without pre-vote, refused votes end the longer wait of a voter that should not lead.',
-    killedBy: [{ file: 'packages/raft/test/removed-candidate.test.ts', name: 'outruns' }],
+    killedBy: [{ file: 'packages/raft/test/election/removed-candidate.test.ts', name: 'outruns' }],
   },
   {
     id: 'stalled-groups-votes-in-vain-for-ever',
@@ -92,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     find: '  noteSetback(r)\n',
     replace: '',
     breaks: 'Without pre-vote, a voter that should not lead outruns a candidate that cannot win.',
-    killedBy: [{ file: 'packages/raft/test/hopeless-candidate.test.ts', name: 'outruns' }],
+    killedBy: [{ file: 'packages/raft/test/election/hopeless-candidate.test.ts', name: 'outruns' }],
   },
   {
     id: 'stalled-groups-setbacks-of-willing-voter',
@@ -100,7 +112,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.avoidsLeading || r.standsIn) r.setbacks += 1',
     replace: 'r.setbacks += 1',
     breaks: 'Votes that a voter gave before it began to drain do not end its longer wait.',
-    killedBy: [{ file: 'packages/raft/test/hopeless-candidate.test.ts', name: 'six votes' }],
+    killedBy: [
+      { file: 'packages/raft/test/election/hopeless-candidate.test.ts', name: 'six votes' },
+    ],
   },
   {
     id: 'stalled-groups-pair-waits-for-lost-entry',
@@ -109,7 +123,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'whole.length > inspectQuorum(',
     breaks:
       'Two voters of Paxos have a leader where one cannot read an entry that the other never got.',
-    killedBy: [{ file: 'packages/paxos/test/scenarios.test.ts', name: 'two voters go on' }],
+    killedBy: [
+      { file: 'packages/paxos/test/scenarios/scenarios.test.ts', name: 'two voters go on' },
+    ],
   },
   {
     id: 'stalled-groups-first-snapshot-once',

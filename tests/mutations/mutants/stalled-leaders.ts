@@ -1,7 +1,7 @@
 // A leader whose disk completes no write, or no read.
 import type { Mutant } from '../src/mutant.ts'
 
-const killedBy = ['tests/integration/test/stalled-disk.test.ts']
+const killedBy = ['tests/integration/test/recovery/stalled-disk.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {
@@ -50,7 +50,7 @@ export const mutants: readonly Mutant[] = [
     find: "if (r.role === 'leader') r.out.send(to, message)",
     replace: 'if (false) r.out.send(to, message)',
     breaks: 'A leader with a stalled disk still asks for a promise that it lacks.',
-    killedBy: ['packages/paxos/test/slow-disk.test.ts'],
+    killedBy: ['packages/paxos/test/replication/slow-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-donor-waits',
@@ -58,7 +58,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (prev + entries.length <= r.decided)',
     replace: 'if (false)',
     breaks: 'A replica with a stalled disk still gives decided entries.',
-    killedBy: ['packages/paxos/test/slow-disk.test.ts'],
+    killedBy: ['packages/paxos/test/replication/slow-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-undecided-given-at-once',
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (prev + entries.length <= r.decided)',
     replace: 'if (prev <= r.decided)',
     breaks: 'An answer with undecided entries waits for the disk.',
-    killedBy: ['packages/paxos/test/catching-up.test.ts'],
+    killedBy: ['packages/paxos/test/replication/catching-up.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-entries-overtake-transfer',
@@ -74,7 +74,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.transferring && r.durableSeq < r.promiseSeq)',
     replace: 'if (false)',
     breaks: 'Fetched entries do not make a transfer wait for the old lease.',
-    killedBy: ['packages/paxos/test/slow-disk.test.ts'],
+    killedBy: ['packages/paxos/test/replication/slow-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-raft-keeps-old-entries',
@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
     find: 'p.reading !== 0',
     replace: 'false',
     breaks: 'A leader is replaced if a needed voter waits for entries from its stalled disk.',
-    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+    killedBy: ['packages/raft/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-raft-keeps-snapshot',
@@ -90,7 +90,7 @@ export const mutants: readonly Mutant[] = [
     find: 'hasWitness(id) || awaitsRead(r, id) || awaitsSnapshot(r, id)',
     replace: 'hasWitness(id) || awaitsRead(r, id)',
     breaks: 'A leader is replaced if a needed voter waits for a snapshot from its stalled disk.',
-    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+    killedBy: ['packages/raft/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-raft-keeps-removal',
@@ -98,7 +98,7 @@ export const mutants: readonly Mutant[] = [
     find: 'membership.outgoing.length <= 2',
     replace: 'membership.outgoing.length <= 3',
     breaks: 'A leader of three does not wait for its disk to leave the group to one voter.',
-    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+    killedBy: ['packages/raft/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-stays-in-the-end',
@@ -107,9 +107,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'STALLED_ATTEMPTS = 600',
     breaks: 'A leader with a stalled disk steps down in the end without a willing successor.',
     killedBy: [
-      { file: 'packages/raft/test/stalled-disk.test.ts', name: 'in the end' },
+      { file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'in the end' },
       {
-        file: 'tests/integration/test/stalled-disk.test.ts',
+        file: 'tests/integration/test/recovery/stalled-disk.test.ts',
         name: 'paxos a leader steps down in the end',
       },
     ],
@@ -121,7 +121,9 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A leader with a stalled disk stays if the voters that answer can commit but not elect.',
-    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'commit but not elect' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'commit but not elect' },
+    ],
   },
   {
     id: 'stalled-leaders-raft-leaves-without-zone',
@@ -129,7 +131,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && !staysForZone(r)',
     replace: '',
     breaks: 'A leader that misses a needed zone does not leave for the read of a peer.',
-    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'lost zone' }],
+    killedBy: [{ file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'lost zone' }],
   },
   {
     id: 'stalled-leaders-never-steps-down',
@@ -138,8 +140,8 @@ export const mutants: readonly Mutant[] = [
     replace: 'return false &&',
     breaks: 'A leader with a stalled disk steps down if its transfer fails.',
     killedBy: [
-      'packages/paxos/test/stalled-disk.test.ts',
-      'packages/raft/test/stalled-disk.test.ts',
+      'packages/paxos/test/recovery/stalled-disk.test.ts',
+      'packages/raft/test/recovery/stalled-disk.test.ts',
     ],
   },
   {
@@ -148,7 +150,7 @@ export const mutants: readonly Mutant[] = [
     find: 'p.reading !== 0',
     replace: 'false',
     breaks: 'A leader is replaced if a needed voter waits for entries from its stalled disk.',
-    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-keeps-stop-sign',
@@ -156,7 +158,7 @@ export const mutants: readonly Mutant[] = [
     find: 'to === id &&',
     replace: 'false &&',
     breaks: 'A leader is replaced if a needed voter waits for a stop-sign from its stalled disk.',
-    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-leaves-no-leader',
@@ -164,7 +166,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && othersCanElect(r)',
     replace: '',
     breaks: 'A leader with a stalled disk stays if no other can be elected.',
-    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-raft-leaves-no-leader',
@@ -172,7 +174,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && p.match <= heir.match',
     replace: '',
     breaks: 'A leader with a stalled disk stays if no other can be elected.',
-    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+    killedBy: ['packages/raft/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-applying-unwatched',
@@ -188,7 +190,7 @@ export const mutants: readonly Mutant[] = [
     find: 'peerWaits)',
     replace: 'false)',
     breaks: 'A leader is replaced if the others wait for a read of its disk.',
-    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+    killedBy: ['packages/raft/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-raft-slow-reads-leave',
@@ -204,7 +206,7 @@ export const mutants: readonly Mutant[] = [
     find: 'peerWaits)',
     replace: 'false)',
     breaks: 'A leader is replaced if the others wait for a read of its disk.',
-    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-slow-reads-leave',
@@ -220,7 +222,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (cannotApply(r)) return 0\n',
     replace: '',
     breaks: 'Leadership does not go to a voter that cannot read what it has to apply.',
-    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-adopts-unread',
@@ -228,7 +230,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && readsForCandidate(r)',
     replace: ' && false',
     breaks: 'A voter that cannot read its log does not hold up one election after the other.',
-    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-promises-unread',
@@ -236,7 +238,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.now < r.abstainsUntil',
     replace: 'false',
     breaks: 'No candidate waits for the entries of a leader that resigned for its disk.',
-    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-paxos-dead-receiver',
@@ -244,7 +246,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && !isLost',
     replace: '',
     breaks: 'A leader with a stalled disk does not count on a voter that is down.',
-    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-raft-returns-unread',
@@ -252,7 +254,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (r.unreadBeats > 0) return 0\n',
     replace: '',
     breaks: 'Leadership does not return by priority to a disk that answers no read.',
-    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+    killedBy: ['packages/raft/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-step-down-forgets-read',
@@ -260,7 +262,7 @@ export const mutants: readonly Mutant[] = [
     find: 'counts[count] += 1',
     replace: 'counts[count] = hasTried ? 0 : counts[count] + 1',
     breaks: 'Leadership does not return by priority to a voter that stepped down for a read.',
-    killedBy: ['packages/raft/test/stalled-disk.test.ts'],
+    killedBy: ['packages/raft/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-serving-leaves',
@@ -276,7 +278,7 @@ export const mutants: readonly Mutant[] = [
     find: " || count === 'unreadBeats'",
     replace: '',
     breaks: 'A Paxos leader that answers no read steps down beside a voter of priority 0.',
-    killedBy: ['packages/paxos/test/stalled-disk.test.ts'],
+    killedBy: ['packages/paxos/test/recovery/stalled-disk.test.ts'],
   },
   {
     id: 'stalled-leaders-raft-hibernates-unread',
@@ -300,7 +302,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && !staysToReadmit(r)',
     replace: '',
     breaks: 'A leader with a stalled disk stays while a member waits to be readmitted.',
-    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'readmitted' }],
+    killedBy: [{ file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'readmitted' }],
   },
   {
     id: 'stalled-leaders-raft-stays-for-any-readmission',
@@ -308,7 +310,9 @@ export const mutants: readonly Mutant[] = [
     find: ' && !staysToReadmit(r)',
     replace: ' && !readmits(r)',
     breaks: 'A member without state holds no stalled leader if the others can elect one.',
-    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'new learner has died' }],
+    killedBy: [
+      { file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'new learner has died' },
+    ],
   },
   {
     id: 'stalled-leaders-raft-hibernates-before-readmission',
@@ -316,6 +320,6 @@ export const mutants: readonly Mutant[] = [
     find: ' && !readmits(r)',
     replace: '',
     breaks: 'A leader does not hibernate while a member waits to be readmitted.',
-    killedBy: [{ file: 'packages/raft/test/stalled-disk.test.ts', name: 'readmission' }],
+    killedBy: [{ file: 'packages/raft/test/recovery/stalled-disk.test.ts', name: 'readmission' }],
   },
 ]

@@ -3,7 +3,7 @@ import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/runtime/src'
 const tests = (name: string): Mutant['killedBy'] => [
-  { file: 'tests/integration/test/stalled-state-machine.test.ts', name },
+  { file: 'tests/integration/test/recovery/stalled-state-machine.test.ts', name },
 ]
 
 export const mutants: readonly Mutant[] = [

@@ -9,7 +9,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'ignore',
     breaks: 'A leader whose disk answers no read of a snapshot lets another voter lead.',
     killedBy: [
-      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'never ends' },
+      {
+        file: 'tests/integration/test/snapshots/stalled-snapshot-read.test.ts',
+        name: 'never ends',
+      },
     ],
   },
   {
@@ -19,7 +22,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A leader that should not lead leaves before its first commit.',
     killedBy: [
-      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'first commit' },
+      {
+        file: 'tests/integration/test/snapshots/stalled-snapshot-read.test.ts',
+        name: 'first commit',
+      },
     ],
   },
   {
@@ -29,7 +35,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A leader that should not lead leaves before its first commit.',
     killedBy: [
-      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'first commit' },
+      {
+        file: 'tests/integration/test/snapshots/stalled-snapshot-read.test.ts',
+        name: 'first commit',
+      },
     ],
   },
   {
@@ -39,7 +48,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.change !== undefined',
     breaks: 'A leader that should not lead leaves a change of members that does not commit.',
     killedBy: [
-      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'change of members' },
+      {
+        file: 'tests/integration/test/snapshots/stalled-snapshot-read.test.ts',
+        name: 'change of members',
+      },
     ],
   },
   {
@@ -49,7 +61,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.change !== undefined',
     breaks: 'A leader that should not lead leaves a change of members that does not commit.',
     killedBy: [
-      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'change of members' },
+      {
+        file: 'tests/integration/test/snapshots/stalled-snapshot-read.test.ts',
+        name: 'change of members',
+      },
     ],
   },
   {
@@ -60,7 +75,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A caller that repeats a change of members does not hold a leader that should not lead.',
     killedBy: [
-      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'between attempts' },
+      {
+        file: 'tests/integration/test/snapshots/stalled-snapshot-read.test.ts',
+        name: 'between attempts',
+      },
     ],
   },
   {
@@ -71,7 +89,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A caller that repeats a change of members does not hold a leader that should not lead.',
     killedBy: [
-      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'between attempts' },
+      {
+        file: 'tests/integration/test/snapshots/stalled-snapshot-read.test.ts',
+        name: 'between attempts',
+      },
     ],
   },
   {
@@ -80,7 +101,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || r.avoidsLeading',
     replace: ' || (r.avoidsLeading && !r.sealed)',
     breaks: 'A leader that should not lead leaves an adopted stop-sign that it cannot decide.',
-    killedBy: [{ file: 'packages/paxos/test/adopted-stop-sign.test.ts', name: 'should not lead' }],
+    killedBy: [
+      { file: 'packages/paxos/test/membership/adopted-stop-sign.test.ts', name: 'should not lead' },
+    ],
   },
   {
     id: 'stalled-snapshots-change-never-overdue',
@@ -89,7 +112,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.now < 0',
     breaks: 'A leader that should not lead leaves a change of members that does not commit.',
     killedBy: [
-      { file: 'tests/integration/test/stalled-snapshot-read.test.ts', name: 'change of members' },
+      {
+        file: 'tests/integration/test/snapshots/stalled-snapshot-read.test.ts',
+        name: 'change of members',
+      },
     ],
   },
 ]

@@ -2,7 +2,9 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const file = 'packages/core/src/algorithm/transfer.ts'
-const killer = (name: string) => [{ file: 'tests/integration/test/steady-writes.test.ts', name }]
+const killer = (name: string) => [
+  { file: 'tests/integration/test/consensus/steady-writes.test.ts', name },
+]
 
 export const mutants: readonly Mutant[] = [
   {
@@ -59,7 +61,9 @@ export const mutants: readonly Mutant[] = [
     find: 'r.log.lastIndex - Math.min(...matched)',
     replace: 'change.lag - Math.min(...matched)',
     breaks: 'A change whose new voter falls behind is given up.',
-    killedBy: [{ file: 'packages/raft/test/changes.test.ts', name: 'while the log grows' }],
+    killedBy: [
+      { file: 'packages/raft/test/membership/changes.test.ts', name: 'while the log grows' },
+    ],
   },
   {
     id: 'steady-writes-voter-never-readmitted',

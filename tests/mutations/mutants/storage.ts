@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return this.#low || !this.#room',
     replace: 'return !this.#room',
     breaks: 'A host whose disk is nearly full knows it before it is full, and lets others lead.',
-    killedBy: ['tests/integration/test/sim-low-space.test.ts'],
+    killedBy: ['tests/integration/test/simulation/hosts/low-space.test.ts'],
   },
   {
     id: 'storage-moved-entries-not-synced',

@@ -48,7 +48,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'void id',
     breaks: 'An unreadable snapshot at the commit index does not stop writes.',
     killedBy: [
-      { file: 'tests/integration/test/unreadable-snapshot.test.ts', name: 'with the same bytes' },
+      {
+        file: 'tests/integration/test/snapshots/unreadable-snapshot.test.ts',
+        name: 'with the same bytes',
+      },
     ],
   },
   {
@@ -58,7 +61,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'index <= newest',
     breaks: 'A snapshot at the same index replaces an unreadable one.',
     killedBy: [
-      { file: 'tests/integration/test/unreadable-snapshot.test.ts', name: 'with other bytes' },
+      {
+        file: 'tests/integration/test/snapshots/unreadable-snapshot.test.ts',
+        name: 'with other bytes',
+      },
     ],
   },
   {
@@ -68,7 +74,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'index <= newest',
     breaks: 'A snapshot at the same index replaces an unreadable one.',
     killedBy: [
-      { file: 'tests/integration/test/unreadable-snapshot.test.ts', name: 'with other bytes' },
+      {
+        file: 'tests/integration/test/snapshots/unreadable-snapshot.test.ts',
+        name: 'with other bytes',
+      },
     ],
   },
   {

@@ -169,7 +169,7 @@ export const mutants: readonly Mutant[] = [
     find: "  rejectUnknownOptions(options, OPTIONS, 'webSocketDialer')\n",
     replace: '',
     breaks: 'A page is told of an option that its dialer does not have.',
-    killedBy: ['tests/integration/test/misspelt-options.test.ts'],
+    killedBy: ['tests/integration/test/composition/misspelt-options.test.ts'],
   },
   {
     id: 'transport-end-of-another',

@@ -1,0 +1,490 @@
+// Phase 2 at one replica: the limits of proposals and streams, repetition after a loss, what counts as
+// decided, and what the replica reports about it.
+import type { Limits, NodeId } from '@quorate/core'
+import { decode, membershipOf } from '@quorate/core'
+import { describe, expect, test } from 'vitest'
+import type { Accepted, PaxosMessage, PaxosQuorums, Promise1b } from '../../src/index.ts'
+import { hardStateCodec } from '../../src/state/hard-state.ts'
+import {
+  abc,
+  accept,
+  accepted,
+  ballot,
+  entriesOf,
+  promise,
+  pulled,
+  snapshotAt,
+  stopSign,
+} from '../edges/edge-bench.ts'
+import {
+  Recorded,
+  a1,
+  b1,
+  bare,
+  beat,
+  c2,
+  candidate,
+  five,
+  follower,
+  leader,
+  prepare,
+  withLearner,
+} from '../support/recorded.ts'
+
+const gapAfter = (index: number): Accepted => ({ ...(accepted(a1, index) as Accepted), gap: true })
+
+describe('a proposal', () => {
+  test('is refused by a replica that does not lead, which names the leader that it knows', () => {
+    for (const [r, known] of [
+      [follower(), 'b'],
+      [candidate(), undefined],
+    ] as const) {
+      for (const call of [r.propose(1), r.change(abc), r.transfer('c')]) {
+        expect(r.outcome(call)).toMatchObject({ code: 'NOT_LEADER', leader: known })
+      }
+      expect(r.status.lastIndex).toBe(0)
+    }
+  })
+
+  test.each<[Partial<Limits>, number[], number[], string | undefined]>([
+    [{}, [], [], 'INVALID_ARGUMENT'],
+    [{ commandBytesMax: 10 }, [], [10, 10], undefined],
+    [{ commandBytesMax: 10 }, [], [10, 11], 'LIMIT_EXCEEDED'],
+    [{ batchCommandsMax: 2 }, [], [1, 1], undefined],
+    [{ batchCommandsMax: 2 }, [], [1, 1, 1], 'LIMIT_EXCEEDED'],
+    [{ pendingCallsMax: 3 }, [1], [1, 1], undefined],
+    [{ pendingCallsMax: 3 }, [1, 1], [1, 1], 'PROPOSAL_DROPPED'],
+    [{ uncommittedBytesMax: 10 }, [2, 3], [2, 3], undefined],
+    [{ uncommittedBytesMax: 10 }, [2, 3], [3, 3], 'PROPOSAL_DROPPED'],
+  ])('with %j, after undecided %j, of %j bytes: %s', (limits, waiting, sizes, code) => {
+    const r = leader({ limits })
+    // Decided entries take no room.
+    r.commit([5, 5])
+    if (waiting.length > 0) r.propose(...waiting)
+    expect(r.outcome(r.propose(...sizes))?.code).toBe(code)
+    expect(r.status.lastIndex).toBe(2 + waiting.length + (code === undefined ? sizes.length : 0))
+  })
+
+  test('has the room that undecided proposals of an earlier ballot leave', () => {
+    const r = leader({ limits: { uncommittedBytesMax: 10 } })
+    r.propose(4)
+    r.from('b', bare('nack', b1))
+    r.campaign()
+    r.sync()
+    r.from('b', promise(r.status.epoch))
+    expect(r.outcome(r.propose(6))).toBeUndefined()
+    expect(r.outcome(r.propose(1))?.code).toBe('PROPOSAL_DROPPED')
+  })
+
+  test('is sent while the leader writes, and applied only once it has written', () => {
+    const r = leader({ members: withLearner })
+    r.propose(1, 1)
+    const sent = ['b', 'c', 'l'].map((to) => ({ to, prev: 0, afterPersist: false }))
+    expect(r.sent('accept')).toMatchObject(sent)
+    r.from('b', accepted(a1, 2))
+    expect(r.status.commitIndex).toBe(0)
+    r.from('c', accepted(a1, 1))
+    expect([r.status.commitIndex, r.delivered()]).toEqual([1, []])
+    r.sync()
+    expect([r.status.commitIndex, r.delivered()]).toEqual([2, [1, 2]])
+  })
+
+  test('is not decided by a partial acceptance, nor by one beyond the log', () => {
+    const r = leader({ members: five }, ['e'])
+    r.propose(1)
+    r.sync()
+    r.from('b', accepted(a1, 1))
+    r.from('c', accepted(a1, 2))
+    r.from('d', { ...(accepted(a1, 1) as Accepted), partial: true })
+    r.from('e', accepted(a1, 1))
+    r.from('x', promise(a1))
+    r.from('x', accepted(a1, 1))
+    expect(r.status.commitIndex).toBe(0)
+  })
+})
+
+test.each<[number, PaxosQuorums | undefined, number[]]>([
+  [5, undefined, [3, 3, 3, 3, 3]],
+  [4, undefined, [3, 3, 2, 2, 3]],
+  [5, { prepare: 4, accept: 2 }, [4, 2, 2, 4, 2]],
+  [5, { prepare: 2, accept: 4 }, [2, 4, 4, 2, 4]],
+  [5, { prepare: 4, accept: 4 }, [4, 4, 2, 2, 4]],
+  [5, { prepare: 5, accept: 1 }, [5, 1, 1, 5, 1]],
+  [5, { prepare: 1, accept: 5 }, [1, 5, 5, 1, 5]],
+])('%i voters with %j: to lead, decide, confirm, inspect and stay take %j', (n, quorums, sizes) => {
+  const voters = five.voters.slice(0, n)
+  const options = { members: { voters, learners: ['l'] }, paxos: { quorums, quorumReads: true } }
+  /** How many voters it takes, with the replica itself. The learner comes first, and adds nothing. */
+  const count = (enough: (peer: NodeId) => boolean): number =>
+    ['l', ...voters.slice(1)].findIndex(enough) + 1
+
+  const proposer = candidate(options)
+  proposer.sync()
+  const lead = count((id) => {
+    proposer.from(id, promise(a1))
+    return proposer.status.role === 'leader'
+  })
+  const r = leader(options)
+  r.propose(1)
+  r.sync()
+  const decide = count((id) => {
+    r.from(id, accepted(a1, 1))
+    return r.status.commitIndex === 1
+  })
+  const read = r.read()
+  const confirm = count((id) => {
+    r.confirm(id)
+    return r.outcome(read) !== undefined
+  })
+  const reader = follower(options)
+  const inspection = reader.read()
+  const token = reader.sent('inspect')[0]?.token ?? 0
+  const inspect = count((id) => {
+    reader.from(id, { type: 'inspected', config: 1, ballot: b1, token, length: 0, blank: false })
+    return reader.outcome(inspection) !== undefined
+  })
+  const stay = count((last) => {
+    const alone = leader(options)
+    for (const id of voters) if (last === 'l' || id > last) alone.answering.delete(id)
+    alone.until(1_000)
+    return alone.status.role === 'leader'
+  })
+  expect([lead, decide, confirm, inspect, stay]).toEqual(sizes)
+})
+
+test('a proposer replaces its longer log by that of a larger ballot, which it gets without a gap', () => {
+  const r = follower({ members: five }, 3, 1)
+  r.from('c', bare('nack', c2))
+  r.campaign()
+  const { epoch } = r.status
+  r.from(
+    'c',
+    promise(epoch, { accepted: c2, length: 3, decided: 1, prev: 2, entries: entriesOf(3, c2) }),
+  )
+  r.from('b', promise(epoch, { accepted: b1, length: 9 }))
+  r.sync()
+  expect(r.sent('pull')).toMatchObject([{ to: 'c', first: 2, last: 3 }])
+  const { persist } = r.from('c', pulled(epoch, 1, 1, entriesOf(2, c2, c2)))
+  expect(persist).toMatchObject({ truncateFrom: 2, append: entriesOf(2, c2, c2) })
+})
+
+describe('the stream to a peer', () => {
+  test('begins with another request where its promise was lost', () => {
+    const r = leader({}, ['c'])
+    r.confirm('c')
+    expect(r.receivers('prepare')).toEqual(['c'])
+  })
+
+  test('is probed where the first message was lost, though there are no entries', () => {
+    const r = leader({}, ['c'])
+    r.from('c', promise(a1))
+    r.answering.set('c', {})
+    r.until(100)
+    r.confirm('c')
+    expect(r.times('accept', 'c')).toEqual([0, 100])
+  })
+
+  test.each<Partial<Limits>>([{ inflightMessagesMax: 2 }, { inflightBytesMax: 20 }])(
+    'stops at %j, and goes on with each acceptance',
+    (limits) => {
+      const r = leader({ limits: { ...limits, messageBytesMax: 20 } })
+      for (let n = 0; n < 5; n++) r.propose(10)
+      expect(r.streamed('b')).toEqual([[1], [2]])
+      r.from('b', accepted(a1, 1))
+      expect(r.streamed('b')).toEqual([[1], [2], [3, 4]])
+      expect(r.streamed('c')).toEqual([[1], [2]])
+    },
+  )
+
+  test('has messages of at most messageBytesMax, or of one entry', () => {
+    const r = leader({ limits: { messageBytesMax: 20 } })
+    r.propose(10, 10, 1, 30, 10, 11)
+    expect(r.streamed('b')).toEqual([[1, 2], [3], [4], [5], [6]])
+  })
+
+  test.each([
+    [1_000, 48],
+    [30, 30],
+  ])('reads old entries once, for four messages or %i bytes', (inflightBytesMax, bytesMax) => {
+    const limits = { logWindowBytesMax: 1, messageBytesMax: 12, inflightBytesMax }
+    const r = leader({ limits }, ['c'])
+    r.commit([6, 6, 6, 6, 6])
+    const [read, ...more] = r.from('c', promise(a1)).readEntries
+    expect([read, more]).toMatchObject([{ first: 1, last: 5, bytesMax }, []])
+    const commands = [new Uint8Array(0)]
+    expect(r.step({ type: 'propose', id: 99, commands }).readEntries).toEqual([])
+    const entries = entriesOf(1, a1, a1, a1, a1, a1)
+    r.step({ type: 'entriesRead', id: read?.id as number, entries })
+    expect(r.streamed('c').slice(0, 3)).toEqual([[1, 2], [3, 4], [5]])
+  })
+
+  test.each<[string, (epoch: number) => Partial<Promise1b>, number]>([
+    ['of the adopted ballot', () => ({ accepted: b1, length: 2, decided: 1 }), 2],
+    ['of the adopted ballot, and longer', () => ({ accepted: b1, length: 9, decided: 1 }), 3],
+    ['of another ballot', () => ({ accepted: a1, length: 3, decided: 1 }), 1],
+    ['of this ballot', (epoch) => ({ accepted: epoch, length: 4, decided: 1 }), 4],
+  ])('begins after what must be equal in a log %s', (_what, standing, prev) => {
+    const r = follower({}, 3, 1)
+    r.campaign()
+    r.sync()
+    const { epoch } = r.status
+    r.from('b', promise(epoch))
+    r.propose(1, 1)
+    r.from('c', promise(epoch, standing(epoch)))
+    const prevEpoch = prev > 3 ? epoch : b1
+    expect(r.sent('accept', 'c')).toMatchObject([{ prev, prevEpoch, syncTo: 3, decided: 1 }])
+  })
+
+  test('goes back once for a gap, and again after a probe has found it still', () => {
+    const r = leader()
+    for (let n = 0; n < 4; n++) r.propose(1)
+    r.clear()
+    for (let n = 0; n < 2; n++) r.from('b', gapAfter(1))
+    r.confirm('b')
+    expect(r.streamed('b')).toEqual([[2, 3, 4]])
+    r.until(100)
+    r.from('b', gapAfter(1))
+    expect(r.streamed('b')).toEqual([[2, 3, 4], [], [2, 3, 4]])
+  })
+
+  test('is probed a heartbeat interval after entries left, however many have followed', () => {
+    const r = leader()
+    r.until(150)
+    r.propose(1)
+    r.until(240)
+    r.propose(1)
+    r.until(300)
+    expect(r.times('accept', 'b')).toEqual([150, 240, 300])
+  })
+
+  test('goes on with further reads of old entries, and then with those in memory', () => {
+    const r = leader({ limits: { logWindowBytesMax: 1 } }, ['c'])
+    r.commit([6, 6])
+    let reads = r.from('c', promise(a1)).readEntries
+    r.propose(1)
+    for (const first of [1, 2]) {
+      expect(reads).toMatchObject([{ first }])
+      reads = r.step({
+        type: 'entriesRead',
+        id: reads[0]!.id,
+        entries: entriesOf(first, a1),
+      }).readEntries
+    }
+    expect(r.streamed('c')).toEqual([[1], [2], [3]])
+  })
+
+  test('begins again where a peer reports less than it had accepted', () => {
+    const r = leader()
+    r.commit([1, 1, 1])
+    r.clear().from('b', promise(a1, { accepted: a1, length: 1 }))
+    expect(r.streamed('b')).toEqual([[2, 3]])
+    expect(r.status.peers[0]).toMatchObject({ matchIndex: 0 })
+    r.transfer('b')
+    expect(r.sent('takeOver')).toEqual([])
+  })
+
+  test('is not probed while there is nothing to send', () => {
+    const r = leader()
+    r.commit([1], ['b', 'c'])
+    r.clear().until(500)
+    expect(new Set(r.sent().map(({ type }) => type))).toEqual(new Set(['heartbeat']))
+  })
+
+  test('goes back to the last acceptance on a new connection', () => {
+    const r = leader({}, ['c'])
+    r.commit([1])
+    r.clear().step({ type: 'peerReachable', peer: 'b' })
+    r.propose(1)
+    r.propose(1)
+    for (const peer of ['b', 'c', 'x']) r.step({ type: 'peerReachable', peer })
+    expect(r.streamed('b')).toEqual([[], [2], [3], [2, 3]])
+    expect(r.receivers('prepare')).toEqual(['c'])
+  })
+
+  test('reports the decided index once, to those that have the entries, and not under load', () => {
+    const r = leader()
+    r.propose(1, 1)
+    r.sync()
+    r.from('b', accepted(a1, 1))
+    expect(r.sent('decide')).toEqual([])
+    for (const id of ['b', 'b']) r.from(id, accepted(a1, 2))
+    r.from('c', accepted(a1, 1))
+    expect(r.sent('decide')).toMatchObject([
+      { to: 'b', decided: 2 },
+      { to: 'c', decided: 1 },
+    ])
+  })
+})
+
+describe('a follower', () => {
+  test('writes only new entries, acknowledges them after the write, and reports a gap', () => {
+    const r = follower({}, 2)
+    const { persist } = r.from('b', accept(b1, [1, b1], entriesOf(2, b1, b1)))
+    expect(persist).toEqual({ seq: r.seq, append: entriesOf(3, b1) })
+    expect(r.from('b', accept(b1, [0, 0], entriesOf(1, b1))).persist).toBeUndefined()
+    expect(r.from('b', accept(b1, [4, b1], entriesOf(5, b1))).persist).toBeUndefined()
+    const acks = [false, false, true].map((gap) => ({ index: 3, gap, afterPersist: true }))
+    expect(r.sent()).toMatchObject(acks)
+  })
+
+  test.each<(decided: number) => PaxosMessage>([
+    (decided) => accept(b1, [0, 0], [], { decided }),
+    (decided) => beat({ decided }),
+    (decided) => ({ type: 'decide', config: 1, ballot: b1, decided }),
+  ])('takes a decided index as far as its log goes, and never back (%#)', (message) => {
+    const r = follower({}, 3)
+    const indexes = [2, 1, 9].map((decided) => {
+      r.from('b', message(decided))
+      return r.status.commitIndex
+    })
+    expect([indexes, r.delivered()]).toEqual([
+      [2, 2, 3],
+      [1, 2, 3],
+    ])
+  })
+
+  test('takes the log of a new leader in one write with its ballot, once it has all of it', () => {
+    const r = follower({}, 5, 1)
+    r.from('c', prepare(c2))
+    r.sync()
+    const part = r.clear().from('c', accept(c2, [1, b1], entriesOf(2, b1 + 1), { syncTo: 3 }))
+    expect(part.persist).toBeUndefined()
+    const { persist } = r.from('c', accept(c2, [2, b1 + 1], entriesOf(3, b1 + 1), { syncTo: 3 }))
+    expect(persist).toMatchObject({ truncateFrom: 2, append: entriesOf(2, b1 + 1, b1 + 1) })
+    expect(decode(hardStateCodec, persist?.hardState as Uint8Array).accepted).toBe(c2)
+    expect(r.sent()).toMatchObject([
+      { index: 2, partial: true },
+      { index: 3, partial: false, afterPersist: true },
+    ])
+  })
+
+  test('does not join the parts of the logs of two leaders', () => {
+    const r = follower()
+    const b3 = ballot(3, 'b')
+    r.from('c', prepare(c2))
+    r.from('c', accept(c2, [0, 0], entriesOf(1, b1), { syncTo: 2 }))
+    r.from('b', prepare(b3))
+    r.from('b', accept(b3, [1, c2], entriesOf(2, c2), { syncTo: 2 }))
+    expect(r.status.lastIndex).toBe(0)
+  })
+
+  test('delivers no more than applyBytesMax before entries are applied', () => {
+    const r = follower({ limits: { applyBytesMax: 12 } }, 5)
+    r.from('b', beat({ decided: 5 }))
+    r.from('b', beat({ decided: 5 }))
+    expect(r.delivered()).toEqual([1, 2])
+    r.step({ type: 'applied', index: 1 })
+    r.step({ type: 'applied', index: 2 })
+    expect(r.delivered()).toEqual([1, 2, 3, 4])
+  })
+
+  test.each([
+    [1_023, 999, [undefined, 1_024]],
+    [1_024, 0, [1_024, undefined]],
+    [1, 1_000, [1, undefined]],
+    [0, 1_000, [undefined, undefined]],
+  ])(
+    'with %i entries decided within %i ms stores %j with the next two writes',
+    (decided, now, stored) => {
+      const r = follower({}, 1_024)
+      r.now = now
+      const saved = [1_025, 1_026].map((index) => {
+        const message = accept(b1, [index - 1, b1], entriesOf(index, b1), {
+          decided: decided && decided + index - 1_025,
+        })
+        const bytes = r.from('b', message).persist?.hardState
+        return bytes && decode(hardStateCodec, bytes).decided
+      })
+      expect(saved).toEqual(stored)
+    },
+  )
+})
+
+describe('the status', () => {
+  test('of a leader has its log, and the progress of each peer', () => {
+    const r = leader({ members: withLearner }, ['c', 'l'])
+    r.commit([1, 1, 1])
+    r.step({ type: 'snapshotTaken', snapshot: snapshotAt(2, a1), compactTo: 1 })
+    r.propose(1, 1)
+    r.sync()
+    r.from('b', accepted(a1, 4))
+    r.until(500)
+    r.from('l', promise(a1))
+    r.until(999)
+    r.step({ type: 'tick' })
+    expect(r.status.peers.map(({ active }) => active)).toEqual([true, true, true])
+    r.until(1_000)
+    expect(r.status).toEqual({
+      id: 'a',
+      role: 'leader',
+      leader: 'a',
+      epoch: a1,
+      commitIndex: 4,
+      appliedIndex: 3,
+      firstIndex: 2,
+      lastIndex: 5,
+      membership: membershipOf(withLearner),
+      peers: [
+        { id: 'b', state: 'replicate', matchIndex: 4, nextIndex: 6, active: true },
+        { id: 'c', state: 'probe', matchIndex: 0, nextIndex: 1, active: false },
+        { id: 'l', state: 'snapshot', matchIndex: 0, nextIndex: 1, active: true },
+      ],
+    })
+  })
+
+  test('is announced as changed with each ballot, leader, membership and role, and only then', () => {
+    const r = new Recorded()
+    const sign = stopSign(2, b1, { voters: ['a', 'b'] }, 2)
+    const changed = [
+      prepare(b1),
+      prepare(b1),
+      beat(),
+      accept(b1, [0, 0], entriesOf(1, b1), { decided: 1 }),
+      beat({ happy: false }),
+      pulled(b1, 1, 2, [sign], 2),
+      pulled(b1, 1, 2, [sign], 2),
+    ].map((message) => r.from('b', message).statusChanged)
+    expect(changed).toEqual([true, false, true, false, true, true, false])
+    expect(candidate().from('b', bare('nack', c2)).statusChanged).toBe(true)
+  })
+
+  test('has the position of what is applied, with the members in force there', () => {
+    const r = follower({}, 1, 1)
+    const next = { voters: ['a', 'b'] }
+    r.from('c', pulled(c2, 1, 3, [stopSign(2, b1, next, 2), ...entriesOf(3, c2)], 2))
+    r.sync()
+    const positions = [1, 2, 3].map((index) => {
+      r.step({ type: 'applied', index })
+      return r.core.appliedPosition()
+    })
+    expect(positions).toEqual([
+      { index: 1, epoch: b1, membership: membershipOf(abc) },
+      { index: 2, epoch: b1, membership: membershipOf(next, 2) },
+      { index: 3, epoch: c2, membership: membershipOf(next, 2) },
+    ])
+  })
+})
+
+test('a tracer gets the events of a replica, each with its ballot and configuration', () => {
+  const r = follower({}, 1)
+  r.campaign()
+  r.sync()
+  const { epoch } = r.status
+  r.from('b', promise(epoch, { accepted: b1, length: 2, prev: 1, entries: entriesOf(2, b1) }))
+  r.from('b', accepted(epoch, 2))
+  r.change({ voters: ['a', 'b'] })
+  r.sync()
+  r.from('b', accepted(epoch, 3))
+  const at = { id: 'a', config: 1, ballot: epoch }
+  expect(r.events).toEqual(
+    expect.arrayContaining([
+      ['become-follower', { ...at, ballot: b1, leader: 'b' }],
+      ['in-step', { ...at, ballot: b1, index: 1 }],
+      ['prepare', { ...at, transfer: false }],
+      ['adopt', { ...at, from: 'b', accepted: b1, length: 2 }],
+      ['lead', { ...at, syncIndex: 2 }],
+      ['seal', { ...at, version: 2, index: 3 }],
+      ['configuration', { ...at, config: 2, version: 2, index: 3 }],
+    ]),
+  )
+})

@@ -1,6 +1,0 @@
-// Partial connectivity, one pattern after the other.
-import { noTracer } from '@quorate/core'
-import { test } from 'vitest'
-import { connectivity } from './connectivity.ts'
-
-test.each(Object.entries(connectivity))('%s', (_name, check) => check({ tracer: noTracer }))

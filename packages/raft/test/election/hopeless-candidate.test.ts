@@ -1,0 +1,51 @@
+// Without pre-vote, a candidate that cannot win gets every vote of the voters that could, and resets their timers.
+import { noTracer } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { follower, vote } from '../support/driven.ts'
+import type { Group } from '../scenarios/scenarios.ts'
+import { elect, groupOf, live } from '../scenarios/scenarios.ts'
+
+/** Only `a` has a change to voters that have died since, so only `b` or `c` can win. No link works yet. */
+function afterLostChange(seed: number, priority: number): Group {
+  const members = { voters: ['a', 'b', 'c'], learners: ['d', 'e'] }
+  const own = { a: { preVote: false, priority: 1 } }
+  const group = groupOf({ tracer: noTracer }, members, { preVote: false, priority }, { seed, own })
+  elect(group, 'a')
+  live(group, 500)
+  group.partition(['a'], ['b'], ['c'], ['d', 'e'])
+  group.changeMembership('a', { voters: ['a', 'd', 'e'] })
+  group.stabilize()
+  expect(group.replica('a').running.status().membership.outgoing).toEqual(['a', 'b', 'c'])
+  for (const id of ['d', 'e']) group.crash(id)
+  return group
+}
+
+function expectLeader(group: Group): void {
+  live(group, 5_000)
+  group.heal()
+  live(group, 40_000)
+  expect(group.leader()).toBeDefined()
+}
+
+test.each([1, 2, 3])('a voter of priority 0 outruns a hopeless candidate, seed %i', (seed) => {
+  expectLeader(afterLostChange(seed, 0))
+})
+
+test.each([1, 2, 3])('a draining voter outruns a hopeless candidate, seed %i', (seed) => {
+  const group = afterLostChange(seed, 1)
+  for (const id of ['b', 'c']) group.replica(id).running.avoidLeading?.(true)
+  expectLeader(group)
+})
+
+test.each([
+  ['before', 3_500],
+  ['while', 1_500],
+])('after six votes given %s it drains, a voter waits %i ms', (when, waitMs) => {
+  const a = follower({ options: { preVote: false, checkQuorum: false } })
+  a.core.avoidLeading?.(when === 'while')
+  for (let term = 2; term <= 7; term++) a.from('c', vote({ term }))
+  a.core.avoidLeading?.(true)
+  // The next vote restarts its timer.
+  a.from('c', vote({ term: 8 }))
+  expect(a.core.wakeAt).toBe(waitMs)
+})

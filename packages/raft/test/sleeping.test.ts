@@ -1,6 +1,0 @@
-// Groups that sleep and wake, one case after the other.
-import { noTracer } from '@quorate/core'
-import { test } from 'vitest'
-import { sleeping } from './sleeping.ts'
-
-test.each(Object.entries(sleeping))('%s', (_name, check) => check({ tracer: noTracer }))

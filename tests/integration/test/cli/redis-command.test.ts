@@ -1,0 +1,97 @@
+// `quorate serve --redis`: a port for Redis clients, which asks for no less than the other ports of a host.
+import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import { connect } from 'node:net'
+import type { Socket } from 'node:net'
+import { join } from 'node:path'
+import { connect as connectSecurely } from 'node:tls'
+import { promisify } from 'node:util'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { runCommand } from '../support/processes.ts'
+import type { ServedHosts } from '../support/served-hosts.ts'
+import { servedHosts } from '../support/served-hosts.ts'
+
+const GUIDE = new URL('../../../../docs/guides/secure-a-cluster.md', import.meta.url)
+let hosts: ServedHosts
+
+beforeEach(async () => {
+  hosts = await servedHosts()
+})
+afterEach(() => hosts.remove())
+
+/** Sends lines of commands, and resolves with all replies. */
+async function talk(socket: Socket, lines: string): Promise<string> {
+  let replies = ''
+  socket.on('data', (chunk: Buffer) => (replies += chunk.toString()))
+  // A host that refuses a client may end the connection at any moment.
+  socket.on('error', () => {})
+  socket.write(lines)
+  await new Promise((resolve) => socket.once('close', resolve))
+  return replies
+}
+
+/** Repeats commands that timed out on a slow machine. */
+async function talkUntilServed(port: number, lines: string): Promise<string> {
+  for (;;) {
+    const replies = await talk(connect(port, '127.0.0.1'), lines)
+    if (!/^-(CLUSTERDOWN|OUTCOME_UNKNOWN)/m.test(replies)) return replies
+  }
+}
+
+async function redisPort(...settings: string[]): Promise<number> {
+  const { redis = '' } = (await hosts.serve('--redis', '0', ...settings)) as { redis?: string }
+  return Number(new URL(redis).port)
+}
+
+it('serves Redis clients', async () => {
+  const port = await redisPort('--shards', '2')
+  const replies = await talkUntilServed(port, 'SET k v EX 60\r\nGET k\r\nQUIT\r\n')
+  expect(replies).toBe('+OK\r\n$1\r\nv\r\n+OK\r\n')
+})
+
+it('shards by slot with --redis-slots, for all clients and hosts, and keeps that choice', async () => {
+  const first = await hosts.serve('--shards', '4', '--redis-slots')
+  const port = await redisPort('--id', 'b', '--join', first.clientAddress)
+  // One slot, and two shards by the default hash.
+  const replies = await talkUntilServed(port, 'MSET k0 v k12773 w\r\nQUIT\r\n')
+  expect(replies).toBe('+OK\r\n+OK\r\n')
+  const read = await runCommand('get', 'k12773', '--connect', first.clientAddress)
+  expect(read.out.trim()).toBe('w')
+  await first.stop()
+  await expect(hosts.serve('--shards', '4')).rejects.toThrow('--redis-slots')
+})
+
+it.each([
+  ['localhost', 'localhost'],
+  ['[::1]', '::1'],
+])('sends clients of clusters to where others reach the host, %s', async (advertise, told) => {
+  const port = await redisPort('--shards', '2', '--advertise', advertise)
+  const replies = await talk(connect(port, '127.0.0.1'), 'CLUSTER SLOTS\r\nQUIT\r\n')
+  expect(replies).toContain(`\r\n${told}\r\n:${port}\r\n`)
+})
+
+it('serves only those with a certificate where the host has one', async () => {
+  const [, script = ''] = /```bash\n(.*?)```/s.exec(await readFile(GUIDE, 'utf8')) ?? []
+  const here = script.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1')
+  await promisify(execFile)('bash', ['-ec', here], { cwd: hosts.directory })
+  const file = (name: string): string => join(hosts.directory, name)
+  const tls = ['--tls-cert', file('a.crt'), '--tls-key', file('a.key'), '--tls-ca', file('ca.crt')]
+  const port = await redisPort('--shards', '2', ...tls)
+  const ca = await readFile(file('ca.crt'))
+  const [cert, key] = await Promise.all([readFile(file('ada.crt')), readFile(file('ada.key'))])
+  const host = '127.0.0.1'
+  const ping = 'PING\r\nQUIT\r\n'
+  expect(await talk(connectSecurely({ host, port, ca, cert, key }), ping)).toBe('+PONG\r\n+OK\r\n')
+  expect(await talk(connectSecurely({ host, port, ca }), ping)).toBe('')
+  expect(await talk(connect(port, host), ping)).not.toContain('PONG')
+})
+
+it('does not start where every machine could use the port', async () => {
+  const data = join(hosts.directory, 'data')
+  const command = ['serve', '--data', data, '--bind', '0.0.0.0', '--redis', '0']
+  const ports = ['--client-port', '0', '--peer-port', '0']
+  expect(await runCommand(...command, ...ports)).toMatchObject({
+    code: 8,
+    err: expect.stringContaining('set redis-password-file, or certificates') as string,
+  })
+})

@@ -1,0 +1,23 @@
+// The store with most hosts' keys in a database and its log on simulated files, under every fault, while shards
+// move, split and merge. Replicas on disk and in memory are compared all the time.
+// SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more schedules, or other ones.
+import { describe, expect, it } from 'vitest'
+import { storages } from '../hosts/storage.ts'
+import { kvSweep } from './sweep.ts'
+
+const SCHEDULES = 6
+
+describe.each(['raft', 'paxos'] as const)('the store over %s in databases', (name) => {
+  it.each(['slots', 'ranges'] as const)(
+    'keeps its promises with %s',
+    { timeout: 3_600_000 },
+    async (layout) => {
+      const result = await kvSweep(name, layout, SCHEDULES, storages.fs, true)
+      for (const failure of result.failures) console.error(failure)
+      expect(result.failures).toEqual([])
+      if (result.schedules < SCHEDULES) return
+      expect(result.decided).toBeGreaterThanOrEqual(result.schedules * 0.8)
+      for (const kind of ['crash', 'moved']) expect(result.happened).toHaveProperty([kind])
+    },
+  )
+})

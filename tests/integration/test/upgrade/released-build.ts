@@ -1,0 +1,118 @@
+// The command of the released version, built from this repository's own history, for tests in which
+// it and the present version work together.
+import { execFile } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
+import { isBuiltin } from 'node:module'
+import { join, relative, sep } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import type { Plugin } from 'esbuild'
+import { build } from 'esbuild'
+
+/** The commits that count as released, the oldest first. */
+export const RELEASED_COMMITS = [
+  'a98b7fd4dbb20f1ca77a3f28c8e579413b2b3355',
+  '7ee736471f99db6fe855dd928efbd443f5a2cba5',
+] as const
+/** Where releases have their command. */
+const COMMANDS = ['packages/quorate/src/cli.ts', 'apps/playground/src/cli.ts']
+
+const run = promisify(execFile)
+const root = fileURLToPath(new URL('../../../../', import.meta.url))
+const cache = fileURLToPath(new URL('../node_modules/.cache/released/', import.meta.url))
+
+/** Whether this copy of the repository has the released commits; a shallow clone may not. */
+export async function hasRelease(): Promise<boolean> {
+  return run('git', ['cat-file', '-e', `${RELEASED_COMMITS[0]}^{commit}`], { cwd: root }).then(
+    () => true,
+    () => false,
+  )
+}
+
+/** What was built of a release: each one file. */
+export interface Release {
+  /** The command. */
+  readonly cli: string
+  /** A module with `connect` of its `kv` and `webSocketDialer` of its `transport-ws`. */
+  readonly client: string
+}
+
+/** Builds a release, once for each text of this file. */
+export async function buildRelease(commit: string): Promise<Release> {
+  const recipe = readFileSync(fileURLToPath(import.meta.url))
+  const key = createHash('sha256').update(recipe).update(commit).digest('hex').slice(0, 12)
+  const folder = join(cache, key)
+  const release = { cli: join(folder, 'cli.js'), client: join(folder, 'client.js') }
+  if (existsSync(folder)) return release
+  await mkdir(cache, { recursive: true })
+  const sources = await mkdtemp(join(cache, 'sources-'))
+  try {
+    const archive = join(sources, 'archive.tar')
+    await run('git', ['archive', '-o', archive, commit, 'packages', 'apps'], { cwd: root })
+    await run('tar', ['-xf', archive, '-C', sources])
+    const client = join(sources, 'client.ts')
+    await writeFile(
+      client,
+      "export { connect } from '@quorate/kv'\nexport { webSocketDialer } from '@quorate/transport-ws'\n",
+    )
+    const unfinished = join(sources, 'built')
+    const cli = COMMANDS.map((path) => join(sources, path)).find((path) =>
+      existsSync(path),
+    ) as string
+    await build({
+      entryPoints: { cli, client },
+      outdir: unfinished,
+      bundle: true,
+      platform: 'node',
+      format: 'esm',
+      target: 'node20',
+      logLevel: 'error',
+      // Packages in the bundle that are no modules ask for those of Node by `require`.
+      banner: {
+        js: "import { createRequire as requireOf } from 'node:module'; const require = requireOf(import.meta.url);",
+      },
+      plugins: [fromHistory(sources)],
+    })
+    // Two runs may build at once: each finds all of it or nothing.
+    await rename(unfinished, folder).catch((error: unknown) => {
+      if (!existsSync(folder)) throw error
+    })
+  } finally {
+    await rm(sources, { recursive: true, force: true })
+  }
+  return release
+}
+
+/** Finds workspace packages in the released sources, and those of npm as they are installed now. */
+function fromHistory(sources: string): Plugin {
+  const installed = ['packages', 'apps'].flatMap((folder) =>
+    readdirSync(join(root, folder)).map((name) => join(root, folder, name)),
+  )
+  return {
+    name: 'from-history',
+    setup({ onResolve, resolve }) {
+      onResolve({ filter: /^@quorate\// }, ({ path }) => {
+        const [, name = '', ...rest] = path.split('/')
+        const folder = join(sources, 'packages', name)
+        const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8')) as {
+          exports: Record<string, Record<string, string>>
+        }
+        const entry = manifest.exports[['.', ...rest].join('/')]
+        return { path: join(folder, entry?.['@quorate/source'] ?? 'none') }
+      })
+      onResolve({ filter: /^[^./]/ }, async ({ path, importer, kind, pluginData }) => {
+        if (isBuiltin(path)) return { path, external: true }
+        if (pluginData === 'here' || !importer.startsWith(sources)) return undefined
+        const [group = '', name = ''] = relative(sources, importer).split(sep)
+        const own = join(root, group, name)
+        for (const resolveDir of [own, ...installed]) {
+          const found = await resolve(path, { resolveDir, kind, importer: '', pluginData: 'here' })
+          if (found.errors.length === 0) return found
+        }
+        return undefined
+      })
+    },
+  }
+}

@@ -1,0 +1,134 @@
+// A cluster of the released version is upgraded host by host while clients of both versions write and
+// read: no request fails, nothing acknowledged is lost, and every mix of versions works.
+import { describe, expect, it } from 'vitest'
+import type { KvClient } from '@quorate/kv'
+import type { ProcessCluster } from '../support/processes.ts'
+import { CLI, processCluster } from '../support/processes.ts'
+import type { Release } from './released-build.ts'
+import { buildRelease, hasRelease, RELEASED_COMMITS } from './released-build.ts'
+
+const IDS = ['a', 'b', 'c']
+/** Requests of each client that have to be answered in every mix of versions. */
+const PHASE_REQUESTS = 200
+const WORKERS = 4
+const [FIRST, SECOND] = RELEASED_COMMITS
+
+const released = await hasRelease()
+// Without the released commit there is nothing to upgrade from: a shallow clone has only the newest.
+if (!released) console.warn(`skipped: this clone lacks ${FIRST}; git fetch --unshallow`)
+
+/** Writes keys and reads each back, in several loops, until it is told to stop. */
+class Load {
+  answered = 0
+  readonly failures: string[] = []
+  readonly #client: KvClient
+  readonly #name: string
+  readonly #acknowledged = new Map<string, string>()
+  readonly #workers: Promise<void>[]
+  #waiting: { readonly count: number; resolve(): void }[] = []
+  #stopped = false
+
+  constructor(name: string, client: KvClient) {
+    this.#name = name
+    this.#client = client
+    this.#workers = Array.from({ length: WORKERS }, (_, worker) => this.#work(worker))
+  }
+
+  /** Resolves once `count` more requests have ended. */
+  more(count: number): Promise<void> {
+    const due = this.answered + this.failures.length + count
+    return new Promise((resolve) => void this.#waiting.push({ count: due, resolve }))
+  }
+
+  async stop(): Promise<ReadonlyMap<string, string>> {
+    this.#stopped = true
+    await Promise.all(this.#workers)
+    await this.#client.close()
+    return this.#acknowledged
+  }
+
+  async #work(worker: number): Promise<void> {
+    for (let count = 0; !this.#stopped; count++) {
+      const key = `${this.#name}/${worker}/${count % 16}`
+      const value = `${count}`
+      await this.#request(`put ${key}`, async () => {
+        await this.#client.put(key, value)
+        this.#acknowledged.set(key, value)
+      })
+      await this.#request(`get ${key}`, async () => {
+        const entry = await this.#client.get(key)
+        if (entry?.text() !== value) throw new Error(`${entry?.text()} instead of ${value}`)
+      })
+    }
+  }
+
+  async #request(what: string, run: () => Promise<void>): Promise<void> {
+    try {
+      await run()
+      this.answered++
+    } catch (error) {
+      this.failures.push(`${what}: ${String(error)}`)
+    }
+    const ended = this.answered + this.failures.length
+    for (const { count, resolve } of this.#waiting) if (count <= ended) resolve()
+    this.#waiting = this.#waiting.filter(({ count }) => count > ended)
+  }
+}
+
+/** Upgrades a cluster under load; what went wrong for a client is in the result. */
+async function upgradeUnderLoad(consensus: string, release: Release): Promise<readonly string[]> {
+  const builds = new Map(IDS.map((id) => [id, release.cli]))
+  const build = (id: string): string => builds.get(id) as string
+  const cluster: ProcessCluster = await processCluster({ ids: IDS, consensus, shards: 6, build })
+  try {
+    const { addresses, start, stop } = cluster
+    await Promise.all(IDS.map((id) => start(id)))
+    const old = (await import(release.client)) as {
+      connect(options: object): Promise<KvClient>
+      webSocketDialer(): unknown
+    }
+    const loads = [
+      new Load('old', await old.connect({ addresses, dialer: old.webSocketDialer() })),
+      new Load('new', await cluster.client()),
+    ]
+    const counts: Record<string, string> = {}
+    const phase = async (name: string): Promise<void> => {
+      const before = loads.map(({ answered }) => answered)
+      await Promise.all(loads.map((load) => load.more(PHASE_REQUESTS)))
+      counts[name] = loads.map(({ answered }, at) => answered - (before[at] as number)).join(' + ')
+    }
+    await phase('three released hosts')
+    for (const id of IDS) {
+      // The released command ends with 130 where it took over a second to end in order.
+      expect([0, 130]).toContain(await stop(id))
+      builds.set(id, CLI)
+      await phase(`without ${id}`)
+      await start(id)
+      await phase(`${id} upgraded`)
+    }
+    const acknowledged = await Promise.all(loads.map((load) => load.stop()))
+    counts['in all, with stops and starts'] = loads.map(({ answered }) => answered).join(' + ')
+    console.log(`${consensus}, requests of a released and of a new client:`, counts)
+    const client = await cluster.client()
+    for (const [key, value] of acknowledged.flatMap((each) => [...each])) {
+      expect({ [key]: (await client.get(key))?.text() }).toEqual({ [key]: value })
+    }
+    await client.close()
+    return loads.flatMap(({ failures }) => failures)
+  } finally {
+    await cluster.remove()
+  }
+}
+
+describe.skipIf(!released)('a cluster that is upgraded host by host', () => {
+  it.each([
+    ['raft', FIRST],
+    ['paxos', FIRST],
+    ['raft', SECOND],
+  ])(
+    'answers every request of clients of both versions (%s, from %s)',
+    async (consensus, commit) => {
+      expect(await upgradeUnderLoad(consensus, await buildRelease(commit))).toEqual([])
+    },
+  )
+})
