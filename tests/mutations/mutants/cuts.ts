@@ -160,6 +160,8 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#context.waitsForMap) this.refresh()',
     replace: '',
     breaks: 'A repaired host of the map opens its shards without waiting for its first check.',
-    killedBy: [{ file: 'packages/kv/test/placement/repaired.test.ts', name: 'its first check' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/bootstrap/repaired.test.ts', name: 'its first check' },
+    ],
   },
 ]

@@ -184,7 +184,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Repair begins with the shards that have the most replicas left.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/planner.test.ts',
+        file: 'packages/kv/test/placement/moves/planner.test.ts',
         name: 'the planner replaces a host that has failed, those most at risk first',
       },
     ],

@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const file = 'packages/kv/src/placement/first-voters.ts'
-const direct = ['packages/kv/test/placement/first-voters.test.ts']
+const direct = ['packages/kv/test/placement/bootstrap/first-voters.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {
@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
     find: '...inNextEpoch(rest), epoch: epochAfterKeep(held)',
     replace: '...rest, epoch: epochAfterKeep(held)',
     breaks: 'A shard whose first split is abandoned keeps its first voters.',
-    killedBy: ['packages/kv/test/placement/abandoned-splits.test.ts'],
+    killedBy: ['packages/kv/test/placement/ranges/abandoned-splits.test.ts'],
   },
   {
     id: 'first-voters-lost-in-a-merge',

@@ -2,7 +2,7 @@ import type { Mutant } from '../src/mutant.ts'
 
 const ownership = 'packages/kv/src/machine/ownership.ts'
 const transfer = 'packages/kv/src/placement/range-transfer.ts'
-const killedBy = ['packages/kv/test/placement/abandoned-splits.test.ts']
+const killedBy = ['packages/kv/test/placement/ranges/abandoned-splits.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {
@@ -44,7 +44,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'Math.max(header.epoch, step.next)',
     breaks:
       'A late yield without an epoch gives keys to a removed shard after a second split was abandoned.',
-    killedBy: ['packages/kv/test/placement/abandoned-splits.test.ts'],
+    killedBy: ['packages/kv/test/placement/ranges/abandoned-splits.test.ts'],
   },
   {
     id: 'kv-abandoned-splits-short-probe',

@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const file = 'packages/kv/src/placement/planner.ts'
-const killedBy = ['packages/kv/test/placement/stuck-moves.test.ts']
+const killedBy = ['packages/kv/test/placement/repair/stuck-moves.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {
@@ -28,7 +28,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'dead.has(id)',
     breaks: 'A move of the map is abandoned if its new replica has failed.',
     killedBy: [
-      { file: 'packages/kv/test/placement/rebalancer.test.ts', name: 'its new replica fails' },
+      {
+        file: 'packages/kv/test/placement/moves/rebalancer.test.ts',
+        name: 'its new replica fails',
+      },
     ],
   },
   {
@@ -37,7 +40,9 @@ export const mutants: readonly Mutant[] = [
     find: '        if (hold) this.#unopened.add(THE_MAP)\n',
     replace: '',
     breaks: 'A move of the map is abandoned if its new replica does not open.',
-    killedBy: [{ file: 'packages/kv/test/placement/stopped-map.test.ts', name: 'does not open' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/map/stopped-map.test.ts', name: 'does not open' },
+    ],
   },
   {
     id: 'kv-moves-cancelled-by-deposed-leader',
@@ -46,7 +51,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       "if (kept.length < learners.length) await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })",
     breaks: 'The map names the voters that the group of a shard has.',
-    killedBy: ['packages/kv/test/placement/deposed-leader.test.ts'],
+    killedBy: ['packages/kv/test/placement/moves/deposed-leader.test.ts'],
   },
   {
     id: 'kv-moves-leadership-offered-for-ever',
@@ -55,8 +60,8 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A move away from a leader ends, whatever comes of the transfers of its leadership.',
     killedBy: [
-      { file: 'packages/kv/test/placement/rebalancer.test.ts', name: 'once to each host' },
-      'packages/kv/test/placement/leaving-leaders.test.ts',
+      { file: 'packages/kv/test/placement/moves/rebalancer.test.ts', name: 'once to each host' },
+      'packages/kv/test/placement/leadership/leaving-leaders.test.ts',
     ],
   },
   {
@@ -65,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     find: "code === 'MALFORMED' ? NONE : undefined",
     replace: 'NONE',
     breaks: 'A failed replica is replaced although some answers of its host are lost.',
-    killedBy: ['packages/kv/test/placement/failures.test.ts'],
+    killedBy: ['packages/kv/test/placement/repair/failures.test.ts'],
   },
   {
     id: 'kv-moves-full-groups-unreported',
@@ -73,7 +78,9 @@ export const mutants: readonly Mutant[] = [
     find: 'voters < membersMax',
     replace: 'voters <= membersMax',
     breaks: 'A limit that leaves no room for a learner is reported.',
-    killedBy: [{ file: 'packages/kv/test/placement/host-limits.test.ts', name: 'membersMax' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/moves/host-limits.test.ts', name: 'membersMax' },
+    ],
   },
   {
     id: 'kv-moves-large-value-unreported',
@@ -81,7 +88,9 @@ export const mutants: readonly Mutant[] = [
     find: 'store.host.logger.warn({ shard, error }, message)',
     replace: 'store.host.logger.debug({ shard, error }, message)',
     breaks: 'A split that waits for a higher limit is reported.',
-    killedBy: [{ file: 'packages/kv/test/placement/host-limits.test.ts', name: 'commandBytesMax' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/moves/host-limits.test.ts', name: 'commandBytesMax' },
+    ],
   },
   {
     id: 'kv-moves-starved-by-range-transfer',
@@ -91,7 +100,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A repair begins although a range transfer uses all of moveBytesPerSecond.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/range-planner.test.ts',
+        file: 'packages/kv/test/placement/ranges/range-planner.test.ts',
         name: 'between the pieces of a range transfer',
       },
     ],
@@ -102,7 +111,7 @@ export const mutants: readonly Mutant[] = [
     find: 'route?.members.find((id) => id === route.leader)',
     replace: 'route?.leader',
     breaks: 'Two former leaders of a shard redirect its calls to each other for ever.',
-    killedBy: ['packages/kv/test/placement/former-leaders.test.ts'],
+    killedBy: ['packages/kv/test/placement/leadership/former-leaders.test.ts'],
   },
   {
     id: 'kv-moves-replica-begun-by-older-map',
@@ -110,7 +119,9 @@ export const mutants: readonly Mutant[] = [
     find: '    if (!this.#wants(shard)) return\n',
     replace: '',
     breaks: 'A host creates no replica that its map has elsewhere by now.',
-    killedBy: [{ file: 'packages/kv/test/placement/reconciler.test.ts', name: 'has recorded' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/reconcile/reconciler.test.ts', name: 'has recorded' },
+    ],
   },
   {
     id: 'kv-moves-own-prepare-without-limit',
@@ -119,7 +130,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'await this.#lane.then(() => true)',
     breaks: 'A host leaves the map although its rebalancer has waited for one of its own replicas.',
     killedBy: [
-      { file: 'packages/kv/test/placement/leaving-leaders.test.ts', name: 'opened slowly' },
+      {
+        file: 'packages/kv/test/placement/leadership/leaving-leaders.test.ts',
+        name: 'opened slowly',
+      },
     ],
   },
   {
@@ -129,7 +143,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'isThere = ',
     breaks: 'A move uses no replica that its host is about to drop.',
     killedBy: [
-      { file: 'packages/kv/test/placement/undropped.test.ts', name: 'returns to the leader' },
+      {
+        file: 'packages/kv/test/placement/reconcile/undropped.test.ts',
+        name: 'returns to the leader',
+      },
     ],
   },
   {
@@ -140,7 +157,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'The data of a replica that is not open is dropped also if the first attempt has to wait.',
     killedBy: [
-      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'at the first attempt' },
+      {
+        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
+        name: 'at the first attempt',
+      },
     ],
   },
   {
@@ -151,7 +171,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A replica that is slow to fail to open does not keep moves of other shards from its host.',
     killedBy: [
-      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'longer than a poll' },
+      {
+        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
+        name: 'longer than a poll',
+      },
     ],
   },
   {
@@ -160,7 +183,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (held?.voters.includes(id) !== true) return undefined',
     replace: 'if (held === undefined) return undefined',
     breaks: 'A host to which a shard is moved joins its group, whatever its options say.',
-    killedBy: [{ file: 'packages/kv/test/placement/founding.test.ts', name: 'a new host whose' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/bootstrap/founding.test.ts', name: 'a new host whose' },
+    ],
   },
   {
     id: 'kv-moves-removal-waits-for-good',
@@ -169,7 +194,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'false',
     breaks: 'A move that only removes a voter does not wait for good for a host that has failed.',
     killedBy: [
-      { file: 'packages/kv/test/placement/rebalancer.test.ts', name: 'only removes a voter' },
+      { file: 'packages/kv/test/placement/moves/rebalancer.test.ts', name: 'only removes a voter' },
     ],
   },
   {
@@ -179,7 +204,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'areEnough',
     breaks: 'A removal that would be abandoned at once is not planned.',
     killedBy: [
-      { file: 'packages/kv/test/placement/stuck-moves.test.ts', name: 'without a replacement' },
+      {
+        file: 'packages/kv/test/placement/repair/stuck-moves.test.ts',
+        name: 'without a replacement',
+      },
     ],
   },
   {
@@ -189,7 +217,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'voters >= 0',
     breaks: 'New owners of a shard that is not managed do not found it again without its keys.',
     killedBy: [
-      { file: 'packages/kv/test/placement/founding.test.ts', name: 'not managed refuses' },
+      {
+        file: 'packages/kv/test/placement/bootstrap/founding.test.ts',
+        name: 'not managed refuses',
+      },
     ],
   },
   {
@@ -198,7 +229,9 @@ export const mutants: readonly Mutant[] = [
     find: 'membership?.version === 1',
     replace: 'membership !== undefined',
     breaks: 'A host starts after the recovery from a lost majority has left a shard one voter.',
-    killedBy: [{ file: 'packages/kv/test/placement/founding.test.ts', name: 'the only voter' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/bootstrap/founding.test.ts', name: 'the only voter' },
+    ],
   },
   {
     id: 'kv-moves-uncommitted-members',
@@ -208,7 +241,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move acts on no membership whose version can be used again.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/uncommitted-members.test.ts',
+        file: 'packages/kv/test/placement/moves/uncommitted-members.test.ts',
         name: 'before its learner is committed',
       },
     ],
@@ -221,7 +254,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A voter that keeps its shard from committing can be removed.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/uncommitted-members.test.ts',
+        file: 'packages/kv/test/placement/moves/uncommitted-members.test.ts',
         name: 'keeps a write from being committed',
       },
     ],
@@ -234,7 +267,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that commits nothing reports only committed members as settled.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/uncommitted-members.test.ts',
+        file: 'packages/kv/test/placement/moves/uncommitted-members.test.ts',
         name: 'before its learner is committed',
       },
     ],
@@ -246,7 +279,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'return',
     breaks: 'A learner of the map that belongs to no move is removed.',
     killedBy: [
-      { file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'belongs to no move' },
+      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'belongs to no move' },
     ],
   },
   {
@@ -266,7 +299,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'to: planned.to',
     breaks: 'A shard that was made of its last replica gets its replicas back.',
     killedBy: [
-      { file: 'packages/kv/test/placement/last-replica.test.ts', name: 'a recovered shard' },
+      {
+        file: 'packages/kv/test/placement/recovery/last-replica.test.ts',
+        name: 'a recovered shard',
+      },
     ],
   },
   {
@@ -276,7 +312,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'to: planned.to',
     breaks: 'A map that was made of its last replica gets its replicas back.',
     killedBy: [
-      { file: 'packages/kv/test/placement/last-replica.test.ts', name: 'a recovered map' },
+      { file: 'packages/kv/test/placement/recovery/last-replica.test.ts', name: 'a recovered map' },
     ],
   },
   {
@@ -287,7 +323,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move is not cancelled once a new host of it is a voter.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/last-replica.test.ts',
+        file: 'packages/kv/test/placement/recovery/last-replica.test.ts',
         name: 'is kept if it is a new host',
       },
     ],
@@ -300,7 +336,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move that leaves out lost hosts keeps a voter of the group.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/last-replica.test.ts',
+        file: 'packages/kv/test/placement/recovery/last-replica.test.ts',
         name: 'lost hosts stay in a move',
       },
     ],
@@ -311,7 +347,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!routes.ranged) return true',
     replace: 'if (!routes.ranged) return false',
     breaks: 'A recovered shard takes writes although its survivor has missed a move.',
-    killedBy: [{ file: 'packages/kv/test/placement/missed-epochs.test.ts', name: 'hash slot' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/recovery/missed-epochs.test.ts', name: 'hash slot' },
+    ],
   },
   {
     id: 'kv-moves-unreached-host-awaited',
@@ -320,7 +358,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'group, isLost, epoch',
     breaks: 'A move ends although the leader of the shard does not reach its new host.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unreached-learners.test.ts', name: 'a repair goes' },
+      {
+        file: 'packages/kv/test/placement/moves/unreached-learners.test.ts',
+        name: 'a repair goes',
+      },
     ],
   },
   {
@@ -331,7 +372,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host gets replicas again once the leader of the shard reaches it.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/unreached-learners.test.ts',
+        file: 'packages/kv/test/placement/moves/unreached-learners.test.ts',
         name: 'until the connection',
       },
     ],
@@ -342,7 +383,9 @@ export const mutants: readonly Mutant[] = [
     find: 'return owned === range',
     replace: 'return true',
     breaks: 'A move does not route merged keys back to a survivor that has missed the merge.',
-    killedBy: [{ file: 'packages/kv/test/placement/missed-epochs.test.ts', name: 'merged keys' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/recovery/missed-epochs.test.ts', name: 'merged keys' },
+    ],
   },
   {
     id: 'kv-moves-backup-trusts-survivor',
@@ -351,7 +394,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'const isWider = own < 0',
     breaks: 'A backup has the current values of keys whose split a survivor has missed.',
     killedBy: [
-      { file: 'packages/kv/test/placement/missed-ranges.test.ts', name: 'from the new shard' },
+      {
+        file: 'packages/kv/test/placement/recovery/missed-ranges.test.ts',
+        name: 'from the new shard',
+      },
     ],
   },
   {
@@ -360,7 +406,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (handover === undefined) return',
     replace: 'if (handover !== -1) return',
     breaks: 'A survivor that has missed only the deletion of given keys is split and merged again.',
-    killedBy: [{ file: 'packages/kv/test/placement/survivors.test.ts', name: 'a merge waits' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/recovery/survivors.test.ts', name: 'a merge waits' },
+    ],
   },
   {
     id: 'kv-moves-survivor-forgets-returned-keys',
@@ -368,7 +416,9 @@ export const mutants: readonly Mutant[] = [
     find: '|| holds(owned, outgoing.start)',
     replace: '|| holds(undefined, outgoing.start)',
     breaks: 'A repeated deletion spares keys that were merged back.',
-    killedBy: [{ file: 'packages/kv/test/placement/survivors.test.ts', name: 'earlier release' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/recovery/survivors.test.ts', name: 'earlier release' },
+    ],
   },
   {
     id: 'kv-moves-old-map-forgets-current-split',
@@ -376,7 +426,9 @@ export const mutants: readonly Mutant[] = [
     find: 'machine.epoch > held.epoch ||',
     replace: '',
     breaks: 'Keys are deleted only once the map has recorded their transfer.',
-    killedBy: [{ file: 'packages/kv/test/placement/survivors.test.ts', name: 'an old map' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/recovery/survivors.test.ts', name: 'an old map' },
+    ],
   },
   {
     id: 'kv-moves-survivor-gives-range',
@@ -384,7 +436,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!isAsMapped(source, giver))',
     replace: 'if (id < 0)',
     breaks: 'A survivor with another range gets no epoch by a split or merge.',
-    killedBy: [{ file: 'packages/kv/test/placement/survivors.test.ts', name: 'gives no survivor' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/recovery/survivors.test.ts', name: 'gives no survivor' },
+    ],
   },
   {
     id: 'kv-moves-survivor-merge-planned',
@@ -393,7 +447,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'of [change.shard]',
     breaks: 'No automatic merge keeps the neighbor of a survivor busy for ever.',
     killedBy: [
-      { file: 'packages/kv/test/placement/survivors.test.ts', name: 'no merge is planned' },
+      {
+        file: 'packages/kv/test/placement/recovery/survivors.test.ts',
+        name: 'no merge is planned',
+      },
     ],
   },
   {
@@ -402,7 +459,9 @@ export const mutants: readonly Mutant[] = [
     find: '=== id ? hasMappedRange : isAsMapped',
     replace: '=== -1 ? hasMappedRange : isAsMapped',
     breaks: 'A merge ends that an earlier release has begun with a survivor of the right range.',
-    killedBy: [{ file: 'packages/kv/test/placement/survivors.test.ts', name: 'a merge ends' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/recovery/survivors.test.ts', name: 'a merge ends' },
+    ],
   },
   {
     id: 'kv-moves-read-map-not-followed',
@@ -410,7 +469,9 @@ export const mutants: readonly Mutant[] = [
     find: 'map.version > store.routes.version',
     replace: 'map.version < 0',
     breaks: 'A backup after a read of the placement takes each key from the shard that it names.',
-    killedBy: [{ file: 'packages/kv/test/placement/missed-ranges.test.ts', name: 'has just read' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/recovery/missed-ranges.test.ts', name: 'has just read' },
+    ],
   },
   {
     id: 'kv-moves-map-hosts-stay-unlisted',
@@ -420,7 +481,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A failed host of the map is replaced although the partitioner does not name the others.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'failed host a' },
+      { file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts', name: 'failed host a' },
     ],
   },
   {
@@ -430,7 +491,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'isKnown && isThere ? command :',
     breaks: 'A host of the map can be drained although the partitioner does not name it.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'after their drain' },
+      {
+        file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts',
+        name: 'after their drain',
+      },
     ],
   },
   {
@@ -442,7 +506,7 @@ export const mutants: readonly Mutant[] = [
       'A running host that only `mapHosts` names does not take the successor of a drained one.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts',
+        file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts',
         name: 'leave the successors',
       },
     ],
@@ -454,7 +518,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'leaving.length < 1',
     breaks: 'The map moves off a single host that the partitioner does not name.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'a single such host' },
+      {
+        file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts',
+        name: 'a single such host',
+      },
     ],
   },
   {
@@ -464,7 +531,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'results.length > 0',
     breaks: 'A host of the map that cannot be cordoned is replaced.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'gives no promise' },
+      {
+        file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts',
+        name: 'gives no promise',
+      },
     ],
   },
   {
@@ -474,7 +544,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (ifUnlisted && !isUnlisted && !isThere)',
     breaks: 'The cordon by the leader of the map does not undo an order of an operator.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'does not undo' },
+      { file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts', name: 'does not undo' },
     ],
   },
   {
@@ -485,7 +555,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'One failed host that only `mapHosts` names does not keep other hosts of the map from being replaced.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'before another' },
+      { file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts', name: 'before another' },
     ],
   },
   {
@@ -495,7 +565,10 @@ export const mutants: readonly Mutant[] = [
     replace: "'abandoned-splits'",
     breaks: 'A split is abandoned only once every host of the map knows that command.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'is abandoned only' },
+      {
+        file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts',
+        name: 'is abandoned only',
+      },
     ],
   },
   {
@@ -505,7 +578,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'Object.keys(machine.placement.hosts)',
     breaks: 'The first user comes only once every host of the map knows users.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'the first user' },
+      { file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts', name: 'the first user' },
     ],
   },
   {
@@ -515,7 +588,10 @@ export const mutants: readonly Mutant[] = [
     replace: '...context.unlistedHosts().slice(1)',
     breaks: 'A host of the map that has run and failed does not delay the abandonment of a split.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'has run and failed' },
+      {
+        file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts',
+        name: 'has run and failed',
+      },
     ],
   },
   {
@@ -525,7 +601,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'Object.keys(placement().hosts)',
     breaks: 'A change of users ends once every host that is reached has it.',
     killedBy: [
-      { file: 'packages/kv/test/placement/unlisted-map-hosts.test.ts', name: 'a change of users' },
+      {
+        file: 'packages/kv/test/placement/map/unlisted-map-hosts.test.ts',
+        name: 'a change of users',
+      },
     ],
   },
   {
@@ -534,7 +613,9 @@ export const mutants: readonly Mutant[] = [
     find: '[...free, ...candidates]',
     replace: '[...candidates, ...free]',
     breaks: 'A host whose moves never end does not keep other shards from repair.',
-    killedBy: [{ file: 'packages/kv/test/placement/busy-hosts.test.ts', name: 'disk hangs' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/repair/busy-hosts.test.ts', name: 'disk hangs' },
+    ],
   },
   {
     id: 'kv-moves-refused-writes-are-not-full',
@@ -542,7 +623,9 @@ export const mutants: readonly Mutant[] = [
     find: " || code === 'DISK_FULL'",
     replace: '',
     breaks: 'A move to a disk that refuses writes is abandoned, also if the disk reports space.',
-    killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'full quota' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'full quota' },
+    ],
   },
   {
     id: 'kv-moves-votes-before-restore',
@@ -550,7 +633,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (waitedMs >= WAIT_MAX_MS) return false',
     replace: 'if (waitedMs >= WAIT_MAX_MS) return true',
     breaks: 'A new replica becomes a voter only once it has restored its snapshot.',
-    killedBy: ['packages/kv/test/placement/restoring-learners.test.ts'],
+    killedBy: ['packages/kv/test/placement/moves/restoring-learners.test.ts'],
   },
   {
     id: 'kv-moves-waits-for-lasting-backlog',
@@ -559,7 +642,9 @@ export const mutants: readonly Mutant[] = [
     replace: '? commitIndex : commitIndex',
     breaks:
       'A move of one of three replicas ends also under a load that keeps the new replica behind.',
-    killedBy: [{ file: 'packages/kv/test/placement/restoring-learners.test.ts', name: 'a load' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/moves/restoring-learners.test.ts', name: 'a load' },
+    ],
   },
   {
     id: 'kv-moves-prepare-renamed-on-the-wire',
@@ -567,7 +652,9 @@ export const mutants: readonly Mutant[] = [
     find: 'isLearner: mayVoteNext',
     replace: 'mayVoteNext',
     breaks: 'A released host can read that its new replica may vote next.',
-    killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'released hosts send' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/map/admin.test.ts', name: 'released hosts send' },
+    ],
   },
   {
     id: 'kv-moves-first-map-not-stored',

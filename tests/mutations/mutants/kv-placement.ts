@@ -6,14 +6,14 @@ const machine = 'packages/kv/src/machine'
 const placement = 'packages/kv/src/placement'
 const rangeTransfer = 'packages/kv/test/machine/range-transfer.test.ts'
 const hostile = 'packages/kv/test/machine/hostile.test.ts'
-const back = 'packages/kv/test/placement/handed-back.test.ts'
-const leaders = 'packages/kv/test/placement/leaders.test.ts'
-const lostData = 'packages/kv/test/placement/lost-data.test.ts'
+const back = 'packages/kv/test/placement/ranges/handed-back.test.ts'
+const leaders = 'packages/kv/test/placement/leadership/leaders.test.ts'
+const lostData = 'packages/kv/test/placement/bootstrap/lost-data.test.ts'
 const managed = 'packages/kv/test/placement/managed.test.ts'
-const ranges = 'packages/kv/test/placement/ranges.test.ts'
-const founding = 'packages/kv/test/placement/founding.test.ts'
-const repaired = 'packages/kv/test/placement/repaired.test.ts'
-const splits = 'packages/kv/test/placement/writes-during-splits.test.ts'
+const ranges = 'packages/kv/test/placement/ranges/ranges.test.ts'
+const founding = 'packages/kv/test/placement/bootstrap/founding.test.ts'
+const repaired = 'packages/kv/test/placement/bootstrap/repaired.test.ts'
+const splits = 'packages/kv/test/placement/ranges/writes-during-splits.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -22,7 +22,7 @@ export const mutants: readonly Mutant[] = [
     find: 'initial ? 1 : 0',
     replace: 'initial ? 0 : 0',
     breaks: 'A new replica on a host with other splits lacks acknowledged keys.',
-    killedBy: ['packages/kv/test/placement/refounded.test.ts'],
+    killedBy: ['packages/kv/test/placement/bootstrap/refounded.test.ts'],
   },
   {
     id: 'kv-placement-map-snapshot-late',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       '  *snapshot(): Iterable<Uint8Array> {\n    yield* this.chunks()\n  }\n\n  chunks(): Iterable<Uint8Array> {',
     breaks: 'A snapshot of the map has no entries that are applied after its index.',
-    killedBy: ['packages/kv/test/placement/map-snapshot.test.ts'],
+    killedBy: ['packages/kv/test/placement/map/map-snapshot.test.ts'],
   },
   {
     id: 'kv-placement-version-of-options-wins',
@@ -184,7 +184,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (signal !== undefined && delayMs < 0) onAbort(signal, end)',
     breaks: 'A store closes although a split waits for a bound on copying.',
     killedBy: [
-      { file: 'packages/kv/test/placement/range-planner.test.ts', name: 'could not wait' },
+      { file: 'packages/kv/test/placement/ranges/range-planner.test.ts', name: 'could not wait' },
     ],
   },
   {
@@ -235,7 +235,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'dead.size === 0 && isWhole && failed.size === 0',
     breaks: 'A host that is gone for good does not keep the others from being balanced.',
     killedBy: [
-      { file: 'packages/kv/test/placement/planner.test.ts', name: 'although one that has gone' },
+      {
+        file: 'packages/kv/test/placement/moves/planner.test.ts',
+        name: 'although one that has gone',
+      },
     ],
   },
   {
@@ -260,7 +263,7 @@ export const mutants: readonly Mutant[] = [
     find: ';(isWanted ? this.#unopened : this.#undropped).add(shard)',
     replace: 'if (isWanted) this.#unopened.add(shard)',
     breaks: 'What could not be dropped on a full disk is dropped once that is possible.',
-    killedBy: ['packages/kv/test/placement/undropped.test.ts'],
+    killedBy: ['packages/kv/test/placement/reconcile/undropped.test.ts'],
   },
   {
     id: 'kv-placement-back-to-the-unsound',
@@ -268,7 +271,7 @@ export const mutants: readonly Mutant[] = [
     find: '![dead, suspects, unsound].some(',
     replace: '![dead, suspects].some(',
     breaks: 'No replica is brought to a host where one has just failed.',
-    killedBy: ['packages/kv/test/placement/planner.test.ts'],
+    killedBy: ['packages/kv/test/placement/moves/planner.test.ts'],
   },
   {
     id: 'kv-placement-silent-leader-is-none',
@@ -309,7 +312,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (isStopped && this.#isMapHost(this.#placement)) shards.push(THE_MAP)',
     replace: '',
     breaks: 'A replica of the map that has stopped is replaced, also where its host answers.',
-    killedBy: ['packages/kv/test/placement/stopped-map.test.ts'],
+    killedBy: ['packages/kv/test/placement/map/stopped-map.test.ts'],
   },
   {
     id: 'kv-placement-loss-with-data',
@@ -317,7 +320,7 @@ export const mutants: readonly Mutant[] = [
     find: '!lost.isThere && !whole.isThere',
     replace: '!lost.isThere',
     breaks: 'A host that has its data founds new shards, also where it is started with "rejoin".',
-    killedBy: ['packages/kv/test/placement/rejoin-kept.test.ts'],
+    killedBy: ['packages/kv/test/placement/bootstrap/rejoin-kept.test.ts'],
   },
   {
     id: 'kv-placement-mark-needs-others',
@@ -342,7 +345,7 @@ export const mutants: readonly Mutant[] = [
     find: ', ...peers])',
     replace: '])',
     breaks: 'No host can join once all founding hosts have left.',
-    killedBy: ['packages/kv/test/placement/founders-gone.test.ts'],
+    killedBy: ['packages/kv/test/placement/bootstrap/founders-gone.test.ts'],
   },
   {
     id: 'kv-placement-forgets-an-early-end',
@@ -360,7 +363,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A host that has lost its data has no vote in what it had, though a start without "rejoin" came first.',
-    killedBy: ['packages/kv/test/placement/rejoin-late.test.ts'],
+    killedBy: ['packages/kv/test/placement/bootstrap/rejoin-late.test.ts'],
   },
   {
     id: 'kv-placement-no-room-for-a-record',
@@ -370,7 +373,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A full disk gives back the space of shards that have moved away, though it takes no record.',
     killedBy: [
-      { file: 'packages/kv/test/placement/undropped.test.ts', name: 'too full for a record' },
+      {
+        file: 'packages/kv/test/placement/reconcile/undropped.test.ts',
+        name: 'too full for a record',
+      },
     ],
     hangs: true,
   },
@@ -438,7 +444,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'FETCH_TIMEOUT_MS })',
     breaks: 'A host that cannot drop a replica does not keep the leader of the map busy.',
     killedBy: [
-      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'once in each poll' },
+      {
+        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
+        name: 'once in each poll',
+      },
     ],
   },
   {
@@ -447,7 +456,7 @@ export const mutants: readonly Mutant[] = [
     find: "isKnown ? command : { ...command, state: 'gone' }",
     replace: 'command',
     breaks: 'The drain of a host that has left does not add it again.',
-    killedBy: [{ file: 'packages/kv/test/placement/orders.test.ts', name: 'adds none' }],
+    killedBy: [{ file: 'packages/kv/test/placement/map/orders.test.ts', name: 'adds none' }],
   },
   {
     id: 'kv-placement-move-to-full-disk-stays',
@@ -455,7 +464,9 @@ export const mutants: readonly Mutant[] = [
     find: '[...report.shards, ...coming]',
     replace: 'report.shards',
     breaks: 'A move to a full disk is abandoned, so that its shard can be repaired.',
-    killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'count as failed' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'count as failed' },
+    ],
   },
   {
     id: 'kv-placement-balances-onto-full-disk',
@@ -463,7 +474,9 @@ export const mutants: readonly Mutant[] = [
     find: '      if (this.#options.full?.has(target)) continue\n',
     replace: '',
     breaks: 'A host whose disk is full gets no new replicas.',
-    killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'brings none' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'brings none' },
+    ],
   },
   {
     id: 'kv-placement-map-waits-for-space',
@@ -471,7 +484,9 @@ export const mutants: readonly Mutant[] = [
     find: 'lost === undefined ? undefined : others[0]',
     replace: 'undefined',
     breaks: 'A lost host of the map is replaced although all other disks are nearly full.',
-    killedBy: [{ file: 'packages/kv/test/placement/full-disks.test.ts', name: 'gets the map' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'gets the map' },
+    ],
   },
   {
     id: 'kv-placement-leave-out-of-turn',
@@ -479,7 +494,7 @@ export const mutants: readonly Mutant[] = [
     find: "if (command.type !== 'host') return",
     replace: "if (command.type !== 'host' || command.state === 'gone') return",
     breaks: 'The drain of a host that is leaving does not add it again.',
-    killedBy: [{ file: 'packages/kv/test/placement/orders.test.ts', name: 'while it leaves' }],
+    killedBy: [{ file: 'packages/kv/test/placement/map/orders.test.ts', name: 'while it leaves' }],
   },
   {
     id: 'kv-placement-stopped-outlives-start',
@@ -513,7 +528,9 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#cancelled.set(shard, move.id)',
     replace: 'this.#cancelled.delete(shard)',
     breaks: 'A move gets no learner while its cancellation waits.',
-    killedBy: [{ file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'of a shard' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'of a shard' },
+    ],
   },
   {
     id: 'kv-placement-map-move-outruns-cancel',
@@ -521,7 +538,9 @@ export const mutants: readonly Mutant[] = [
     find: 'context.cancelled.set(THE_MAP, move.id)',
     replace: 'context.cancelled.delete(THE_MAP)',
     breaks: 'A cancellation that is committed late leaves the members of the map as they were.',
-    killedBy: [{ file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'of the map' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'of the map' },
+    ],
   },
   {
     id: 'kv-placement-lost-cancel-repeated',
@@ -530,7 +549,9 @@ export const mutants: readonly Mutant[] = [
     replace: '(isOpen || !isBlocked) && this.#cancelled',
     also: [{ file: `${placement}/rebalancer.ts`, find: '!hasPromoted(moving) && ', replace: '' }],
     breaks: 'A move whose voters have changed since a lost cancellation is completed.',
-    killedBy: [{ file: 'packages/kv/test/placement/late-cancel.test.ts', name: 'another leader' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'another leader' },
+    ],
   },
   {
     id: 'kv-placement-cancel-of-earlier-epoch',
@@ -540,7 +561,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A move is not cancelled after another leader of the map has made its new host a voter.',
     killedBy: [
-      { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'elected again' },
+      {
+        file: 'packages/kv/test/placement/moves/changing-map-leaders.test.ts',
+        name: 'elected again',
+      },
     ],
   },
   {
@@ -550,7 +574,10 @@ export const mutants: readonly Mutant[] = [
     replace: "if (role !== 'leader' || epoch",
     breaks: 'A former leader of the map changes no members while its successor cancels the move.',
     killedBy: [
-      { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'former leader' },
+      {
+        file: 'packages/kv/test/placement/moves/changing-map-leaders.test.ts',
+        name: 'former leader',
+      },
     ],
   },
   {
@@ -560,7 +587,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'replica.consensus().epoch < epoch',
     breaks: 'The map gets no learner for a move that another leader has cancelled.',
     killedBy: [
-      { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'no learner' },
+      { file: 'packages/kv/test/placement/moves/changing-map-leaders.test.ts', name: 'no learner' },
     ],
   },
   {
@@ -583,7 +610,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'const held = map.machine.placement.shards[shard]',
     breaks: 'A shard gets its next epoch only from a move that the map will complete.',
     killedBy: [
-      { file: 'packages/kv/test/placement/changing-map-leaders.test.ts', name: 'no new epoch' },
+      {
+        file: 'packages/kv/test/placement/moves/changing-map-leaders.test.ts',
+        name: 'no new epoch',
+      },
     ],
   },
   {
@@ -593,7 +623,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'else continue',
     breaks: 'A stored replica that moves away during the start of its host is dropped.',
     killedBy: [
-      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'before it is opened' },
+      {
+        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
+        name: 'before it is opened',
+      },
     ],
   },
 ]

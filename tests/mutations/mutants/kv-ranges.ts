@@ -24,7 +24,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#nextTransfer = shard + 1',
     replace: 'this.#nextTransfer = 0',
     breaks: 'Ranges without a quorum do not keep the transfer of another one from its end.',
-    killedBy: ['packages/kv/test/placement/stuck-transfers.test.ts'],
+    killedBy: ['packages/kv/test/placement/ranges/stuck-transfers.test.ts'],
   },
   {
     id: 'kv-ranges-epoch-without-range',
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'return info?.ownership.outgoing?.handover === -id',
     breaks: 'Keys that no shard serves do not wait until other ranges are copied.',
     killedBy: [
-      { file: 'packages/kv/test/placement/stuck-transfers.test.ts', name: 'copied slowly' },
+      { file: 'packages/kv/test/placement/ranges/stuck-transfers.test.ts', name: 'copied slowly' },
     ],
   },
   {
@@ -51,7 +51,9 @@ export const mutants: readonly Mutant[] = [
     find: 'CALL_MS * 2 ** failures',
     replace: 'CALL_MS',
     breaks: 'A range transfer ends on a line on which a page takes seconds.',
-    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'a split ends' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/ranges/slow-lines.test.ts', name: 'a split ends' },
+    ],
   },
   {
     id: 'kv-ranges-not-retired-by-hand',
@@ -59,7 +61,9 @@ export const mutants: readonly Mutant[] = [
     find: '    await this.#retire(placement)',
     replace: '    if (options !== false) await this.#retire(placement)',
     breaks: 'The shard that a merge has emptied is removed, whatever planned the merge.',
-    killedBy: [{ file: 'packages/kv/test/placement/emptied-shards.test.ts', name: 'is removed' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/ranges/emptied-shards.test.ts', name: 'is removed' },
+    ],
   },
   {
     id: 'kv-ranges-split-during-its-merge',
@@ -67,7 +71,7 @@ export const mutants: readonly Mutant[] = [
     find: 'range.start === at ? !isHanded : isHanded',
     replace: 'range.start === at || isHanded',
     breaks: 'A split does not resolve for a boundary that a merge is about to remove.',
-    killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'about to remove' }],
+    killedBy: [{ file: 'packages/kv/test/placement/map/admin.test.ts', name: 'about to remove' }],
   },
   {
     id: 'kv-ranges-merge-key-not-recorded',
@@ -75,7 +79,7 @@ export const mutants: readonly Mutant[] = [
     find: 'options?.operation === undefined && now.shards',
     replace: 'now.shards',
     breaks: 'A merge that is repeated with its key does not merge a further range.',
-    killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'met another one' }],
+    killedBy: [{ file: 'packages/kv/test/placement/map/admin.test.ts', name: 'met another one' }],
   },
   {
     id: 'kv-ranges-merge-outcome-before-map',
@@ -84,7 +88,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       '    if (await this.#wasDone(options)) return\n    const now = await this.placement(options)\n    const { shard: before',
     breaks: 'A repeated merge does not fail because its first attempt has made the last range.',
-    killedBy: [{ file: 'packages/kv/test/placement/admin.test.ts', name: 'ends meanwhile' }],
+    killedBy: [{ file: 'packages/kv/test/placement/map/admin.test.ts', name: 'ends meanwhile' }],
   },
   {
     id: 'kv-ranges-scan-past-the-next-route',
@@ -291,7 +295,9 @@ export const mutants: readonly Mutant[] = [
     replace:
       'const asked = new Map(before?.asked)\n      for (const id of asked.keys()) if (!replicas.some(({ host }) => host === id)) asked.set(id, { requests: 0, atMs: now })',
     breaks: 'A quiet range is not split because a host answers again.',
-    killedBy: [{ file: 'packages/kv/test/placement/ranges.test.ts', name: 'a host answers again' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/ranges/ranges.test.ts', name: 'a host answers again' },
+    ],
   },
   {
     id: 'kv-ranges-urgent-copy-waits',
@@ -301,7 +307,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A put does not wait for moveBytesPerSecond while no shard serves its key.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/writes-during-splits.test.ts',
+        file: 'packages/kv/test/placement/ranges/writes-during-splits.test.ts',
         name: 'a put does not wait',
       },
     ],

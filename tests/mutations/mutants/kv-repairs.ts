@@ -4,7 +4,7 @@ import type { Mutant } from '../src/mutant.ts'
 const placement = 'packages/kv/src/placement'
 const disk = 'packages/kv/src/disk/disk-shards.ts'
 const records = (name: string) => [
-  { file: 'packages/kv/test/placement/lost-records.test.ts', name },
+  { file: 'packages/kv/test/placement/bootstrap/lost-records.test.ts', name },
 ]
 const pairing = (name: string) => [{ file: 'packages/kv/test/disk/pairing.test.ts', name }]
 

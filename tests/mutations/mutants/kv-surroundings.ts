@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
     find: "if (code === 'UNAVAILABLE' && reply.mapVersion === 0) return 'closed'",
     replace: '',
     breaks: 'The replicas of a closed store are replaced although its host answers.',
-    killedBy: ['packages/kv/test/placement/closed-stores.test.ts'],
+    killedBy: ['packages/kv/test/placement/repair/closed-stores.test.ts'],
   },
   {
     id: 'kv-surroundings-stopped-host-failed',
@@ -40,7 +40,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (hosts.includes(id)) continue',
     replace: 'if (id) continue',
     breaks: 'A host that has stopped is replaced only by the rules for unreachable hosts.',
-    killedBy: [{ file: 'packages/kv/test/placement/failures.test.ts', name: 'closed store' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/repair/failures.test.ts', name: 'closed store' },
+    ],
   },
   {
     id: 'kv-surroundings-leaders-back-and-forth',
@@ -48,7 +50,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (resting.has(shard)) continue',
     replace: 'if (resting.size < 0) continue',
     breaks: 'Leadership that returns by its priority is not transferred at every check.',
-    killedBy: ['packages/kv/test/placement/preferred-leaders.test.ts'],
+    killedBy: ['packages/kv/test/placement/leadership/preferred-leaders.test.ts'],
   },
   {
     id: 'kv-surroundings-refusal-is-closed-store',
@@ -56,7 +58,9 @@ export const mutants: readonly Mutant[] = [
     find: ' && reply.mapVersion === 0',
     replace: '',
     breaks: 'A running store that refuses a request is not taken for a closed one.',
-    killedBy: [{ file: 'packages/kv/test/placement/failures.test.ts', name: 'a running store' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/repair/failures.test.ts', name: 'a running store' },
+    ],
   },
   {
     id: 'kv-surroundings-unanswered-route-not-slow',
@@ -97,7 +101,7 @@ export const mutants: readonly Mutant[] = [
     replace: '? 3_000',
     breaks: 'A host without the map gets routes over a slow line.',
     killedBy: [
-      { file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'take four seconds' },
+      { file: 'packages/kv/test/placement/ranges/slow-lines.test.ts', name: 'take four seconds' },
     ],
   },
   {

@@ -1,8 +1,8 @@
 // What a host does that starts while the shard map has no majority.
 import type { Mutant } from '../src/mutant.ts'
 
-const served = 'packages/kv/test/placement/without-map.test.ts'
-const follower = 'packages/kv/test/placement/reconciler.test.ts'
+const served = 'packages/kv/test/placement/reconcile/without-map.test.ts'
+const follower = 'packages/kv/test/placement/reconcile/reconciler.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -77,7 +77,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'shards',
     breaks: 'A host without the map finds the keys of a first shard that was merged and removed.',
     killedBy: [
-      { file: 'packages/kv/test/placement/emptied-shards.test.ts', name: 'without the map' },
+      { file: 'packages/kv/test/placement/ranges/emptied-shards.test.ts', name: 'without the map' },
     ],
   },
   {
@@ -87,7 +87,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (other === shard || route.epoch > 1 || ',
     breaks: 'Hosts without the map find the keys of a merged shard that an old map still names.',
     killedBy: [
-      { file: 'packages/kv/test/placement/emptied-shards.test.ts', name: 'missed the merge' },
+      {
+        file: 'packages/kv/test/placement/ranges/emptied-shards.test.ts',
+        name: 'missed the merge',
+      },
     ],
   },
   {
@@ -98,7 +101,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A host without the map checks its clients as soon as it has reached a host with users.',
     killedBy: [
-      { file: 'packages/kv/test/placement/reconciler.test.ts', name: 'another host asks for it' },
+      {
+        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
+        name: 'another host asks for it',
+      },
     ],
   },
   {
@@ -107,6 +113,8 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#late.delete(host)',
     replace: 'this.#late.has(host)',
     breaks: 'A host without the map waits longer only for hosts whose routes are still late.',
-    killedBy: [{ file: 'packages/kv/test/placement/late-routes.test.ts', name: 'in time again' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/reconcile/late-routes.test.ts', name: 'in time again' },
+    ],
   },
 ]

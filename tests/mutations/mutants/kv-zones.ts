@@ -1,7 +1,7 @@
 // Moves that put the replicas of a shard, or of the map, into fewer zones than they can have.
 import type { Mutant } from '../src/mutant.ts'
 
-const file = 'packages/kv/test/placement/zones.test.ts'
+const file = 'packages/kv/test/placement/moves/zones.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {

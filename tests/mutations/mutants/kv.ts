@@ -5,11 +5,11 @@ import type { Mutant } from '../src/mutant.ts'
 const machine = 'packages/kv/src/machine'
 const rangeTransfer = 'packages/kv/test/machine/range-transfer.test.ts'
 const sessions = 'packages/kv/test/machine/sessions.test.ts'
-const planner = 'packages/kv/test/placement/planner.test.ts'
+const planner = 'packages/kv/test/placement/moves/planner.test.ts'
 const routing = 'packages/kv/test/router.test.ts'
 const healing = 'packages/kv/test/healing.test.ts'
 const placement = 'packages/kv/src/placement'
-const orders = 'packages/kv/test/placement/orders.test.ts'
+const orders = 'packages/kv/test/placement/map/orders.test.ts'
 const managed = 'packages/kv/test/placement/managed.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -232,7 +232,7 @@ export const mutants: readonly Mutant[] = [
     find: '    owed += bytes\n',
     replace: '    owed = Math.min(bytes, bytesPerSecond)\n',
     breaks: 'Moves copy no more bytes a second than they may.',
-    killedBy: ['packages/kv/test/placement/range-planner.test.ts'],
+    killedBy: ['packages/kv/test/placement/ranges/range-planner.test.ts'],
   },
   {
     id: 'kv-merge-too-soon',
@@ -240,7 +240,7 @@ export const mutants: readonly Mutant[] = [
     find: '} else if (unchangedMs >= mergeAfterMs) {',
     replace: '} else {',
     breaks: 'What was changed a moment ago is not merged.',
-    killedBy: ['packages/kv/test/placement/range-planner.test.ts'],
+    killedBy: ['packages/kv/test/placement/ranges/range-planner.test.ts'],
   },
   {
     id: 'kv-order-given-twice',
@@ -306,7 +306,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return smaller < sorted.length * SHARE_MIN ? undefined : at',
     replace: 'return smaller < sorted.length * SHARE_MIN - sorted.length ? undefined : at',
     breaks: 'A range that nearly all clients ask for one key is left whole: no split relieves it.',
-    killedBy: ['packages/kv/test/placement/range-planner.test.ts'],
+    killedBy: ['packages/kv/test/placement/ranges/range-planner.test.ts'],
   },
   {
     id: 'kv-stray-learner-stays',

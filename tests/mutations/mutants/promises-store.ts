@@ -126,7 +126,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Moves that are under way do not count for `movesPerHostMax`.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/running-moves.test.ts',
+        file: 'packages/kv/test/placement/moves/running-moves.test.ts',
         name: 'balancing counts running moves for movesPerHostMax',
       },
     ],
@@ -140,7 +140,7 @@ export const mutants: readonly Mutant[] = [
       'The time since a replica failed begins again at each check, so that it is not replaced after `replaceAfterMs`.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/failures.test.ts',
+        file: 'packages/kv/test/placement/repair/failures.test.ts',
         name: 'a failure lasts from its first report until one without it',
       },
     ],

@@ -9,7 +9,9 @@ export const mutants: readonly Mutant[] = [
     find: "this.#isReadLong ||= isQuorateError(error, 'TIMEOUT')",
     replace: '',
     breaks: 'A host learns megabytes of users over a slow line.',
-    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'MB of users' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/ranges/slow-lines.test.ts', name: 'MB of users' },
+    ],
   },
   {
     id: 'slow-lines-size-of-users-forgotten',
@@ -17,7 +19,9 @@ export const mutants: readonly Mutant[] = [
     find: 'bytes.length > LONG_READ_BYTES',
     replace: 'false',
     breaks: 'Megabytes of users cross a slow line once for each change.',
-    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'MB of users' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/ranges/slow-lines.test.ts', name: 'MB of users' },
+    ],
   },
   {
     id: 'slow-lines-pings-twice-as-far-apart',
@@ -66,7 +70,9 @@ export const mutants: readonly Mutant[] = [
     find: 'bytes.length > BRIEF_BYTES_MAX',
     replace: 'bytes.length < 0',
     breaks: 'A host learns a large shard map over a slow line.',
-    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'map of 300 kB' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/ranges/slow-lines.test.ts', name: 'map of 300 kB' },
+    ],
   },
   {
     id: 'slow-lines-routes-wait-for-whole-map',
@@ -74,7 +80,9 @@ export const mutants: readonly Mutant[] = [
     find: 'await this.#waitFor(this.#tryFetch(MAP_TIMEOUT_MS), MAP_TIMEOUT_MS)',
     replace: 'await this.#tryFetch(MAP_TIMEOUT_MS)',
     breaks: 'A host answers with its routes while it reads a large shard map.',
-    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'on its way to it' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/ranges/slow-lines.test.ts', name: 'on its way to it' },
+    ],
   },
   {
     id: 'slow-lines-admin-map-in-short-attempts',
@@ -82,7 +90,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (readMap !== undefined) return',
     replace: 'if (readMap !== undefined && options.timeoutMs === -1) return',
     breaks: 'The administration of a host reads a large shard map over a slow line.',
-    killedBy: [{ file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'splits a range' }],
+    killedBy: [
+      { file: 'packages/kv/test/placement/ranges/slow-lines.test.ts', name: 'splits a range' },
+    ],
   },
   {
     id: 'slow-lines-admin-map-shared',
@@ -91,7 +101,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'return map',
     breaks: 'A caller that changes its shard map does not change that of the host.',
     killedBy: [
-      { file: 'packages/kv/test/placement/slow-lines.test.ts', name: 'a copy of the map' },
+      { file: 'packages/kv/test/placement/ranges/slow-lines.test.ts', name: 'a copy of the map' },
     ],
   },
   {

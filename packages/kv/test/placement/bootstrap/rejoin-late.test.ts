@@ -1,0 +1,49 @@
+// A host that has lost its data, and is started with "rejoin" only at its second attempt: it founds nothing that it may
+// have had, though the first attempt has left some data.
+import { rangeTable } from '@quorate/ring'
+import { expect, test } from 'vitest'
+import { testCluster } from '../../support/cluster.ts'
+import { eventually } from '../../support/eventually.ts'
+
+const members = ['a', 'b', 'c']
+const partitioner = rangeTable({ members, splits: [], replicas: 3 })
+const managed = { intervalMs: 20, balanceLeaders: false, ranges: false } as const
+
+test('a host whose first start after a loss was without "rejoin" has no vote in the shards that it had', async () => {
+  let isHeld = false
+  let held = 0
+  const cluster = await testCluster({
+    kv: { partitioner, managed },
+    onReplica(host, event) {
+      if (!isHeld || host !== 'b' || !event.endsWith(' kv-1')) return
+      held++
+      throw new Error('the host stops first')
+    },
+  })
+  try {
+    await cluster.kv('a').admin.split('m')
+    const isServed = async (): Promise<boolean> => {
+      const { shards } = await cluster.kv('a').admin.placement()
+      const isThere = members.every((id) => cluster.kv(id).replica(1) !== undefined)
+      return isThere && shards.every(({ range, forgetting }) => range && !forgetting)
+    }
+    await eventually(isServed)
+    // Only a and b have the write, and b forgets it.
+    await cluster.kill('c')
+    await cluster.kv('a').put('z', 'v', { timeoutMs: 20_000 })
+    for (const id of ['a', 'b']) await cluster.kill(id)
+    cluster.replaceDisk('b')
+    isHeld = true
+    await cluster.start('c')
+    await cluster.start('b')
+    await eventually(() => held >= 3)
+    await cluster.kill('b')
+    isHeld = false
+    const { kv } = await cluster.start('b', { rejoin: true })
+    await expect(kv.get('z', { timeoutMs: 1_500 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+    await cluster.start('a')
+    expect((await kv.get('z', { timeoutMs: 20_000 }))?.text()).toBe('v')
+  } finally {
+    await cluster.close()
+  }
+})

@@ -1,0 +1,52 @@
+// Limits of hosts that keep a move or a split from ending: the log names the limit to raise.
+import { silentLogger } from '@quorate/core'
+import type { Limits, Logger } from '@quorate/core'
+import { rangeTable } from '@quorate/ring'
+import { expect, test } from 'vitest'
+import { testCluster } from '../../support/cluster.ts'
+import { eventually } from '../../support/eventually.ts'
+
+const managed = { intervalMs: 20, balanceLeaders: false, ranges: false } as const
+
+/** A logger that adds the messages of its warnings to a list. */
+function warningsTo(messages: string[]): Logger {
+  return {
+    ...silentLogger,
+    warn: (_: object, message: string) => void messages.push(message),
+  }
+}
+
+test.each([
+  [1, 1],
+  [2, 0],
+])('with one replica and membersMax %i, a start has %i warnings', async (membersMax, count) => {
+  const warnings: string[] = []
+  const options = { shards: 1, replicas: 1, limits: { membersMax }, kv: { managed } }
+  await using _ = await testCluster({ hosts: ['a'], logger: warningsTo(warnings), ...options })
+  expect(warnings.filter((message) => message.includes('membersMax'))).toHaveLength(count)
+})
+
+test('a split of a value above commandBytesMax is reported, and ends with a higher limit', async () => {
+  const warnings: string[] = []
+  const limits: { -readonly [Name in keyof Limits]?: number } = {}
+  const partitioner = rangeTable({ members: ['a'], splits: [], replicas: 1 })
+  const logger = warningsTo(warnings)
+  await using cluster = await testCluster({
+    hosts: ['a'],
+    limits,
+    logger,
+    kv: { partitioner, managed },
+  })
+  const restart = async (commandBytesMax: number): Promise<void> => {
+    await cluster.kill('a')
+    limits.commandBytesMax = commandBytesMax
+    await cluster.start('a')
+  }
+  await cluster.kv('a').put('z', new Uint8Array(100_000))
+  await restart(65_536)
+  await cluster.kv('a').admin.split('t')
+  await eventually(() => warnings.some((message) => message.includes('commandBytesMax')))
+  await restart(131_072)
+  await eventually(async () => (await cluster.kv('a').admin.placement()).shards[1]?.range)
+  expect((await cluster.kv('a').get('z'))?.value).toHaveLength(100_000)
+})
