@@ -15,7 +15,7 @@ import type { ClusterOptions, NodeOptions } from './host-options.ts'
 import type { ClusterPlan, ExpectedPlan, HostFile } from './host-table.ts'
 import { checkExpected, hostFilePath, readHostFile, withAddresses } from './host-table.ts'
 import { askToJoin, joinPlacement } from './join.ts'
-import { checkPort, freePort } from './local-cluster.ts'
+import { checkPort, freePort } from '../net/ports.ts'
 
 const NEVER_MS = Number.MAX_SAFE_INTEGER
 

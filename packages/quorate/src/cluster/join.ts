@@ -7,8 +7,9 @@ import type { HostCredentials } from './ask-host.ts'
 import { isClusterPlan, isHostEntry } from './host-table.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
 import type { JoinAnswer, JoinRequest } from '../server/host-directory.ts'
-import { HOSTS_PATH } from '../server/hosts-http.ts'
 
+/** The HTTP path of requests to join and leave. */
+export const HOSTS_PATH = '/api/hosts'
 const CALL_TIMEOUT_MS = 5_000
 const JOIN_TIMEOUT_MS = 60_000
 

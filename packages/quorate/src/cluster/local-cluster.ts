@@ -3,9 +3,8 @@
 import type { ChildProcess } from 'node:child_process'
 import { fork } from 'node:child_process'
 import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
-import { createServer } from 'node:net'
 import { QuorateError } from '@quorate/core'
+import { checkPort } from '../net/ports.ts'
 import type { ClusterOptions } from './host-options.ts'
 import { CommandEnd, exitOfCode } from '../output/exit-codes.ts'
 import { urlHost } from '../server/address.ts'
@@ -36,30 +35,6 @@ export async function checkPorts(hosts: readonly PlannedHost[], bind: string): P
   for (const port of hosts.flatMap(({ clientPort, peerPort }) => [clientPort, peerPort])) {
     await checkPort(port, bind, 'stop the program that uses it, or choose others with --port')
   }
-}
-
-/**
- * Checks that a port is free.
- *
- * @throws QuorateError `PORT_IN_USE`, with what to do about it
- */
-export async function checkPort(port: number, bind: string, remedy: string): Promise<void> {
-  const server = createServer()
-  try {
-    await once(server.listen(port, bind), 'listening')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
-    throw new QuorateError('PORT_IN_USE', `port ${port} is in use: ${remedy}`, { cause: error })
-  }
-  await new Promise((resolve) => server.close(resolve))
-}
-
-export async function freePort(bind: string): Promise<number> {
-  const server = createServer()
-  await once(server.listen(0, bind), 'listening')
-  const { port } = server.address() as AddressInfo
-  await new Promise((resolve) => server.close(resolve))
-  return port
 }
 
 /** The report of a started host. */

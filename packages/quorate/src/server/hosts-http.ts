@@ -3,6 +3,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
 import { checkId, QuorateError } from '@quorate/core'
+import { HOSTS_PATH } from '../cluster/join.ts'
 import { sendError, sendJson, sendSignIn } from '../http/answer.ts'
 import { Bodies } from '../http/body.ts'
 import { rawUrl } from '../http/url-bytes.ts'
@@ -12,8 +13,6 @@ import { checkAdmin } from './access.ts'
 import { isWebSocketUrl } from './address.ts'
 import type { HostDirectory, JoinRequest } from './host-directory.ts'
 
-/** The path of these requests. */
-export const HOSTS_PATH = '/api/hosts'
 /** Most bytes of such a request, and of a write from the dashboard. */
 const BODY_BYTES_MAX = 65_536
 

@@ -15,7 +15,7 @@ import {
   withAddresses,
 } from '../cluster/host-table.ts'
 import { askToJoin } from '../cluster/join.ts'
-import { checkPort } from '../cluster/local-cluster.ts'
+import { checkPort } from '../net/ports.ts'
 import { CommandEnd } from '../output/exit-codes.ts'
 import { boundTo } from '../server/address.ts'
 import { idOf, invalid } from './checks.ts'
