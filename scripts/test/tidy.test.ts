@@ -272,7 +272,7 @@ describe('documented codes', () => {
 
   it('include the exit codes of the command', () => {
     const inSource = [
-      ...text('packages/quorate/src/output/exit-codes.ts').matchAll(/\[(\d+), '([^']+)'\]/g),
+      ...text('packages/quorate/src/process/exit-codes.ts').matchAll(/\[(\d+), '([^']+)'\]/g),
     ]
     const inGuide = [...text('docs/guides/run-a-cluster.md').matchAll(/^\| (\d+) +\| (.+?) +\|$/gm)]
     expect(inSource.length).toBeGreaterThan(8)

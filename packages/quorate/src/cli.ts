@@ -1,8 +1,8 @@
 // The `quorate` command: parses, runs one command, and ends with the exit code of what happened.
 import { Command, CommanderError } from 'commander'
-import type { CommandGroup } from './command-groups.ts'
-import { commandGroups } from './command-groups.ts'
-import { CommandEnd, exitCodes, exitOf } from './output/exit-codes.ts'
+import type { CommandGroup } from './cli/command-groups.ts'
+import { commandGroups } from './cli/command-groups.ts'
+import { CommandEnd, exitCodes, exitOf } from './process/exit-codes.ts'
 import { unwritable } from './output/output-error.ts'
 import { printError } from './output/report.ts'
 

@@ -8,6 +8,6 @@
  *
  * @packageDocumentation
  */
-export { openStore } from './store/open-store.ts'
-export type { Store } from './store/open-store.ts'
-export type { StoreOptions } from './store/options.ts'
+export { openStore } from './host/open-store.ts'
+export type { Store } from './host/open-store.ts'
+export type { StoreOptions } from './host/options.ts'

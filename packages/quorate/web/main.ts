@@ -1,6 +1,6 @@
 // The dashboard: asks the host that served it for the whole cluster's state, twice a second while
 // the page can be seen, and shows it with text nodes only, whatever a key or an id holds.
-import type { ClusterView, HostView, ShardView } from '../src/server/view.ts'
+import type { ClusterView, HostView, ShardView } from '../src/server/http/view.ts'
 
 const REFRESH_MS = 500
 /** Without a limit, the page of a frozen host would show its last state as current. */

@@ -1,8 +1,8 @@
 // Bugs that would let a chaos run pass without proving anything.
 import type { Mutant } from '../src/mutant.ts'
 
-const src = 'packages/quorate/src/chaos'
-const tests = 'packages/quorate/test/chaos'
+const src = 'packages/quorate/src/dev/chaos'
+const tests = 'packages/quorate/test/dev/chaos'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -31,10 +31,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'chaos-proxy-bypassed',
-    file: 'packages/quorate/src/chaos/hosts.ts',
+    file: 'packages/quorate/src/dev/chaos/hosts.ts',
     find: "      'peer-proxy': this.#proxy,\n",
     replace: '',
     breaks: 'The faults of links reach the hosts.',
-    killedBy: ['packages/quorate/test/chaos/hosts.test.ts'],
+    killedBy: ['packages/quorate/test/dev/chaos/hosts.test.ts'],
   },
 ]

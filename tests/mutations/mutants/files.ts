@@ -1,13 +1,13 @@
 // Files as people save them, read or written in a way that loses data without a word.
 import type { Mutant } from '../src/mutant.ts'
 
-const records = 'packages/quorate/test/files/records.test.ts'
-const wholeFile = 'packages/quorate/test/whole-file.test.ts'
+const records = 'packages/quorate/test/import/files/records.test.ts'
+const wholeFile = 'packages/quorate/test/output/whole-file.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
     id: 'files-versions-become-numbers',
-    file: 'packages/quorate/src/files/read-json.ts',
+    file: 'packages/quorate/src/import/files/read-json.ts',
     find: 'if (String(Number(number)) === number) return undefined',
     replace: 'if (Number.isFinite(Number(number))) return undefined',
     breaks: 'The versions 1.10 and 1.1 become one key.',
@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-comment-becomes-json',
-    file: 'packages/quorate/src/files/read-json.ts',
+    file: 'packages/quorate/src/import/files/read-json.ts',
     find: '/^\\s*[[{]/.test(firstLine(head))',
     replace: '/^(?:#.*)?\\s*[[{]/.test(head)',
     breaks: 'A table below a comment with brackets is refused as JSON.',
@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-brackets-cut',
-    file: 'packages/quorate/src/files/separator.ts',
+    file: 'packages/quorate/src/import/files/separator.ts',
     find: 'if (a.cut !== b.cut) return a.cut < b.cut',
     replace: 'if (a.cut < 0) return true',
     breaks: 'A table is split at the commas inside the brackets of a name.',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-last-row-ignored',
-    file: 'packages/quorate/src/files/separator.ts',
+    file: 'packages/quorate/src/import/files/separator.ts',
     find: 'isWhole ? reader.end() : []',
     replace: 'isWhole ? [] : []',
     breaks: 'The last row says nothing about the separator where no line end follows it.',
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-quote-above-names',
-    file: 'packages/quorate/src/files/separator.ts',
+    file: 'packages/quorate/src/import/files/separator.ts',
     find: 'known.headerLine ?? 1',
     replace: 'known.headerLine === undefined ? 1 : 1',
     breaks: 'A quote in a title above the names makes a table unreadable.',
@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-first-record-lost',
-    file: 'packages/quorate/src/files/table.ts',
+    file: 'packages/quorate/src/import/files/table.ts',
     find: "return verdict !== 'unclear'\n",
     replace: "return verdict !== ''\n",
     breaks: 'The first record of a list without a name becomes its name, and is lost.',
@@ -71,15 +71,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-copy-stays',
-    file: 'packages/quorate/src/files/rereadable.ts',
+    file: 'packages/quorate/src/import/files/rereadable.ts',
     find: "    process.off('exit', remove)\n    remove()\n",
     replace: "    process.off('exit', remove)\n",
     breaks: 'Each backup from standard input leaves a copy among the temporary files.',
-    killedBy: ['packages/quorate/test/files/rereadable.test.ts'],
+    killedBy: ['packages/quorate/test/import/files/rereadable.test.ts'],
   },
   {
     id: 'files-list-of-titles',
-    file: 'packages/quorate/src/files/separator.ts',
+    file: 'packages/quorate/src/import/files/separator.ts',
     find: 'isSplit && rows.some(',
     replace: 'isSplit || rows.some(',
     breaks: 'A list with a separator at the end of each line has no record: all of it are titles.',
@@ -87,7 +87,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-names-become-a-record',
-    file: 'packages/quorate/src/files/table.ts',
+    file: 'packages/quorate/src/import/files/table.ts',
     find: 'if (!isSame) return false',
     replace: 'if (!isSame || line > 0) return false',
     breaks: 'The names in a file become a record where the user has given the same ones.',
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-names-repeated',
-    file: 'packages/quorate/src/files/table.ts',
+    file: 'packages/quorate/src/import/files/table.ts',
     find: 'if (!isAgain) return false',
     replace: 'if (!isAgain || line > 0) return false',
     breaks: 'Where files were joined, the names of the second one become a record.',
@@ -103,7 +103,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-other-table-loaded',
-    file: 'packages/quorate/src/files/table.ts',
+    file: 'packages/quorate/src/import/files/table.ts',
     find: 'return alike.length * 2 > below.length ? other : undefined',
     replace: 'return alike.length * 2 > below.length + line * 99 ? other : undefined',
     breaks: 'Lines of two cells above the names are loaded before a row does not fit.',
@@ -111,7 +111,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-end-of-array',
-    file: 'packages/quorate/src/files/read-json.ts',
+    file: 'packages/quorate/src/import/files/read-json.ts',
     find: '!this.#isArray || item.isLast === true',
     replace: '!this.#isArray',
     breaks: 'With --on-error skip, all that follows the end of an array is lost in silence.',
@@ -119,39 +119,39 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'files-line-without-end',
-    file: 'packages/quorate/src/files/text-lines.ts',
+    file: 'packages/quorate/src/import/files/text-lines.ts',
     find: 'if (this.#rest.length <= this.#charactersMax) return',
     replace: 'if (this.#rest.length <= this.#charactersMax * 3) return',
     breaks: 'A line is read further than its limit before it is refused.',
-    killedBy: ['packages/quorate/test/files/text-lines.test.ts'],
+    killedBy: ['packages/quorate/test/import/files/text-lines.test.ts'],
   },
   {
     id: 'files-left-out-twice',
-    file: 'packages/quorate/src/load/load.ts',
+    file: 'packages/quorate/src/import/load/load.ts',
     find: 'this.#bad[0].number < before',
     replace: 'this.#bad[0].number < before + 1e9',
     breaks: 'A load that is continued writes bad records to the file of skipped ones again.',
-    killedBy: ['packages/quorate/test/load.test.ts'],
+    killedBy: ['packages/quorate/test/import/load/load.test.ts'],
   },
   {
     id: 'files-object-becomes-bytes',
-    file: 'packages/quorate/src/output/bytes-json.ts',
+    file: 'packages/quorate/src/json/bytes-json.ts',
     find: ' || Object.keys(others).length > 0',
     replace: '',
     breaks: 'An object with a field "base64" loses its other fields.',
-    killedBy: ['packages/quorate/test/load.test.ts'],
+    killedBy: ['packages/quorate/test/import/load/load.test.ts'],
   },
   {
     id: 'files-lost-letters-in-keys',
-    file: 'packages/quorate/src/load/entries.ts',
+    file: 'packages/quorate/src/import/load/entries.ts',
     find: "name.includes('\\uFFFD')",
     replace: "name.includes('\\uFFFD\\uFFFD')",
     breaks: 'Müller and Möller become one key where another program has replaced their letters.',
-    killedBy: ['packages/quorate/test/load.test.ts'],
+    killedBy: ['packages/quorate/test/import/load/load.test.ts'],
   },
   {
     id: 'files-rows-inside-quotes',
-    file: 'packages/quorate/src/files/read-csv.ts',
+    file: 'packages/quorate/src/import/files/read-csv.ts',
     find: "separator !== '\\t'",
     replace: "separator !== ''",
     breaks: 'Rows between two quotes become one cell without a word.',

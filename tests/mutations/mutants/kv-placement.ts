@@ -197,11 +197,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-lists-by-status',
-    file: 'packages/quorate/src/cluster/overview.ts',
+    file: 'packages/quorate/src/membership/overview.ts',
     find: 'if (placement === undefined) return hosts',
     replace: 'if (placement !== undefined || hosts.length > 0) return hosts',
     breaks: 'A host that has left is listed no more, whichever host is asked.',
-    killedBy: [{ file: 'packages/quorate/test/cluster.test.ts', name: 'has the hosts of the map' }],
+    killedBy: [
+      { file: 'packages/quorate/test/cli/cluster.test.ts', name: 'has the hosts of the map' },
+    ],
   },
   {
     id: 'kv-placement-late-yield',

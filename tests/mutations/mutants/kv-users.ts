@@ -4,7 +4,7 @@ import type { Mutant } from '../src/mutant.ts'
 const access = 'packages/kv/src/access'
 const rights = 'packages/kv/test/access/rights.test.ts'
 const hosts = 'packages/kv/test/access/hosts.test.ts'
-const http = 'packages/quorate/test/http/users.test.ts'
+const http = 'packages/quorate/test/server/http/users.test.ts'
 const redis = 'packages/resp/test/users.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -155,7 +155,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-http-as-the-host',
-    file: 'packages/quorate/src/server/http.ts',
+    file: 'packages/quorate/src/server/http/http.ts',
     find: 'const store = kv.forCaller(caller && signIn.onConnection(caller))',
     replace: 'const store = kv',
     breaks: 'Requests over HTTP are made with the rights of their user.',

@@ -2,8 +2,8 @@
 // on other shards, and options that were not taken.
 import type { Mutant } from '../src/mutant.ts'
 
-const store = 'packages/quorate/src/store'
-const later = 'packages/quorate/test/open-store.test.ts'
+const store = 'packages/quorate/src/host'
+const later = 'packages/quorate/test/host/open-store.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'plan.replicas',
     breaks: 'A store that began on one host outlives that host once there are three.',
     killedBy: [
-      { file: 'packages/quorate/test/open-store-grow.test.ts', name: 'outlives the first' },
+      { file: 'packages/quorate/test/host/open-store-grow.test.ts', name: 'outlives the first' },
     ],
     hangs: true,
   },
@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (layout && isAlone) checkStored(host, plan.kv.name, { ...layout, hosts: [] })',
     breaks: 'A host that has some of the shards only starts again.',
     killedBy: [
-      { file: 'packages/quorate/test/open-store-grow.test.ts', name: 'some of the shards' },
+      { file: 'packages/quorate/test/host/open-store-grow.test.ts', name: 'some of the shards' },
     ],
   },
   {
@@ -42,8 +42,14 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (name !== further) continue',
     breaks: 'A part among the further options is refused and not replaced by the default.',
     killedBy: [
-      { file: 'packages/quorate/test/open-store-options.test.ts', name: 'the storage in host' },
-      { file: 'packages/quorate/test/open-store-options.test.ts', name: 'the algorithm in kv' },
+      {
+        file: 'packages/quorate/test/host/open-store-options.test.ts',
+        name: 'the storage in host',
+      },
+      {
+        file: 'packages/quorate/test/host/open-store-options.test.ts',
+        name: 'the algorithm in kv',
+      },
     ],
   },
 ]

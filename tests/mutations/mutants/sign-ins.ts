@@ -69,13 +69,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'sign-ins-page-endless',
-    file: 'packages/quorate/src/users/page-sign-in.ts',
+    file: 'packages/quorate/src/server/http/page-sign-in.ts',
     find: '  if (signedInMs(request) !== undefined) return\n',
     replace: '',
     breaks: 'Loading the dashboard does not prolong its sign-in.',
     killedBy: [
       {
-        file: 'packages/quorate/test/http/sign-ins.test.ts',
+        file: 'packages/quorate/test/server/http/sign-ins.test.ts',
         name: 'browser',
       },
     ],

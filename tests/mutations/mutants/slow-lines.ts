@@ -138,11 +138,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-lines-distant-host-not-joined',
-    file: 'packages/quorate/src/cluster/ask-host.ts',
+    file: 'packages/quorate/src/membership/ask-host.ts',
     find: 'return attempt(PATIENT)',
     replace: 'return attempt()',
     breaks: 'A host joins through a distant host whose name has several addresses.',
-    killedBy: [{ file: 'packages/quorate/test/ask-host.test.ts', name: 'several addresses' }],
+    killedBy: [
+      { file: 'packages/quorate/test/membership/ask-host.test.ts', name: 'several addresses' },
+    ],
   },
   {
     id: 'slow-lines-lookup-holds-new-address',

@@ -4,26 +4,26 @@ import type { Mutant } from '../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'topics-unchecked',
-    file: 'packages/quorate/src/topics/topic-access.ts',
+    file: 'packages/quorate/src/server/topics/topic-access.ts',
     find: 'if (refusal !== undefined) throw refusal',
     replace: '',
     breaks: 'A call on a topic needs its right.',
     killedBy: [
       {
-        file: 'packages/quorate/test/topics.test.ts',
+        file: 'packages/quorate/test/server/topics/topics.test.ts',
         name: 'needs its right',
       },
     ],
   },
   {
     id: 'topics-empty-host',
-    file: 'packages/quorate/src/topics/topic-access.ts',
+    file: 'packages/quorate/src/server/topics/topic-access.ts',
     find: '    if (!access.isOn) await this.#confirmNoUsers()\n',
     replace: '',
     breaks: 'A host on an empty disk serves no topics before it knows of the users.',
     killedBy: [
       {
-        file: 'packages/quorate/test/topics.test.ts',
+        file: 'packages/quorate/test/server/topics/topics.test.ts',
         name: 'knows of no users',
       },
     ],
@@ -56,10 +56,12 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'topics-read-whole-map',
-    file: 'packages/quorate/src/topics/topic-access.ts',
+    file: 'packages/quorate/src/server/topics/topic-access.ts',
     find: '(await admin.users(options)).length > 0',
     replace: '(await admin.placement(options)).users !== undefined',
     breaks: 'Topics are served where the shard map is too large for a short read.',
-    killedBy: [{ file: 'packages/quorate/test/topics.test.ts', name: 'knows of no users' }],
+    killedBy: [
+      { file: 'packages/quorate/test/server/topics/topics.test.ts', name: 'knows of no users' },
+    ],
   },
 ]

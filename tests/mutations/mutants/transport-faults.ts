@@ -83,11 +83,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'transport-faults-hosts-told-once',
-    file: 'packages/quorate/src/server/host-directory.ts',
+    file: 'packages/quorate/src/membership/host-directory.ts',
     find: 'this.#retry = host.clock.setTimer(RETRY_MS, () => this.#later(() => this.#agree()))',
     replace: '',
     breaks: 'Hosts exchange who belongs to the cluster until all agree.',
-    killedBy: ['packages/quorate/test/host-directory.test.ts'],
+    killedBy: ['packages/quorate/test/membership/host-directory.test.ts'],
   },
   {
     id: 'transport-faults-clients-unbounded-together',

@@ -1,5 +1,5 @@
 // The JSON schema of configuration files, for the completion and the checks of editors.
-import { consensusChoices, storageChoices } from '../choices.ts'
+import { consensusChoices, storageChoices } from '../host/choices.ts'
 import type { Setting } from './settings.ts'
 
 /** A JSON schema, or a part of one. */

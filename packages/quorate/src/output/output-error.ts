@@ -1,7 +1,7 @@
 // Output that could not be written: the disk is full, or the reader of a pipe has gone. A command then
 // ends with one line and an exit code of its own, since what it has written is not whole.
 import { systemCode } from '@quorate/core'
-import { CommandEnd } from './exit-codes.ts'
+import { CommandEnd } from '../process/exit-codes.ts'
 
 const REASONS: Readonly<Record<string, string>> = {
   EDQUOT: 'the quota is used up',

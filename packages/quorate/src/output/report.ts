@@ -3,10 +3,10 @@
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { isQuorateError } from '@quorate/core'
-import { bytesAsJson } from './bytes-json.ts'
-import { CommandEnd, exitOf } from './exit-codes.ts'
+import { bytesAsJson } from '../json/bytes-json.ts'
+import { CommandEnd, exitOf } from '../process/exit-codes.ts'
 
-export { bytesAsJson } from './bytes-json.ts'
+export { bytesAsJson } from '../json/bytes-json.ts'
 
 /** Options that every command has. */
 export interface OutputOptions {

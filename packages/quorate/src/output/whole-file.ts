@@ -4,8 +4,8 @@ import { randomUUID } from 'node:crypto'
 import { createWriteStream, rmSync } from 'node:fs'
 import { realpath, rename, rm, stat } from 'node:fs/promises'
 import { pipeline } from 'node:stream/promises'
-import { untilInterrupted } from '../server/until-stopped.ts'
-import { CommandEnd } from './exit-codes.ts'
+import { untilInterrupted } from '../process/until-stopped.ts'
+import { CommandEnd } from '../process/exit-codes.ts'
 import { unwritable } from './output-error.ts'
 
 /** Makes the chunks of a file; the signal is aborted where the user interrupts the command. */

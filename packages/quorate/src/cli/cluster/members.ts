@@ -1,0 +1,214 @@
+// members and drain: which hosts there are, and how they come into service and out of it.
+import type { Command } from 'commander'
+import type { KvClient } from '@quorate/kv'
+import { shardList } from '../../membership/availability.ts'
+import { clientAddresses, removeFromClusterFile } from '../options/cluster-file.ts'
+import { answers, tellOfLeaving } from '../../membership/join.ts'
+import type { ClusterOverview } from '../../membership/overview-types.ts'
+import { readOverview, shardsLeft } from '../../membership/overview.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { counted, printResult, table } from '../../output/report.ts'
+import type { ClientOptions } from '../options/options.ts'
+import { credentialsOf, refuseUnknown, withClient, withConnection } from '../options/options.ts'
+import type { Pending, WaitOptions } from './wait.ts'
+import { blockedMoves, untilMoved, withWait } from './wait.ts'
+
+export function addMembers(program: Command): void {
+  const members = withClient(
+    program
+      .command('members')
+      .enablePositionalOptions()
+      .description('list the hosts and their replicas'),
+  )
+    .allowExcessArguments()
+    .action((options: ClientOptions, command: Command) => {
+      refuseUnknown(command)
+      return list(options)
+    })
+  const change = (name: string, text: string): Command =>
+    withClient(members.command(name).description(text)).argument('<host>')
+  change('add', 'let a running host get replicas; "node --join" does this automatically').action(
+    (host: string, options: ClientOptions) => activate(host, options, false),
+  )
+  change('cordon', 'give a host no new replicas').action(cordon)
+  change('uncordon', 'let a host get replicas again; also ends a drain').action(
+    (host: string, options: ClientOptions) => activate(host, options, true),
+  )
+  change('leave', 'remove a host that has no replicas left').action(leave)
+  const replacing = withClient(
+    members
+      .command('replace')
+      .description('move all replicas of a host to another one, started with "node --join"'),
+  )
+    .argument('<host>', 'the old host')
+    .requiredOption('--with <host>', 'the new host')
+  withWait(replacing, 'the old host has no replicas left').action(replace)
+  const draining = withClient(
+    program.command('drain').description('move all replicas and leaderships away from a host'),
+  ).argument('<host>')
+  withWait(draining, 'it has no replicas left').action(drain)
+}
+
+async function list(options: ClientOptions): Promise<void> {
+  const { overview } = await withConnection(options, (client) =>
+    readOverview(client, options.timeout),
+  )
+  printResult(options, overview, () => textOf(overview))
+}
+
+function textOf(overview: ClusterOverview): string {
+  const { hosts, underReplicated, leaderless, moves, paused, mapError } = overview
+  const rows = hosts.map(({ id, state, reachable, suspect, shards, leads, address }) => [
+    id,
+    state,
+    answersOf({ reachable, suspect }),
+    String(shards.length),
+    String(leads.length),
+    String(shards.filter((shard) => underReplicated.includes(shard)).length),
+    address ?? '',
+  ])
+  const lines = [
+    table([
+      ['host', 'state', 'answers', 'replicas', 'leads', 'under-replicated', 'clients'],
+      ...rows,
+    ]),
+    '',
+    underReplicated.length === 0
+      ? 'every shard has all of its replicas'
+      : `under-replicated: ${shardList(underReplicated)}`,
+  ]
+  if (leaderless.length > 0) lines.push(`without a leader: ${shardList(leaderless)}`)
+  if (moves.length > 0) lines.push(`being moved: ${shardList(moves.map(({ shard }) => shard))}`)
+  if (paused) lines.push('automatic moves are paused: "plan resume" resumes them')
+  if (mapError !== undefined) lines.push(`the map cannot be read (${mapError})`)
+  return lines.join('\n')
+}
+
+function answersOf({ reachable, suspect }: { reachable: boolean; suspect: boolean }): string {
+  if (reachable) return 'yes'
+  return suspect ? 'suspect' : 'no'
+}
+
+async function activate(host: string, options: ClientOptions, known: boolean): Promise<void> {
+  await withConnection(options, async (client) => {
+    const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
+    if (hosts[host] === undefined) {
+      if (known) throw unknownHost(host, Object.keys(hosts))
+      await checkRuns(host, options)
+    }
+    await client.admin.join(host, { timeoutMs: options.timeout })
+  })
+  printResult(options, { host, state: 'active' }, () => `${host} gets replicas`)
+}
+
+async function cordon(host: string, options: ClientOptions): Promise<void> {
+  await withConnection(options, async (client) => {
+    await knownHost(client, host, options)
+    await client.admin.cordon(host, { timeoutMs: options.timeout })
+  })
+  printResult(
+    options,
+    { host, state: 'cordoned' },
+    () => `${host} keeps its replicas, and gets no new ones`,
+  )
+}
+
+async function leave(host: string, options: ClientOptions): Promise<void> {
+  const told = await withConnection(options, async (client) => {
+    await knownHost(client, host, options)
+    await client.admin.leave(host, { timeoutMs: options.timeout })
+    const addresses = await clientAddresses(options.connect, options.data)
+    return tellOfLeaving(addresses, host, await credentialsOf(options))
+  })
+  if (options.connect === undefined) await removeFromClusterFile(options.data, host)
+  printResult(
+    options,
+    { host, left: true },
+    () =>
+      `${host} has left${told ? '' : ', but no host could be notified'}: its process can be stopped`,
+  )
+}
+
+async function replace(
+  host: string,
+  options: WaitOptions & { readonly with: string },
+): Promise<void> {
+  const { with: next } = options
+  if (next === host) throw new CommandEnd('usage', 'the new host must differ from the old one')
+  await withConnection(options, async (client) => {
+    await knownHost(client, host, options)
+    const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
+    if (hosts[next] === undefined) await checkRuns(next, options)
+    await client.admin.join(next, { timeoutMs: options.timeout })
+    await client.admin.drain(host, { timeoutMs: options.timeout })
+    await tellOfDrain(client, host, options)
+  })
+}
+
+async function drain(host: string, options: WaitOptions): Promise<void> {
+  await withConnection(options, async (client) => {
+    await knownHost(client, host, options)
+    const stuck = await stuckShards(client, host, options)
+    if (stuck.length > 0) {
+      throw new CommandEnd(
+        'conflict',
+        `no other host can take over ${shardList(stuck)}: start one with "quorate node --id NAME --join"`,
+      )
+    }
+    await client.admin.drain(host, { timeoutMs: options.timeout })
+    await tellOfDrain(client, host, options)
+  })
+}
+
+/** The shards of a host for which there is no other host that could get replicas. */
+async function stuckShards(
+  client: KvClient,
+  host: string,
+  options: ClientOptions,
+): Promise<readonly number[]> {
+  const { hosts, shards } = await client.admin.placement({ timeoutMs: options.timeout })
+  const active = Object.keys(hosts).filter((id) => id !== host && hosts[id] === 'active')
+  return [...shards.entries()]
+    .filter(([, { voters }]) => voters.includes(host))
+    .filter(([, { voters }]) => active.every((id) => voters.includes(id)))
+    .map(([shard]) => shard)
+}
+
+/** Prints the remaining replicas of a draining host, and waits for the end with `--wait`. */
+async function tellOfDrain(client: KvClient, host: string, options: WaitOptions): Promise<void> {
+  const pending = async (): Promise<Pending> => {
+    const shards = shardsLeft(await client.admin.placement({ timeoutMs: options.timeout }), host)
+    return { shards, text: `${host} is being drained, ${counted(shards.length, 'replica')} left` }
+  }
+  if (options.wait === true) await untilMoved(client, options, pending)
+  const { shards, text } = await pending()
+  const blocked = await blockedMoves(client, shards)
+  const state = shards.length === 0 ? 'drained' : 'draining'
+  printResult(options, { host, state, replicas: shards.length, blocked }, () => {
+    if (state === 'drained')
+      return `${host} has no replicas left: "members leave ${host}" removes it`
+    return blocked === undefined ? `${text}: "members" shows the progress` : `${text}; ${blocked}`
+  })
+}
+
+async function knownHost(client: KvClient, host: string, options: ClientOptions): Promise<void> {
+  const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
+  if (hosts[host] === undefined) throw unknownHost(host, Object.keys(hosts))
+}
+
+/** An unknown name would get replicas that no host has. */
+async function checkRuns(host: string, options: ClientOptions): Promise<void> {
+  const addresses = await clientAddresses(options.connect, options.data)
+  if (await answers(addresses, host, await credentialsOf(options))) return
+  throw new CommandEnd(
+    'usage',
+    `host ${host} does not run: start it with "quorate node --id ${host} --join"`,
+  )
+}
+
+function unknownHost(host: string, there: readonly string[]): CommandEnd {
+  return new CommandEnd(
+    'usage',
+    `the cluster has no host ${JSON.stringify(host)}; its hosts are ${there.join(', ')}`,
+  )
+}

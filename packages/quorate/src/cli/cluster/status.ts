@@ -1,0 +1,87 @@
+// status: the state of the cluster, and an exit code for monitors.
+import type { Command } from 'commander'
+import type { KvStatus } from '@quorate/kv'
+import { lacksQuorum, missingQuorums, votersOf } from '../../membership/availability.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { counted, printResult, table } from '../../output/report.ts'
+import type { ClientOptions } from '../options/options.ts'
+import { withClient, withConnection } from '../options/options.ts'
+
+/** Hosts log a warning from the same offset on. */
+const CLOCK_OFFSET_MS = 1_000
+
+export function addStatus(program: Command): void {
+  withClient(
+    program
+      .command('status')
+      .description('show hosts and shards; exit code 6 if a shard has no leader or no quorum'),
+  ).action(async (options: ClientOptions) => {
+    const status = await withConnection(options, (client) =>
+      client.status({ timeoutMs: options.timeout }),
+    )
+    printResult(options, status, () => statusText(status))
+    const missing = missingLeaders(status) ?? missingQuorums(status)
+    if (missing !== undefined) throw new CommandEnd('unavailable', missing)
+  })
+}
+
+/** How many shards lack a leader, and which hosts might know of one; `undefined` where none does. */
+export function missingLeaders({ hosts, shards }: KvStatus): string | undefined {
+  const count = shards.filter(({ leader }) => leader === undefined).length
+  if (count === 0) return undefined
+  const silent = hosts.filter(({ reachable }) => !reachable).map(({ id }) => id)
+  return silent.length === 0
+    ? `${count} of ${shards.length} shards have no leader`
+    : `no leader is known of ${count} of ${shards.length} shards: ${silent.join(', ')} did not answer`
+}
+
+function standing({ reachable, suspect }: KvStatus['hosts'][number]): string {
+  if (reachable) return 'up'
+  return suspect ? 'suspect: does not answer' : 'does not answer'
+}
+
+function clockOf({ clockOffsetMs = 0 }: KvStatus['hosts'][number]): string {
+  if (Math.abs(clockOffsetMs) <= CLOCK_OFFSET_MS) return ''
+  const seconds = (Math.abs(clockOffsetMs) / 1_000).toFixed(1)
+  return `clock ${seconds} s ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
+}
+
+/** The status as tables of hosts and shards. */
+export function statusText(status: KvStatus): string {
+  const hosts = status.hosts.map((host) => [
+    host.id,
+    standing(host),
+    ...(host.reachable
+      ? [`leads ${host.leads}`, counted(host.replicas, 'replica'), clockOf(host)]
+      : []),
+  ])
+  const lacking = status.hosts.every(({ reachable }) => reachable) ? 'none' : 'unknown'
+  const shards = status.shards.map((shard) => {
+    const known = (figure: number): string => (shard.replicas.length > 0 ? String(figure) : '?')
+    return [
+      String(shard.shard),
+      lacksQuorum(status, shard) ? 'no quorum' : (shard.leader ?? lacking),
+      known(shard.term),
+      votersOf(shard).join(' '),
+      known(shard.keys),
+      known(shard.bytes),
+      shard.replicas.map((replica) => `${replica.host}:${replica.appliedIndex}`).join(' '),
+    ]
+  })
+  const short = status.shards.filter(({ underReplicated }) => underReplicated)
+  const missing =
+    short.length === 0
+      ? 'every shard has all of its replicas'
+      : `under-replicated: shards ${short.map(({ shard }) => shard).join(', ')}`
+  const keys = status.shards.reduce((sum, shard) => sum + shard.keys, 0)
+  const bound = status.shards.some(({ replicas }) => replicas.length === 0) ? 'at least ' : ''
+  return [
+    `cluster ${status.cluster}, ${counted(status.shards.length, 'shard')}, ${bound}${counted(keys, 'key')}`,
+    '',
+    table(hosts),
+    '',
+    missing,
+    '',
+    table([['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied'], ...shards]),
+  ].join('\n')
+}

@@ -1,0 +1,84 @@
+// verify: compares the replicas of every shard, and restores those that differ.
+import type { Command } from 'commander'
+import type { KvClient, ShardComparison } from '@quorate/kv'
+import { missingQuorums, votersOf } from '../../membership/availability.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { printResult, table } from '../../output/report.ts'
+import type { ClientOptions } from '../options/options.ts'
+import { integer, withClient, withConnection } from '../options/options.ts'
+
+interface VerifyOptions extends ClientOptions {
+  readonly shard?: number
+  readonly restore: boolean
+}
+
+/** How long the comparison of one shard may take. */
+const TIMEOUT_MS = 300_000
+
+export function addVerify(program: Command): void {
+  withClient(
+    program
+      .command('verify')
+      .description(
+        'compare the replicas of each shard, and restore those that differ from the majority',
+      ),
+    TIMEOUT_MS,
+  )
+    .option('--shard <shard>', 'only the replicas of this shard', integer(0, 1_000_000))
+    .option('--no-restore', 'change nothing')
+    .action(verify)
+}
+
+async function verify(options: VerifyOptions): Promise<void> {
+  const shards = await withConnection(options, (client) => compare(client, options))
+  printResult(options, { shards }, () => summary(shards))
+  const left = shards.flatMap(({ replicas }) => replicas.map(({ result }) => result))
+  if (left.includes('different')) throw new CommandEnd('corrupt', 'replicas differ')
+  if (left.includes('unknown')) {
+    throw new CommandEnd('unavailable', 'not every replica could be compared')
+  }
+}
+
+/** A shard without a quorum would use up the timeout, and keep the shards after it from being compared. */
+async function compare(
+  client: KvClient,
+  options: VerifyOptions,
+): Promise<readonly ShardComparison[]> {
+  const { shard: only, restore, timeout: timeoutMs } = options
+  const status = await client.status({ timeoutMs })
+  const asked = status.shards.filter(({ shard }) => only === undefined || shard === only)
+  if (missingQuorums(status, asked) === undefined) {
+    return client.admin.compareReplicas({ shard: only, restore, timeoutMs })
+  }
+  const found: ShardComparison[] = []
+  for (const held of asked) {
+    const { shard } = held
+    const error = missingQuorums(status, [held])
+    if (error === undefined) {
+      found.push(...(await client.admin.compareReplicas({ shard, restore, timeoutMs })))
+    } else {
+      const replicas = votersOf(held).map((host) => ({ host, result: 'unknown', error }) as const)
+      found.push({ shard, revision: 0, replicas })
+    }
+  }
+  return found
+}
+
+/** Everything that is not as it should be; one line where all is. */
+function summary(shards: readonly ShardComparison[]): string {
+  const found = shards.flatMap(({ shard, replicas }) =>
+    replicas
+      .filter(({ result }) => result !== 'equal')
+      .map(({ host, result, error = '' }) => [
+        String(shard),
+        host,
+        result === 'unknown' ? 'not compared' : result,
+        error,
+      ]),
+  )
+  const equal = shards.filter(({ replicas }) => replicas.every(({ result }) => result === 'equal'))
+  const total = `the replicas of ${equal.length} of ${shards.length} shards are equal`
+  return found.length === 0
+    ? total
+    : [table([['shard', 'host', 'replica', 'reason'], ...found]), '', total].join('\n')
+}

@@ -1,0 +1,77 @@
+// --wait of the commands that move replicas: shows what is left and what blocks it, until the moves are complete or
+// --timeout has passed.
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Command } from 'commander'
+import type { KvClient } from '@quorate/kv'
+import { missingQuorums } from '../../membership/availability.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { createProgress } from '../../output/progress.ts'
+import type { ClientOptions } from '../options/options.ts'
+
+const LOOK_MS = 500
+/** How long the hosts may take to report their shards. */
+const STATUS_MS = 5_000
+
+/** Options of a command that can wait. */
+export interface WaitOptions extends ClientOptions {
+  readonly wait?: true
+  /** When waiting ends, by `performance.now()`; `undefined`: never. */
+  readonly deadline?: number
+}
+
+/** Moves that are not complete. */
+export interface Pending {
+  /** Their shards; empty once all are complete. */
+  readonly shards: readonly number[]
+  readonly text: string
+}
+
+/** Adds `--wait`. Moves can take hours, so only a `--timeout` that is given limits it, and not the default. */
+export function withWait(command: Command, until: string): Command {
+  return command
+    .option('--wait', `wait until ${until}; with --timeout, at most that long`)
+    .hook('preAction', () => {
+      if (command.getOptionValueSource('timeout') !== 'cli') return
+      command.setOptionValue('deadline', performance.now() + command.opts<WaitOptions>().timeout)
+    })
+}
+
+/** Which of the shards cannot move for lack of a quorum; `undefined` if none is known. */
+export async function blockedMoves(
+  client: KvClient,
+  shards: readonly number[],
+): Promise<string | undefined> {
+  if (shards.length === 0) return undefined
+  // This only explains a delay: a host that is slow to answer must not fail the command.
+  const status = await client.status({ timeoutMs: STATUS_MS }).catch(() => undefined)
+  if (status === undefined) return undefined
+  const moving = status.shards.filter(({ shard }) => shards.includes(shard))
+  return missingQuorums(status, moving)
+}
+
+/**
+ * Resolves once no move is pending.
+ *
+ * @throws CommandEnd at the deadline: `unavailable` if a pending shard has no quorum, else `unknown`
+ */
+export async function untilMoved(
+  client: KvClient,
+  { json, timeout, deadline = Infinity }: WaitOptions,
+  pending: () => Promise<Pending>,
+): Promise<void> {
+  const progress = createProgress(json !== true)
+  try {
+    for (let left = await pending(); left.shards.length > 0; left = await pending()) {
+      const blocked = await blockedMoves(client, left.shards)
+      const text = blocked === undefined ? left.text : `${left.text}; ${blocked}`
+      if (performance.now() >= deadline) {
+        const message = `not complete within ${timeout} ms: ${text}; the cluster keeps trying, see "plan"`
+        throw new CommandEnd(blocked === undefined ? 'unknown' : 'unavailable', message)
+      }
+      progress.update(() => text)
+      await sleep(LOOK_MS)
+    }
+  } finally {
+    progress.end()
+  }
+}

@@ -1,0 +1,153 @@
+// put, get, del and scan: the operations of a store, from a shell.
+import type { Command } from 'commander'
+import { kvLimits } from '@quorate/kv'
+import { entryAsJson, found, scanned } from '../../json/scanned.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import {
+  bytesAsJson,
+  jsonLine,
+  printResult,
+  shown,
+  terminalText,
+  writeLine,
+} from '../../output/report.ts'
+import type { ClientOptions } from '../options/options.ts'
+import { integer, withClient, withConnection } from '../options/options.ts'
+
+interface PutOptions extends ClientOptions {
+  readonly ifVersion?: number
+  readonly ttl?: number
+}
+
+export function addClientCommands(program: Command): void {
+  addPut(program)
+  addGet(program)
+  addDelete(program)
+  addScan(program)
+}
+
+function addPut(program: Command): void {
+  withClient(program.command('put').description('set a value'))
+    .argument('<key>')
+    .argument('<value>', 'the value; "-" reads it from standard input')
+    .option(
+      '--if-version <version>',
+      'only if the key has this version; 0: only if it does not exist',
+      integer(0, Number.MAX_SAFE_INTEGER),
+    )
+    .option(
+      '--ttl <ms>',
+      'the key expires after this time (default: never)',
+      integer(1, Number.MAX_SAFE_INTEGER),
+    )
+    .action(async (key: string, given: string, options: PutOptions) => {
+      const value = given === '-' ? await readInput() : given
+      await withConnection(options, async (client) => {
+        const call = { timeoutMs: options.timeout, ttlMs: options.ttl }
+        if (options.ifVersion === undefined) {
+          const { version } = await client.put(key, value, call)
+          return printResult(options, { key, version }, () => `version ${version}`)
+        }
+        const result = await client.compareAndSet(key, { version: options.ifVersion }, value, call)
+        if (!result.swapped) {
+          const current = result.current?.version ?? 0
+          throw new CommandEnd(
+            'conflict',
+            `${key} has version ${current}, not ${options.ifVersion}`,
+          )
+        }
+        printResult(options, { key, version: result.version }, () => `version ${result.version}`)
+      })
+    })
+}
+
+function addGet(program: Command): void {
+  withClient(program.command('get').description('print a value; exit code 3 if there is none'))
+    .argument('<key>')
+    .option('--stale', 'read from the nearest replica, without a quorum')
+    .action(async (key: string, options: ClientOptions & { stale?: true }) => {
+      const consistency = options.stale === true ? 'local' : 'linearizable'
+      const entry = await withConnection(options, (client) =>
+        found(client, key, {
+          timeoutMs: options.timeout,
+          consistency,
+          lifetimes: options.json === true,
+        }),
+      )
+      if (entry === undefined) {
+        if (options.json === true) printResult(options, { key, found: false }, () => '')
+        throw new CommandEnd('notFound')
+      }
+      if (options.json === true)
+        return printResult(options, { found: true, ...entryAsJson(entry) }, () => '')
+      // A pipe gets the bytes as they are. A terminal would interpret some of them as commands.
+      if (!process.stdout.isTTY) return void process.stdout.write(entry.value)
+      const text = bytesAsJson(entry.value)
+      await writeLine(typeof text === 'string' ? terminalText(text) : JSON.stringify(text))
+    })
+}
+
+function addDelete(program: Command): void {
+  withClient(program.command('del').description('remove a key; exit code 3 if there was none'))
+    .argument('<key>')
+    .action(async (key: string, options: ClientOptions) => {
+      const existed = await withConnection(options, (client) =>
+        client.delete(key, { timeoutMs: options.timeout }),
+      )
+      printResult(options, { key, existed }, () => (existed ? 'removed' : ''))
+      if (!existed) throw new CommandEnd('notFound')
+    })
+}
+
+function addScan(program: Command): void {
+  withClient(program.command('scan').description('print keys and values in the order of keys'))
+    .argument('[prefix]', 'only keys with this prefix', '')
+    .option('--limit <count>', 'print at most this many', integer(1, Number.MAX_SAFE_INTEGER))
+    .option('--reverse', 'in descending order')
+    .option('--keys', 'keys only')
+    .action(
+      async (
+        prefix: string,
+        options: ClientOptions & { limit?: number; reverse?: true; keys?: true },
+      ) => {
+        await withConnection(options, async (client) => {
+          const entries = scanned(client, {
+            ...(prefix === '' ? {} : { prefix }),
+            limit: options.limit,
+            reverse: options.reverse,
+            keysOnly: options.keys,
+            lifetimes: options.json === true && options.keys !== true,
+            timeoutMs: options.timeout,
+          })
+          for await (const entry of entries) {
+            const line =
+              options.json === true
+                ? jsonLine(
+                    options.keys === true ? { key: bytesAsJson(entry.key) } : entryAsJson(entry),
+                  )
+                : options.keys === true
+                  ? shown(entry.key)
+                  : `${shown(entry.key)}\t${shown(entry.value)}`
+            await writeLine(line)
+          }
+        })
+      },
+    )
+}
+
+/** All of standard input, which is a value. */
+async function readInput(): Promise<Uint8Array> {
+  const chunks: Buffer[] = []
+  let bytes = 0
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    chunks.push(chunk)
+    bytes += chunk.length
+    if (bytes <= kvLimits.valueBytesMax) continue
+    const most = kvLimits.valueBytesMax
+    throw new CommandEnd(
+      'usage',
+      `standard input has more than ${most} bytes, the maximum size of a value`,
+    )
+  }
+  return Buffer.concat(chunks)
+}

@@ -1,0 +1,252 @@
+// node: one host of a real cluster, in the foreground.
+import type { Command } from 'commander'
+import { Option } from 'commander'
+import { checkId } from '@quorate/core'
+import { DEFAULT_DATA } from '../options/cluster-file.ts'
+import type { NodeOptions } from '../../config/host-options.ts'
+import { foundingHost, joiningHost, takePart } from './host-settings.ts'
+import { consensusChoices, storageChoices } from '../../host/choices.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { createLogger, logLevels } from '../../output/log.ts'
+import { printResult } from '../../output/report.ts'
+import { isWebSocketUrl } from '../../net/address.ts'
+import type { RunningHost } from '../../host/run-host.ts'
+import { runHost } from '../../host/run-host.ts'
+import { untilStopped } from '../../process/until-stopped.ts'
+import { SIGN_IN_TTL_MS } from '../../server/auth/sign-in.ts'
+import { integer, withOutput } from '../options/options.ts'
+
+/** Adds the options that `demo` and `node` share. */
+export function withCluster(command: Command): Command {
+  return withOutput(command)
+    .option('--cluster <name>', "the cluster's name", 'playground')
+    .option(
+      '--consensus <name>',
+      `the algorithm: ${Object.keys(consensusChoices).join(', ')}`,
+      'raft',
+    )
+    .option('--storage <name>', `the storage: ${Object.keys(storageChoices).join(', ')}`, 'fs')
+    .option(
+      '--shards <count>',
+      'number of shards; fixed when the store is created',
+      integer(1, 4_096),
+      16,
+    )
+    .option('--replicas <count>', 'replicas of each shard', integer(1, 31), 3)
+    .option('--data <directory>', 'the data directory', DEFAULT_DATA)
+    .option('--bind <address>', 'the address that ports are bound to', '127.0.0.1')
+    .option(
+      '--hibernate-after <ms>',
+      'stop the heartbeats of a shard after this long without a request; 0: never',
+      integer(0, 86_400_000),
+      10_000,
+    )
+    .option(
+      '--suspect-after <ms>',
+      'mark a host suspect after this long without contact; it gets no new replicas',
+      integer(0, 2 ** 31 - 1),
+      500,
+    )
+    .option(
+      '--replace-after <ms>',
+      'replace a host after this long without contact; 0: never',
+      integer(0, 2 ** 31 - 1),
+      300_000,
+    )
+    .option('--moves <count>', 'maximum number of concurrent replica moves', integer(1, 64), 4)
+    .option(
+      '--move-rate <bytes>',
+      'maximum bytes per second of all moves together (default: no limit)',
+      integer(1, Number.MAX_SAFE_INTEGER),
+    )
+    .option('--no-leader-balance', 'do not balance leaders across hosts')
+    .addOption(
+      new Option(
+        '--on-damage <policy>',
+        'if the disk has lost entries: fetch them from other hosts, or do not start (default: repair if shards have several replicas)',
+      ).choices(['halt', 'repair']),
+    )
+    .addOption(
+      new Option('--log <level>', 'the minimum level that is logged to standard error')
+        .choices([...logLevels])
+        .default('warn'),
+    )
+}
+
+/** Adds the options that say which host it is, and where the others are. */
+export function withHost(command: Command): Command {
+  return command
+    .option(
+      '--peers <list>',
+      'the other hosts of a new cluster: b=ws://127.0.0.1:7502,c=ws://127.0.0.1:7503',
+      parsePeers,
+    )
+    .option(
+      '--join [addresses]',
+      'join a running cluster: the one in --data, or at ws://127.0.0.1:7401/client,…',
+    )
+    .option(
+      '--advertise <host>',
+      'the name or address under which other hosts reach this one (default: that of --bind)',
+    )
+    .option('--rejoin', 'this host has lost its data: do not vote until a leader has readmitted it')
+    .option('--tls-cert <file>', "this host's certificate, for hosts and clients")
+    .option('--tls-key <file>', 'its private key')
+    .option('--tls-ca <file>', 'the certificate authority (CA) of hosts and clients')
+    .addOption(
+      new Option(
+        '--client-auth <what>',
+        'whether clients must present a certificate when TLS is on',
+      )
+        .choices(['certificate', 'none'])
+        .default('certificate'),
+    )
+    .option(
+      '--http-names <names>',
+      'names under which HTTP is served without a certificate, besides that of --advertise',
+      (text: string) => text.split(',').map((name) => name.trim()),
+    )
+    .option(
+      '--secret-file <file>',
+      'a secret that all hosts share; during a change one on each line, the preferred one first',
+    )
+    .option('--token-file <file>', 'a token of an admin, for --join where the cluster has users')
+    .option(
+      '--connections-per-address <count>',
+      'maximum client connections from one IP address; raise it behind a proxy',
+      integer(1, 10_000),
+      1_000,
+    )
+    .option(
+      '--sign-in-ttl <ms>',
+      'how long the sign-in of a user lasts; clients then sign in again',
+      integer(1_000, 2 ** 31 - 1),
+      SIGN_IN_TTL_MS,
+    )
+    .option(
+      '--no-lock',
+      'do not lock the data directory; a second process that opens it corrupts it',
+    )
+    .option(
+      '--watch-history <bytes>',
+      'maximum bytes of watch history that each replica keeps in memory (default: 4194304)',
+      integer(0, Number.MAX_SAFE_INTEGER),
+    )
+    .option('--redis <port>', 'a port for Redis clients; 0: a free one', integer(0, 65_535))
+    .option(
+      '--redis-slots',
+      'shard keys by Redis slot, so that cluster clients reach leaders directly; fixed when the cluster is created',
+    )
+    .option(
+      '--redis-password-file <file>',
+      'the password of Redis clients; needed where other machines reach the port and the host has no certificates',
+    )
+    .option('--topics', 'keep topics and serve them to clients, if this is one of the topic hosts')
+    .option(
+      '--topic-hosts <names>',
+      'the hosts that keep topics; the same on all, and fixed once they have started (default: the founding hosts)',
+      parseNames,
+    )
+}
+
+export function addNode(program: Command): void {
+  const description = 'run one host of a cluster, configured by flags only'
+  const command = withHost(
+    withCluster(program.command('node').description(description))
+      .requiredOption('--id <name>', "this host's name")
+      .option(
+        '--peer-port <port>',
+        'the port for other hosts (default with --join: a free one)',
+        integer(0, 65_535),
+      )
+      .option(
+        '--client-port <port>',
+        'the port for clients and the dashboard (default with --join: a free one)',
+        integer(0, 65_535),
+      ),
+  )
+  // For `quorate chaos`, which starts the proxy.
+  command.addOption(new Option('--peer-proxy <address>').hideHelp())
+  command.action((options: NodeOptions) => runNode(command, options))
+}
+
+/** Runs a host until it has to stop. */
+export async function runNode(command: Command, options: NodeOptions): Promise<void> {
+  const logger = createLogger(options.log, { host: options.id })
+  const stopped = untilStopped()
+  // Other commands end with their output; a host outlives its log collector.
+  process.stdout.removeAllListeners('error').on('error', () => {})
+  let reload = (): void => {}
+  // A host in a terminal ends with it, unless it has something to read again. The signal can come during a long
+  // start, and systemd does not restart a service that it has ended.
+  if (
+    command.name() === 'serve' ||
+    options.tlsCert !== undefined ||
+    options.secretFile !== undefined
+  )
+    process.on('SIGHUP', () => reload())
+  const isGiven = (name: string): boolean =>
+    !['default', undefined].includes(command.getOptionValueSource(name))
+  const settings =
+    options.join === undefined ? await foundingHost(options) : await joiningHost(options, isGiven)
+  const host = await runHost({ ...settings, peerProxy: options.peerProxy }, logger)
+  reload = () => void host.reload()
+  const { clientAddress, dashboard, redis } = host
+  let hasJoined = options.join === undefined
+  try {
+    // Without a quorum of the shard map, joining takes a minute to fail.
+    hasJoined ||= await Promise.race([
+      takePart(host, options).then(() => true),
+      stopped.then(() => false),
+    ])
+  } finally {
+    if (!hasJoined) await closeHost(host)
+  }
+  if (!hasJoined) return
+  printResult(
+    options,
+    { id: options.id, clientAddress, dashboard, redis, pid: process.pid },
+    () =>
+      `host ${options.id} accepts clients at ${clientAddress}, dashboard ${dashboard}${redis === undefined ? '' : `, Redis clients at ${redis}`}`,
+  )
+  process.send?.({ type: 'ready', clientAddress, dashboard })
+  const failure = await Promise.race([stopped, host.diskFailed])
+  const closing = closeHost(host)
+  if (failure === undefined) return closing
+  // What fails now fails for the same reason.
+  await closing.catch(() => undefined)
+  throw failure
+}
+
+/** Once the storage is closed, a socket that is still open must not keep the process. */
+async function closeHost(host: RunningHost): Promise<void> {
+  try {
+    await host.close({ signal: AbortSignal.timeout(5_000) })
+  } finally {
+    setTimeout(() => process.exit(), 1_000).unref()
+  }
+}
+
+/** Parses `a,b,c`. */
+function parseNames(text: string): readonly string[] {
+  const names = text.split(',').map((name) => name.trim())
+  for (const name of names) checkId(name, "a host's name in --topic-hosts")
+  return [...new Set(names)]
+}
+
+/** Parses `b=ws://…,c=ws://…`. */
+export function parsePeers(text: string): Readonly<Record<string, string>> {
+  const peers = new Map<string, string>()
+  for (const item of text.split(',').filter((part) => part.trim() !== '')) {
+    const [id = '', address = ''] = item.split(/=(.*)/s).map((part) => part.trim())
+    if (!isWebSocketUrl(address))
+      throw new CommandEnd(
+        'usage',
+        `--peers takes b=ws://127.0.0.1:7502,…; got ${JSON.stringify(item)}`,
+      )
+    checkId(id, "a host's name in --peers")
+    if (peers.has(id)) throw new CommandEnd('usage', `--peers names ${id} twice`)
+    peers.set(id, address)
+  }
+  return Object.fromEntries(peers)
+}

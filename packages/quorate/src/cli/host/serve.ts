@@ -1,0 +1,77 @@
+// serve: one host, with its settings from flags, the environment and a file.
+import type { Command } from 'commander'
+import { checkId } from '@quorate/core'
+import { choose, consensusChoices, storageChoices } from '../../host/choices.ts'
+import type { NodeOptions } from '../../config/host-options.ts'
+import { resolveSettings } from '../../config/resolve.ts'
+import { boundTo } from '../../net/address.ts'
+import { integer } from '../options/options.ts'
+import { runNode, withCluster, withHost } from './node.ts'
+
+interface ServeOptions extends NodeOptions {
+  readonly config?: string
+}
+
+/** Adds all options of `serve`, which are the settings of a file too. */
+export function withServe(command: Command): Command {
+  return withHost(
+    withCluster(command)
+      .option('--config <file>', 'a YAML or JSON file with settings by the names of these options')
+      .option('--id <name>', "this host's name", 'a')
+      .option('--peer-port <port>', 'the port for other hosts', integer(0, 65_535), 7_501)
+      .option(
+        '--client-port <port>',
+        'the port for clients, HTTP and the dashboard',
+        integer(0, 65_535),
+        7_401,
+      ),
+  )
+}
+
+export function addServe(program: Command): void {
+  const command = withServe(
+    program.command('serve').description('run a host, configured by flags, environment and a file'),
+  ).addHelpText(
+    'after',
+    `
+Each option is also a variable and a line of the file: --client-port is QUORATE_CLIENT_PORT and client-port.
+A flag overrides a variable, and a variable overrides the file. QUORATE_CONFIG names the file too.
+"quorate config check FILE" checks one, and "quorate config schema" prints its schema for editors.
+
+Without --peers and --join it is a store on one host, which others can join. With both, a host that --peers
+does not name joins the cluster of the others.`,
+  )
+  command.action(async ({ config }: ServeOptions) => {
+    await resolveSettings(command, config, process.env)
+    await runNode(command, servedHost(command.opts<NodeOptions>()))
+  })
+}
+
+/**
+ * Checks the settings that take a name, which their options accept as any text.
+ *
+ * @throws QuorateError where it is impossible
+ */
+export function checkName(setting: string, value: unknown): void {
+  if (setting === 'id' || setting === 'cluster') checkId(value, setting)
+  if (setting === 'consensus') choose(consensusChoices, String(value), setting)
+  if (setting === 'storage') choose(storageChoices, String(value), setting)
+}
+
+/**
+ * The options of one host from settings that all hosts may share. `peers` can name this host too, which is then
+ * where the others reach it; with `join` beside it, a host that it does not name joins.
+ *
+ * @throws CommandEnd or QuorateError where a name is impossible
+ */
+export function servedHost(options: NodeOptions): NodeOptions {
+  for (const name of ['id', 'cluster', 'consensus', 'storage'] as const)
+    checkName(name, options[name])
+  const { id, join, peers = {} } = options
+  const own = peers[id]
+  if (own === undefined) {
+    return join === undefined ? { ...options, peers } : { ...options, peers: undefined }
+  }
+  const advertise = options.advertise ?? boundTo(own).host
+  return { ...options, peers, join: undefined, advertise }
+}

@@ -1,0 +1,185 @@
+// Options that several commands share, and their checks.
+import { resolve } from 'node:path'
+import type { Command } from 'commander'
+import { InvalidArgumentError, Option } from 'commander'
+import type { ClientDialer } from '@quorate/core'
+import { isQuorateError, nearestName, QuorateError } from '@quorate/core'
+import { webSocketDialer } from '@quorate/transport-ws'
+import type { KvClient } from '@quorate/kv'
+import { connect } from '@quorate/kv'
+import { clientAddresses, DEFAULT_DATA } from './cluster-file.ts'
+import { exitOf } from '../../process/exit-codes.ts'
+import type { OutputOptions } from '../../output/report.ts'
+import { printable } from '../../output/report.ts'
+import type { CertificateFiles } from '../../tls/credentials.ts'
+import { readCertificates } from '../../tls/credentials.ts'
+import type { HostCredentials } from '../../membership/ask-host.ts'
+import type { SignInOptions } from './authorization.ts'
+import { authorizationOf } from './authorization.ts'
+
+/** Options of commands that connect to a cluster. */
+export interface ClientOptions extends OutputOptions, CertificateFiles, SignInOptions {
+  /** Addresses, separated by commas. */
+  readonly connect?: string | undefined
+  /** The data directory of the cluster. */
+  readonly data: string
+  /** How long to try, in milliseconds. */
+  readonly timeout: number
+}
+
+/** Adds the options of {@link OutputOptions}. */
+export function withOutput(command: Command): Command {
+  return command.option('--json', 'print JSON').option('--debug', 'print stacks of errors')
+}
+
+/** Adds the options of {@link ClientOptions}. */
+export function withClient(command: Command, timeoutMs = 10_000): Command {
+  return withOutput(command)
+    .addOption(
+      new Option(
+        '--connect <addresses>',
+        'addresses of hosts, such as ws://127.0.0.1:7401/client, separated by commas',
+      ).env('QUORATE_CONNECT'),
+    )
+    .option('--data <directory>', 'the data directory of the cluster', DEFAULT_DATA)
+    .option('--timeout <ms>', 'the deadline in milliseconds', integer(1, 3_600_000), timeoutMs)
+    .addOption(
+      new Option('--tls-ca <file>', 'the CA certificate of the hosts, for wss:// addresses').env(
+        'QUORATE_TLS_CA',
+      ),
+    )
+    .addOption(new Option('--tls-cert <file>', 'the client certificate').env('QUORATE_TLS_CERT'))
+    .addOption(new Option('--tls-key <file>', 'its private key').env('QUORATE_TLS_KEY'))
+    .addOption(
+      new Option('--user <name>', 'the user to sign in as, if the cluster has users').env(
+        'QUORATE_USER',
+      ),
+    )
+    .addOption(
+      new Option(
+        '--password-file <file>',
+        'its password; "-": standard input (default: the terminal asks for it)',
+      ).env('QUORATE_PASSWORD_FILE'),
+    )
+    .addOption(
+      new Option(
+        '--token-file <file>',
+        'a token instead; QUORATE_TOKEN can hold the token itself',
+      ).env('QUORATE_TOKEN_FILE'),
+    )
+}
+
+/** What hosts may want to see; a password is asked for once. */
+export function credentialsOf(options: ClientOptions): Promise<HostCredentials> {
+  let credentials = shownTo.get(options)
+  if (credentials === undefined) {
+    credentials = Promise.all([readCertificates(options), authorizationOf(options)]).then(
+      ([tls, authorization]) => ({ ...tls, authorization }),
+    )
+    shownTo.set(options, credentials)
+  }
+  return credentials
+}
+
+const shownTo = new WeakMap<ClientOptions, Promise<HostCredentials>>()
+
+/** Runs a job with a client, which is closed afterwards. */
+export async function withConnection<T>(
+  options: ClientOptions,
+  job: (client: KvClient) => Promise<T>,
+): Promise<T> {
+  const client = await connected(options, (addresses, dialer) =>
+    connect({ addresses, dialer: withPlainPath(dialer), timeoutMs: options.timeout }),
+  )
+  try {
+    return await job(client)
+  } finally {
+    await client.close()
+  }
+}
+
+/** Opens a client with the addresses and credentials of a command; a failure says what to do. */
+export async function connected<Client>(
+  options: ClientOptions,
+  open: (addresses: readonly string[], dialer: ClientDialer) => Promise<Client>,
+): Promise<Client> {
+  const addresses = await clientAddresses(options.connect, options.data)
+  const { authorization, ...tls } = await credentialsOf(options)
+  const headers = authorization === undefined ? undefined : { authorization }
+  return open(addresses, webSocketDialer({ tls, headers })).catch((error: unknown) => {
+    if (isQuorateError(error, 'UNAUTHORIZED')) throw notSignedIn(error, authorization)
+    if (isTurnedAway(error)) throw turnedAway(error as Error)
+    if (options.connect !== undefined || exitOf(error) !== 'unavailable') throw error
+    // The file outlives the cluster that has written it.
+    throw new QuorateError(
+      'UNAVAILABLE',
+      `${(error as Error).message}; if the cluster in ${resolve(options.data)} does not run, start it again`,
+      { cause: error },
+    )
+  })
+}
+
+/** Whether a host runs, but accepts no client at present. */
+function isTurnedAway(error: unknown): boolean {
+  return isQuorateError(error, 'UNAVAILABLE') && error.message.includes('status 503')
+}
+
+function turnedAway(cause: Error): QuorateError {
+  const why =
+    'the host has too many clients, or no quorum to confirm its users; see its /readyz and its log'
+  return new QuorateError('UNAVAILABLE', `${cause.message}: ${why}`, { cause })
+}
+
+/** The status alone does not say what to do. */
+function notSignedIn(cause: QuorateError, authorization: string | undefined): QuorateError {
+  const remedy =
+    authorization === undefined
+      ? 'sign in with --user or --token-file, or present a client certificate'
+      : 'the name, password or token is wrong, expired or revoked'
+  return new QuorateError('UNAUTHORIZED', `${cause.message}: ${remedy}`, { cause })
+}
+
+/**
+ * A store that a program serves itself has its clients at the port, without the path of this command's hosts. That is
+ * tried second, as hosts log a warning for each request to a wrong path.
+ */
+function withPlainPath(dialer: ClientDialer): ClientDialer {
+  return {
+    dial: (address, ...rest) =>
+      dialer.dial(address, ...rest).catch((error: unknown) => {
+        if (!address.endsWith('/client') || !isQuorateError(error, 'UNAVAILABLE')) throw error
+        if (isTurnedAway(error)) throw error
+        return dialer.dial(address.slice(0, -'client'.length), ...rest).catch((second: unknown) => {
+          throw isQuorateError(second, 'UNAVAILABLE') ? error : second
+        })
+      }),
+  }
+}
+
+/** Ends a command with subcommands that was given something else. */
+export function refuseUnknown(command: Command): void {
+  const [given] = command.args
+  if (given === undefined) return
+  const names = command.commands.map((one) => one.name())
+  const nearest = nearestName(given, names)
+  const hint = nearest === undefined ? '' : `\n(Did you mean ${nearest}?)`
+  const there = `its commands are ${names.join(', ')}`
+  command.error(
+    `error: unknown command '${printable(given)}' of ${command.name()}; ${there}${hint}`,
+  )
+}
+
+/** Parses an integer within bounds, which it shows to the schema of configuration files. */
+export function integer(
+  min: number,
+  max: number,
+): ((text: string) => number) & {
+  readonly bounds: { readonly min: number; readonly max: number }
+} {
+  const parse = (text: string): number => {
+    const value = Number(text)
+    if (/^\d+$/.test(text) && value >= min && value <= max) return value
+    throw new InvalidArgumentError(`It takes an integer from ${min} to ${max}.`)
+  }
+  return Object.assign(parse, { bounds: { min, max } })
+}

@@ -1,0 +1,229 @@
+// user and token: the users of a cluster, what they may do, and what machines sign in with.
+import type { Command } from 'commander'
+import { checkUserName } from '@quorate/kv'
+import type { KvClient, KvGrant, KvRight, KvUser, KvUserChange } from '@quorate/kv'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { printResult, shown, table } from '../../output/report.ts'
+import { readPassword } from '../options/ask-password.ts'
+import { hashPassword } from '../../server/auth/passwords.ts'
+import { newToken } from '../../server/auth/tokens.ts'
+import type { ClientOptions } from '../options/options.ts'
+import { integer, refuseUnknown, withClient, withConnection } from '../options/options.ts'
+
+const DAY_MS = 86_400_000
+const RIGHTS: readonly string[] = ['read', 'write', 'admin'] satisfies readonly KvRight[]
+
+interface PasswordOptions extends ClientOptions {
+  readonly newPasswordFile?: string
+}
+
+export function addUsers(program: Command): void {
+  const user = group(program, 'user', 'list the users of the cluster; subcommands change them')
+  user.action((options: ClientOptions, command: Command) => {
+    refuseUnknown(command)
+    return listUsers(options)
+  })
+  withClient(user.command('list').description('print users and their rights')).action(listUsers)
+  withNewPassword(user.command('add').description('add a user, initially without rights'))
+    .argument('<name>')
+    .option('--admin', 'with every right; from the first user on, every client has to sign in')
+    .option('--no-password', 'no password: the user signs in with a token or certificate')
+    .action(addUser)
+  withClient(user.command('remove').description('remove a user with its tokens'))
+    .argument('<name>')
+    .action((name: string, options: ClientOptions) =>
+      change(options, { type: 'remove', name }, `${name} is removed`),
+    )
+  withNewPassword(user.command('password').description('change a password'))
+    .argument('[name]', 'the user (default: that of --user)')
+    .action(changePassword)
+  for (const type of ['grant', 'revoke'] as const) {
+    const text = type === 'grant' ? 'give a user rights' : 'revoke rights of a user'
+    withClient(user.command(type).description(text))
+      .argument('<name>')
+      .argument(
+        '<rights>',
+        'read, write, or admin, which includes both and granting rights; or read,write',
+      )
+      .argument('[prefix]', 'for keys with this prefix')
+      .option('--all', 'for all keys; admin for all keys manages the cluster too')
+      .action((name: string, rights: string, prefix: string | undefined, options) =>
+        changeRights(type, name, rights, prefix, options as ClientOptions & { all?: true }),
+      )
+  }
+  withClient(
+    user.command('turn-off').description('remove all users: any client may do everything again'),
+  )
+    .option('--yes', 'do it')
+    .action(turnOff)
+  addTokens(program)
+}
+
+function addTokens(program: Command): void {
+  const token = group(program, 'token', 'list access tokens')
+  token.action((options: ClientOptions, command: Command) => {
+    refuseUnknown(command)
+    return listTokens(options)
+  })
+  withClient(token.command('list').description('print all tokens, without their secrets')).action(
+    listTokens,
+  )
+  withClient(token.command('create').description('create a token; it is printed only once'))
+    .argument('<user>', 'the user whose rights it has')
+    .option('--days <count>', 'how long it is valid', integer(1, 3_650), 90)
+    .action(createToken)
+  withClient(token.command('revoke').description('end a token'))
+    .argument('<id>', 'as "token list" shows it; after "--" if it begins with a hyphen')
+    .action((id: string, options: ClientOptions) =>
+      change(options, { type: 'remove-token', token: id }, `${id} has ended`),
+    )
+}
+
+function group(program: Command, name: string, text: string): Command {
+  return withClient(program.command(name).description(text)).allowExcessArguments()
+}
+
+function withNewPassword(command: Command): Command {
+  return withClient(command).option(
+    '--new-password-file <file>',
+    'the new password; "-": standard input (default: the terminal asks for it)',
+  )
+}
+
+async function addUser(
+  name: string,
+  options: PasswordOptions & { readonly admin?: true; readonly password: boolean },
+): Promise<void> {
+  checkUserName(name)
+  const password = options.password ? await newPassword(name, options) : undefined
+  const { admin } = options
+  const text = `${name} is there${admin === true ? ', with every right: every client has to sign in' : ''}`
+  await change(options, { type: 'add', name, admin, password }, text)
+}
+
+async function changePassword(given: string | undefined, options: PasswordOptions): Promise<void> {
+  const name = given ?? options.user
+  if (name === undefined) throw new CommandEnd('usage', 'name the user whose password changes')
+  const password = await newPassword(name, options)
+  const text = `${name} has a new password`
+  await change(options, { type: 'password', name, password }, text)
+}
+
+async function newPassword(
+  name: string,
+  { newPasswordFile }: PasswordOptions,
+): ReturnType<typeof hashPassword> {
+  const option = '--new-password-file'
+  const password = await readPassword(newPasswordFile, `new password of ${name}`, option)
+  if (newPasswordFile === undefined) {
+    const again = await readPassword(undefined, 'again', option)
+    if (again !== password) throw new CommandEnd('usage', 'the two passwords differ')
+  }
+  return hashPassword(password)
+}
+
+async function changeRights(
+  type: 'grant' | 'revoke',
+  name: string,
+  given: string,
+  prefix: string | undefined,
+  options: ClientOptions & { readonly all?: true },
+): Promise<void> {
+  const rights = given.split(',').map((right) => right.trim())
+  const wrong = rights.find((right) => !RIGHTS.includes(right))
+  if (wrong !== undefined) {
+    throw new CommandEnd('usage', `rights are ${RIGHTS.join(', ')}, not ${JSON.stringify(wrong)}`)
+  }
+  if ((prefix === undefined || prefix === '') !== (options.all === true)) {
+    throw new CommandEnd('usage', 'name the prefix of the keys, or all keys with --all')
+  }
+  const bytes = Buffer.from(prefix ?? '')
+  const where = bytes.length === 0 ? 'all keys' : `keys that begin with ${shown(bytes)}`
+  const text = `${name} ${type === 'grant' ? 'has' : 'has no longer'} ${rights.join(' and ')} for ${where}`
+  const of = { name, prefix: bytes.toString('hex'), rights: rights as KvRight[] }
+  await change(options, { type, ...of }, text)
+}
+
+async function turnOff(options: ClientOptions & { readonly yes?: true }): Promise<void> {
+  if (options.yes !== true) {
+    const message = 'nothing was changed; --yes removes all users and lets every client in'
+    throw new CommandEnd('usage', message)
+  }
+  await change(options, { type: 'turn-off' }, 'there are no users: any client may do everything')
+}
+
+/** Makes a change, and says which hosts do not have it yet. */
+async function change(
+  options: ClientOptions,
+  wanted: KvUserChange,
+  text: string,
+  result: object = {},
+): Promise<void> {
+  const { behind } = await withConnection(options, (client) =>
+    client.admin.changeUsers(wanted, { timeoutMs: options.timeout }),
+  )
+  if (behind.length > 0) {
+    const hosts = behind.join(', ')
+    process.stderr.write(`not reached: ${hosts}; clients there are refused after 30 seconds\n`)
+  }
+  printResult(options, { ...result, behind }, () => text)
+}
+
+async function createToken(
+  name: string,
+  options: ClientOptions & { readonly days: number },
+): Promise<void> {
+  const { text, token } = newToken(options.days * DAY_MS)
+  const expires = new Date(token.expiresMs).toISOString()
+  await change(options, { type: 'add-token', name, token }, text, {
+    token: text,
+    id: token.id,
+    expires,
+  })
+}
+
+function readUsers(options: ClientOptions): Promise<readonly KvUser[]> {
+  return withConnection(options, ({ admin }: KvClient) =>
+    admin.users({ timeoutMs: options.timeout }),
+  )
+}
+
+async function listUsers(options: ClientOptions): Promise<void> {
+  const users = (await readUsers(options)).map(({ name, grants, hasPassword, tokens }) => ({
+    name,
+    password: hasPassword,
+    tokens: tokens.length,
+    rights: grants.map((grant) => ({ prefix: prefixOf(grant), rights: grant.rights })),
+  }))
+  printResult(options, users, () => {
+    if (users.length === 0) return 'there are no users: any client may do everything'
+    const rows = users.map(({ name, password, tokens, rights }) => [
+      name,
+      password ? 'yes' : 'no',
+      String(tokens),
+      rights
+        .map((one) => `${one.rights.join(',')} ${one.prefix === '' ? 'all keys' : one.prefix}`)
+        .join('; ') || 'none',
+    ])
+    return table([['user', 'password', 'tokens', 'rights'], ...rows])
+  })
+}
+
+function prefixOf({ prefix }: KvGrant): string {
+  return prefix === '' ? '' : shown(Buffer.from(prefix, 'hex'))
+}
+
+async function listTokens(options: ClientOptions): Promise<void> {
+  const tokens = (await readUsers(options)).flatMap(({ name, tokens: own }) =>
+    own.map(({ id, createdMs, expiresMs }) => ({
+      id,
+      user: name,
+      created: new Date(createdMs).toISOString(),
+      expires: new Date(expiresMs).toISOString(),
+    })),
+  )
+  printResult(options, tokens, () => {
+    if (tokens.length === 0) return 'there are no tokens'
+    return table([['id', 'user', 'created', 'expires'], ...tokens.map((one) => Object.values(one))])
+  })
+}

@@ -1,0 +1,48 @@
+// The command-line options of hosts: of all hosts for `demo`, of one for `node`.
+import type { LogLevel } from '../output/log.ts'
+import type { ClientAuth } from '../server/auth/access.ts'
+import type { CredentialFiles } from '../tls/credentials.ts'
+import type { OutputOptions } from '../output/report.ts'
+
+/** Options of commands that start hosts. */
+export interface ClusterOptions extends OutputOptions {
+  readonly cluster: string
+  readonly consensus: string
+  readonly storage: string
+  readonly shards: number
+  readonly replicas: number
+  readonly data: string
+  readonly bind: string
+  readonly hibernateAfter: number
+  readonly log: LogLevel
+  readonly suspectAfter: number
+  readonly replaceAfter: number
+  readonly moves: number
+  readonly moveRate?: number
+  readonly leaderBalance: boolean
+  readonly onDamage?: 'halt' | 'repair'
+}
+
+/** Options of one host. */
+export interface NodeOptions extends ClusterOptions, CredentialFiles {
+  readonly id: string
+  readonly peers?: Readonly<Record<string, string>> | undefined
+  readonly join?: string | true | undefined
+  readonly peerPort?: number
+  readonly clientPort?: number
+  readonly advertise?: string
+  readonly peerProxy?: string
+  readonly rejoin?: true
+  readonly clientAuth?: ClientAuth
+  readonly connectionsPerAddress?: number
+  readonly lock?: boolean
+  readonly watchHistory?: number
+  readonly redis?: number
+  readonly redisSlots?: boolean
+  readonly redisPasswordFile?: string
+  readonly httpNames?: readonly string[]
+  readonly tokenFile?: string
+  readonly signInTtl?: number
+  readonly topics?: boolean
+  readonly topicHosts?: readonly string[]
+}

@@ -1,0 +1,92 @@
+// One address for the dashboard of the demo, whichever host is killed or paused: each request goes to a host that
+// answers. Headers pass unchanged, so the host checks names, origins and users as for its own port.
+import { once } from 'node:events'
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { createServer, get, request as requestTo } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { pipeline } from 'node:stream/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Closeable } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import { sendError } from '../../server/http/answer.ts'
+import { urlHost } from '../../net/address.ts'
+import { gracefulClose } from '../../net/close-http.ts'
+
+/** A host that does not answer a probe within this time counts as paused. */
+const PROBE_MS = 5_000
+/** The other hosts are probed once the current one has not answered for so long. */
+const HEAD_START_MS = 300
+
+/** The address that stays. */
+export interface DashboardProxy extends Pick<Closeable, 'close'> {
+  readonly origin: string
+}
+
+/** Serves the dashboards at `origins` on `port`, or on a free port if that one is in use. */
+export async function dashboardProxy(
+  origins: readonly string[],
+  port: number,
+  bind: string,
+): Promise<DashboardProxy> {
+  let current: string | undefined
+  // Hosts differ a little in what they know: the page stays with one while that answers about as fast as the others.
+  const choose = async (): Promise<string> => {
+    let isChosen = false
+    const probes = origins.map(async (origin) => {
+      if (current !== undefined && origin !== current) await sleep(HEAD_START_MS)
+      if (!isChosen) await probe(origin)
+      return origin
+    })
+    current = await Promise.any(probes)
+    isChosen = true
+    return current
+  }
+  const server = createServer((request, response) => {
+    choose()
+      .then(
+        (origin) => forward(origin, request, response),
+        () => sendError(response, new QuorateError('UNAVAILABLE', 'no host of the demo answers')),
+      )
+      .catch(() =>
+        sendError(
+          response,
+          new QuorateError('OUTCOME_UNKNOWN', 'the host failed during this request'),
+        ),
+      )
+  })
+  const { close } = gracefulClose(server, 0)
+  await once(server.listen(port, bind), 'listening').catch(() =>
+    once(server.listen(0, bind), 'listening'),
+  )
+  return { origin: `http://${urlHost(bind)}:${(server.address() as AddressInfo).port}`, close }
+}
+
+function probe(origin: string): Promise<void> {
+  return new Promise((resolve, reject) => {
+    get(`${origin}/livez`, { agent: false, signal: AbortSignal.timeout(PROBE_MS) }, (answer) => {
+      answer.resume()
+      resolve()
+    }).on('error', reject)
+  })
+}
+
+/** Sends a request once: a write whose host fails may have been applied. */
+async function forward(
+  origin: string,
+  request: IncomingMessage,
+  response: ServerResponse,
+): Promise<void> {
+  if (response.destroyed) return
+  const { method, url: path, headers } = request
+  const sent = requestTo(origin, { method, path, headers, agent: false })
+  response.once('close', () => sent.destroy())
+  const watchdog = setInterval(() => void probe(origin).catch(() => sent.destroy()), PROBE_MS)
+  try {
+    const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+      request.pipe(sent.on('response', resolve).on('error', reject))
+    })
+    await pipeline(answer, response.writeHead(answer.statusCode ?? 502, answer.headers))
+  } finally {
+    clearInterval(watchdog)
+  }
+}

@@ -1,0 +1,94 @@
+// The port for programs elsewhere: the store's operations over WebSocket, and beside them the requests of hosts
+// that join, as at the port of `quorate node`.
+import { once } from 'node:events'
+import type { Server } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import type { Closeable } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import type { Kv, KvServer } from '@quorate/kv'
+import { serveKv } from '@quorate/kv'
+import { webSocketListener } from '@quorate/transport-ws'
+import { urlHost } from '../net/address.ts'
+import type { HostDirectory } from '../membership/host-directory.ts'
+import { createJoinHttp } from '../server/http/hosts-http.ts'
+import { connectionUsers } from '../server/auth/connections.ts'
+import { SignIn } from '../server/auth/sign-in.ts'
+
+const HEADERS_TIMEOUT_MS = 5_000
+
+/** The port of `quorate node` has its dashboard at `/`, so the command looks for the store here. */
+const COMMAND_PATH = '/client'
+
+/** Where clients are served. */
+export interface ClientPort {
+  /** The port; 0 lets the system choose. */
+  readonly port: number
+  /** What it is bound to. */
+  readonly bind: string
+  /** The name of the cluster. */
+  readonly cluster: string
+  /** The file by which an operator signs in; `undefined` where the host has no directory. */
+  readonly recoveryFile: string | undefined
+  /** Admits hosts; `undefined` where none can join. */
+  readonly directory: HostDirectory | undefined
+  /** Whether programs on other machines reach the address too. */
+  readonly isShared: boolean
+}
+
+/** What serves them. */
+export interface Clients {
+  /** The side of the store. */
+  readonly server: KvServer
+  /** Where programs connect. */
+  readonly address: string
+}
+
+/**
+ * Serves clients at a port; what it opens is added to `open`.
+ *
+ * @throws QuorateError `PORT_IN_USE`
+ */
+export async function servePort(
+  kv: Kv,
+  { port, bind, cluster, recoveryFile, directory, isShared }: ClientPort,
+  open: Pick<Closeable, 'close'>[],
+): Promise<Clients> {
+  const signIn = new SignIn({ access: kv.access, cluster, recoveryFile })
+  const http = createJoinHttp(directory, kv.access, signIn)
+  http.headersTimeout = HEADERS_TIMEOUT_MS
+  http.on('upgrade', (request) => {
+    if (request.url === COMMAND_PATH) request.url = '/'
+  })
+  open.push({
+    close: () => new Promise((resolve) => http.close(() => resolve()).closeAllConnections()),
+  })
+  const address = `ws://${urlHost(bind)}:${await listen(http, port, bind)}`
+  const { authenticate, callerOf } = connectionUsers(signIn)
+  const listener = webSocketListener({ server: http, authenticate })
+  const advertise = isShared ? address : undefined
+  const server = await serveKv({ kv, listener, callerOf, advertise })
+  open.push(server)
+  return { server, address }
+}
+
+async function listen(http: Server, port: number, bind: string): Promise<number> {
+  try {
+    await once(http.listen({ port, host: bind, exclusive: true }), 'listening')
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException
+    if (code === 'EADDRINUSE')
+      throw new QuorateError(
+        'PORT_IN_USE',
+        `port ${port} of ${bind} is in use: stop what listens there, or choose another port for clients`,
+        { cause: error },
+      )
+    throw new QuorateError(
+      'INVALID_OPTIONS',
+      `clients cannot be served at port ${port}: ${message}`,
+      {
+        cause: error,
+      },
+    )
+  }
+  return (http.address() as AddressInfo).port
+}

@@ -1,0 +1,102 @@
+// Chooses every part of a store that the options leave out.
+import { join } from 'node:path'
+import type { HostStorage, Transport } from '@quorate/core'
+import type { KvOptions } from '@quorate/kv'
+import { raft } from '@quorate/raft'
+import { hashRing, redisSlotHash } from '@quorate/ring'
+import type { HostOptions } from '@quorate/runtime'
+import { fsStorage } from '@quorate/storage-fs'
+import { memoryNetwork } from '@quorate/transport-memory'
+import { webSockets } from '@quorate/transport-ws'
+import { presentHosts } from '../membership/host-table.ts'
+import { boundTo } from '../net/address.ts'
+import { idOf } from './checks.ts'
+import type { Layout } from './layout.ts'
+import type { StoreOptions } from './options.ts'
+
+/** What `createHost` and `createKv` are called with. */
+export interface StorePlan {
+  readonly host: HostOptions
+  /** Options of the store, without its host. */
+  readonly kv: Omit<KvOptions, 'host'>
+}
+
+/** With a database, the log of 16 shards must not take the memory that it saves. */
+const DATABASE_LIMITS = {
+  logWindowBytesMax: 2_097_152,
+  applyBytesMax: 2_097_152,
+  inflightBytesMax: 2_097_152,
+}
+/** A restart reads the whole log, and truncating it copies no state. */
+const DATABASE_SNAPSHOTS = { everyBytes: 16_777_216, keepEntries: 250 }
+
+/**
+ * Plans a store that has been checked.
+ *
+ * @param layout - `undefined` with a partitioner of the caller
+ * @throws QuorateError `INVALID_OPTIONS`, `INVALID_MEMBERSHIP` for values out of range
+ */
+export function planStore(options: StoreOptions, layout: Layout | undefined): StorePlan {
+  // Only with a partitioner of the caller there is no layout.
+  const { consensus = raft(), rejoin, partitioner = ringOf(layout as Layout) } = options
+  // `managed: undefined` is no choice: a store that has moved shards would look for them where they began.
+  const managed = options.kv?.managed ?? {}
+  const hasDatabase = options.kv?.database !== undefined
+  return {
+    host: {
+      ...options.host,
+      ...(hasDatabase && { limits: withDefaults(options.host?.limits, DATABASE_LIMITS) }),
+      cluster: options.host?.cluster ?? layout?.plan.cluster,
+      id: idOf(options),
+      storage: options.storage ?? storageOf(options, layout),
+      transport: options.transport ?? transportOf(options, layout),
+      rejoin,
+    },
+    kv: {
+      ...options.kv,
+      ...(hasDatabase && { snapshots: withDefaults(options.kv?.snapshots, DATABASE_SNAPSHOTS) }),
+      managed,
+      consensus,
+      partitioner,
+      rejoin,
+    },
+  }
+}
+
+function withDefaults<T extends object>(given: T | undefined, defaults: T): T {
+  const set = Object.entries(given ?? {}).filter(([, value]) => value !== undefined)
+  return { ...defaults, ...Object.fromEntries(set) }
+}
+
+function ringOf({
+  plan: { members, shards, replicas, redisSlots },
+}: Layout): KvOptions['partitioner'] {
+  return hashRing({ members: [...members], shards, replicas, hash: redisSlots && redisSlotHash })
+}
+
+function storageOf(options: StoreOptions, layout: Layout | undefined): HostStorage {
+  const { partitioner, peers = {} } = options
+  const replicas = layout?.plan.replicas ?? partitioner?.replicas ?? 1
+  const hosts = layout?.plan.members.length ?? Object.keys(peers).length
+  // What the disk has lost is fetched from other hosts, where there are any that have it.
+  const hasCopies = Math.min(replicas, hosts) > 1
+  return fsStorage(join(options.data ?? '', idOf(options)), {
+    onDamage: hasCopies ? 'repair' : 'halt',
+  })
+}
+
+function transportOf(options: StoreOptions, layout: Layout | undefined): Transport {
+  const { peers, secret } = options
+  const id = idOf(options)
+  const own = peers?.[id]
+  if (own === undefined) return memoryNetwork().transport()
+  const listen = { ...boundTo(own), path: new URL(own).pathname }
+  // This transport has no certificates: a host that is recorded with them is added later, without its address.
+  const known = presentHosts(layout?.hosts ?? []).filter(({ peer }) => !peer.startsWith('wss:'))
+  const addresses = {
+    ...peers,
+    ...Object.fromEntries(known.map((entry) => [entry.id, entry.peer])),
+  }
+  const others = Object.entries(addresses).filter(([name]) => name !== id)
+  return webSockets({ listen, peers: Object.fromEntries(others), secret })
+}

@@ -1,0 +1,90 @@
+// A load as a command sees it: progress with the remaining time, and at the end how to continue.
+import { QuorateError, isQuorateError } from '@quorate/core'
+import type { KvOperations } from '@quorate/kv'
+import type { Source } from '../files/open-source.ts'
+import { readRecords } from '../files/records.ts'
+import type { ReadOptions } from '../files/records.ts'
+import type { BadRecord } from '../files/source-record.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import type { Progress } from '../../output/progress.ts'
+import { timeLeft } from '../../output/progress.ts'
+import { counted } from '../../output/report.ts'
+import type { LeftOut } from './left-out.ts'
+import { LoadFailure, loadRecords } from './load.ts'
+import type { LoadOptions, LoadProgress } from './load.ts'
+
+/** What a load works with. */
+interface RunLoadOptions extends Omit<LoadOptions, 'onBad' | 'onLeftOut' | 'onProgress'> {
+  /** The user's options for the file. */
+  readonly read: ReadOptions
+  /** Receives invalid records. Default: the first one ends the load. */
+  readonly leftOut?: LeftOut | undefined
+  /** Shows how far it is. */
+  readonly progress: Progress
+}
+
+/**
+ * Loads the records of a source.
+ *
+ * @throws CommandEnd and QuorateError, with the number of written records and how to continue
+ */
+export async function runLoad(
+  store: Pick<KvOperations, 'put'>,
+  source: Source,
+  options: RunLoadOptions,
+): Promise<LoadProgress> {
+  const { read, leftOut, progress, signal } = options
+  const started = performance.now()
+  const items = readRecords(source, { ...read, onLayout: (layout) => leftOut?.startWith(layout) })
+  const stop = (): void => source.stop()
+  signal?.addEventListener('abort', stop)
+  try {
+    const done = await loadRecords(store, items, {
+      ...options,
+      onBad: badRecords(source.name, leftOut !== undefined),
+      onLeftOut: (record) => leftOut?.add(record),
+      onProgress: ({ acknowledged }) =>
+        progress.update(() => {
+          const seconds = (performance.now() - started) / 1_000
+          const rate = Math.round(acknowledged / seconds).toLocaleString('en')
+          const part = source.size === undefined ? undefined : source.position / source.size
+          return `${acknowledged.toLocaleString('en')} records, ${rate} a second${timeLeft(part, seconds)}`
+        }),
+    })
+    if (signal?.aborted !== true) return done
+    throw interrupted(done)
+  } catch (error) {
+    if (!(error instanceof LoadFailure)) throw error
+    throw signal?.aborted === true ? interrupted(error.progress) : withProgress(error)
+  } finally {
+    signal?.removeEventListener('abort', stop)
+    progress.end()
+  }
+}
+
+function interrupted(progress: LoadProgress): CommandEnd {
+  return new CommandEnd('interrupted', `interrupted; ${howToGoOn(progress)}`)
+}
+
+/** Ends the load at a bad record, unless those are skipped and others can be read after it. */
+function badRecords(name: string, isSkipping: boolean): (record: BadRecord) => void {
+  return ({ line, problem, isFatal }) => {
+    if (isSkipping && !isFatal) return
+    const help = isFatal ? '' : '; to load the others use --on-error skip'
+    throw new CommandEnd('usage', `${name}, line ${line}: ${problem}${help}`)
+  }
+}
+
+/** Why a load has ended, with how much had been written. */
+function withProgress({ cause, progress }: LoadFailure): unknown {
+  const goOn = howToGoOn(progress)
+  if (cause instanceof CommandEnd) return new CommandEnd(cause.exit, `${cause.message}; ${goOn}`)
+  if (!isQuorateError(cause)) return cause
+  const { code, message, retryable } = cause
+  return new QuorateError(code, `${message}; ${goOn}`, { cause, retryable })
+}
+
+function howToGoOn({ acknowledged, next }: LoadProgress): string {
+  const written = `${counted(acknowledged, 'record')} ${acknowledged === 1 ? 'was' : 'were'} written`
+  return next === 1 ? written : `${written}; continue with --from ${next}`
+}

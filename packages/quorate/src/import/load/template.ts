@@ -1,0 +1,77 @@
+// Keys from records: `{field}` stands for a field's text, `{#}` for the record's number, so that
+// any data has a unique key.
+import type { SourceRecord } from '../files/source-record.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { bytesOfJson } from '../../json/bytes-json.ts'
+
+/** Why a record cannot be loaded with the given options. */
+export class RecordProblem extends Error {}
+
+/** Text, or bytes that are none. */
+export type TextOrBytes = string | Uint8Array
+
+/**
+ * Compiles a template such as `city/{country}/{#}`. Names of fields are found in any letter case.
+ *
+ * @throws CommandEnd `usage` where a brace is left open
+ * @returns a function that throws {@link RecordProblem} where a record lacks a field, has a value
+ * in it that is not a text, number or boolean, or has all of the fields empty
+ */
+export function compileTemplate(template: string): (record: SourceRecord) => TextOrBytes {
+  const parts = template.split(/(\{[^{}]*\})/)
+  if (parts.some((part, at) => at % 2 === 0 && /[{}]/.test(part))) {
+    throw new CommandEnd('usage', `the template ${JSON.stringify(template)} has an unmatched brace`)
+  }
+  const names = fieldsOfTemplate(template)
+  return (record) => {
+    const values = names.map((name) => (name === '#' ? `${record.number}` : fieldOf(record, name)))
+    if (names.length > 0 && values.every((value) => value.length === 0)) {
+      const empty = names.map((name) => JSON.stringify(name)).join(', ')
+      throw new RecordProblem(`it has nothing in ${empty}, of which its key is made`)
+    }
+    return joined(parts.map((part, at) => (at % 2 === 0 ? part : (values[at >> 1] as TextOrBytes))))
+  }
+}
+
+/** The fields that a template refers to, and `#`. */
+export function fieldsOfTemplate(template: string): readonly string[] {
+  return [...template.matchAll(/\{([^{}]*)\}/g)].map(([, name = '']) => name)
+}
+
+/**
+ * What a record holds in a field.
+ *
+ * @throws RecordProblem where that is no text, number, boolean or `{"base64": …}`
+ */
+export function fieldOf(record: SourceRecord, name: string): TextOrBytes {
+  const value = valueOf(record, name)
+  if (typeof value === 'string') return value
+  // Large integers with all their digits: String would write them with an exponent.
+  if (Number.isInteger(value)) return String(BigInt(value as number))
+  if (typeof value === 'number' || typeof value === 'boolean') return String(value)
+  const bytes = bytesOfJson(value)
+  if (bytes !== undefined) return bytes
+  const there = Object.keys(record.fields).slice(0, 20).join(', ')
+  throw new RecordProblem(
+    value === undefined
+      ? `it has no field ${JSON.stringify(name)}; there is ${there}`
+      : `its field ${JSON.stringify(name)} holds ${value === null ? 'null' : 'no text, number or boolean'}`,
+  )
+}
+
+/**
+ * The value of a field. Letter case of its name does not matter, nor do differences that are not seen, such
+ * as no-break spaces and accents that are characters of their own.
+ */
+export function valueOf({ fields }: SourceRecord, name: string): unknown {
+  if (Object.hasOwn(fields, name)) return fields[name]
+  const plain = (text: string): string => text.normalize('NFKC').toLowerCase()
+  const wanted = plain(name)
+  const alike = Object.keys(fields).filter((other) => plain(other) === wanted)
+  return alike.length === 1 ? fields[alike[0] as string] : undefined
+}
+
+function joined(parts: readonly TextOrBytes[]): TextOrBytes {
+  if (parts.every((part) => typeof part === 'string')) return parts.join('')
+  return Buffer.concat(parts.map((part) => (typeof part === 'string' ? Buffer.from(part) : part)))
+}

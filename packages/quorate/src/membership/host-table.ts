@@ -1,0 +1,170 @@
+// The addresses of all hosts, as one host knows them: initially from its options, then with the
+// hosts that join later. They are stored in a file, since a restart has no other source.
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { QuorateError, compareIds, isId } from '@quorate/core'
+import { CommandEnd } from '../process/exit-codes.ts'
+import { isWebSocketUrl } from '../net/address.ts'
+import { isEmptied, replaceFile } from './small-file.ts'
+
+/** Where one host is reached by others. */
+export interface HostEntry {
+  readonly id: string
+  /** Its address for hosts; empty if only its own options have it. */
+  readonly peer: string
+  /** When it joined or left, in milliseconds since 1970; 0 for a host that was there at the beginning. */
+  readonly stamp: number
+  /** Whether it has left for good. */
+  readonly gone?: boolean | undefined
+}
+
+/** The data that a host needs to join, besides its own options. */
+export interface ClusterPlan {
+  readonly cluster: string
+  readonly consensus: string
+  /** How many shards there are. */
+  readonly shards: number
+  /** How many replicas each has. */
+  readonly replicas: number
+  /** Whether each shard is a range of the slots of Redis Cluster. */
+  readonly redisSlots?: true | undefined
+  /** The founding hosts, which determine the initial place of each shard. */
+  readonly members: readonly string[]
+}
+
+/** The expected options of a cluster: any of those that are the same for all hosts. */
+export type ExpectedPlan = {
+  readonly [Name in Exclude<keyof ClusterPlan, 'members'>]?: ClusterPlan[Name] | undefined
+}
+
+/** The first option in which a cluster is not as expected. */
+export function differing(
+  expected: ExpectedPlan,
+  plan: ClusterPlan,
+): keyof ExpectedPlan | undefined {
+  const names = ['cluster', 'consensus', 'shards', 'replicas'] as const
+  return names.find((name) => expected[name] !== undefined && expected[name] !== plan[name])
+}
+
+/**
+ * Checks that a cluster has the expected options.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`, naming the first option that differs
+ */
+export function checkExpected(expected: ExpectedPlan, plan: ClusterPlan): void {
+  if (expected.redisSlots === true && plan.redisSlots !== true) {
+    const message = 'the cluster was created without --redis-slots; omit it with --join'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  const name = differing(expected, plan)
+  if (name === undefined) return
+  throw new QuorateError(
+    'INVALID_OPTIONS',
+    `the cluster has --${name} ${plan[name]}, not ${expected[name]}; omit it with --join`,
+  )
+}
+
+/** The content of the file. */
+export interface HostFile {
+  readonly plan: ClusterPlan
+  /** The port for other hosts, of a host that has joined. */
+  readonly peerPort: number
+  /** The port for clients, likewise. */
+  readonly clientPort: number
+  readonly hosts: readonly HostEntry[]
+}
+
+/** The path of a host's table of hosts. */
+export function hostFilePath(data: string, id: string): string {
+  return join(data, `${id}.hosts.json`)
+}
+
+/** The hosts that have not left. */
+export function presentHosts(hosts: readonly HostEntry[]): readonly HostEntry[] {
+  return hosts.filter((entry) => entry.gone !== true)
+}
+
+/** Merges newer entries of `news`; returns the new table and the changes. */
+export function mergeHosts(
+  known: readonly HostEntry[],
+  news: readonly HostEntry[],
+): { readonly hosts: readonly HostEntry[]; readonly changed: readonly HostEntry[] } {
+  const byId = new Map(known.map((entry) => [entry.id, entry]))
+  const changed = news.filter(({ id, stamp }) => {
+    const before = byId.get(id)
+    return before === undefined || stamp > before.stamp
+  })
+  for (const entry of changed) byId.set(entry.id, entry)
+  return { hosts: [...byId.values()].sort((a, b) => compareIds(a.id, b.id)), changed }
+}
+
+/** The known hosts with the addresses that options name; one that has left stays so. */
+export function withAddresses(
+  known: readonly HostEntry[],
+  given: Readonly<Record<string, string>>,
+): readonly HostEntry[] {
+  const named = Object.entries(given).map(([id, peer]): HostEntry => {
+    const before = known.find((entry) => entry.id === id)
+    return before?.gone === true ? before : { id, peer, stamp: before?.stamp ?? 0 }
+  })
+  return [...named, ...known.filter(({ id }) => !Object.hasOwn(given, id))]
+}
+
+/** Whether received data is an entry. */
+export function isHostEntry(value: unknown): value is HostEntry {
+  if (typeof value !== 'object' || value === null) return false
+  const { id, peer, stamp, gone } = value as Partial<Record<keyof HostEntry, unknown>>
+  return (
+    isId(id) &&
+    (peer === '' || isWebSocketUrl(peer)) &&
+    Number.isSafeInteger(stamp) &&
+    (gone === undefined || typeof gone === 'boolean')
+  )
+}
+
+/** Whether received data is a plan. */
+export function isClusterPlan(value: unknown): value is ClusterPlan {
+  if (typeof value !== 'object' || value === null) return false
+  const { cluster, consensus, shards, replicas, redisSlots, members } = value as Partial<
+    Record<keyof ClusterPlan, unknown>
+  >
+  return (
+    isId(cluster) &&
+    typeof consensus === 'string' &&
+    Number.isSafeInteger(shards) &&
+    Number.isSafeInteger(replicas) &&
+    (redisSlots === undefined || redisSlots === true) &&
+    Array.isArray(members) &&
+    members.every(isId)
+  )
+}
+
+/** Reads a host's file; `undefined` where there is none. */
+export async function readHostFile(path: string): Promise<HostFile | undefined> {
+  let text: string
+  try {
+    text = await readFile(path, 'utf8')
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
+    throw error
+  }
+  if (isEmptied(text)) return undefined
+  try {
+    const { plan, peerPort, clientPort, hosts } = JSON.parse(text) as Partial<HostFile>
+    const ports = [peerPort, clientPort].every(Number.isSafeInteger)
+    if (ports && isClusterPlan(plan) && Array.isArray(hosts) && hosts.every(isHostEntry)) {
+      return { plan, peerPort: Number(peerPort), clientPort: Number(clientPort), hosts }
+    }
+  } catch {
+    // Reported below, as for JSON of another form.
+  }
+  throw new CommandEnd(
+    'config',
+    `${path} is damaged: remove it; the host gets its content from the other hosts`,
+  )
+}
+
+/** Writes a host's file, all of it or nothing. */
+export async function writeHostFile(path: string, file: HostFile): Promise<void> {
+  await replaceFile(path, `${JSON.stringify(file, null, 2)}\n`)
+}

@@ -1,0 +1,78 @@
+// Answers of the HTTP side: errors with the codes of the store, and headers under which a browser takes
+// nothing that was stored for a page of this host.
+import type { ServerResponse } from 'node:http'
+import { isQuorateError } from '@quorate/core'
+import { CommandEnd } from '../../process/exit-codes.ts'
+
+/** The headers of every answer. */
+export const HEADERS: Readonly<Record<string, string>> = {
+  'content-security-policy':
+    "default-src 'self'; img-src 'self' data:; style-src 'self' 'unsafe-inline'; frame-ancestors 'none'",
+  'x-content-type-options': 'nosniff',
+  'referrer-policy': 'no-referrer',
+  'cache-control': 'no-store',
+}
+
+const STATUSES: Readonly<Partial<Record<string, number>>> = {
+  INVALID_ARGUMENT: 400,
+  CROSS_SHARD: 400,
+  UNAUTHORIZED: 403,
+  NOT_FOUND: 404,
+  CONFLICT: 409,
+  INVALID_OPTIONS: 409,
+  COMPACTED: 410,
+  PRECONDITION_FAILED: 412,
+  LIMIT_EXCEEDED: 413,
+  OUTCOME_UNKNOWN: 504,
+  SESSION_EXPIRED: 504,
+  FAILED: 500,
+}
+
+/** Sends a JSON document. */
+export function sendJson(
+  response: ServerResponse,
+  status: number,
+  value: unknown,
+  headers: Readonly<Record<string, string>> = {},
+): void {
+  send(response, status, 'application/json', Buffer.from(JSON.stringify(value)), headers)
+}
+
+/** Sends a body with its length, so that clients know where it ends. */
+export function send(
+  response: ServerResponse,
+  status: number,
+  type: string,
+  body: Uint8Array,
+  headers: Readonly<Record<string, string>> = {},
+): void {
+  const own = { 'content-type': type, 'content-length': body.length }
+  response.writeHead(status, { ...HEADERS, ...headers, ...own }).end(body)
+}
+
+/** Sends an error by its code; ends the connection where an answer has begun. */
+export function sendError(response: ServerResponse, error: unknown): void {
+  if (response.headersSent || response.destroyed) {
+    response.destroy()
+    return
+  }
+  const { code, message, retryable } = describe(error)
+  const status = retryable && code === 'LIMIT_EXCEEDED' ? 503 : (STATUSES[code] ?? 503)
+  sendJson(response, status, { error: { code, message } })
+}
+
+/** Browsers ask for a name and password then, and send them from there on. */
+export function sendSignIn(response: ServerResponse): void {
+  const message = 'this cluster has users: sign in with a name and password, or a token'
+  const headers = { 'www-authenticate': 'Basic realm="quorate", charset="UTF-8"' }
+  sendJson(response, 401, { error: { code: 'UNAUTHORIZED', message } }, headers)
+}
+
+/** An error as clients see it. */
+export function describe(error: unknown): { code: string; message: string; retryable: boolean } {
+  const { message } = error as Error
+  if (isQuorateError(error)) return { code: error.code, message, retryable: error.retryable }
+  // The words of a malformed transaction are those of the command.
+  if (error instanceof CommandEnd) return { code: 'INVALID_ARGUMENT', message, retryable: false }
+  return { code: 'FAILED', message, retryable: false }
+}

@@ -1,0 +1,102 @@
+// Bodies of requests, in bounded memory: one that is too long is refused as soon as that is known, and
+// what still arrives of it is dropped.
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { QuorateError } from '@quorate/core'
+import { textOf } from '../../json/bytes-json.ts'
+
+/** All bodies that are being received together. */
+const RECEIVED_BYTES_MAX = 134_217_728
+/** How long the rest of a refused body is dropped, so that its sender reads the answer. */
+const LINGER_MS = 2_000
+
+/** Receives the bodies of a server. */
+export class Bodies {
+  #received = 0
+
+  /**
+   * Resolves with the whole body.
+   *
+   * @throws QuorateError `LIMIT_EXCEEDED` where it has more than `bytesMax` bytes, or with all others more than
+   * the host keeps (`retryable`); `ABORTED` where its sender has gone
+   */
+  read(request: IncomingMessage, response: ServerResponse, bytesMax: number): Promise<Uint8Array> {
+    if (Number(request.headers['content-length'] ?? 0) > bytesMax) {
+      drop(request, response)
+      return Promise.reject(tooLong(bytesMax))
+    }
+    if (request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
+    return new Promise((resolve, reject) => {
+      const chunks: Buffer[] = []
+      let bytes = 0
+      const settle = (): void => {
+        this.#received -= bytes
+        request.off('data', onData).off('end', onEnd).off('close', onClose)
+      }
+      const refuse = (error: QuorateError): void => {
+        settle()
+        drop(request, response)
+        reject(error)
+      }
+      const onData = (chunk: Buffer): void => {
+        bytes += chunk.length
+        this.#received += chunk.length
+        if (bytes > bytesMax) refuse(tooLong(bytesMax))
+        else if (this.#received > RECEIVED_BYTES_MAX) refuse(busy())
+        else chunks.push(chunk)
+      }
+      const onEnd = (): void => {
+        settle()
+        resolve(Uint8Array.from(Buffer.concat(chunks)))
+      }
+      const onClose = (): void => {
+        settle()
+        reject(new QuorateError('ABORTED', 'the request ended before its body'))
+      }
+      request.on('data', onData).on('end', onEnd).on('close', onClose)
+    })
+  }
+
+  /**
+   * Resolves with the text of a body that is JSON. It has to have that content type: no page of another site can
+   * send this type without asking first.
+   *
+   * @throws QuorateError `INVALID_ARGUMENT` for another type or encoding, and as `read`
+   */
+  async readJson(
+    request: IncomingMessage,
+    response: ServerResponse,
+    bytesMax: number,
+  ): Promise<string> {
+    if (!/^application\/json\s*(?:;|$)/i.test(request.headers['content-type'] ?? '')) {
+      throw invalid('the body has to be JSON, with the content type application/json')
+    }
+    const text = textOf(await this.read(request, response, bytesMax))
+    if (text === undefined) throw invalid('the body is not UTF-8')
+    return text
+  }
+}
+
+/** Lets the rest of a body go by, for a while; the connection ends if there is still more. */
+function drop(request: IncomingMessage, response: ServerResponse): void {
+  request.resume()
+  response.once('finish', () => {
+    if (request.complete) return
+    const timer = setTimeout(() => request.socket.destroy(), LINGER_MS).unref()
+    request.once('close', () => clearTimeout(timer))
+  })
+}
+
+function invalid(message: string): QuorateError {
+  return new QuorateError('INVALID_ARGUMENT', message)
+}
+
+function tooLong(bytesMax: number): QuorateError {
+  return new QuorateError('LIMIT_EXCEEDED', `the body may have at most ${bytesMax} bytes here`, {
+    details: { limit: bytesMax },
+  })
+}
+
+function busy(): QuorateError {
+  const message = 'the host receives too many bodies at once: try again'
+  return new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
+}

@@ -1,0 +1,181 @@
+// The host's HTTP server: probes and metrics, the API for any language, the dashboard's files and JSON, and
+// the requests of joining hosts. Without TLS it answers only under IP addresses, localhost and names that it
+// was given, so that no other site reaches it by DNS rebinding; pages of other origins are refused.
+import { readFile } from 'node:fs/promises'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import { createServer } from 'node:http'
+import type { Server as SecureServer } from 'node:https'
+import { createServer as createSecureServer } from 'node:https'
+import { isIP } from 'node:net'
+import type { TlsOptions } from 'node:tls'
+import { QuorateError } from '@quorate/core'
+import type { Kv, KvUserStore } from '@quorate/kv'
+import { send, sendError, sendJson, sendSignIn } from './answer.ts'
+import type { Api } from './api.ts'
+import { createApi } from './api.ts'
+import { Bodies } from './body.ts'
+import { rawUrl } from './url-bytes.ts'
+import { textOf } from '../../json/bytes-json.ts'
+import type { Access } from '../auth/access.ts'
+import { checkAdmin, refused } from '../auth/access.ts'
+import type { Admission } from './hosts-http.ts'
+import { changeHosts, readObject } from './hosts-http.ts'
+import { HOSTS_PATH } from '../../membership/join.ts'
+import type { Obstacle } from '../monitor/monitor.ts'
+import { endPageSignIn, startPageSignIn } from './page-sign-in.ts'
+import type { SignIn } from '../auth/sign-in.ts'
+import type { ClusterView } from './view.ts'
+
+const FILES: Readonly<Record<string, readonly [file: string, type: string]>> = {
+  '/': ['index.html', 'text/html; charset=utf-8'],
+  '/style.css': ['style.css', 'text/css; charset=utf-8'],
+  '/dashboard.js': ['dashboard.js', 'text/javascript; charset=utf-8'],
+  '/v1/openapi.json': ['openapi.json', 'application/json'],
+}
+
+/** What the HTTP side shows. */
+export interface HttpContext {
+  readonly kv: Kv
+  /** Who may ask. */
+  readonly access: Access
+  /** Finds out for which user a request is made. */
+  readonly signIn: SignIn
+  /** Names under which it is reached without TLS, besides addresses and localhost. */
+  readonly names: readonly string[]
+  /** What probes and monitoring systems get. */
+  readonly monitor: {
+    /** Why the host is not ready; empty if it is. */
+    obstacles(): readonly Obstacle[]
+    /** Its metrics as text. */
+    metrics(): string
+  }
+  /** The state of the cluster. */
+  view(): Promise<ClusterView>
+  /** The members of the cluster. */
+  readonly directory: Admission
+}
+
+/** Makes the server, with TLS where there are certificates; it does not listen yet. */
+export function createHttp(context: HttpContext, tls?: TlsOptions): Server | SecureServer {
+  const side = new HttpSide(context)
+  const onRequest = (request: IncomingMessage, response: ServerResponse): void => {
+    side.handle(request, response).catch((error: unknown) => sendError(response, error))
+  }
+  const server = tls === undefined ? createServer(onRequest) : createSecureServer(tls, onRequest)
+  // A client that asks before it sends a body is answered at once where that is too long.
+  return server.on('checkContinue', onRequest)
+}
+
+class HttpSide {
+  readonly #context: HttpContext
+  readonly #api: Api
+  readonly #bodies = new Bodies()
+
+  constructor(context: HttpContext) {
+    this.#context = context
+    this.#api = createApi(this.#bodies)
+  }
+
+  async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { path, query } = rawUrl(request.url ?? '/')
+    const { access, directory, monitor, names, signIn, view } = this.#context
+    const reads = request.method === 'GET' || request.method === 'HEAD'
+    // Probes have no certificates, and learn nothing that was stored.
+    if (reads && path === '/livez') return sendJson(response, 200, { alive: true })
+    if (reads && path === '/readyz') return sendReadiness(response, monitor.obstacles())
+    if (access.callerOf(request) === undefined) throw refused()
+    if (reads && path === '/metrics') {
+      const isAllowed = !signIn.isNeeded || (await signIn.monitorOf(request)) !== undefined
+      return isAllowed ? sendMetrics(response, monitor.metrics()) : sendSignIn(response)
+    }
+    const { kv } = this.#context
+    // Before a password is looked at: a page of another site must not try any.
+    if (path !== HOSTS_PATH) checkOrigin(request, names)
+    if (signIn.isNeeded && endPageSignIn(path, request, response, signIn.ttlMs)) return
+    const caller = signIn.isNeeded ? await signIn.callerOf(request) : undefined
+    if (signIn.isNeeded && caller === undefined) return sendSignIn(response)
+    if (path === HOSTS_PATH) {
+      checkAdmin(kv.access, caller, 'hosts')
+      const change = { directory, access: kv.access, caller }
+      return changeHosts(change, this.#bodies, request, response)
+    }
+    if (caller !== undefined && path === '/') startPageSignIn(request, response)
+    // All that follows is done with the rights of the user.
+    const store = kv.forCaller(caller && signIn.onConnection(caller))
+    const answered = this.#api(store, request, response, caller && signIn.ttlMs)
+    if (answered !== undefined) return answered
+    const file = Object.hasOwn(FILES, path) ? FILES[path] : undefined
+    if (file !== undefined && reads) return sendFile(response, ...file)
+    if (path === '/api/cluster' && reads) return sendJson(response, 200, await view())
+    if (path === '/api/key' && reads) {
+      return this.#readKey(store, query.bytes('key') ?? new Uint8Array(0), response)
+    }
+    if (path === '/api/key' && request.method === 'POST') {
+      return this.#writeKey(store, request, response)
+    }
+    sendJson(response, 404, { error: { code: 'NOT_FOUND', message: 'there is nothing here' } })
+  }
+
+  async #readKey(store: KvUserStore, key: Uint8Array, response: ServerResponse): Promise<void> {
+    const { kv } = this.#context
+    const entry = await store.get(key, { timeoutMs: 3_000 })
+    const found =
+      entry === undefined
+        ? {}
+        : { value: textOf(entry.value) ?? `${entry.value.length} bytes`, version: entry.version }
+    sendJson(response, 200, { shard: kv.shardOf(key), ...found })
+  }
+
+  async #writeKey(
+    store: KvUserStore,
+    request: IncomingMessage,
+    response: ServerResponse,
+  ): Promise<void> {
+    const { kv } = this.#context
+    const { key, value } = await readObject(this.#bodies, request, response)
+    if (typeof key !== 'string' || typeof value !== 'string') {
+      throw new QuorateError('INVALID_ARGUMENT', 'a write is {"key": "…", "value": "…"}')
+    }
+    const { version } = await store.put(key, value, { timeoutMs: 5_000 })
+    sendJson(response, 200, { shard: kv.shardOf(key), value, version })
+  }
+}
+
+/**
+ * Refuses names that the host was not given, and requests that a page of another origin makes. With TLS any
+ * name that reaches here is in the host's certificate.
+ */
+function checkOrigin(request: IncomingMessage, names: readonly string[]): void {
+  const { host = '', origin } = request.headers
+  const secure = 'encrypted' in request.socket
+  const name = host.replace(/:\d+$/, '').toLowerCase()
+  if (!secure && !isAddress(name) && !names.includes(name)) {
+    throw new QuorateError(
+      'UNAUTHORIZED',
+      'this host is available only under an IP address, localhost, and the names in its setting http-names',
+    )
+  }
+  if (origin !== undefined && origin !== `http${secure ? 's' : ''}://${host}`) {
+    throw new QuorateError('UNAUTHORIZED', 'requests from other sites are refused')
+  }
+}
+
+/** Whether a name is an address or localhost: no site can make its own name mean these. */
+function isAddress(name: string): boolean {
+  return name === 'localhost' || isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0
+}
+
+function sendReadiness(response: ServerResponse, reasons: readonly Obstacle[]): void {
+  const ready = reasons.length === 0
+  sendJson(response, ready ? 200 : 503, { ready, reasons })
+}
+
+function sendMetrics(response: ServerResponse, text: string): void {
+  const type = 'text/plain; version=0.0.4; charset=utf-8'
+  send(response, 200, type, Buffer.from(text))
+}
+
+async function sendFile(response: ServerResponse, name: string, type: string): Promise<void> {
+  const body = await readFile(new URL(`./web/${name}`, import.meta.url))
+  send(response, 200, type, body)
+}

@@ -1,0 +1,85 @@
+// Changes as server-sent events: each has its position as id, from which a client that lost the connection
+// goes on by itself.
+import { once } from 'node:events'
+import type { ServerResponse } from 'node:http'
+import { QuorateError } from '@quorate/core'
+import type { KvEvent } from '@quorate/kv'
+import { bytesAsJson } from '../../json/bytes-json.ts'
+import { describe, HEADERS } from './answer.ts'
+import type { Call } from './call.ts'
+
+const WATCHES_MAX = 1_000
+/** Between two signs of life, for proxies that end silent connections. */
+const SIGN_MS = 15_000
+
+let watches = 0
+
+/** `GET /v1/watch`: the changes of keys, until the client goes or its sign-in ends. */
+export async function watchKeys(call: Call): Promise<void> {
+  const { kv, query, request, response, signInTtlMs } = call
+  query.allow('prefix', 'after')
+  const resumed = request.headers['last-event-id']
+  const after = (typeof resumed === 'string' ? resumed : undefined) ?? query.text('after')
+  if (after !== undefined && !/^(?:[0-9a-f]{2})+$/.test(after)) {
+    throw new QuorateError('INVALID_ARGUMENT', 'after takes the id of an event')
+  }
+  if (watches >= WATCHES_MAX) {
+    const message = `this host has ${WATCHES_MAX} watches over HTTP already`
+    throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
+  }
+  const gone = new AbortController()
+  response.once('close', () => gone.abort())
+  const signs = setInterval(() => {
+    if (response.headersSent && !response.writableNeedDrain) response.write(':\n\n')
+  }, SIGN_MS)
+  let expiry: NodeJS.Timeout | undefined
+  watches++
+  try {
+    const changes = kv.watch({
+      prefix: query.bytes('prefix'),
+      after,
+      signal: gone.signal,
+      onStart(token) {
+        response.writeHead(200, { ...HEADERS, 'content-type': 'text/event-stream' })
+        // The client continues with a new request, which has its credentials and the last id.
+        if (signInTtlMs !== undefined) expiry = setTimeout(() => gone.abort(), signInTtlMs)
+        // Node sends the headers of an answer without a body only at its end.
+        if (request.method === 'HEAD') response.end()
+        else response.write(event('start', token, {}))
+      },
+    })
+    for await (const change of changes) {
+      if (response.writableEnded || gone.signal.aborted) break
+      if (!response.write(event(change.type, change.token, changeAsJson(change)))) {
+        await drained(response, gone.signal)
+      }
+    }
+    response.end()
+  } catch (error) {
+    if (gone.signal.aborted) return void response.end()
+    if (!response.headersSent) throw error
+    const { code, message } = describe(error)
+    response.end(event('failure', undefined, { code, message }))
+  } finally {
+    clearInterval(signs)
+    clearTimeout(expiry)
+    watches--
+  }
+}
+
+/** JSON has no line ends of its own, which would end an event. */
+function event(type: string, id: string | undefined, data: object): string {
+  return `${id === undefined ? '' : `id: ${id}\n`}event: ${type}\ndata: ${JSON.stringify(data)}\n\n`
+}
+
+function changeAsJson({ key, value, version }: KvEvent): object {
+  return {
+    key: bytesAsJson(key),
+    ...(value === undefined ? {} : { value: bytesAsJson(value) }),
+    version,
+  }
+}
+
+async function drained(response: ServerResponse, signal: AbortSignal): Promise<void> {
+  await once(response, 'drain', { signal }).catch(() => undefined)
+}

@@ -1,0 +1,138 @@
+// The files for systemd, Docker and Kubernetes: their settings are those of the command, and found one
+// cluster of all hosts.
+import { execFile, spawn, spawnSync } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { Command } from 'commander'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { parse, parseAllDocuments } from 'yaml'
+import { foundingHost } from '../../../src/cli/host/host-settings.ts'
+import type { NodeOptions } from '../../../src/config/host-options.ts'
+import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
+import { resolveSettings } from '../../../src/config/resolve.ts'
+import type { HostSettings } from '../../../src/host/run-host.ts'
+
+const DEPLOY = new URL('../../../../../deploy/', import.meta.url)
+const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
+const present = spawnSync('systemd-analyze', ['--version']).status === 0
+let directory: string
+
+beforeAll(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'quorate-deploy-'))
+})
+afterAll(() => rm(directory, { recursive: true, force: true }))
+
+function read(name: string): Promise<string> {
+  return readFile(new URL(name, DEPLOY), 'utf8')
+}
+
+/** What a host is started with. */
+async function founded(environment: Record<string, string>): Promise<HostSettings> {
+  const command = withServe(new Command('serve')).exitOverride()
+  command.parse([], { from: 'user' })
+  await resolveSettings(command, undefined, environment)
+  return foundingHost(servedHost({ ...command.opts<NodeOptions>(), data: directory }))
+}
+
+/** Checks that hosts make one cluster, in which each is reached where the others look for it. */
+function expectOneCluster(hosts: readonly HostSettings[]): void {
+  expect(hosts.length).toBe(3)
+  for (const { id, plan, hosts: known, peerPort, advertise, bind } of hosts) {
+    expect(plan).toEqual(hosts[0]?.plan)
+    expect(plan.members).toEqual(hosts.map((host) => host.id))
+    expect(known.find((entry) => entry.id === id)?.peer).toBe(`ws://${advertise}:${peerPort}`)
+    expect(bind).toBe('0.0.0.0')
+  }
+}
+
+it('Compose runs one cluster', async () => {
+  const [, line = ''] = /^ENV (.*)$/m.exec(await read('docker/Dockerfile')) ?? []
+  const image = Object.fromEntries(line.split(' ').map((pair) => pair.split('='))) as object
+  const file = parse(await read('docker/compose.yaml'), { merge: true }) as {
+    services: Record<string, { environment: Record<string, string>; volumes: string[] }>
+  }
+  const services = Object.values(file.services)
+  expect(services.map(({ volumes }) => volumes)).toEqual([['a:/data'], ['b:/data'], ['c:/data']])
+  expectOneCluster(
+    await Promise.all(services.map(({ environment }) => founded({ ...image, ...environment }))),
+  )
+})
+
+it('the image has the package that `npm run pack` writes', async () => {
+  const guide = await readFile(new URL('../docs/guides/install.md', DEPLOY), 'utf8')
+  const [, packed = ''] = /^COPY (packed\/\S+)/m.exec(await read('docker/Dockerfile')) ?? []
+  expect(guide).toContain(`npm install /path/to/quorate/${packed}\n`)
+})
+
+it.each([
+  [200, 0],
+  [503, 1],
+])('Compose takes status %i of a host for exit code %i', async (status, code) => {
+  const file = parse(await read('docker/compose.yaml')) as {
+    'x-host': { healthcheck: { test: readonly string[] } }
+  }
+  const [how, , ...script] = file['x-host'].healthcheck.test
+  expect(how).toBe('CMD')
+  const asked: (string | undefined)[] = []
+  const server = createServer(({ url }, response) => {
+    asked.push(url)
+    response.writeHead(status).end()
+  }).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const port = String((server.address() as AddressInfo).port)
+  const here = script.map((part) => part.replace('7401', port))
+  const [ended] = (await once(spawn(process.execPath, here), 'exit')) as [number]
+  server.close()
+  expect([ended, asked]).toEqual([code, ['/readyz']])
+})
+
+it('the manifest for Kubernetes runs one cluster, and further pods join it', async () => {
+  const documents = parseAllDocuments(await read('kubernetes/quorate.yaml')).map(
+    (document) => document.toJS() as { kind: string; data: Record<string, string>; spec: unknown },
+  )
+  const settings = documents.find(({ kind }) => kind === 'ConfigMap')?.data['quorate.yaml'] ?? ''
+  const file = join(directory, 'quorate.yaml')
+  await writeFile(file, settings)
+  const set = documents.find(({ kind }) => kind === 'StatefulSet')?.spec as {
+    replicas: number
+    template: { spec: { containers: [{ env: { name: string; value?: string }[] }] } }
+  }
+  const environmentOf = (at: number): Record<string, string> => {
+    const pod = `quorate-${at}`
+    const [{ env }] = set.template.spec.containers
+    const own = env.map(({ name, value = pod }) => [name, value.replace('$(QUORATE_ID)', pod)])
+    return { QUORATE_CONFIG: file, ...(Object.fromEntries(own) as Record<string, string>) }
+  }
+  const pods = Array.from({ length: set.replicas }, (_, at) => founded(environmentOf(at)))
+  expectOneCluster(await Promise.all(pods))
+  const command = withServe(new Command('serve'))
+  await resolveSettings(command, undefined, environmentOf(3))
+  expect(servedHost(command.opts<NodeOptions>())).toMatchObject({
+    peers: undefined,
+    join: 'ws://quorate:7401',
+    advertise: 'quorate-3.quorate-hosts',
+  })
+})
+
+it.skipIf(!present && !required)(
+  'systemd accepts the unit (needs the Debian package systemd)',
+  async () => {
+    const unit = join(directory, 'quorate.service')
+    // The command is not installed here.
+    await writeFile(
+      unit,
+      (await read('systemd/quorate.service')).replace('/usr/bin/quorate', '/bin/sh'),
+    )
+    const { stdout, stderr } = await promisify(execFile)('systemd-analyze', [
+      'verify',
+      '--man=no',
+      unit,
+    ])
+    expect(stdout + stderr).toBe('')
+  },
+)

@@ -1,0 +1,106 @@
+// What each wrong option of `openStore` is answered with, before a file or a socket is opened: a program in
+// JavaScript can pass anything.
+import { describe, expect, it } from 'vitest'
+import { fsStorage } from '@quorate/storage-fs'
+import { memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
+import type { StoreOptions } from '../../src/index.ts'
+import { openStore } from '../../src/index.ts'
+
+const peers = { a: 'ws://127.0.0.1:7001', b: 'ws://127.0.0.1:7002' }
+const storage = memoryStorage()
+const transport = memoryNetwork().transport()
+const secret = 'sixteen bytes or more'
+
+const refused: readonly [string, unknown, RegExp][] = [
+  ['nothing', undefined, /openStore\(\{ data: '\.\/data' \}\), got undefined/],
+  ['a path alone', './data', /openStore\(\{ data: '\.\/data' \}\), got "\.\/data"/],
+  ['a misspelt option', { dta: 'x' }, /is "data" meant/],
+
+  ['no place for data', {}, /data: '\.\/data'/],
+  ['two places for data', { data: 'x', storage }, /storage or data, not both/],
+  ['a URL as directory', { data: new URL('file:///x') }, /data: '\.\/data'.* got an object \(URL/],
+  ['a directory as storage', { storage: './data' }, /such as fsStorage\('\.\/data'\), got/],
+  ['a storage that was not called', { storage: memoryStorage }, /has to be called/],
+
+  ['peers without id', { storage, peers }, /set id .*a, b/],
+  ['an id that peers does not name', { storage, id: 'c', peers }, /"c" is not among a, b/],
+  ['an inherited name', { storage, id: 'toString', peers }, /"toString" is not among a, b/],
+  ['peers that are none', { storage, peers: null }, /peers is an object/],
+  ['no peers', { storage, id: 'a', peers: {} }, /peers is an object/],
+  ['peers as list', { storage, id: 'a', peers: ['ws://x'] }, /peers is an object .* an array/],
+  ['peers as map', { storage, id: 'a', peers: new Map() }, /peers is an object .* \(Map\)/],
+  [
+    'an address that is none',
+    { storage, id: 'a', peers: { ...peers, b: '127.0.0.1:7002' } },
+    /address of b in peers .* such as ws:/,
+  ],
+  ['no address', { storage, id: 'a', peers: { ...peers, b: undefined } }, /of b .* got undefined/],
+  ['one address for two', { storage, id: 'a', peers: { a: peers.a, b: peers.a } }, /for a and b/],
+  [
+    'TLS without certificates',
+    { storage, id: 'a', peers: { a: 'wss://127.0.0.1:7001' } },
+    /pass transport: webSockets/,
+  ],
+  ['an address for all', { storage, id: 'a', peers: { a: 'ws://0.0.0.0:7001' } }, /0\.0\.0\.0/],
+
+  ['a secret without peers', { storage, secret }, /name them by peers/],
+  ['a short secret', { storage, id: 'a', peers, secret: 'short' }, /at least 16 bytes/],
+  ['a number as secret', { storage, id: 'a', peers, secret: 12_345_678 }, /text or bytes/],
+  [
+    'a secret beside a transport',
+    { storage, id: 'a', transport, secret },
+    /set it on the transport/,
+  ],
+
+  ['joining without an address of its own', { storage, join: 'ws://x' }, /peers: \{ d: 'ws:/],
+  ['joining nowhere', { storage, id: 'a', peers, join: [] }, /join must be the client address/],
+  [
+    'joining at no URL',
+    { storage, id: 'a', peers, join: '127.0.0.1:7002' },
+    /join must be the client address/,
+  ],
+  [
+    'joining with files that keep no addresses',
+    { storage: fsStorage('./unused'), id: 'a', peers: { a: peers.a }, join: peers.b },
+    /which keeps the addresses .* pass data instead of storage/,
+  ],
+  ['a host alone that rejoins', { storage, rejoin: true }, /start a single host without it/],
+  ['text as rejoin', { storage, rejoin: 'no' }, /rejoin is true or false/],
+
+  ['a port as text', { storage, clients: '7002' }, /clients is a port .* got "7002"/],
+  ['a port that is none', { storage, clients: -1 }, /clients is a port/],
+  ['null as port', { storage, clients: null }, /clients is a port .* got null/],
+  ['options as listener', { storage, clients: { port: 7002 } }, /webSocketListener\(\{ port/],
+
+  ['no shards', { storage, shards: 0 }, /shards must be an integer/],
+  ['text as replicas', { storage, replicas: '3' }, /replicas must be an integer/],
+  ['an algorithm by name', { storage, consensus: 'paxos' }, /such as raft\(\), got "paxos"/],
+  ['a transport by name', { storage, id: 'a', transport: 'ws' }, /such as webSockets/],
+  ['a partitioner by name', { storage, partitioner: 'ring' }, /such as hashRing/],
+
+  ['text as host', { storage, host: 'a' }, /host is an object of further options of createHost/],
+  ['null as kv', { storage, kv: null }, /kv is an object of further options of createKv/],
+  ['a misspelt option of the host', { storage, host: { clustr: 'x' } }, /is "cluster" meant/],
+  ['the storage in host', { host: { storage } }, /pass storage or data beside host, not in it/],
+  ['the id in host', { storage, host: { id: 'b' } }, /pass id beside host/],
+  ['the transport in host', { storage, host: { transport } }, /pass transport beside host/],
+  ['rejoin in host', { storage, host: { rejoin: true } }, /pass rejoin beside host/],
+  ['the algorithm in kv', { storage, kv: { consensus: {} } }, /pass consensus beside kv/],
+  ['the partitioner in kv', { storage, kv: { partitioner: {} } }, /pass partitioner beside kv/],
+  ['rejoin in kv', { storage, kv: { rejoin: true } }, /pass rejoin beside kv/],
+  [
+    'a host in kv',
+    { storage, kv: { host: {} } },
+    /openStore makes the host: pass its options as host/,
+  ],
+]
+
+describe('openStore', () => {
+  it.each(refused)('refuses %s', async (_, options, message) => {
+    await expect(openStore(options as StoreOptions)).rejects.toMatchObject({
+      code: 'INVALID_OPTIONS',
+      message: expect.stringMatching(message) as string,
+    })
+  })
+})

@@ -1,0 +1,88 @@
+// A host with the settings of `serve`, in this process: what reaches its parts, and what it says.
+import { mkdtemp, rm } from 'node:fs/promises'
+import { request } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Duplex } from 'node:stream'
+import { Command } from 'commander'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { noMetrics, silentLogger, systemClock } from '@quorate/core'
+import { fsStorage } from '@quorate/storage-fs'
+import type { NodeOptions } from '../../src/config/host-options.ts'
+import { foundingHost } from '../../src/cli/host/host-settings.ts'
+import { withConnection } from '../../src/cli/options/options.ts'
+import { servedHost, withServe } from '../../src/cli/host/serve.ts'
+import { runHost } from '../../src/host/run-host.ts'
+import type { RunningHost } from '../../src/host/run-host.ts'
+
+let data: string
+let host: RunningHost | undefined
+
+beforeEach(async () => {
+  data = await mkdtemp(join(tmpdir(), 'quorate-run-'))
+})
+afterEach(async () => {
+  await host?.close()
+  host = undefined
+  await rm(data, { recursive: true, force: true })
+})
+
+/** Starts it on free ports; returns its warnings. */
+async function run(...flags: string[]): Promise<readonly string[]> {
+  const command = withServe(new Command('serve')).exitOverride()
+  const own = ['--data', data, '--client-port', '0', '--peer-port', '0', '--shards', '1']
+  command.parse([...own, ...flags], { from: 'user' })
+  const warnings: string[] = []
+  const warn = (_fields: object, message: string): void => void warnings.push(message)
+  const settings = await foundingHost(servedHost(command.opts<NodeOptions>()))
+  host = await runHost(settings, { ...silentLogger, warn })
+  return warnings
+}
+
+it('accepts as many clients from one address as it is set to', async () => {
+  await run('--storage', 'memory', '--connections-per-address', '1')
+  const { port } = new URL(host?.clientAddress ?? '')
+  const headers = {
+    connection: 'Upgrade',
+    upgrade: 'websocket',
+    'sec-websocket-version': '13',
+    'sec-websocket-key': 'dGhlIHNhbXBsZSBub25jZQ==',
+  }
+  const sockets: Duplex[] = []
+  const dial = (): Promise<number | undefined> =>
+    new Promise((resolve, reject) => {
+      const asking = request({ port, path: '/client', headers }, (answer) => {
+        answer.resume()
+        resolve(answer.statusCode)
+      })
+      asking.on('error', reject)
+      asking.on('upgrade', (answer, socket) => {
+        sockets.push(socket)
+        resolve(answer.statusCode)
+      })
+      asking.end()
+    })
+  expect(await dial()).toBe(101)
+  expect(await dial()).toBe(503)
+  const options = { connect: host?.clientAddress, data, timeout: 300 }
+  let failure = ''
+  // On a busy machine the deadline can pass before the answer.
+  while (!failure.includes('status 503')) {
+    failure = await withConnection(options, (client) => client.status()).then(String, String)
+  }
+  expect(failure).toContain('too many clients')
+  for (const socket of sockets) socket.destroy()
+})
+
+it('uses data that another process has locked only with --no-lock, and warns', async () => {
+  const other = fsStorage(join(data, 'a'), { segmentBytes: 16_384, ballastBytes: 0 })
+  const context = { cluster: 'playground', host: 'a', clock: systemClock() }
+  await other.open({ ...context, logger: silentLogger, metrics: noMetrics })
+  try {
+    await expect(run()).rejects.toMatchObject({ code: 'STORAGE_LOCKED' })
+    expect(await run('--no-lock')).toContainEqual(expect.stringMatching(/data is not locked/))
+  } finally {
+    await host?.close()
+    await other.close()
+  }
+})

@@ -1,0 +1,127 @@
+// A store on this host with its HTTP side, and requests that arrive as they were written: `fetch` would
+// change paths and headers. Every JSON answer has to fit the OpenAPI document.
+import { once } from 'node:events'
+import { readFileSync } from 'node:fs'
+import type { IncomingHttpHeaders, IncomingMessage, OutgoingHttpHeaders, Server } from 'node:http'
+import { request } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { Ajv2020 } from 'ajv/dist/2020.js'
+import { memoryStorage } from '@quorate/storage-memory'
+import type { Store } from '../../../src/index.ts'
+import { openStore } from '../../../src/index.ts'
+import { accessRule } from '../../../src/server/auth/access.ts'
+import { createHttp } from '../../../src/server/http/http.ts'
+import { SignIn } from '../../../src/server/auth/sign-in.ts'
+
+/** The part of an OpenAPI document that tests read. */
+export interface OpenApi {
+  readonly paths: Readonly<Record<string, Readonly<Record<string, Operation>>>>
+  readonly components: { readonly responses: { readonly Error: Answered } }
+}
+
+interface Operation {
+  readonly responses?: Readonly<Record<string, Answered | { readonly $ref: string }>>
+}
+
+interface Answered {
+  readonly content?: Readonly<Record<string, { readonly schema?: { readonly $ref: string } }>>
+}
+
+const DOCUMENT = new URL('../../../web/openapi.json', import.meta.url)
+/** The document of the API. */
+export const openApi: OpenApi = JSON.parse(readFileSync(DOCUMENT, 'utf8')) as OpenApi
+const ajv = new Ajv2020({ strict: false }).addSchema({ ...openApi, $id: 'api' })
+
+/** An answer. */
+export interface Answer {
+  readonly status: number
+  readonly headers: IncomingHttpHeaders
+  readonly body: Buffer
+  /** The body as JSON. */
+  json(): unknown
+}
+
+/** What a request has besides its method and path. */
+export interface Sent {
+  readonly headers?: OutgoingHttpHeaders
+  readonly body?: string | Uint8Array
+}
+
+/** A store with an HTTP side. */
+export interface Rig {
+  readonly store: Store
+  readonly port: number
+  ask(method: string, path: string, sent?: Sent): Promise<Answer>
+  close(): Promise<void>
+}
+
+/** Opens a store and serves it. */
+export async function httpRig(
+  names: readonly string[] = [],
+  recoveryFile?: string,
+  ttlMs?: number,
+): Promise<Rig> {
+  const store = await openStore({ storage: memoryStorage(), shards: 4 })
+  const nothing = (): Promise<never> => Promise.reject(new Error('no cluster here'))
+  const http = createHttp({
+    kv: store.kv,
+    names,
+    access: accessRule(undefined, 'none'),
+    signIn: new SignIn({
+      access: store.kv.access,
+      cluster: store.host.cluster,
+      recoveryFile,
+      ttlMs,
+    }),
+    monitor: { obstacles: () => [], metrics: () => '' },
+    view: nothing,
+    directory: { answers: () => false, join: nothing, forget: nothing },
+  }) as Server
+  await once(http.listen(0, '127.0.0.1'), 'listening')
+  const { port } = http.address() as AddressInfo
+  return {
+    store,
+    port,
+    ask: (method, path, sent) => ask(port, method, path, sent),
+    async close() {
+      http.closeAllConnections()
+      await new Promise((resolve) => http.close(resolve))
+      await store.close()
+    },
+  }
+}
+
+async function ask(port: number, method: string, path: string, sent: Sent = {}): Promise<Answer> {
+  const call = request({
+    port,
+    host: '127.0.0.1',
+    method,
+    path,
+    headers: sent.headers,
+    agent: false,
+  })
+  call.end(sent.body)
+  const [response] = (await once(call, 'response')) as [IncomingMessage]
+  const chunks: Buffer[] = []
+  for await (const chunk of response as AsyncIterable<Buffer>) chunks.push(chunk)
+  const body = Buffer.concat(chunks)
+  const status = response.statusCode ?? 0
+  const type = response.headers['content-type'] ?? ''
+  const json = (): unknown => JSON.parse(body.toString())
+  if (type === 'application/json' && body.length > 0) checkAnswer(method, path, status, json())
+  return { status, headers: response.headers, body, json }
+}
+
+/** Whether an answer is what the document says of it. */
+function checkAnswer(method: string, path: string, status: number, body: unknown): void {
+  const [plain = ''] = path.split('?', 1)
+  const template = plain.startsWith('/v1/kv/') ? '/v1/kv/{key}' : plain
+  const operation = openApi.paths[template]?.[method.toLowerCase()]
+  const said = operation?.responses?.[status]
+  const answered = said === undefined || '$ref' in said ? openApi.components.responses.Error : said
+  const schema = (answered as Answered).content?.['application/json']?.schema
+  if (schema === undefined)
+    throw new Error(`${method} ${path}: the document has no JSON for ${status}`)
+  if (ajv.validate(`api${schema.$ref}`, body)) return
+  throw new Error(`${method} ${path}: ${status} ${JSON.stringify(body)}: ${ajv.errorsText()}`)
+}

@@ -1,0 +1,49 @@
+// What outlasts one request over HTTP ends with its sign-in: a watch, and the password in a browser.
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
+import { hashPassword } from '../../../src/server/auth/passwords.ts'
+import type { Rig } from './rig.ts'
+import { httpRig } from './rig.ts'
+
+const TTL_MS = 200
+const authorization = `Basic ${btoa('root:correct horse')}`
+let rig: Rig
+
+beforeAll(async () => {
+  rig = await httpRig([], undefined, TTL_MS)
+  const password = await hashPassword('correct horse')
+  await rig.store.kv.admin.changeUsers({ type: 'add', name: 'root', admin: true, password })
+})
+afterAll(() => rig.close())
+afterEach(() => void vi.restoreAllMocks())
+
+it('ends a watch, which continues at its last id', async () => {
+  const first = await rig.ask('GET', '/v1/watch', { headers: { authorization } })
+  const [, id = ''] = /^id: (\w+)\nevent: start\ndata: {}\n\n$/.exec(first.body.toString()) ?? []
+  await rig.store.kv.put('between', 'v')
+  const headers = { authorization, 'last-event-id': id }
+  await vi.waitFor(async () => {
+    expect((await rig.ask('GET', '/v1/watch', { headers })).body.toString()).toContain('between')
+  }, 20_000)
+})
+
+it('makes a browser ask for the password again', async () => {
+  const nowMs = Date.now()
+  const clock = vi.spyOn(Date, 'now').mockReturnValue(nowMs)
+  const host = 'localhost:7401'
+  const cookie = `theme=dark; quorate-signed-in7401=${nowMs}`
+  const ask = async (path: string, headers: object = { cookie }): Promise<unknown[]> => {
+    const answer = await rig.ask('HEAD', path, { headers: { authorization, host, ...headers } })
+    const { 'www-authenticate': challenge, 'set-cookie': [set] = [] } = answer.headers
+    return [answer.status === 401, challenge !== undefined, set?.split(';')[0]]
+  }
+  expect(await ask('/', {})).toEqual([false, false, `quorate-signed-in7401=${nowMs}`])
+  clock.mockReturnValue(nowMs + TTL_MS - 1)
+  expect(await ask('/')).toEqual([false, false, undefined])
+  expect(await ask('/api/key?key=k')).toEqual([false, false, undefined])
+  clock.mockReturnValue(nowMs + TTL_MS)
+  expect(await ask('/api/key?key=k')).toEqual([true, false, undefined])
+  expect(await ask('/')).toEqual([true, true, 'quorate-signed-in7401='])
+  expect(await ask('/v1/kv')).toEqual([false, false, undefined])
+  const [isRefused] = await ask('/', { cookie, host: 'localhost:7402' })
+  expect(isRefused).toBe(false)
+})

@@ -1,0 +1,52 @@
+// Certificates that an operator can put in place by mistake.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import type { Certificates } from '../../src/tls/credentials.ts'
+import { certificateProblems, checkReplacement } from '../../src/tls/host-certificate.ts'
+
+const HOST = { cluster: 'orders', id: 'a' }
+const OWN = 'URI:quorate://orders/a'
+const DAY_MS = 86_400_000
+const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
+const present = spawnSync('openssl', ['version']).status === 0
+
+/** A certificate for one day that is its own authority. */
+function issued(names: string, usages = 'serverAuth,clientAuth'): Certificates {
+  const request = 'req -x509 -newkey ed25519 -nodes -days 1 -subj /CN=host -keyout -'
+  const args = `${request} -addext subjectAltName=${names} -addext extendedKeyUsage=${usages}`
+  const cert = execFileSync('openssl', args.split(' '), { encoding: 'utf8', stdio: 'pipe' })
+  return { cert, key: cert, ca: cert }
+}
+
+beforeEach(({ skip }) => skip(!present && !required, 'needs the Debian package openssl'))
+afterEach(() => void vi.restoreAllMocks())
+
+it.each([
+  ['URI:quorate://orders/b,DNS:a', undefined, `lacks the alternative name ${OWN}`],
+  [OWN, 'serverAuth', 'both key usages'],
+])('one for %s with usage %s replaces no good one', (names, usages, message) => {
+  expect(() => checkReplacement(issued(OWN), issued(names, usages), HOST)).toThrow(message)
+})
+
+it.each([
+  [2, 'expired on'],
+  [-1, 'not valid before'],
+])('is not valid on day %i', (days, message) => {
+  const tls = issued(OWN)
+  const thenMs = Date.now() + days * DAY_MS
+  vi.spyOn(Date, 'now').mockReturnValue(thenMs)
+  expect(certificateProblems(tls, HOST)).toEqual([expect.stringContaining(message)])
+})
+
+it('needs its authority, complete, among any others', () => {
+  const [good, other] = [issued(OWN), issued(OWN)]
+  for (const ca of [other.ca, good.ca.slice(0, -100)]) {
+    expect(() => checkReplacement(good, { ...good, ca }, HOST)).toThrow(/tls-ca lacks/)
+  }
+  expect(certificateProblems({ ...good, ca: other.ca + good.ca }, HOST)).toEqual([])
+})
+
+it('may name its host by DNS, and keep a problem that the current one has', () => {
+  expect(certificateProblems(issued('DNS:a'), HOST)).toEqual([])
+  expect(() => checkReplacement(issued('DNS:shop'), issued('DNS:shop'), HOST)).not.toThrow()
+})
