@@ -174,7 +174,7 @@ module.exports = {
           ...entryPoints,
           '^packages/kv/test/contract/',
           '^packages/kv/test/support/(?:cluster|eventually|still-hosts|turns)\\.ts$',
-          '^packages/runtime/test/fixtures/(?:manual-clock|wires|list-machine)\\.ts$',
+          '^packages/runtime/test/support/(?:manual-clock|wires|list-machine)\\.ts$',
           // All tests of a worker take their ports from one range.
           '^packages/quorate/test/free-port\\.ts$',
           // The replay of the specifications compares stored votes and promises.

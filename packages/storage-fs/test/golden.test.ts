@@ -15,7 +15,7 @@ import { offsetAt } from '../src/format/segment.ts'
 import { DIRECTORY, HandClock, contextWith, recovered, storageOver } from './fs/crash-run.ts'
 import { recoveredText } from './fs/model.ts'
 
-const GOLDEN = join(import.meta.dirname, 'testdata')
+const GOLDEN = join(import.meta.dirname, './testdata')
 const CURRENT = `format-${FORMAT_VERSION}`
 const ALGORITHM = { name: 'test', format: 1 }
 const MEMBERSHIP = {

@@ -17,7 +17,7 @@ import type { DurableState } from '@quorate/core'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { fsStorage, verifyStore } from '@quorate/storage-fs'
 
-const RELEASED = join(import.meta.dirname, 'released')
+const RELEASED = join(import.meta.dirname, './released')
 
 /** What the release read: each group's algorithm, log and snapshot, and a checksum over all its bytes. */
 const CONTENT: Readonly<Record<string, readonly string[]>> = {

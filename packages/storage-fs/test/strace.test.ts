@@ -26,7 +26,7 @@ const CUTS = Number(process.env['QUORATE_POWER_CUTS'] ?? 5)
 
 beforeAll(async () => {
   await build({
-    entryPoints: [join(here, 'process', 'writer.ts')],
+    entryPoints: [join(here, './process/writer.ts')],
     outfile: program,
     bundle: true,
     format: 'esm',

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { transformSync } from 'esbuild'
 import { expect, it } from 'vitest'
 
-const source = join(import.meta.dirname, '..', 'src', 'pipe')
+const source = join(import.meta.dirname, '../src/pipe')
 
 function programOf(text: string): string {
   const { code } = transformSync(text, { loader: 'ts', target: 'node20' })

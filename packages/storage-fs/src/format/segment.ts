@@ -179,3 +179,11 @@ export function segmentAt(segments: readonly Segment[], position: number): Segme
   }
   return segments[low]
 }
+
+/** The most of a segment that is kept, on a full disk, for what gives space back. */
+const KEPT_BYTES_MAX = 65_536
+
+/** How much of a segment of this size is kept, on a full disk, for what gives space back. */
+export function keptBytes(size: number): number {
+  return Math.min(size / 8, KEPT_BYTES_MAX)
+}

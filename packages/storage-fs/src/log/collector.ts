@@ -12,19 +12,11 @@ import { positionAt } from '../format/segment.ts'
 /** Most segments that are removed together: writes wait meanwhile. */
 const SEGMENTS_MAX = 8
 
-/** The most of a segment that is kept, on a full disk, for what gives space back. */
-const KEPT_BYTES_MAX = 65_536
-
 /**
  * How a collection ended: `done` for now, or with `more` to do; `cramped` where its next part does not fit the segment,
  * `full` where it does not fit the disk, and `later` where there is no memory or permission to read it.
  */
 export type Collected = 'done' | 'more' | 'cramped' | 'full' | 'later'
-
-/** How much of a segment of this size is kept, on a full disk, for what gives space back. */
-export function keptBytes(size: number): number {
-  return Math.min(size / 8, KEPT_BYTES_MAX)
-}
 
 /** A log at a moment at which nothing else writes it. */
 export interface QuietLog {

@@ -1,8 +1,9 @@
 // Collects a log that gets no new segments from its writes, as below the low-water mark, where a host
 // refuses proposals.
+import { keptBytes } from '../format/segment.ts'
 import { defined } from '@quorate/core'
 import type { Collected, QuietLog } from './collector.ts'
-import { collect, keptBytes } from './collector.ts'
+import { collect } from './collector.ts'
 
 /** Gives segments back step by step. */
 export class Reclaimer {

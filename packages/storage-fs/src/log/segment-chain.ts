@@ -1,7 +1,6 @@
 // The segments of the log, and the place where it ends: links each frame to the one before, continues
 // in another segment, and removes the oldest. The journal decides when.
 import { QuorateError, defined } from '@quorate/core'
-import { keptBytes } from './collector.ts'
 import type { DescriptorWait } from './descriptor-wait.ts'
 import type { Locate } from './entry-reader.ts'
 import { isRefused } from '../files/fs.ts'
@@ -17,7 +16,7 @@ import {
   segmentName,
 } from '../format/layout.ts'
 import type { Segment, WalkEnd } from '../format/segment.ts'
-import { offsetAt, positionAt, segmentAt } from '../format/segment.ts'
+import { keptBytes, offsetAt, positionAt, segmentAt } from '../format/segment.ts'
 import { clearFrom, extend } from '../format/segment-files.ts'
 import { encodeSegmentHeader } from '../format/segment-header.ts'
 import type { JournalContext } from './journal-context.ts'

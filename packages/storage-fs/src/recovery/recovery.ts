@@ -15,14 +15,20 @@ import {
 } from '../format/layout.ts'
 import type { GroupImage } from '../groups/group-image.ts'
 import { interruptedSalvage } from './kept-logs.ts'
-import { keptBytes } from '../log/collector.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
 import { META_SLOT_BYTES, encodeMetaSlot, readMeta } from '../format/meta-file.ts'
 import { isRepaired } from '../repair/repair-mark.ts'
 import { lostGroups } from './lost-groups.ts'
 import { Groups, applyRecord, damaged } from './replay.ts'
 import type { FrameView, Segment, SegmentBytes, TailVerdict, WalkEnd } from '../format/segment.ts'
-import { judgeTail, positionAt, segmentReader, walkFrames, writtenEnd } from '../format/segment.ts'
+import {
+  keptBytes,
+  judgeTail,
+  positionAt,
+  segmentReader,
+  walkFrames,
+  writtenEnd,
+} from '../format/segment.ts'
 import { createSegment, openSegments, trim } from '../format/segment-files.ts'
 import type { SegmentHeader } from '../format/segment-header.ts'
 
