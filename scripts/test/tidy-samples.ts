@@ -10,7 +10,7 @@ export interface Sample {
 }
 
 const pure = 'packages/raft/src/log.ts'
-const portable = 'packages/runtime/src/host.ts'
+const portable = 'packages/runtime/src/api/host.ts'
 const test = 'packages/raft/test/log.test.ts'
 const header = '// Why this file exists, and what it is there\n// to keep apart from the rest.\n'
 

@@ -22,7 +22,7 @@ import {
   defined,
   silentLogger,
 } from '@quorate/core'
-import { Ballast, sparingly } from './log/ballast.ts'
+import { Ballast, sparingly } from './allocation/ballast.ts'
 import { makeDirectories } from './files/directories.ts'
 import type { FsLogHome } from './log/fs-log.ts'
 import { FsLog } from './log/fs-log.ts'
@@ -32,7 +32,7 @@ import type { GroupImage } from './groups/group-image.ts'
 import { encodeGroupState } from './groups/group-state.ts'
 import type { JournalWrite } from './log/journal-context.ts'
 import { Journal } from './log/journal.ts'
-import { asStorageError } from './log/journal-errors.ts'
+import { asStorageError } from './allocation/journal-errors.ts'
 import { LOCK_FILE, REPAIRED_FILE, TYPE_DROP, TYPE_STATE } from './format/layout.ts'
 import type { SnapshotName } from './format/snapshot-file.ts'
 import { snapshotPath } from './format/snapshot-file.ts'
@@ -42,9 +42,9 @@ import { resolveOptions } from './options.ts'
 import type { RecoveredLog, RecoveryContext, RecoveryReport } from './recovery/recovery.ts'
 import { recoverLog, refuseFaults, refuseFaultsOf } from './recovery/recovery.ts'
 import type { FaultyRange, ScrubFinding } from './scrub/scrubber.ts'
-import { isRepaired } from './repair/repair-mark.ts'
+import { isRepaired } from './format/repair-mark.ts'
 import { Scrubber } from './scrub/scrubber.ts'
-import { LostSnapshots } from './snapshots/lost-snapshots.ts'
+import { LostSnapshots } from './log/lost-snapshots.ts'
 import type { DamagedSnapshot, SnapshotFallback } from './snapshots/snapshot-sweep.ts'
 import {
   checkSnapshots,
@@ -54,7 +54,7 @@ import {
   setAside,
   sweepSnapshots,
 } from './snapshots/snapshot-sweep.ts'
-import { StorageMeters } from './storage-meters.ts'
+import { StorageMeters } from './metrics/storage-meters.ts'
 
 /** Most ranges of damaged entries in one line of the log. */
 const FAULTS_TOLD = 16

@@ -3,39 +3,41 @@ import type { Mutant } from '../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'callbacks-result-of-any-type',
-    file: 'packages/runtime/src/calls.ts',
+    file: 'packages/runtime/src/rpc/calls.ts',
     find: '!isBytes(result)',
     replace: 'false',
     breaks:
       'A handler without a result causes an unhandled rejection, and its caller gets bytes of another call.',
     killedBy: [
-      { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a handler that returns' },
+      { file: 'packages/runtime/test/api/wrong-types.test.ts', name: 'a handler that returns' },
     ],
   },
   {
     id: 'callbacks-request-of-any-type',
-    file: 'packages/runtime/src/calls.ts',
+    file: 'packages/runtime/src/rpc/calls.ts',
     find: '!isBytes(request)',
     replace: 'false',
     breaks: 'A text as a request arrives as zeros.',
-    killedBy: [{ file: 'packages/runtime/test/wrong-types.test.ts', name: 'a request of' }],
+    killedBy: [{ file: 'packages/runtime/test/api/wrong-types.test.ts', name: 'a request of' }],
   },
   {
     id: 'callbacks-command-of-any-type',
-    file: 'packages/runtime/src/replica.ts',
+    file: 'packages/runtime/src/replica/replica.ts',
     find: '!isBytes(command)',
     replace: 'false',
     breaks: 'A text as a command is committed as zeros.',
-    killedBy: [{ file: 'packages/runtime/test/wrong-types.test.ts', name: 'a text is refused' }],
+    killedBy: [
+      { file: 'packages/runtime/test/api/wrong-types.test.ts', name: 'a text is refused' },
+    ],
   },
   {
     id: 'callbacks-part-of-a-record',
-    file: 'packages/runtime/src/outbox.ts',
+    file: 'packages/runtime/src/rpc/outbox.ts',
     find: 'writer.finish().subarray(0, start)',
     replace: 'writer.finish()',
     breaks: 'A record that cannot be written damages the rest of its frame.',
     killedBy: [
-      { file: 'packages/runtime/test/wrong-types.test.ts', name: 'a call without a service' },
+      { file: 'packages/runtime/test/api/wrong-types.test.ts', name: 'a call without a service' },
     ],
   },
   {
@@ -45,24 +47,26 @@ export const mutants: readonly Mutant[] = [
     replace: '} catch (error) {\n        if (error !== undefined) throw error\n',
     breaks: 'A logger on a full disk ends the process, or its replica never writes again.',
     killedBy: [
-      { file: 'packages/runtime/test/failing-logger.test.ts', name: 'a replica outlasts' },
+      { file: 'packages/runtime/test/host/failing-logger.test.ts', name: 'a replica outlasts' },
     ],
   },
   {
     id: 'callbacks-chunk-after-close',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'closed = true',
     replace: 'closed = false',
     breaks: 'A chunk that is read during close leaves a timer and an open file.',
-    killedBy: [{ file: 'packages/runtime/test/late-ends.test.ts', name: 'a chunk that is read' }],
+    killedBy: [
+      { file: 'packages/runtime/test/host/late-ends.test.ts', name: 'a chunk that is read' },
+    ],
   },
   {
     id: 'callbacks-service-ended-twice',
-    file: 'packages/runtime/src/calls.ts',
+    file: 'packages/runtime/src/rpc/calls.ts',
     find: 'this.#services.get(service) === served',
     replace: 'true',
     breaks: 'The second end of a service removes its next handler.',
-    killedBy: [{ file: 'packages/runtime/test/late-ends.test.ts', name: 'ended twice' }],
+    killedBy: [{ file: 'packages/runtime/test/host/late-ends.test.ts', name: 'ended twice' }],
   },
   {
     id: 'callbacks-identify-throws',

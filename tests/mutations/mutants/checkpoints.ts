@@ -1,7 +1,7 @@
 // Wrong handling of durable state machines: logs that are truncated too early, and transfers that never end.
 import type { Mutant } from '../src/mutant.ts'
 
-const checkpointer = 'packages/runtime/src/checkpointer.ts'
+const checkpointer = 'packages/runtime/src/snapshot/checkpointer.ts'
 const file = 'tests/integration/test/simulation/hosts/durable.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -15,11 +15,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'checkpoints-ignored-snapshot-counts',
-    file: 'packages/runtime/src/snapshot-taker.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-taker.ts',
     find: 'const snapshot = await writer.finish()\n',
     replace: 'const snapshot = await writer.finish()\nthis.#lastIndex = snapshot.index\n',
     breaks: 'A peer gets a snapshot also where the core has ignored one of the same index.',
-    killedBy: [{ file: 'packages/runtime/test/driver.test.ts', name: 'again at the same index' }],
+    killedBy: [
+      { file: 'packages/runtime/test/replica/driver.test.ts', name: 'again at the same index' },
+    ],
   },
   {
     id: 'checkpoints-during-transfer',
@@ -39,10 +41,12 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'checkpoints-count-from-the-start',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: 'this.#contained = contained',
     replace: 'void contained',
     breaks: 'The log of a host that restarts often is truncated.',
-    killedBy: [{ file: 'packages/runtime/test/snapshots.test.ts', name: 'contains at its start' }],
+    killedBy: [
+      { file: 'packages/runtime/test/snapshot/snapshots.test.ts', name: 'contains at its start' },
+    ],
   },
 ]

@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'cluster-answers-before-the-disk',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: 'if (this.#storage.durableSeq >= seq) this.#send(envelopes)',
     replace: 'if (this.#storage.durableSeq <= seq) this.#send(envelopes)',
     breaks: 'Votes, promises and acknowledgements leave before they are durable.',
@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'cluster-durable-too-early',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: "this.drive({ type: 'persisted', seq })",
     replace: "this.drive({ type: 'persisted', seq: this.#storage.lastSeq })",
     breaks: 'A replica counts itself for entries whose write is still under way.',
@@ -88,7 +88,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'cluster-read-before-applied',
-    file: 'packages/runtime/src/barriers.ts',
+    file: 'packages/runtime/src/replica/barriers.ts',
     find: 'if (index <= applied) for (const waiter of round.waiters) waiter.resolve(applied)',
     replace: 'if (index >= 0) for (const waiter of round.waiters) waiter.resolve(applied)',
     breaks: 'A read is answered before what it waited for has been applied.',
@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'cluster-timed-out-means-dropped',
-    file: 'packages/runtime/src/proposals.ts',
+    file: 'packages/runtime/src/replica/proposals.ts',
     find: '  return proposal.batch === 0\n',
     replace: '  return proposal.batch >= 0\n',
     breaks: 'A command that timed out and may yet be applied is said to be lost.',
@@ -104,22 +104,25 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'cluster-answers-of-others',
-    file: 'packages/runtime/src/envelope.ts',
+    file: 'packages/runtime/src/lanes/envelope.ts',
     find: 'origin !== undefined && word(payload, 1) === origin.high && word(payload, 5) === origin.low',
     replace: 'origin !== undefined && payload.length > 0',
     breaks: 'A caller is answered with the result of a command of another host.',
     killedBy: [
-      { file: 'packages/runtime/test/driver.test.ts', name: 'equal commands of another origin' },
+      {
+        file: 'packages/runtime/test/replica/driver.test.ts',
+        name: 'equal commands of another origin',
+      },
     ],
   },
   {
     id: 'cluster-full-disk-writes-all-again',
-    file: 'packages/runtime/src/storage-lane.ts',
+    file: 'packages/runtime/src/lanes/storage-lane.ts',
     find: 'if (batch.seq >= this.#refusedSeq) this.#submit(batch)',
     replace: 'if (batch.seq >= 0) this.#submit(batch)',
     breaks:
       'After a full disk, batches that were still under way are written a second time (the simulator found this one).',
-    killedBy: [{ file: 'packages/runtime/test/lanes.test.ts', name: 'full disk refused' }],
+    killedBy: [{ file: 'packages/runtime/test/replica/lanes.test.ts', name: 'full disk refused' }],
   },
   {
     id: 'cluster-promise-hides-what-was-accepted',
@@ -178,7 +181,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'cluster-snapshot-of-what-is-committed',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: '    return this.#core.appliedPosition()\n',
     replace:
       '    const applied = this.#core.appliedPosition()\n    return { ...applied, index: Math.max(applied.index, this.#core.status().commitIndex) }\n',
@@ -192,7 +195,7 @@ export const mutants: readonly Mutant[] = [
     replace: '[snapshot?.id, previous?.id]',
     breaks:
       'The file of a snapshot that is finished and not yet in force goes when an older one comes into force (the simulator found this one).',
-    killedBy: [{ file: 'packages/storage-fs/test/base-epoch.test.ts', name: 'keeps its file' }],
+    killedBy: [{ file: 'packages/storage-fs/test/log/base-epoch.test.ts', name: 'keeps its file' }],
   },
   {
     id: 'cluster-epoch-goes-with-its-segment',
@@ -201,7 +204,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'const told = image.stateAt',
     breaks:
       'The epoch before the first entry of a log is forgotten with the segment that told it (the simulator found this one).',
-    killedBy: [{ file: 'packages/storage-fs/test/base-epoch.test.ts', name: 'goes only when' }],
+    killedBy: [{ file: 'packages/storage-fs/test/log/base-epoch.test.ts', name: 'goes only when' }],
   },
 ]
 

@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
     find: 'copy.position < position',
     replace: 'true',
     breaks: 'A salvage brings back no hard state that a cut has removed.',
-    killedBy: [{ file: 'packages/storage-fs/test/cut.test.ts', name: 'from before a cut' }],
+    killedBy: [{ file: 'packages/storage-fs/test/repair/cut.test.ts', name: 'from before a cut' }],
   },
   {
     id: 'cuts-term-before-snapshot',

@@ -85,6 +85,8 @@ export const mutants: readonly Mutant[] = [
     find: ' && table.size(last) > 0',
     replace: '',
     breaks: 'A storage does not vouch for the epoch of an entry whose record is lost.',
-    killedBy: [{ file: 'packages/storage-fs/test/last-epoch.test.ts', name: 'recorded as lost' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/recovery/last-epoch.test.ts', name: 'recorded as lost' },
+    ],
   },
 ]

@@ -6,120 +6,120 @@ import type { Mutant } from '../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'documented-hosts-runtime-lost-call-reported-as-unsent',
-    file: 'packages/runtime/src/calls.ts',
+    file: 'packages/runtime/src/rpc/calls.ts',
     find: "new QuorateError('OUTCOME_UNKNOWN', `the connection to",
     replace: "new QuorateError('UNAVAILABLE', `the connection to",
     breaks: 'A call whose connection is lost is reported as certainly not sent.',
     killedBy: [
       {
-        file: 'packages/runtime/test/forwarding.test.ts',
+        file: 'packages/runtime/test/replica/forwarding.test.ts',
         name: 'a forwarded proposal has an unknown outcome where the connection is lost after it left, and is not tried again',
       },
     ],
   },
   {
     id: 'documented-hosts-runtime-failed-call-keeps-its-slot',
-    file: 'packages/runtime/src/calls.ts',
+    file: 'packages/runtime/src/rpc/calls.ts',
     find: 'this.#release(from)\n        fail(error)',
     replace: 'fail(error)',
     breaks: 'A call whose handler fails keeps its place in the limit of concurrent calls for ever.',
     killedBy: [
       {
-        file: 'packages/runtime/test/host-lifecycle.test.ts',
+        file: 'packages/runtime/test/host/host-lifecycle.test.ts',
         name: 'calls of all peers together are limited, and those that fail make room',
       },
     ],
   },
   {
     id: 'documented-hosts-runtime-stop-hides-unknown-outcome',
-    file: 'packages/runtime/src/replica.ts',
+    file: 'packages/runtime/src/replica/replica.ts',
     find: 'rejectAll(unknownOutcome(cause), cause)',
     replace: 'rejectAll(cause, cause)',
     breaks:
       'Proposals that are already in the log reject with the cause of a stop instead of OUTCOME_UNKNOWN.',
     killedBy: [
       {
-        file: 'packages/runtime/test/driver.test.ts',
+        file: 'packages/runtime/test/replica/driver.test.ts',
         name: 'closing ends everything that waits, leaves no timer, and can be done twice',
       },
     ],
   },
   {
     id: 'documented-hosts-runtime-staleness-bounds-share-round',
-    file: 'packages/runtime/src/barriers.ts',
+    file: 'packages/runtime/src/replica/barriers.ts',
     find: '`${mode.maxStalenessMs}`',
     replace: "'stale'",
     breaks: 'Reads of one turn with different bounds on staleness all get the bound of the first.',
     killedBy: [
       {
-        file: 'packages/runtime/test/promises.test.ts',
+        file: 'packages/runtime/test/replica/promises.test.ts',
         name: 'reads of one turn reach the core each with its own mode and bound',
       },
     ],
   },
   {
     id: 'documented-hosts-runtime-snapshot-bytes-never-reset',
-    file: 'packages/runtime/src/snapshot-taker.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-taker.ts',
     find: 'this.#bytesSince = 0\n          resolve(',
     replace: 'resolve(',
     breaks: 'Once everyBytes has been reached, a snapshot is taken after every batch of commands.',
     killedBy: [
       {
-        file: 'packages/runtime/test/promises.test.ts',
+        file: 'packages/runtime/test/replica/promises.test.ts',
         name: 'everyBytes counts all batches since the last snapshot',
       },
     ],
   },
   {
     id: 'documented-hosts-runtime-successor-room-inverted',
-    file: 'packages/runtime/src/successor.ts',
+    file: 'packages/runtime/src/replica/successor.ts',
     find: "needsRoom ? undefined : best('cramped')",
     replace: "needsRoom ? best('cramped') : undefined",
     breaks:
       'A closing leader does not hand over to a member that is low on space, and a leader without space does.',
     killedBy: [
       {
-        file: 'packages/runtime/test/room.test.ts',
+        file: 'packages/runtime/test/replica/room.test.ts',
         name: 'a leader on a disk that is nearly full keeps leading where no member has more room',
       },
     ],
   },
   {
     id: 'documented-hosts-runtime-restarting-peer-holds-log',
-    file: 'packages/runtime/src/checkpointer.ts',
+    file: 'packages/runtime/src/snapshot/checkpointer.ts',
     find: 'if (offset <= (hold.offsets.get(from) ?? -1)) return',
     replace: 'if (offset === hold.offsets.get(from)) return',
     breaks:
       'A peer that starts a snapshot transfer again and again keeps the log of a durable state machine from being truncated.',
     killedBy: [
       {
-        file: 'packages/runtime/test/snapshots.test.ts',
+        file: 'packages/runtime/test/snapshot/snapshots.test.ts',
         name: 'only by progress: a new start',
       },
     ],
   },
   {
     id: 'documented-hosts-runtime-turn-bytes-not-summed',
-    file: 'packages/runtime/src/apply-lane.ts',
+    file: 'packages/runtime/src/lanes/apply-lane.ts',
     find: 'this.#turnBytes += entryBytes(',
     replace: 'this.#turnBytes = entryBytes(',
     breaks: 'A group applies up to 1,024 large entries in one turn instead of 1 MiB.',
     killedBy: [
       {
-        file: 'packages/runtime/test/fairness.test.ts',
+        file: 'packages/runtime/test/replica/fairness.test.ts',
         name: 'a group that is flooded applies a bounded number of entries a turn, and then lets others go on',
       },
     ],
   },
   {
     id: 'documented-hosts-runtime-close-discards-partial-snapshot',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'writer.close({ keep })',
     replace: 'writer.close({ keep: keep && !signal.aborted })',
     breaks: 'Closing a replica discards the part of a snapshot that it has fetched.',
     killedBy: [
       {
-        file: 'packages/runtime/test/promises.test.ts',
+        file: 'packages/runtime/test/replica/promises.test.ts',
         name: 'the transfer of a snapshot resumes after a restart of its receiver',
       },
     ],
@@ -133,7 +133,7 @@ export const mutants: readonly Mutant[] = [
       'With more groups than a slot holds, the newest hard states are the ones without a second copy.',
     killedBy: [
       {
-        file: 'packages/storage-fs/test/running.test.ts',
+        file: 'packages/storage-fs/test/log/running.test.ts',
         name: 'the second copy of votes has the newest first, also after a restart, and none of a dropped group',
       },
     ],
@@ -147,7 +147,7 @@ export const mutants: readonly Mutant[] = [
       'The final name of a snapshot is not durable when the log records it, since the wrong directory is synced.',
     killedBy: [
       {
-        file: 'packages/storage-fs/test/collection.test.ts',
+        file: 'packages/storage-fs/test/space/collection.test.ts',
         name: 'collection keeps what lags and brings nothing back, whenever the power goes',
       },
     ],
@@ -160,7 +160,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A start removes the older of the two snapshots of each group.',
     killedBy: [
       {
-        file: 'packages/storage-fs/test/lifecycle.test.ts',
+        file: 'packages/storage-fs/test/lifecycle/lifecycle.test.ts',
         name: 'a start removes unfinished files and unused snapshots, and no other files',
       },
     ],
@@ -173,7 +173,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A group that was written in an older format of its algorithm is refused.',
     killedBy: [
       {
-        file: 'packages/storage-fs/test/conformance.test.ts',
+        file: 'packages/storage-fs/test/log/conformance.test.ts',
         name: 'fsStorage over a file system in memory, in /data data of another algorithm, or of a newer format, is refused',
       },
     ],
@@ -186,7 +186,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A used directory whose log is gone starts as a new store if it has no snapshot.',
     killedBy: [
       {
-        file: 'packages/storage-fs/test/damage.test.ts',
+        file: 'packages/storage-fs/test/recovery/damage.test.ts',
         name: 'a log of 64 KiB refuses to open when a segment, the meta file or the whole log is gone',
       },
     ],
@@ -199,7 +199,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The state of a group without entries is not copied before its segment is removed.',
     killedBy: [
       {
-        file: 'packages/storage-fs/test/collection.test.ts',
+        file: 'packages/storage-fs/test/space/collection.test.ts',
         name: 'collection rewrites what lags, and gives the segments back',
       },
     ],

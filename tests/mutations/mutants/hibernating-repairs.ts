@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'hibernating-repairs-damaged-log-asks-no-host',
-    file: 'packages/runtime/src/open-replica.ts',
+    file: 'packages/runtime/src/replica/open-replica.ts',
     find: 'recovered.faulty.length > 0',
     replace: 'false',
     breaks: 'A replica that is opened with a damaged log asks all connected hosts.',

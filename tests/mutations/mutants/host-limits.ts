@@ -5,7 +5,7 @@ const file = 'tests/integration/test/capacity/host-limits.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'host-limits-envelope-counts',
-    file: 'packages/runtime/src/core-limits.ts',
+    file: 'packages/runtime/src/host/core-limits.ts',
     find: 'limits.commandBytesMax + ENVELOPE_BYTES_MAX',
     replace: 'limits.commandBytesMax',
     breaks: 'The largest command is refused, and all others of its turn with it.',
@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'host-limits-message-exceeds-frame',
-    file: 'packages/runtime/src/core-limits.ts',
+    file: 'packages/runtime/src/host/core-limits.ts',
     find: 'limits.frameBytesMax / 2',
     replace: 'limits.frameBytesMax',
     breaks: 'A follower never gets a message of many small entries.',
@@ -21,7 +21,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'host-limits-chunk-exceeds-frame',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'limits.snapshotChunkBytes, fitting,',
     replace: 'limits.snapshotChunkBytes,',
     breaks: 'No snapshot arrives where a frame is smaller than a chunk.',
@@ -29,11 +29,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'host-limits-frame-exceeds-queue',
-    file: 'packages/runtime/src/outbox.ts',
+    file: 'packages/runtime/src/rpc/outbox.ts',
     find: 'limits.sendQueueBytesMax / 2',
     replace: 'Infinity',
     breaks: 'The messages of one turn leave in frames that a transport has room for.',
-    killedBy: [{ file: 'packages/runtime/test/frames.test.ts', name: 'half of the send queue' }],
+    killedBy: [
+      { file: 'packages/runtime/test/rpc/frames.test.ts', name: 'half of the send queue' },
+    ],
   },
   {
     id: 'host-limits-large-frame-never-sent',
@@ -80,10 +82,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'host-limits-large-message-unreported',
-    file: 'packages/runtime/src/message-sender.ts',
+    file: 'packages/runtime/src/host/message-sender.ts',
     find: 'quietUntil.get(replica) ?? now',
     replace: 'quietUntil.get(replica) ?? Infinity',
     breaks: 'A message that exceeds a frame stops a replica without a warning.',
-    killedBy: ['packages/runtime/test/large-messages.test.ts'],
+    killedBy: ['packages/runtime/test/rpc/large-messages.test.ts'],
   },
 ]

@@ -53,19 +53,19 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-forwarded-not-copied',
-    file: 'packages/runtime/src/forwarding.ts',
+    file: 'packages/runtime/src/replica/forwarding.ts',
     find: 'const command = new Uint8Array(given)',
     replace: 'const command = given',
     breaks: 'A proposal that is handed to a second leader is the one that was made.',
-    killedBy: ['packages/runtime/test/forwarding.test.ts'],
+    killedBy: ['packages/runtime/test/replica/forwarding.test.ts'],
   },
   {
     id: 'kv-client-query-not-copied',
-    file: 'packages/runtime/src/replica.ts',
+    file: 'packages/runtime/src/replica/replica.ts',
     find: 'const asked = new Uint8Array(query)',
     replace: 'const asked = query',
     breaks: 'A query that waits for its barrier asks what it was made to ask.',
-    killedBy: ['packages/runtime/test/driver.test.ts'],
+    killedBy: ['packages/runtime/test/replica/driver.test.ts'],
   },
   {
     id: 'kv-client-order-key-read-late',

@@ -16,7 +16,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-clocks-lease-outlives-suspension',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: "if (this.#core.status().role === 'leader') this.#aheadMs +=",
     replace: "if (this.#core.status().role === 'candidate') this.#aheadMs +=",
     breaks: 'A store answers no lease read by a lease from before a suspension.',

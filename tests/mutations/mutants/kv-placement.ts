@@ -18,7 +18,7 @@ const splits = 'packages/kv/test/placement/ranges/writes-during-splits.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'kv-placement-replayed-on-own-range',
-    file: 'packages/runtime/src/snapshot-taker.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-taker.ts',
     find: 'initial ? 1 : 0',
     replace: 'initial ? 0 : 0',
     breaks: 'A new replica on a host with other splits lacks acknowledged keys.',
@@ -424,7 +424,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-founds-by-new-options',
-    file: 'packages/runtime/src/snapshot-taker.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-taker.ts',
     find: 'policy.initial === true && this.#lastIndex === 0',
     replace: 'false',
     breaks:

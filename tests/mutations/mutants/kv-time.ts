@@ -6,7 +6,7 @@ const replica = 'packages/kv/src/store/shard-replica.ts'
 const unit = 'packages/kv/test/time/cluster-time.test.ts'
 const leaders = 'packages/kv/test/time/changing-leaders.test.ts'
 const expiry = 'packages/kv/test/time/expiry.test.ts'
-const suspensions = 'packages/runtime/test/suspensions.test.ts'
+const suspensions = 'packages/runtime/test/time/suspensions.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -232,7 +232,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-lease-after-suspension',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: "if (this.#core.status().role === 'leader') this.#aheadMs +=",
     replace: "if (this.#core.status().role === 'candidate') this.#aheadMs +=",
     breaks: 'A leader whose machine was suspended has no lease from before.',
@@ -243,7 +243,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-promise-ends-by-wall-clock',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: "if (this.#core.status().role === 'leader') this.#aheadMs +=",
     replace: 'this.#aheadMs +=',
     breaks: 'A wall clock that is set ends no promise to a leader.',
@@ -251,7 +251,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-fresh-before-suspension',
-    file: 'packages/runtime/src/suspensions.ts',
+    file: 'packages/runtime/src/time/suspensions.ts',
     find: "clock.now() - lastMs <= mode.maxStalenessMs ? 'quorum' : mode",
     replace: "clock.now() - lastMs < 0 ? 'quorum' : mode",
     breaks: 'After a suspension, a follower takes no state from before it for a fresh one.',
@@ -259,7 +259,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-any-age-by-a-quorum',
-    file: 'packages/runtime/src/suspensions.ts',
+    file: 'packages/runtime/src/time/suspensions.ts',
     find: ' || mode.maxStalenessMs === Infinity) return mode',
     replace: ') return mode',
     breaks: 'A read of a state of any age needs no quorum.',

@@ -387,10 +387,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-forwarded-in-vain',
-    file: 'packages/runtime/src/forwarding.ts',
+    file: 'packages/runtime/src/replica/forwarding.ts',
     find: 'if (to !== id && to === forwarder.leader()) forwarder.doubt(to)',
     replace: 'if (to === id && to === forwarder.leader()) forwarder.doubt(to)',
     breaks: 'A leader that is gone from its host is doubted by who forwards a proposal to it.',
-    killedBy: ['packages/runtime/test/forwarding.test.ts'],
+    killedBy: ['packages/runtime/test/replica/forwarding.test.ts'],
   },
 ]

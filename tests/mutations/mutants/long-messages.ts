@@ -26,6 +26,6 @@ export const mutants: readonly Mutant[] = [
     find: 'for (const entry of read) entries.push(entry)',
     replace: 'entries.push(...read)',
     breaks: 'A log is read back with any number of entries in one part of a file.',
-    killedBy: ['packages/storage-fs/test/many-entries.test.ts'],
+    killedBy: ['packages/storage-fs/test/log/many-entries.test.ts'],
   },
 ]

@@ -18,12 +18,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'outcomes-members-read-late',
-    file: 'packages/runtime/src/replica.ts',
+    file: 'packages/runtime/src/replica/replica.ts',
     find: 'return this.#callsOf().changeMembership(target, options)',
     replace: `await this.#callsOf().changeMembership(target, options)
     return this.consensus().membership`,
     breaks: 'A membership change does not resolve with one that began after it.',
-    killedBy: [{ file: 'packages/runtime/test/driver.test.ts', name: 'a change of membership' }],
+    killedBy: [
+      { file: 'packages/runtime/test/replica/driver.test.ts', name: 'a change of membership' },
+    ],
   },
   {
     id: 'outcomes-complete-while-joint',
@@ -51,10 +53,12 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'outcomes-details-throw',
-    file: 'packages/runtime/src/frame.ts',
+    file: 'packages/runtime/src/rpc/frame.ts',
     find: "    // They hold a bigint or a cycle.\n    return '{}'",
     replace: "    throw new TypeError('no JSON')",
     breaks: 'The error of a handler reaches the caller, whatever its details are.',
-    killedBy: [{ file: 'packages/runtime/test/promises.test.ts', name: 'details are no JSON' }],
+    killedBy: [
+      { file: 'packages/runtime/test/replica/promises.test.ts', name: 'details are no JSON' },
+    ],
   },
 ]

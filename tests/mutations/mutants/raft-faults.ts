@@ -222,7 +222,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'raft-faults-core-not-told-of-drain',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: 'this.#core.avoidLeading?.(avoid)',
     replace: '',
     breaks: 'The core knows that its host is about to leave.',

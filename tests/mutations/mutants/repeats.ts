@@ -22,10 +22,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'repeats-answers-held-without-bound',
-    file: 'packages/runtime/src/gates.ts',
+    file: 'packages/runtime/src/lanes/gates.ts',
     find: 'if (now - since <= GATHER_MS) ',
     replace: '',
     breaks: 'The memory of a replica with a full disk does not grow with time.',
-    killedBy: [{ file: 'packages/runtime/test/driver.test.ts', name: 'do not pile up' }],
+    killedBy: [{ file: 'packages/runtime/test/replica/driver.test.ts', name: 'do not pile up' }],
   },
 ]

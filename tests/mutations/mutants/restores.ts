@@ -3,7 +3,7 @@ import type { Mutant } from '../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'restores-query-sees-a-part',
-    file: 'packages/runtime/src/apply-lane.ts',
+    file: 'packages/runtime/src/lanes/apply-lane.ts',
     find: '    this.isRestoring = true\n',
     replace: '',
     breaks: 'A query during a restore is answered from a part of the snapshot.',
@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'restores-delay-local-reads',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: ' && this.stateMachine.restoresAtomically !== true',
     replace: '',
     breaks: 'Local reads of a store time out while the nearest replica is being restored.',
@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'restores-earlier-query-sees-a-part',
-    file: 'packages/runtime/src/apply-lane.ts',
+    file: 'packages/runtime/src/lanes/apply-lane.ts',
     find: '    this.restores++\n',
     replace: '',
     breaks:

@@ -2,8 +2,10 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const storage = 'packages/storage-fs/src'
-const logs = ['packages/storage-fs/test/rewritten-log.test.ts']
-const traceless = [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'without a trace' }]
+const logs = ['packages/storage-fs/test/log/rewritten-log.test.ts']
+const traceless = [
+  { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'without a trace' },
+]
 const hosts = (name: string) => [
   { file: 'tests/integration/test/recovery/repaired-store.test.ts', name },
 ]
@@ -72,7 +74,7 @@ export const mutants: readonly Mutant[] = [
     find: 'position < start &&',
     replace: 'position > start &&',
     breaks: 'A log that has lost a group with its oldest segment is refused.',
-    killedBy: ['packages/storage-fs/test/lost-groups.test.ts'],
+    killedBy: ['packages/storage-fs/test/recovery/lost-groups.test.ts'],
   },
   {
     id: 'rewritten-logs-dropped-group-missed',
@@ -80,7 +82,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && !dropped.has(group)',
     replace: ' && dropped.size >= 0',
     breaks: 'A log opens whose meta file still has a dropped group.',
-    killedBy: ['packages/storage-fs/test/lost-groups.test.ts'],
+    killedBy: ['packages/storage-fs/test/recovery/lost-groups.test.ts'],
   },
   {
     id: 'rewritten-logs-old-slot-trusted',
@@ -88,11 +90,11 @@ export const mutants: readonly Mutant[] = [
     find: 'meta.durable <= start',
     replace: 'meta.durable < 0',
     breaks: 'A log opens after the drop of a group was collected.',
-    killedBy: ['packages/storage-fs/test/lost-groups.test.ts'],
+    killedBy: ['packages/storage-fs/test/recovery/lost-groups.test.ts'],
   },
   {
     id: 'rewritten-logs-founded-again',
-    file: 'packages/runtime/src/create-host.ts',
+    file: 'packages/runtime/src/host/create-host.ts',
     find: '.some((id) => id !== this.id)',
     replace: '.every((id) => id !== this.id)',
     breaks: 'A host has no vote in a group that a repair has dropped.',
@@ -100,7 +102,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'rewritten-logs-only-member-waits',
-    file: 'packages/runtime/src/create-host.ts',
+    file: 'packages/runtime/src/host/create-host.ts',
     find: '.some((id) => id !== this.id)',
     replace: '.some((id) => id === this.id)',
     breaks: 'A host on a repaired storage founds a group of which it is the only member.',
@@ -120,7 +122,7 @@ export const mutants: readonly Mutant[] = [
     find: 'while (!this.idle && this.#failure === undefined)',
     replace: 'if (!this.idle && this.#failure === undefined)',
     breaks: 'A close waits for a collection that begins with the answer to the last write.',
-    killedBy: ['packages/storage-fs/test/close-and-collect.test.ts'],
+    killedBy: ['packages/storage-fs/test/lifecycle/close-and-collect.test.ts'],
   },
   {
     id: 'rewritten-logs-compaction-before-oldest-entry',
@@ -128,7 +130,9 @@ export const mutants: readonly Mutant[] = [
     find: 'this.epochs.reset(index - 1, 0)',
     replace: 'this.epochs.reset(index - 1, 0)\n      this.first = index',
     breaks: 'A start applies a compaction that ends before the first entry of the oldest segment.',
-    killedBy: [{ file: 'packages/storage-fs/test/replay.test.ts', name: 'installs a snapshot' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/recovery/replay.test.ts', name: 'installs a snapshot' },
+    ],
   },
   {
     id: 'rewritten-logs-blank-last-segment',
@@ -137,7 +141,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'isSealed ?? (wasSealed && false)',
     breaks: 'A salvage reports a last segment of which neither the header nor a frame is left.',
     killedBy: [
-      { file: 'packages/storage-fs/test/salvage.test.ts', name: 'is uncertain of a group' },
+      { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'is uncertain of a group' },
     ],
   },
   {
@@ -146,7 +150,9 @@ export const mutants: readonly Mutant[] = [
     find: '      spare.file.close()\n',
     replace: '',
     breaks: 'A storage that fails to seal a segment closes the file of the next one.',
-    killedBy: [{ file: 'packages/storage-fs/test/faults.test.ts', name: 'cannot be sealed' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/faults/faults.test.ts', name: 'cannot be sealed' },
+    ],
   },
   {
     id: 'rewritten-logs-start-without-first-frame',
@@ -154,7 +160,9 @@ export const mutants: readonly Mutant[] = [
     find: '  if (first !== undefined) return first.durable\n',
     replace: '',
     breaks: 'A salvage takes the position of a segment without a header from its first frame.',
-    killedBy: [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'finds the lost end' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'finds the lost end' },
+    ],
   },
   {
     id: 'rewritten-logs-start-without-seal',
@@ -162,7 +170,9 @@ export const mutants: readonly Mutant[] = [
     find: '(frame.flags & FLAG_SEAL) !== 0',
     replace: '(frame.flags & FLAG_SEAL) < 0',
     breaks: 'A salvage takes the position of a segment without a header from the seal before it.',
-    killedBy: [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'finds the lost end' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'finds the lost end' },
+    ],
   },
   {
     id: 'rewritten-logs-spare-closed-twice',
@@ -170,7 +180,7 @@ export const mutants: readonly Mutant[] = [
     find: '    this.#building = undefined\n    const spare = await building\n',
     replace: '    const spare = await building\n    this.#building = undefined\n',
     breaks: 'An aborted close leaves a spare segment to the change of segments that waits for it.',
-    killedBy: ['packages/storage-fs/test/aborted-close.test.ts'],
+    killedBy: ['packages/storage-fs/test/lifecycle/aborted-close.test.ts'],
   },
   {
     id: 'rewritten-logs-segment-after-close',
@@ -178,7 +188,7 @@ export const mutants: readonly Mutant[] = [
     find: '      if (this.#writer.failure !== undefined) throw this.#writer.failure\n',
     replace: '',
     breaks: 'A change of segments that ends after an aborted close leaves no file open.',
-    killedBy: ['packages/storage-fs/test/aborted-close.test.ts'],
+    killedBy: ['packages/storage-fs/test/lifecycle/aborted-close.test.ts'],
   },
   {
     id: 'rewritten-logs-snapshot-at-same-index',
@@ -186,7 +196,9 @@ export const mutants: readonly Mutant[] = [
     find: 'each.index >= index',
     replace: 'each.index > index',
     breaks: 'A finished snapshot keeps its file while another at the same index comes into force.',
-    killedBy: [{ file: 'packages/storage-fs/test/snapshot-files.test.ts', name: 'same index' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/snapshots/snapshot-files.test.ts', name: 'same index' },
+    ],
   },
   {
     id: 'rewritten-logs-guessed-start-trusted',
@@ -194,7 +206,9 @@ export const mutants: readonly Mutant[] = [
     find: 'segments.some(({ isGuessed }) => isGuessed)',
     replace: 'false',
     breaks: 'A salvage is uncertain of every group where the position of a segment is an estimate.',
-    killedBy: [{ file: 'packages/storage-fs/test/salvage.test.ts', name: 'finds the lost end' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/repair/salvage.test.ts', name: 'finds the lost end' },
+    ],
   },
   {
     id: 'rewritten-logs-older-vote-from-meta',
@@ -203,7 +217,10 @@ export const mutants: readonly Mutant[] = [
     replace: '-1',
     breaks: 'A salvage keeps a readable vote that is newer than the one in the meta file.',
     killedBy: [
-      { file: 'packages/storage-fs/test/salvage.test.ts', name: 'keeps a vote that is newer' },
+      {
+        file: 'packages/storage-fs/test/repair/salvage.test.ts',
+        name: 'keeps a vote that is newer',
+      },
     ],
   },
   {
@@ -212,7 +229,9 @@ export const mutants: readonly Mutant[] = [
     find: "      if (onDamage === 'halt') refuseFaults(log.groups)\n",
     replace: '',
     breaks: 'With "halt", a start from the previous snapshot refuses damaged entries after it.',
-    killedBy: [{ file: 'packages/storage-fs/test/running.test.ts', name: 'needs a damaged entry' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/log/running.test.ts', name: 'needs a damaged entry' },
+    ],
   },
   {
     id: 'rewritten-logs-steps-after-close',
@@ -220,6 +239,8 @@ export const mutants: readonly Mutant[] = [
     find: '    if (isOfWriter && this.#closed) throw pipeClosed()\n',
     replace: '',
     breaks: 'A storage touches no file after an aborted close has unlocked its directory.',
-    killedBy: [{ file: 'packages/storage-fs/test/aborted-close.test.ts', name: 'next storage' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/lifecycle/aborted-close.test.ts', name: 'next storage' },
+    ],
   },
 ]

@@ -3,29 +3,31 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/runtime/src'
-const driver = 'packages/runtime/test/driver.test.ts'
-const hosts = 'packages/runtime/test/hosts.test.ts'
-const lanes = 'packages/runtime/test/lanes.test.ts'
-const forwarding = 'packages/runtime/test/forwarding.test.ts'
-const barriers = 'packages/runtime/test/barriers.test.ts'
-const frames = 'packages/runtime/test/frames.test.ts'
-const room = 'packages/runtime/test/room.test.ts'
+const driver = 'packages/runtime/test/replica/driver.test.ts'
+const hosts = 'packages/runtime/test/host/hosts.test.ts'
+const lanes = 'packages/runtime/test/replica/lanes.test.ts'
+const forwarding = 'packages/runtime/test/replica/forwarding.test.ts'
+const barriers = 'packages/runtime/test/replica/barriers.test.ts'
+const frames = 'packages/runtime/test/rpc/frames.test.ts'
+const room = 'packages/runtime/test/replica/room.test.ts'
 const soak = {
   file: 'tests/integration/test/capacity/runtime-soak.test.ts',
   name: 'hosts that stay',
 }
-const peers = 'packages/runtime/test/peers.test.ts'
-const waiting = 'packages/runtime/test/waiting.test.ts'
-const composing = 'packages/runtime/test/composing.test.ts'
+const peers = 'packages/runtime/test/rpc/peers.test.ts'
+const waiting = 'packages/runtime/test/time/waiting.test.ts'
+const composing = 'packages/runtime/test/host/composing.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
     id: 'runtime-errors-without-text',
-    file: 'packages/runtime/src/create-host.ts',
+    file: 'packages/runtime/src/host/create-host.ts',
     find: 'readableErrors(options.logger ?? silentLogger)',
     replace: 'options.logger ?? silentLogger',
     breaks: 'A line of pino says why something failed.',
-    killedBy: [{ file: 'packages/runtime/test/measuring.test.ts', name: 'errors have their text' }],
+    killedBy: [
+      { file: 'packages/runtime/test/host/measuring.test.ts', name: 'errors have their text' },
+    ],
   },
   {
     id: 'runtime-bug-says-nothing-happened',
@@ -222,7 +224,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return !this.leads || (this.#proposals?.size ?? 0) === 0',
     replace: 'return true',
     breaks: 'Leadership leaves a host only once the writes that it has taken have ended.',
-    killedBy: [room, 'packages/runtime/test/closing.test.ts'],
+    killedBy: [room, 'packages/runtime/test/host/closing.test.ts'],
   },
   {
     id: 'runtime-follower-without-room-refuses',
@@ -312,7 +314,9 @@ export const mutants: readonly Mutant[] = [
     find: '&& wasTruncated()',
     replace: '&& !wasTruncated()',
     breaks: 'A replica goes on where it has truncated the entries of a pending read.',
-    killedBy: [{ file: 'packages/runtime/test/replica-calls.test.ts', name: 'overtaken a read' }],
+    killedBy: [
+      { file: 'packages/runtime/test/replica/replica-calls.test.ts', name: 'overtaken a read' },
+    ],
   },
   {
     id: 'runtime-leaks-a-proposal',
@@ -429,11 +433,11 @@ export const mutants: readonly Mutant[] = [
     find: 'of inTurns(this.#host.clock, captured.chunks))',
     replace: 'of captured.chunks)',
     breaks: 'A large snapshot does not stop the other work of its host.',
-    killedBy: ['packages/runtime/test/snapshot-turns.test.ts'],
+    killedBy: ['packages/runtime/test/snapshot/snapshot-turns.test.ts'],
   },
   {
     id: 'runtime-later-replica-not-drained',
-    file: 'packages/runtime/src/create-host.ts',
+    file: 'packages/runtime/src/host/create-host.ts',
     find: 'if (this.#draining !== undefined) replica.drain({ signal: this.#drainEnd.signal }).catch(ignore)',
     replace: '',
     breaks: 'A drained host follows also in groups that it opens later.',
@@ -450,7 +454,9 @@ export const mutants: readonly Mutant[] = [
     find: '(each.seq < seq ? each : { ...each })',
     replace: '({ ...each })',
     breaks: 'A refused batch is written again also if a later one was rejected first.',
-    killedBy: [{ file: 'packages/runtime/test/lanes.test.ts', name: 'whose rejection comes' }],
+    killedBy: [
+      { file: 'packages/runtime/test/replica/lanes.test.ts', name: 'whose rejection comes' },
+    ],
   },
 ]
 

@@ -9,7 +9,7 @@ const hashes = 'packages/sim/test/hash.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'sim-suspension-unnoticed',
-    file: 'packages/runtime/src/suspensions.ts',
+    file: 'packages/runtime/src/time/suspensions.ts',
     find: '      total += Math.ceil((found - aheadMs) / GRID_MS) * GRID_MS\n',
     replace: '      total += 0 * Math.ceil((found - aheadMs) / GRID_MS) * GRID_MS\n',
     breaks: 'A leader whose machine was suspended reads by a lease that has ended.',

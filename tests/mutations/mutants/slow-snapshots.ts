@@ -3,7 +3,7 @@ import type { Mutant } from '../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'slow-snapshots-requests-without-limit',
-    file: 'packages/runtime/src/chunk-windows.ts',
+    file: 'packages/runtime/src/snapshot/chunk-windows.ts',
     find: '        window.size = 1\n',
     replace: '',
     breaks: 'Groups repeat their late requests for chunks until no answer is in time any more.',
@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-deadline-ignores-size',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'const SLOW_BYTES_PER_MS = 16',
     replace: 'const SLOW_BYTES_PER_MS = Infinity',
     breaks: 'No snapshot arrives over a line on which a chunk takes more than five seconds.',
@@ -21,7 +21,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-full-disk-is-reported',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'const FULL_WAIT_MS = 300_000',
     replace: 'const FULL_WAIT_MS = 0',
     breaks: 'A follower with a full disk makes its leader take one snapshot after the other.',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-full-disk-is-forgotten',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'isFull &&= !signal.aborted && context.storage.spaceLow',
     replace: 'isFull = false',
     breaks:
@@ -45,15 +45,17 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-full-disk-wait-from-the-start',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'until = clock.now() + FULL_WAIT_MS',
     replace: 'until = started + FULL_WAIT_MS',
     breaks: 'A transfer that has taken five minutes does not wait for a disk that becomes full.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'becomes full late' }],
+    killedBy: [
+      { file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'becomes full late' },
+    ],
   },
   {
     id: 'slow-snapshots-dropped-before-its-turn',
-    file: 'packages/runtime/src/checkpointer.ts',
+    file: 'packages/runtime/src/snapshot/checkpointer.ts',
     find: ' || this.#served.mayAwaitTurn(hold.count)',
     replace: '',
     breaks: 'A donor drops the copies of groups that wait their turns on a slow line.',
@@ -63,7 +65,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-dropped-during-a-chunk',
-    file: 'packages/runtime/src/served-chunks.ts',
+    file: 'packages/runtime/src/snapshot/served-chunks.ts',
     find: 'Math.max(SILENCE_MS, chunkTimeoutMs(limits.snapshotChunkBytes))',
     replace: 'SILENCE_MS',
     breaks: 'A donor drops its copy while a large chunk travels.',
@@ -76,31 +78,31 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-kept-for-any-requests',
-    file: 'packages/runtime/src/served-chunks.ts',
+    file: 'packages/runtime/src/snapshot/served-chunks.ts',
     find: 'const ROUNDS_MAX = 8',
     replace: 'const ROUNDS_MAX = Infinity',
     breaks: 'Requests for other groups keep a log from being truncated.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'a few rounds' }],
+    killedBy: [{ file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'a few rounds' }],
   },
   {
     id: 'slow-snapshots-reconnection-is-ignored',
-    file: 'packages/runtime/src/create-host.ts',
+    file: 'packages/runtime/src/host/create-host.ts',
     find: 'this.#calls.peerLost(peer)',
     replace: "if (state === 'unreachable') this.#calls.peerLost(peer)",
     breaks: 'A chunk that was requested without a connection waits for its deadline.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'connected again' }],
+    killedBy: [{ file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'connected again' }],
   },
   {
     id: 'slow-snapshots-full-donor-without-pause',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: "isQuorateError(error, 'NO_SPACE')",
     replace: 'false',
     breaks: 'A donor without room fills its disk again at each request.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'did not fit' }],
+    killedBy: [{ file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'did not fit' }],
   },
   {
     id: 'slow-snapshots-part-fills-the-disk',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: '(await context.log.snapshotWriter(meta)).close()',
     replace: '(await context.log.snapshotWriter(meta)).close({ keep: true })',
     breaks: 'The part of a snapshot that is no longer offered keeps a disk full.',
@@ -110,11 +112,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-full-disk-wait-only-once',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'offset > fullAt',
     replace: 'fullAt < 0',
     breaks: 'A disk that is full for the second time in a transfer gets five minutes again.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'had room in between' }],
+    killedBy: [
+      { file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'had room in between' },
+    ],
   },
   {
     id: 'slow-snapshots-abandoned-part-stays',
@@ -131,7 +135,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-ignored-snapshot-stays',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: '!this.#storage.names(snapshot)',
     replace: 'false',
     breaks:
@@ -142,31 +146,35 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-named-snapshot-goes',
-    file: 'packages/runtime/src/storage-lane.ts',
+    file: 'packages/runtime/src/lanes/storage-lane.ts',
     find: 'batch.snapshot?.id === id',
     replace: 'false',
     breaks: 'A snapshot is discarded while its batch waits for room.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'its core ignores' }],
+    killedBy: [{ file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'its core ignores' }],
   },
   {
     id: 'slow-snapshots-needed-snapshot-goes',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: 'if (snapshot.index <= this.#core.status().commitIndex) ',
     replace: '',
     breaks: 'A core may name a fetched snapshot in a later step.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'may name it later' }],
+    killedBy: [
+      { file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'may name it later' },
+    ],
   },
   {
     id: 'slow-snapshots-failed-replica-fetches',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: '    this.#fetcher?.close().catch(ignore)\n',
     replace: '',
     breaks: 'A failed replica fills its disk with a snapshot that it never installs.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'its replica has failed' }],
+    killedBy: [
+      { file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'its replica has failed' },
+    ],
   },
   {
     id: 'slow-snapshots-replaced-snapshot-stays',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'if (fetched) context.onUnwanted(meta)',
     replace: '',
     breaks:
@@ -180,10 +188,12 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-snapshots-failed-step-continues',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: 'the step begins.\n    if (!this.running) return\n',
     replace: 'the step begins.\n',
     breaks: 'A replica that has just failed starts a transfer, and is counted as a leader.',
-    killedBy: [{ file: 'packages/runtime/test/late-ends.test.ts', name: 'whose command throws' }],
+    killedBy: [
+      { file: 'packages/runtime/test/host/late-ends.test.ts', name: 'whose command throws' },
+    ],
   },
 ]

@@ -129,10 +129,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-groups-first-snapshot-once',
-    file: 'packages/runtime/src/snapshot-taker.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-taker.ts',
     find: 'setTimer(RETRY_MS, () => this.#takeFirst())',
     replace: 'setTimer(RETRY_MS, ignore)',
     breaks: 'A first snapshot that failed is tried again.',
-    killedBy: ['packages/runtime/test/first-snapshot.test.ts'],
+    killedBy: ['packages/runtime/test/snapshot/first-snapshot.test.ts'],
   },
 ]

@@ -4,7 +4,7 @@ import type { Mutant } from '../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-snapshots-read-unwatched',
-    file: 'packages/runtime/src/snapshot-exchange.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-exchange.ts',
     find: 'onRead?.(group)',
     replace: 'ignore',
     breaks: 'A leader whose disk answers no read of a snapshot lets another voter lead.',

@@ -20,7 +20,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (segment === journal.removing) return undefined',
     replace: '',
     breaks: 'A segment that is being removed is reported as damage.',
-    killedBy: [{ file: 'packages/storage-fs/test/scrub.test.ts', name: 'whose removal' }],
+    killedBy: [{ file: 'packages/storage-fs/test/scrub/scrub.test.ts', name: 'whose removal' }],
   },
   {
     id: 'storage-faults-directory-made-twice',

@@ -150,17 +150,23 @@ export const mutants: readonly Mutant[] = [
     replace: 'image.snapshot?.id === meta.id ||',
     breaks: 'A sound snapshot is not set aside for the file that it replaced.',
     killedBy: [
-      { file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'with the batch before' },
+      {
+        file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts',
+        name: 'with the batch before',
+      },
     ],
   },
   {
     id: 'storage-reports-finished-file-set-aside',
-    file: 'packages/storage-fs/src/snapshots/lost-snapshots.ts',
+    file: 'packages/storage-fs/src/log/lost-snapshots.ts',
     find: 'if (logOf(identity.id)?.isFinished(id) === true) return',
     replace: 'void logOf',
     breaks: 'A finished snapshot keeps its file until its batch arrives.',
     killedBy: [
-      { file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'with the batch after' },
+      {
+        file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts',
+        name: 'with the batch after',
+      },
     ],
   },
   {
@@ -204,7 +210,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Damage is reported after a rewrite that has failed.',
     killedBy: [
       {
-        file: 'packages/storage-fs/test/scrub-snapshots.test.ts',
+        file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts',
         name: 'whose rewrite has failed',
       },
     ],
@@ -215,7 +221,9 @@ export const mutants: readonly Mutant[] = [
     find: 'image.snapshot = { ...image.snapshot }',
     replace: 'return',
     breaks: 'A rewritten snapshot without a batch is not set aside for its old file.',
-    killedBy: [{ file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'gets no batch' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts', name: 'gets no batch' },
+    ],
   },
   {
     id: 'storage-reports-own-fallback',
@@ -224,7 +232,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'kept',
     breaks: 'The only snapshot of a group is never set aside.',
     killedBy: [
-      { file: 'packages/storage-fs/test/scrub-snapshots.test.ts', name: 'its own fallback' },
+      { file: 'packages/storage-fs/test/scrub/scrub-snapshots.test.ts', name: 'its own fallback' },
     ],
   },
   {

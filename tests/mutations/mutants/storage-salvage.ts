@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/storage-fs/src/repair'
-const setAside = 'packages/storage-fs/test/salvage-set-aside.test.ts'
+const setAside = 'packages/storage-fs/test/repair/salvage-set-aside.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
     find: '    refuseGaps(segments, position)\n',
     replace: '',
     breaks: 'A cut after a salvage removes no sound group for a log that does not open.',
-    killedBy: [{ file: 'packages/storage-fs/test/cut.test.ts', name: 'is refused' }],
+    killedBy: [{ file: 'packages/storage-fs/test/repair/cut.test.ts', name: 'is refused' }],
   },
   {
     id: 'storage-salvage-drops-unknown-record',
@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
     find: '      applyRecord(this.groups, bytes, record, position)\n',
     replace: '',
     breaks: 'A salvage does not silently drop a record that a newer version has written.',
-    killedBy: ['packages/storage-fs/test/salvage-versions.test.ts'],
+    killedBy: ['packages/storage-fs/test/repair/salvage-versions.test.ts'],
   },
   {
     id: 'storage-salvage-first-index-not-held',
@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'After a salvage, a log has the entry at its first index.',
     killedBy: [
       {
-        file: 'packages/storage-fs/test/salvage-snapshots.test.ts',
+        file: 'packages/storage-fs/test/repair/salvage-snapshots.test.ts',
         name: 'can read its first entry',
       },
     ],

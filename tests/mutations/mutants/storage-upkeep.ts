@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.min(until, segment.end)',
     replace: 'until',
     breaks: 'A segment that has lost its end is refused with a typed error.',
-    killedBy: ['packages/storage-fs/test/short-segment.test.ts'],
+    killedBy: ['packages/storage-fs/test/recovery/short-segment.test.ts'],
   },
   {
     id: 'storage-upkeep-no-reclaim',

@@ -21,7 +21,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (image.place(index, epoch, kind, payloadBytes, position) && !sound)',
     replace: 'image.place(index, epoch, kind, payloadBytes, position)\n      if (!sound)',
     breaks: 'Damage to the state of a group and to entries behind it is refused, and is no crash.',
-    killedBy: ['packages/storage-fs/test/replay.test.ts'],
+    killedBy: ['packages/storage-fs/test/recovery/replay.test.ts'],
   },
   {
     id: 'storage-sync-skipped',
@@ -478,7 +478,7 @@ export const mutants: readonly Mutant[] = [
     find: '? this.#buildWithDescriptor(bytes) : spare',
     replace: '? this.#build(bytes) : spare',
     breaks: 'A lack of descriptors only delays the segment that takes the space of the reserve.',
-    killedBy: ['packages/storage-fs/test/faults.test.ts'],
+    killedBy: ['packages/storage-fs/test/faults/faults.test.ts'],
   },
 ]
 

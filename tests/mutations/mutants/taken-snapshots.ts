@@ -2,12 +2,12 @@
 // and the replacement of an unreadable one.
 import type { Mutant } from '../src/mutant.ts'
 
-const file = 'packages/runtime/test/snapshots.test.ts'
+const file = 'packages/runtime/test/snapshot/snapshots.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
     id: 'taken-snapshots-ignored-one-resolves',
-    file: 'packages/runtime/src/snapshot-taker.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-taker.ts',
     find: 'if (this.#lastIndex >= snapshot.index) return this.#lastIndex',
     replace: 'if (snapshot.index > 0) return snapshot.index',
     breaks:
@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'taken-snapshots-earlier-one-resolves',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: 'if (index < appliedIndex) index = await this.#taker.take(options)',
     replace: '',
     breaks: 'A snapshot covers what was applied before it was requested.',
@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'taken-snapshots-checkpoint-resolves',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: 'if (index < appliedIndex) throw beingRestored()',
     replace: 'if (index < 0) throw beingRestored()',
     breaks: 'A checkpoint without state is never reported as a snapshot of all that is applied.',
@@ -35,15 +35,17 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'taken-snapshots-ignored-one-emitted',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: 'if (this.#taker.lastId !== snapshot.id) return',
     replace: '',
     breaks: 'No event reports a snapshot that the core has ignored.',
-    killedBy: [{ file: 'packages/runtime/test/driver.test.ts', name: 'again at the same index' }],
+    killedBy: [
+      { file: 'packages/runtime/test/replica/driver.test.ts', name: 'again at the same index' },
+    ],
   },
   {
     id: 'taken-snapshots-unreadable-one-stays',
-    file: 'packages/runtime/src/core-driver.ts',
+    file: 'packages/runtime/src/replica/core-driver.ts',
     find: 'if (this.#taker.unreadable(id)) this.orderSnapshot()',
     replace: 'void id',
     breaks: 'An unreadable snapshot at the commit index does not stop writes.',
@@ -82,18 +84,22 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'taken-snapshots-replaced-without-pause',
-    file: 'packages/runtime/src/snapshot-taker.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-taker.ts',
     find: 'this.#replaceAt = now + REPLACE_MS',
     replace: 'this.#replaceAt = now',
     breaks: 'A disk that damages each snapshot does not get one for each request.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'at most once in 30 s' }],
+    killedBy: [
+      { file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'at most once in 30 s' },
+    ],
   },
   {
     id: 'taken-snapshots-replaced-by-later-state',
-    file: 'packages/runtime/src/snapshot-taker.ts',
+    file: 'packages/runtime/src/snapshot/snapshot-taker.ts',
     find: 'this.#isUnreadable && this.#hasSameState() &&',
     replace: 'this.#isUnreadable &&',
     breaks: 'A snapshot contains no entry after its index.',
-    killedBy: [{ file: 'packages/runtime/test/donors.test.ts', name: 'takes no later state' }],
+    killedBy: [
+      { file: 'packages/runtime/test/snapshot/donors.test.ts', name: 'takes no later state' },
+    ],
   },
 ]

@@ -89,7 +89,7 @@ export const readsLesson: Lesson = {
         'Local reads are fast, and work without a majority. Use them where an old value does no harm, as for a list of products. There are steps in between: a read can be bounded to a number of milliseconds behind the leader, or to everything that the same program has written and read before.',
       ],
       code: {
-        file: 'packages/runtime/src/replica.ts',
+        file: 'packages/runtime/src/replica/replica.ts',
         text: `    if (mode === 'local') return this.#driver.appliedIndex`,
         meaning: 'What this host has applied is enough. Every other kind of read waits for more.',
       },

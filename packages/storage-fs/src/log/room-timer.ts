@@ -1,7 +1,7 @@
 // Waits for space on a full disk. There is no event for it, so the write is retried periodically
 // until the storage is closed.
 import type { Clock, Timer } from '@quorate/core'
-import { noRoom } from './journal-errors.ts'
+import { noRoom } from '../allocation/journal-errors.ts'
 
 const RETRY_MS = 1000
 

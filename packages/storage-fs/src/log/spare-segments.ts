@@ -3,13 +3,13 @@
 import type { Clock } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
-import type { Ballast } from './ballast.ts'
+import type { Ballast } from '../allocation/ballast.ts'
 import type { DescriptorWait } from './descriptor-wait.ts'
 import type { JournalContext } from './journal-context.ts'
 import { isNoSpace, lacksResources } from '../files/fs.ts'
 import { LOG_DIRECTORY } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
-import { discard } from '../format/segment-files.ts'
+import { discard } from '../allocation/segment-files.ts'
 
 /** How long a quota counts as full: only an attempt shows that it was raised. */
 const QUOTA_RETRY_MS = 30_000

@@ -17,7 +17,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import { interruptedSalvage } from './kept-logs.ts'
 import type { MetaSlot } from '../format/meta-file.ts'
 import { META_SLOT_BYTES, encodeMetaSlot, readMeta } from '../format/meta-file.ts'
-import { isRepaired } from '../repair/repair-mark.ts'
+import { isRepaired } from '../format/repair-mark.ts'
 import { lostGroups } from './lost-groups.ts'
 import { Groups, applyRecord, damaged } from './replay.ts'
 import type { FrameView, Segment, SegmentBytes, TailVerdict, WalkEnd } from '../format/segment.ts'
@@ -29,7 +29,7 @@ import {
   walkFrames,
   writtenEnd,
 } from '../format/segment.ts'
-import { createSegment, openSegments, trim } from '../format/segment-files.ts'
+import { createSegment, openSegments, trim } from '../allocation/segment-files.ts'
 import type { SegmentHeader } from '../format/segment-header.ts'
 
 /** What recovery needs. */

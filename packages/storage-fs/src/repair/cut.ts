@@ -12,9 +12,9 @@ import {
 import { ownSlot, replaceMeta, slotsOf } from '../format/meta-file.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { offsetAt, positionAt, segmentReader, walkFrames } from '../format/segment.ts'
-import { openSegments } from '../format/segment-files.ts'
+import { openSegments } from '../allocation/segment-files.ts'
 import { Groups, applyRecord } from '../recovery/replay.ts'
-import { markRepaired } from './repair-mark.ts'
+import { markRepaired } from '../format/repair-mark.ts'
 
 /** What {@link repairStore} did. */
 export interface RepairReport {

@@ -25,7 +25,7 @@ import {
 } from '../format/layout.ts'
 import type { MetaHardState, MetaSlot } from '../format/meta-file.ts'
 import { ownSlot, replaceMeta, slotsOf } from '../format/meta-file.ts'
-import { markRepaired, uncertainGroups } from './repair-mark.ts'
+import { markRepaired, uncertainGroups } from '../format/repair-mark.ts'
 import type { FoundSegment, LostStretch, SalvagedGroup } from './salvage-scan.ts'
 import { SalvageScan, UNKNOWN_EPOCH, hopeless } from './salvage-scan.ts'
 import { restoreSetAside, soundPath } from './set-aside-snapshots.ts'
@@ -33,7 +33,7 @@ import { coverLostEntries, useUnrecordedSnapshot } from './unrecorded-snapshots.
 import { interruptedSalvage, keptLogs, keptName } from '../recovery/kept-logs.ts'
 import type { Segment, SegmentBytes } from '../format/segment.ts'
 import { offsetAt, positionAt, segmentReader } from '../format/segment.ts'
-import { createSegment } from '../format/segment-files.ts'
+import { createSegment } from '../allocation/segment-files.ts'
 import type { SegmentHeader } from '../format/segment-header.ts'
 import { decodeSegmentHeader } from '../format/segment-header.ts'
 

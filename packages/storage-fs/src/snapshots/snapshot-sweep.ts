@@ -8,7 +8,7 @@ import type { GroupImage } from '../groups/group-image.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { SnapshotFileOwner, SnapshotName } from '../format/snapshot-file.ts'
 import { checkSnapshot, parseSnapshotName, snapshotPath } from '../format/snapshot-file.ts'
-import { sparingly } from '../log/ballast.ts'
+import { sparingly } from '../allocation/ballast.ts'
 
 /** A group that starts from an older snapshot, because the newest is damaged. */
 export interface SnapshotFallback {

@@ -4,10 +4,10 @@ import type { SnapshotMeta, SnapshotPosition, SnapshotWriter } from '@quorate/co
 import { QuorateError, assert, crc32c, isQuorateError, snapshotId } from '@quorate/core'
 import type { Fs, FsFile } from '../files/fs.ts'
 import { closeQuietly, isNoSpace, namesIn } from '../files/fs.ts'
-import { noSpace } from '../log/journal-errors.ts'
+import { noSpace } from '../allocation/journal-errors.ts'
 import { SNAPSHOT_DIRECTORY } from '../format/layout.ts'
 import type { LogPipe } from '../pipe/log-pipe.ts'
-import { discard } from '../format/segment-files.ts'
+import { discard } from '../allocation/segment-files.ts'
 import type { SnapshotFileOwner } from '../format/snapshot-file.ts'
 import {
   CHUNK_BYTES,

@@ -7,8 +7,8 @@ import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { describe, expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/fixtures/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/fixtures/manual-clock.ts'
+import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
+import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 interface Group {
   readonly leader: Replica

@@ -8,8 +8,8 @@ import { createHost, jsonCodec, typedStateMachine } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, test } from 'vitest'
-import type { ManualClock } from '../../../../packages/runtime/test/fixtures/manual-clock.ts'
-import { manualClock } from '../../../../packages/runtime/test/fixtures/manual-clock.ts'
+import type { ManualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
+import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 const IDS = ['a', 'b', 'c']
 

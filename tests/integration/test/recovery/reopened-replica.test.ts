@@ -8,8 +8,8 @@ import { createHost } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/fixtures/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/fixtures/manual-clock.ts'
+import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
+import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 type Algorithm = (options: { priority: number; hibernateAfterMs: number }) => ConsensusFactory
 

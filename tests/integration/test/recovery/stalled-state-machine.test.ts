@@ -7,7 +7,7 @@ import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { describe, expect, test } from 'vitest'
-import { manualClock } from '../../../../packages/runtime/test/fixtures/manual-clock.ts'
+import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
 
 const voters = ['a', 'b', 'c']
 /** The last index at which a read can be slow. */

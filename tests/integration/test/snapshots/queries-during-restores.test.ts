@@ -6,9 +6,9 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { describe, expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/fixtures/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/fixtures/manual-clock.ts'
-import { createWires } from '../../../../packages/runtime/test/fixtures/wires.ts'
+import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
+import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
+import { createWires } from '../../../../packages/runtime/test/support/wires.ts'
 
 const RESTORE_MS = 5_000
 const voters = ['a', 'b', 'c']

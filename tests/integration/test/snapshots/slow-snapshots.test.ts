@@ -13,9 +13,9 @@ import { raft } from '@quorate/raft'
 import { createHost } from '@quorate/runtime'
 import { memoryStorage, type MemoryStorageOptions } from '@quorate/storage-memory'
 import { describe, expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/fixtures/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/fixtures/manual-clock.ts'
-import { createWires, type Wires } from '../../../../packages/runtime/test/fixtures/wires.ts'
+import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
+import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
+import { createWires, type Wires } from '../../../../packages/runtime/test/support/wires.ts'
 
 const GROUPS = 16
 const CHUNKS = 4

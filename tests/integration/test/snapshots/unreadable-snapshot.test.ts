@@ -7,9 +7,9 @@ import { createHost } from '@quorate/runtime'
 import { crashFs } from '@quorate/sim'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
 import { describe, expect, test } from 'vitest'
-import { listMachine } from '../../../../packages/runtime/test/fixtures/list-machine.ts'
-import { manualClock } from '../../../../packages/runtime/test/fixtures/manual-clock.ts'
-import { createWires } from '../../../../packages/runtime/test/fixtures/wires.ts'
+import { listMachine } from '../../../../packages/runtime/test/support/list-machine.ts'
+import { manualClock } from '../../../../packages/runtime/test/support/manual-clock.ts'
+import { createWires } from '../../../../packages/runtime/test/support/wires.ts'
 
 const FOLDER = '/data/snapshots'
 const timing = { electionTimeoutMs: 3_000, heartbeatIntervalMs: 1_000 }

@@ -1,0 +1,424 @@
+// Drives one consensus core: feeds it inputs one at a time, and carries out the effects of each
+// step in the order that `Effects` defines.
+import type {
+  AbortOptions,
+  ConsensusCore,
+  ConsensusStatus,
+  Effects,
+  Envelope,
+  GroupId,
+  Input,
+  LogIndex,
+  LogStorage,
+  QuorateError,
+  Random,
+  ReplicaEvents,
+  SnapshotMeta,
+  SnapshotPosition,
+  StateMachine,
+} from '@quorate/core'
+import { isDurableStateMachine, isQuorateError, QuorateError as Failure } from '@quorate/core'
+import type { ApplyLaneHandlers } from '../lanes/apply-lane.ts'
+import { ApplyLane } from '../lanes/apply-lane.ts'
+import type { CheckpointerContext } from '../snapshot/checkpointer.ts'
+import { Checkpointer } from '../snapshot/checkpointer.ts'
+import type { Origin } from '../lanes/envelope.ts'
+import { Exclusive } from '../time/exclusive.ts'
+import { Gates } from '../lanes/gates.ts'
+import type { ReplicaOptions, SnapshotPolicy } from '../api/host.ts'
+import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
+import { readBack } from '../lanes/read-back.ts'
+import type { SnapshotFetcher } from '../snapshot/snapshot-exchange.ts'
+import { createSnapshotFetcher } from '../snapshot/snapshot-exchange.ts'
+import { beingRestored, SnapshotTaker } from '../snapshot/snapshot-taker.ts'
+import { StallWatch } from '../lanes/stall-watch.ts'
+import type { StorageLaneHandlers } from '../lanes/storage-lane.ts'
+import { StorageLane } from '../lanes/storage-lane.ts'
+import type { Sleeper } from '../time/ticker.ts'
+import { ignore } from '../time/waiting.ts'
+
+const DEFAULT_POLICY: SnapshotPolicy = {}
+/** The least pause after a snapshot for a peer that did not fit on the disk. */
+const FULL_PAUSE_MS = 5_000
+
+/** The replica around a core: it answers its callers with what the core and the lanes report. */
+export interface CoreDriverOwner extends HostedReplica {
+  /** Whether it should lead only where no other can: its host is leaving, its disk has no room, or it has stalled. */
+  readonly avoidsLeading: boolean
+  /** Whether it leads, and still takes part. */
+  readonly leads: boolean
+  /** One of this replica's own commands has been applied. */
+  onResult(sequence: number, result: Uint8Array): void
+  /** The state machine contains everything up to `index`. */
+  onApplied(index: LogIndex): void
+  /** A step answered reads, calls or proposals. */
+  onAnswers(answers: Pick<Effects, 'reads' | 'completed' | 'rejected'>): void
+  /** Role, leader, epoch or membership changed. */
+  onStatusChanged(): void
+  /** The disk is full, or has room again. */
+  onFull(full: boolean): void
+  /** A snapshot was taken or installed. */
+  onSnapshot(event: ReplicaEvents['snapshot']): void
+  /** Core, storage or state machine failed: the replica must stop for good. */
+  onFailed(error: QuorateError): void
+}
+
+// A host may have thousands of these, most of them idle: what only a busy one needs is made when it
+// is needed first, and lanes call this object instead of functions made for them.
+export class CoreDriver
+  implements Sleeper, ApplyLaneHandlers, StorageLaneHandlers, CheckpointerContext
+{
+  readonly group: GroupId
+  readonly log: LogStorage
+  readonly stateMachine: StateMachine
+  /**
+   * Whether inputs still reach the core: also while its replica closes and transfers leadership.
+   */
+  running = true
+  /** Index of the snapshot that was installed last. */
+  installedIndex: LogIndex = 0
+  /** Only for a durable state machine. */
+  readonly checkpointer: Checkpointer | undefined
+  /** Whether its state machine or its reads are overdue. */
+  readonly stalls: StallWatch
+  readonly #context: ReplicaContext
+  readonly #owner: CoreDriverOwner
+  readonly #core: ConsensusCore
+  readonly #random: Random
+  readonly #apply: ApplyLane
+  readonly #storage: StorageLane
+  readonly #taker: SnapshotTaker
+  #fetcher: SnapshotFetcher | undefined
+  /** Counts towards the next snapshot, or the log of a host that restarts often would never be truncated. */
+  #contained: ReplicaStart['contained']
+  /** Until then no snapshot is taken for a peer. */
+  #pausedUntil: number | undefined
+  #inputs: Input[] = []
+  #driving = false
+  /** The value of {@link CoreDriverOwner.avoidsLeading} that the core has. */
+  #avoids = false
+  /** How much later it is for the core than by the clock. */
+  #aheadMs = 0
+  /** For how long the machine had been suspended at the last step. */
+  #suspendedMs: number
+  readonly #gates: Gates = new Gates()
+  readonly #snapshots: Exclusive = new Exclusive()
+
+  constructor(
+    context: ReplicaContext,
+    owner: CoreDriverOwner,
+    options: ReplicaOptions,
+    { log, core, random, appliedIndex, contained, newest }: ReplicaStart,
+  ) {
+    this.group = options.group
+    this.log = log
+    this.stateMachine = options.stateMachine
+    this.#context = context
+    this.#owner = owner
+    this.#core = core
+    this.#suspendedMs = context.suspensions.totalMs()
+    this.#random = random
+    this.#contained = contained
+    this.#apply = new ApplyLane(context, options.stateMachine, appliedIndex, this)
+    this.stalls = new StallWatch(context.clock, owner, this.#apply)
+    this.#storage = new StorageLane(log, context.clock, this)
+    let policy = options.snapshots ?? DEFAULT_POLICY
+    if (isDurableStateMachine(this.stateMachine)) {
+      this.checkpointer = new Checkpointer(context, this, this.stateMachine, policy, newest)
+      policy = { ...policy, everyBytes: Infinity, everyEntries: Infinity }
+    }
+    this.#taker = new SnapshotTaker(context, this, policy, newest)
+  }
+
+  get wakeAt(): number {
+    return this.running ? this.#core.wakeAt - this.#aheadMs : Infinity
+  }
+
+  wake(): void {
+    this.drive({ type: 'tick' })
+  }
+
+  /** The last index that the state machine contains. */
+  get appliedIndex(): LogIndex {
+    return this.#apply.appliedIndex
+  }
+
+  /** Whether the state machine may have only a part of a snapshot. */
+  get isRestoring(): boolean {
+    return this.#apply.isRestoring && this.stateMachine.restoresAtomically !== true
+  }
+
+  /** How many restores have begun that a query could see a part of. */
+  get restores(): number {
+    return this.stateMachine.restoresAtomically === true ? 0 : this.#apply.restores
+  }
+
+  /** Entries of this origin are the replica's own: their results are reported. */
+  recognise(origin: Origin): void {
+    this.#apply.origin = origin
+  }
+
+  status(): ConsensusStatus {
+    return this.#core.status()
+  }
+
+  /** Feeds one input to the core, and all inputs that its effects cause at once. */
+  drive(input: Input): void {
+    if (!this.running) return
+    this.#inputs.push(input)
+    if (this.#driving) return
+    this.#driving = true
+    try {
+      this.#noteAvoidance()
+      for (let next = this.#inputs.shift(); next !== undefined; next = this.#inputs.shift()) {
+        this.#perform(this.#core.step(next, this.#now()))
+      }
+    } catch (cause) {
+      // The core's state is impossible: a bug. This replica must stop, the host may continue.
+      this.onFailed(new Failure('STATE_MACHINE_FAILED', 'the consensus core failed', { cause }))
+    } finally {
+      this.#driving = false
+      this.#inputs.length = 0
+    }
+    if (this.running) this.#context.ticker.reschedule(this)
+  }
+
+  /**
+   * The time of the core. A leader's lease has gone on while the machine was suspended. What a follower has
+   * promised ends by the clock alone: a wall clock that was set must not end it early.
+   */
+  #now(): number {
+    const suspendedMs = this.#context.suspensions.totalMs()
+    if (suspendedMs > this.#suspendedMs) {
+      if (this.#core.status().role === 'leader') this.#aheadMs += suspendedMs - this.#suspendedMs
+      this.#suspendedMs = suspendedMs
+    }
+    return this.#context.clock.now() + this.#aheadMs
+  }
+
+  /** A disk fills up, and a state machine stalls, without an event, so this is looked at before each input. */
+  #noteAvoidance(): void {
+    const avoid = this.#owner.avoidsLeading
+    if (avoid === this.#avoids) return
+    this.#avoids = avoid
+    this.#core.avoidLeading?.(avoid)
+    if (!this.stalls.isStalled || this.#apply.isRestoring) return
+    const message = 'applies, or a read of the log or of a snapshot, are overdue; check the storage'
+    this.#context.logger.warn({ group: this.group }, message)
+  }
+
+  /**
+   * Takes a snapshot; resolves with its index once the log refers to it: before that a crash loses
+   * it.
+   */
+  async takeSnapshot(options: AbortOptions): Promise<LogIndex> {
+    const { appliedIndex } = this
+    let index = await this.#taker.take(options)
+    // It was captured before this call.
+    if (index < appliedIndex) index = await this.#taker.take(options)
+    // The state machine is ahead of a damaged log, so the core has no position for it.
+    if (index < appliedIndex) throw beingRestored()
+    await this.#storage.durable(options)
+    return index
+  }
+
+  /** Resolves once all writes so far are durable; does not wait for room on a full disk. */
+  durable(): Promise<void> {
+    return this.#storage.durable({}, false)
+  }
+
+  /** Takes a snapshot that a peer needs, unless one is being taken or has just failed: the peer asks again. */
+  orderSnapshot(): void {
+    const { clock } = this.#context
+    const orderedAt = clock.now()
+    if (orderedAt < (this.#pausedUntil ?? orderedAt)) return
+    this.#taker.take().catch((error: unknown) => {
+      // Each attempt fills the disk, on which the logs of all groups need room.
+      if (isQuorateError(error, 'NO_SPACE')) {
+        const until = clock.now() + FULL_PAUSE_MS + (clock.now() - orderedAt)
+        this.#pausedUntil = Math.max(this.#pausedUntil ?? until, until)
+      }
+      this.onSnapshotFailed(error)
+    })
+  }
+
+  /** A snapshot could not be read for a peer. */
+  snapshotUnreadable(id: string): void {
+    if (this.#taker.unreadable(id)) this.orderSnapshot()
+  }
+
+  /** No input reaches the core from now on, and nothing leaves it. */
+  stop(cause: QuorateError): void {
+    this.running = false
+    this.#context.ticker.remove(this)
+    this.#fetcher?.close().catch(ignore)
+    this.#taker.stop()
+    this.checkpointer?.stop()
+    this.#storage.close(cause)
+    this.#gates.clear()
+  }
+
+  /** Resolves once state machine and log are idle and the log is closed. */
+  async close(): Promise<void> {
+    await Promise.all([
+      this.#apply.close(),
+      this.#fetcher?.close(),
+      this.#taker.close(),
+      this.checkpointer?.close(),
+    ])
+    // A snapshot that its callers have cancelled may still be read and written.
+    await this.exclusive(() => this.log.close())
+  }
+
+  #perform(effects: Effects): void {
+    if (!this.running) return
+    if (effects.persist !== undefined) this.#storage.write(effects.persist)
+    if (effects.send.length > 0) this.#send(effects.send)
+    if (effects.sendAfterPersist.length > 0) this.#gate(effects.sendAfterPersist)
+    if (effects.persist?.snapshot !== undefined) {
+      this.#taker.recorded(effects.persist.snapshot)
+      this.checkpointer?.recorded(effects.persist.snapshot)
+    }
+    if (effects.install !== undefined) this.#install(effects.install)
+    this.#apply.apply(effects.apply)
+    // The state machine may have thrown: nothing would end what the rest of the step begins.
+    if (!this.running) return
+    const { reads, completed, rejected, readEntries } = effects
+    // Most steps have none, and a loop over an empty list allocates.
+    if (reads.length + completed.length + rejected.length > 0) this.#owner.onAnswers(effects)
+    if (effects.fetchSnapshot !== undefined) this.#fetcherOf().want(effects.fetchSnapshot)
+    if (effects.takeSnapshot) this.orderSnapshot()
+    if (readEntries.length > 0) for (const request of readEntries) this.#readEntries(request)
+    if (effects.statusChanged) this.#owner.onStatusChanged()
+  }
+
+  #send(envelopes: readonly Envelope[]): void {
+    for (const { to, message } of envelopes) this.#context.send(this.#owner, to, message)
+  }
+
+  /** Holds messages until everything handed to storage so far is durable. */
+  #gate(envelopes: readonly Envelope[]): void {
+    const seq = this.#storage.lastSeq
+    if (this.#storage.durableSeq >= seq) this.#send(envelopes)
+    else this.#gates.hold(seq, envelopes, this.#context.clock.now())
+  }
+
+  #install(snapshot: SnapshotMeta): void {
+    this.#apply.install(snapshot, this.#storage.lastSeq, () => this.log.readSnapshot(snapshot.id))
+  }
+
+  #readEntries({ id, ...range }: Effects['readEntries'][number]): void {
+    const seq = this.#storage.lastSeq
+    const ended = this.stalls.readBegun()
+    readBack(this.log, range, () => this.#storage.truncatingSeq > seq).then(
+      (entries) => {
+        ended()
+        this.drive({ type: 'entriesRead', id, entries })
+      },
+      (error: QuorateError) => this.onFailed(error),
+    )
+  }
+
+  #fetcherOf(): SnapshotFetcher {
+    this.#fetcher ??= createSnapshotFetcher({
+      ...this.#context,
+      group: this.group,
+      log: this.log,
+      random: this.#random.fork('fetch'),
+      membership: () => this.status().membership,
+      exclusive: (job) => this.exclusive(job),
+      onFetched: (snapshot) => {
+        this.drive({ type: 'snapshotFetched', snapshot })
+        // A core may still name one that is not overtaken.
+        if (snapshot.index <= this.#core.status().commitIndex) this.#discardIgnored(snapshot)
+      },
+      onUnwanted: (snapshot) => this.#discardIgnored(snapshot),
+      onFailed: (snapshot) => this.drive({ type: 'snapshotFetchFailed', snapshot }),
+    })
+    return this.#fetcher
+  }
+
+  /** Deletes a finished snapshot that the core does not use: it would take the room of the group's next one. */
+  #discardIgnored(snapshot: SnapshotMeta): void {
+    if (!this.#storage.names(snapshot)) this.log.discardSnapshot?.(snapshot.id)
+  }
+
+  /** The storage lane: every batch up to `seq` is durable. */
+  onDurable(seq: number): void {
+    this.#gates.open(seq, (envelopes) => this.#send(envelopes))
+    this.#apply.durable(seq)
+    this.drive({ type: 'persisted', seq })
+  }
+
+  /** The storage lane: the disk is full, or has room again. */
+  onFull(full: boolean): void {
+    this.#owner.onFull(full)
+  }
+
+  /** The apply lane: one of this replica's own commands has been applied. */
+  onResult(sequence: number, result: Uint8Array): void {
+    this.#owner.onResult(sequence, result)
+  }
+
+  /** The apply lane: everything up to an index has been applied. */
+  onApplied(index: LogIndex, entries: number, bytes: number): void {
+    this.stalls.applied()
+    this.drive({ type: 'applied', index })
+    this.#owner.onApplied(index)
+    if (this.#contained !== undefined) {
+      entries += this.#contained.entries
+      bytes += this.#contained.bytes
+      this.#contained = undefined
+    }
+    this.#taker.applied(entries, bytes)
+    this.checkpointer?.applied(entries, bytes)
+  }
+
+  /** The apply lane: the state machine was restored. */
+  onInstalled({ index }: SnapshotMeta): void {
+    this.installedIndex = index
+    this.drive({ type: 'applied', index })
+    this.#owner.onApplied(index)
+    this.#owner.onSnapshot({ index, cause: 'installed' })
+  }
+
+  /** The snapshot taker: runs a job when state machine and core agree on what has been applied. */
+  between(job: () => void): void {
+    this.#apply.run(() => {
+      if (!this.#driving) return job()
+      // The core does not have the latest applied index yet: try again after this turn.
+      this.#context.clock.defer(() => this.between(job))
+    })
+    if (!this.running) job()
+  }
+
+  /** The snapshot taker: the position of the state machine in the log. */
+  position(): SnapshotPosition {
+    return this.#core.appliedPosition()
+  }
+
+  /** The snapshot taker: a snapshot is in storage. */
+  onSnapshotTaken(snapshot: SnapshotMeta, compactTo: LogIndex): void {
+    this.drive({ type: 'snapshotTaken', snapshot, compactTo })
+    this.#discardIgnored(snapshot)
+    // The core ignores one that is overtaken, or of a state that is being replaced.
+    if (this.#taker.lastId !== snapshot.id) return
+    this.#owner.onSnapshot({ index: snapshot.index, cause: 'taken' })
+  }
+
+  /** The snapshot taker: an automatic snapshot could not be taken. */
+  onSnapshotFailed(error: unknown): void {
+    if (!this.running) return
+    this.#context.logger.warn({ group: this.group, error }, 'a snapshot could not be taken')
+  }
+
+  /** Prevents two concurrent writers of this group's snapshots. */
+  exclusive<T>(job: () => Promise<T>): Promise<T> {
+    return this.#snapshots.run(job)
+  }
+
+  /** Storage, state machine or core failed. */
+  onFailed(error: QuorateError): void {
+    if (this.running) this.#owner.onFailed(error)
+  }
+}

@@ -1,0 +1,126 @@
+// The interface between a host and its replicas: shared resources of the host, and methods of a
+// replica beyond the public contract.
+import type {
+  LogIndex,
+  ConsensusCore,
+  AbortOptions,
+  Clock,
+  ConsensusFactory,
+  GroupId,
+  HostStorage,
+  Limits,
+  Logger,
+  LogStorage,
+  NodeId,
+  QuorateError,
+  Random,
+  Replica,
+  SnapshotMeta,
+  Tracer,
+} from '@quorate/core'
+import type { Calls } from '../rpc/calls.ts'
+import type { InWindow } from '../snapshot/chunk-windows.ts'
+import type { Readiness } from './successor.ts'
+import type { Meters } from '../metrics/metrics.ts'
+import type { ServedChunks } from '../snapshot/served-chunks.ts'
+import type { Suspensions } from '../time/suspensions.ts'
+import type { Ticker } from '../time/ticker.ts'
+
+/** What a host lends to its replicas; one object for all of them. */
+export interface ReplicaContext {
+  readonly id: NodeId
+  readonly clock: Clock
+  /** When the machine was suspended. */
+  readonly suspensions: Suspensions
+  /**
+   * Randomness for a replica that is being opened, different at each opening: also for a former
+   * group of this host, and after a restart with the same seed. Otherwise a proposal could be
+   * confused with one of an earlier incarnation.
+   */
+  incarnation(group: GroupId): Random
+  readonly limits: Limits
+  /** The same in the terms of a core. */
+  readonly coreLimits: Limits
+  /** Where log lines go. */
+  readonly logger: Logger
+  /** Where the protocol's events go. */
+  readonly tracer: Tracer
+  /** Where measurements go. */
+  readonly meters: Meters
+  /** Calls replicas at their next tick. */
+  readonly ticker: Ticker
+  /** Limits the requests for chunks of all groups. */
+  readonly inWindow: InWindow
+  /** The requests for chunks that other hosts make. */
+  readonly served: ServedChunks
+  /** Calls to other hosts. */
+  readonly calls: Pick<Calls, 'call'>
+  /** The host's storage, for its free space. */
+  readonly storage: Pick<HostStorage, 'spaceLow'>
+  /**
+   * How long a replica may take to transfer leadership and complete pending calls, in milliseconds.
+   */
+  readonly drainTimeoutMs: number
+  /** How long disk and state machine may take to finish after that, in milliseconds. */
+  readonly closeTimeoutMs: number
+  /** Whether there is a connection to a host. */
+  reachable(peer: NodeId): boolean
+  /** The connected hosts. */
+  peers(): Iterable<NodeId>
+  /** Sends a message of a group's core. */
+  send(from: HostedReplica, to: NodeId, message: unknown): void
+  /** A replica has stopped for good. */
+  onFailed(group: GroupId, error: QuorateError): void
+  /** A replica has been closed. */
+  onClosed(replica: HostedReplica): void
+}
+
+/** What a replica starts from. */
+export interface ReplicaStart {
+  readonly log: LogStorage
+  readonly core: ConsensusCore
+  /** Its randomness, different at each start. */
+  readonly random: Random
+  /** What the state machine contains. */
+  readonly appliedIndex: LogIndex
+  /** The entries after the newest snapshot that the state machine contains, and an estimate of their payload bytes. */
+  readonly contained: { readonly entries: number; readonly bytes: number } | undefined
+  /** Its newest snapshot. */
+  readonly newest: SnapshotMeta | undefined
+  /** Whether its core has never stored its state. */
+  readonly isFresh: boolean
+}
+
+/** A replica as its host sees it. */
+export interface HostedReplica extends Replica {
+  readonly consensusFactory: ConsensusFactory
+  /** The algorithm's tag in frames. */
+  readonly tag: number
+  /** Its log, from which other hosts may fetch snapshots. */
+  readonly log: LogStorage
+  /** Why it has stopped for good, where it has. */
+  readonly failure: QuorateError | undefined
+  /** Whether its disk is full and refuses writes. */
+  readonly full: boolean
+  /** For a replica that began empty: resolves once what it has written is durable, and rejects if the disk refuses. */
+  firstWrites(): Promise<void>
+  /** A peer requests a chunk of a snapshot; throws `SNAPSHOT_UNAVAILABLE` for one that is not to be sent. */
+  snapshotRequested(from: NodeId, id: string, offset: number): void
+  /** Its log could not read a snapshot that a peer has requested. */
+  snapshotUnreadable(id: string): void
+  /** Its log begins to read a chunk of a snapshot for a peer. The result is to be called when the read has ended. */
+  readBegun(): () => void
+  /** Handles a message from a member's host. */
+  receive(from: NodeId, message: unknown): void
+  /** A connection to a host was made or lost. */
+  peer(peer: NodeId, state: 'reachable' | 'unreachable'): void
+  /** Whether it could lead the group from now on, for one that is about to leave. */
+  canLead(): Readiness
+  /**
+   * Refuses proposals from now on, ends what is pending and hands leadership over, in bounded time.
+   * Never rejects.
+   */
+  drain(options?: AbortOptions): Promise<void>
+  /** Ends everything without draining; resolves once disk and state machine are at rest. */
+  release(): Promise<void>
+}

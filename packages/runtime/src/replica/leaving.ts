@@ -1,0 +1,112 @@
+// Transfers leadership away from a replica that should not lead any longer, because its host is
+// closing or its disk is full, after its pending calls.
+import type { AbortOptions, CallOptions, ConsensusStatus, GroupId, NodeId } from '@quorate/core'
+import { findSuccessor } from './successor.ts'
+import type { ReplicaContext } from './hosted-replica.ts'
+import { RoomWatch } from './room-watch.ts'
+import { within } from '../time/waiting.ts'
+
+/** How long a leader without room looks for another one at a time. */
+const YIELD_MS = 2_000
+
+/** What leaving needs of its replica. */
+export interface LeavingOwner {
+  readonly group: GroupId
+  /** Whether it leads, and still takes part. */
+  readonly leads: boolean
+  /** Whether its disk is full, or nearly so. */
+  readonly cramped: boolean
+  /** Whether its disk is full and refuses writes. */
+  readonly full: boolean
+  consensus(): ConsensusStatus
+  /** Resolves once no proposal is pending; `undefined` where none is. */
+  pending(): Promise<void> | undefined
+  /** Hands leadership to a voter. */
+  transfer(to: NodeId, options: CallOptions): Promise<void>
+}
+
+/** What leaving needs of its host. */
+export type LeavingContext = Pick<
+  ReplicaContext,
+  'clock' | 'calls' | 'reachable' | 'logger' | 'drainTimeoutMs'
+>
+
+/** How one replica leaves. */
+export class Leaving {
+  /** Whether its host is about to leave. */
+  draining = false
+  readonly #context: LeavingContext
+  readonly #owner: LeavingOwner
+  readonly #watch: RoomWatch
+
+  /** Does nothing before the first call. */
+  constructor(context: LeavingContext, owner: LeavingOwner) {
+    this.#context = context
+    this.#owner = owner
+    this.#watch = new RoomWatch(context.clock, {
+      leadsWithoutRoom: () => owner.leads && owner.cramped,
+      yieldLeadership: (signal) => this.#yield(signal),
+    })
+  }
+
+  /** Free space or the role may have changed: a leader with a full disk looks for a successor. */
+  checkRoom(): void {
+    this.#watch.check()
+  }
+
+  /** Completes pending calls and transfers leadership, in bounded time. Never rejects. */
+  async drain(options: AbortOptions): Promise<void> {
+    this.draining = true
+    const { clock, drainTimeoutMs, logger } = this.#context
+    if (drainTimeoutMs === 0 || options.signal?.aborted) return
+    const pending = this.#owner.pending()
+    if (pending === undefined && !this.#owner.leads) return
+    const stop = new AbortController()
+    const until = clock.now() + drainTimeoutMs
+    const work = Promise.resolve(pending).then(() =>
+      this.#transferLeadership(false, until, stop.signal),
+    )
+    const how = await within(clock, work, drainTimeoutMs, options)
+    stop.abort()
+    if (how !== 'late') return
+    logger.warn({ group: this.#owner.group }, 'closing before leadership was transferred')
+  }
+
+  /** Stops the search for a successor. */
+  close(): void {
+    this.#watch.close()
+  }
+
+  /** Has a member with room lead, once what is pending has ended: on a full disk it may never end. */
+  async #yield(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#context
+    const until = clock.now() + YIELD_MS
+    const pending = this.#owner.full ? undefined : this.#owner.pending()
+    if (pending !== undefined) await within(clock, pending, YIELD_MS, { signal })
+    await this.#transferLeadership(true, until, signal)
+  }
+
+  /** Finds a successor and transfers leadership. Never rejects. */
+  async #transferLeadership(needsRoom: boolean, until: number, signal: AbortSignal): Promise<void> {
+    const { clock, calls, reachable, logger } = this.#context
+    const owner = this.#owner
+    const { group } = owner
+    const options = (): CallOptions & { readonly timeoutMs: number } => ({
+      signal,
+      timeoutMs: Math.max(1, until - clock.now()),
+    })
+    if (signal.aborted || !owner.leads) return
+    try {
+      const ask = calls.call.bind(calls)
+      const status = owner.consensus()
+      const successor = await findSuccessor(
+        { clock, status, group, reachable, ask, needsRoom },
+        options(),
+      )
+      if (successor === undefined || signal.aborted || !owner.leads) return
+      await owner.transfer(successor, options())
+    } catch (error) {
+      if (!signal.aborted) logger.info({ group, error }, 'leadership was not transferred')
+    }
+  }
+}

@@ -1,0 +1,88 @@
+// How a replica starts: what storage holds becomes a core and a state machine that agree.
+import type { DurableState, LogIndex, LogStorage, SnapshotMeta, StateMachine } from '@quorate/core'
+import { isDurableStateMachine, membershipOf, QuorateError } from '@quorate/core'
+import { flushRestored, isCheckpoint } from '../snapshot/checkpoint.ts'
+import type { ReplicaOptions } from '../api/host.ts'
+import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
+import { RunningReplica } from './replica.ts'
+
+/** Recovers a replica from its log and starts it. */
+export async function openReplica(
+  context: ReplicaContext,
+  options: ReplicaOptions,
+  log: LogStorage,
+): Promise<HostedReplica> {
+  const { stateMachine, consensus, members } = options
+  const recovered = await log.load({ tailBytesMax: context.limits.logWindowBytesMax })
+  let appliedIndex = stateMachine.appliedIndex ?? 0
+  const { snapshot } = recovered
+  checkDurable(options.group, stateMachine, snapshot)
+  if (snapshot !== undefined && appliedIndex < snapshot.index) {
+    await stateMachine.restore(log.readSnapshot(snapshot.id))
+    await flushRestored(stateMachine, snapshot)
+    appliedIndex = snapshot.index
+  }
+  const random = context.incarnation(options.group)
+  const core = consensus.create({
+    id: context.id,
+    group: options.group,
+    recovered,
+    bootstrap: members === undefined ? undefined : membershipOf(members),
+    appliedIndex,
+    now: context.clock.now(),
+    random: random.fork('core'),
+    limits: context.coreLimits,
+    tracer: context.tracer,
+  })
+  const replica = new RunningReplica(context, options, {
+    log,
+    core,
+    random,
+    appliedIndex,
+    contained: containedOf(recovered, appliedIndex),
+    newest: snapshot,
+    isFresh: recovered.hardState === undefined,
+  })
+  replica.start(recovered.faulty.length > 0)
+  return replica
+}
+
+/** Only the tail of the log is in memory: the other entries are taken to be of its mean size. */
+function containedOf(
+  { snapshot, tail }: DurableState,
+  appliedIndex: LogIndex,
+): ReplicaStart['contained'] {
+  const entries = appliedIndex - (snapshot?.index ?? 0)
+  if (entries === 0) return undefined
+  const tailBytes = tail.reduce((sum, { payload }) => sum + payload.length, 0)
+  return { entries, bytes: (entries * tailBytes) / Math.max(1, tail.length) }
+}
+
+/** A checkpoint holds no state, so the state machine must have it. */
+function checkDurable(
+  group: string,
+  machine: StateMachine,
+  snapshot: SnapshotMeta | undefined,
+): void {
+  const isDurable = isDurableStateMachine(machine)
+  if (
+    isDurable &&
+    (typeof machine.flush !== 'function' || !Number.isSafeInteger(machine.appliedIndex))
+  ) {
+    throw new TypeError(
+      "a state machine with snapshots: 'on-demand' needs flush() and appliedIndex",
+    )
+  }
+  if (snapshot === undefined || !isCheckpoint(snapshot.id)) return
+  if (!isDurable) {
+    throw new QuorateError(
+      'INVALID_OPTIONS',
+      `the state of group "${group}" is in the files of a durable state machine; start with that one, and call takeSnapshot() before changing to another`,
+    )
+  }
+  if (machine.appliedIndex > snapshot.index) return
+  throw new QuorateError(
+    'STORAGE_CORRUPT',
+    `the state machine of group "${group}" is at index ${machine.appliedIndex}, but had flushed beyond ${snapshot.index}; put its files back, or delete all data of this host and let it rejoin`,
+  )
+}

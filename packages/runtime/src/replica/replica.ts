@@ -1,0 +1,529 @@
+// One member of one group, as its callers use it: passes proposals, reads and calls to the core's
+// driver, and returns their exact outcome.
+import type {
+  AbortOptions,
+  CallId,
+  CallOptions,
+  ConsensusFactory,
+  Effects,
+  Emitter,
+  GroupId,
+  Lifecycle,
+  LogIndex,
+  LogStorage,
+  Membership,
+  NodeId,
+  ProposeOptions,
+  QuorateError,
+  Random,
+  ReadMode,
+  Rejection,
+  Replica,
+  ReplicaEvents,
+  Role,
+} from '@quorate/core'
+import {
+  createEmitter,
+  isBytes,
+  membershipOf,
+  membersOf,
+  QuorateError as Failure,
+  sameMembers,
+} from '@quorate/core'
+import { Barriers } from './barriers.ts'
+import { CoreCalls } from './core-calls.ts'
+import type { CoreDriverOwner } from './core-driver.ts'
+import { CoreDriver } from './core-driver.ts'
+import { proposeAnywhere } from './forwarding.ts'
+import { algorithmTag } from '../rpc/frame.ts'
+import type { Readiness } from './successor.ts'
+import { readinessOf } from './successor.ts'
+import type { ReplicaOptions } from '../api/host.ts'
+import type { ReplicaContext, ReplicaStart } from './hosted-replica.ts'
+import type { LeavingOwner } from './leaving.ts'
+import { Leaving } from './leaving.ts'
+import { Proposals } from './proposals.ts'
+import { ignore, isPromise, timeoutOf, within } from '../time/waiting.ts'
+
+/** How long a host may take to answer whether it can lead. */
+const ASK_MS = 1_000
+
+// A host may have thousands of these, most of them idle: what only a busy one needs is made when it
+// is needed first.
+export class RunningReplica implements CoreDriverOwner, LeavingOwner {
+  readonly group: GroupId
+  readonly consensusFactory: ConsensusFactory
+  readonly tag: number
+  failure: QuorateError | undefined
+  full = false
+  readonly #context: ReplicaContext
+  readonly #driver: CoreDriver
+  readonly #random: Random
+  readonly #isFresh: boolean
+  #events: Emitter<ReplicaEvents> | undefined
+  #proposals: Proposals | undefined
+  #barriers: Barriers | undefined
+  #calls: CoreCalls | undefined
+  #status: Lifecycle = 'open'
+  #leaving: Leaving | undefined
+  #closing: Promise<void> | undefined
+  #releasing: Promise<void> | undefined
+  #flushing = false
+  #lastCallId = 0
+  #role: Role
+  #leader: NodeId | undefined
+  #epoch: number
+  #membership: Membership
+
+  constructor(context: ReplicaContext, options: ReplicaOptions, start: ReplicaStart) {
+    this.group = options.group
+    this.consensusFactory = options.consensus
+    this.tag = algorithmTag(options.consensus)
+    this.#context = context
+    this.#random = start.random
+    this.#isFresh = start.isFresh
+    const { role, leader, epoch, membership } = start.core.status()
+    this.#role = role
+    this.#leader = leader
+    this.#epoch = epoch
+    this.#membership = membership
+    this.#driver = new CoreDriver(context, this, options, start)
+    context.meters.replicas.add(1)
+    if (role === 'leader') context.meters.leading.add(1)
+  }
+
+  /** @param isDamaged - whether its log has unreadable entries, which may have changed the members */
+  start(isDamaged: boolean): void {
+    this.#driver.wake()
+    // A replica that may not know its members asks all hosts, since a hibernating group would not contact it.
+    if (this.#membership.voters.length > 0 && !isDamaged) return
+    for (const peer of this.#context.peers()) this.#driver.drive({ type: 'peerReachable', peer })
+  }
+
+  async firstWrites(): Promise<void> {
+    if (!this.#isFresh) return
+    await this.#driver.durable().catch((error: unknown) => {
+      throw this.failure ?? error
+    })
+  }
+
+  get id(): NodeId {
+    return this.#context.id
+  }
+
+  get log(): LogStorage {
+    return this.#driver.log
+  }
+
+  get status(): Lifecycle {
+    return this.#status
+  }
+
+  on<Name extends keyof ReplicaEvents>(
+    name: Name,
+    listener: (event: ReplicaEvents[Name]) => void,
+  ): () => void {
+    this.#events ??= createEmitter<ReplicaEvents>(this.#context.logger)
+    return this.#events.on(name, listener)
+  }
+
+  consensus(): ReturnType<Replica['consensus']> {
+    return this.#driver.status()
+  }
+
+  snapshotRequested(from: NodeId, id: string, offset: number): void {
+    this.#driver.checkpointer?.requested(from, id, offset)
+  }
+
+  snapshotUnreadable(id: string): void {
+    this.#driver.snapshotUnreadable(id)
+  }
+
+  readBegun(): () => void {
+    return this.#driver.stalls.readBegun()
+  }
+
+  receive(from: NodeId, message: unknown): void {
+    this.#driver.drive({ type: 'receive', from, message })
+  }
+
+  peer(peer: NodeId, state: 'reachable' | 'unreachable'): void {
+    const members = membersOf(this.#membership)
+    if (members.length > 0 && !members.includes(peer)) return
+    this.#driver.drive({ type: state === 'reachable' ? 'peerReachable' : 'peerUnreachable', peer })
+  }
+
+  async propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Uint8Array> {
+    this.#checkOpen()
+    if (!isBytes(command)) throw new TypeError('a command must be a Uint8Array')
+    if (options.forward !== true) return this.#propose(command, options)
+    const { id, group } = this
+    const { clock, calls, reachable } = this.#context
+    return proposeAnywhere(
+      {
+        id,
+        group,
+        clock,
+        reachable,
+        leader: () => this.#leader,
+        isMember: (host) => membersOf(this.#membership).includes(host),
+        here: (payload, how) => this.#propose(payload, how),
+        ask: (to, service, request, how) => calls.call(to, service, request, how),
+        doubt: (peer) => this.#doubt(peer),
+      },
+      command,
+      options,
+    )
+  }
+
+  async #propose(command: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    this.#checkOpen()
+    // If another member leads, only its disk matters.
+    if (this.cramped && this.#role === 'leader') {
+      this.#checkRoom()
+      this.#context.meters.proposals.add('no_space')
+      throw new Failure(
+        'NO_SPACE',
+        `the disk of host ${this.id} is full or nearly so; free space, then try again`,
+      )
+    }
+    if (this.#leaving?.draining && this.#role === 'leader') {
+      this.#context.meters.proposals.add('proposal_dropped')
+      throw new Failure('PROPOSAL_DROPPED', 'this host is about to leave and transfers leadership')
+    }
+    if (this.#proposals === undefined) {
+      this.#proposals = new Proposals(this.#context, this.#random.fork('proposals'), () =>
+        this.#flushSoon(),
+      )
+      this.#driver.recognise(this.#proposals.origin)
+    }
+    return this.#proposals.add(command, options)
+  }
+
+  async readBarrier(mode: ReadMode, options: CallOptions = {}): Promise<LogIndex> {
+    this.#checkOpen()
+    if (mode === 'local') return this.#driver.appliedIndex
+    // A core would take a name that it does not know, such as a store's `linearizable`, for `lease`.
+    const isKnown = mode === 'lease' || (typeof mode === 'object' && mode !== null)
+    return this.#barriersOf().add(isKnown ? mode : 'quorum', options)
+  }
+
+  #barriersOf(): Barriers {
+    return (this.#barriers ??= new Barriers(
+      this.#context,
+      () => this.#driver.appliedIndex,
+      () => this.#flushSoon(),
+    ))
+  }
+
+  async query(
+    query: Uint8Array,
+    options: CallOptions & { readonly mode?: ReadMode | undefined } = {},
+  ): Promise<Uint8Array> {
+    // The caller may reuse its buffer while the barrier is awaited.
+    const asked = new Uint8Array(query)
+    const { mode = 'quorum', signal } = options
+    const { clock } = this.#context
+    const deadline = clock.now() + timeoutOf(options)
+    await this.readBarrier(mode, options)
+    const driver = this.#driver
+    for (;;) {
+      while (driver.isRestoring) {
+        this.#checkOpen()
+        const leftMs = Math.max(1, deadline - clock.now())
+        await this.#barriersOf().add('local', { signal, timeoutMs: leftMs })
+      }
+      // It may have thrown since the barrier was passed.
+      if (this.failure !== undefined) throw this.failure
+      const { restores } = driver
+      const answer = driver.stateMachine.query(asked)
+      if (!isPromise(answer)) return answer
+      await answer.then(ignore, ignore)
+      // The state of a stopped replica may be unknown, or closed and deleted by its owner.
+      if (!driver.running) this.#checkOpen()
+      // Otherwise its answer or its error may come from a part of a snapshot.
+      if (driver.restores === restores) return answer
+    }
+  }
+
+  async changeMembership(
+    target: Parameters<Replica['changeMembership']>[0],
+    options: CallOptions & { readonly expectedVersion?: number | undefined } = {},
+  ): Promise<Membership> {
+    this.#checkOpen()
+    membershipOf(target)
+    return this.#callsOf().changeMembership(target, options)
+  }
+
+  async transferLeadership(to?: NodeId, options: CallOptions = {}): Promise<void> {
+    this.#checkOpen()
+    if (to === undefined || to === this.id || !this.leads) return this.transfer(to, options)
+    const { clock } = this.#context
+    const { signal } = options
+    const timeoutMs = timeoutOf(options)
+    const begunAt = clock.now()
+    await this.#checkWilling(to, { signal, timeoutMs: Math.min(timeoutMs, ASK_MS) })
+    // A driver that has stopped would never answer.
+    this.#checkOpen()
+    const passedMs = clock.now() - begunAt
+    const leftMs = passedMs === 0 ? timeoutMs : Math.max(1, timeoutMs - passedMs)
+    await this.transfer(to, { signal, timeoutMs: leftMs })
+  }
+
+  /** A host that should not lead would transfer leadership at once, perhaps back to the sender. */
+  async #checkWilling(to: NodeId, options: CallOptions): Promise<void> {
+    const { calls, reachable } = this.#context
+    if (!reachable(to)) return
+    const readiness = await readinessOf(to, this.group, calls.call.bind(calls), options)
+    if (readiness !== 'avoids' && (readiness !== 'cramped' || this.cramped)) return
+    throw new Failure(
+      'CONFLICT',
+      `host ${to} should not lead: it is leaving, its disk is full or its replica has stalled`,
+    )
+  }
+
+  /** See {@link Replica.transferLeadership}; also while the replica is closing. */
+  transfer(to: NodeId | undefined, options: CallOptions): Promise<void> {
+    return this.#callsOf().transferLeadership(to, options)
+  }
+
+  async takeSnapshot(options: AbortOptions = {}): Promise<LogIndex> {
+    this.#checkOpen()
+    return this.#driver.takeSnapshot(options)
+  }
+
+  async refill(options: CallOptions = {}): Promise<LogIndex> {
+    this.#checkOpen()
+    await this.#callsOf().refill(options)
+    return this.#driver.installedIndex
+  }
+
+  get leads(): boolean {
+    return this.#driver.running && this.#role === 'leader'
+  }
+
+  get avoidsLeading(): boolean {
+    if (this.full || this.#driver.stalls.isStalled || this.#driver.stalls.wasSlow) return true
+    if (!this.cramped && this.#leaving?.draining !== true) return false
+    // The core may transfer leadership at once, and pending calls would then end without an
+    // outcome.
+    return !this.leads || (this.#proposals?.size ?? 0) === 0
+  }
+
+  get cramped(): boolean {
+    return this.full || this.#context.storage.spaceLow
+  }
+
+  canLead(): Readiness {
+    if (this.#status !== 'open' || this.#leaving?.draining || this.full) return 'avoids'
+    if (this.#driver.stalls.isStalled) return 'avoids'
+    if (!this.#membership.voters.includes(this.id)) return 'no'
+    return this.cramped ? 'cramped' : 'yes'
+  }
+
+  pending(): Promise<void> | undefined {
+    if (!this.#driver.running || this.#proposals === undefined || this.#proposals.size === 0) return
+    return this.#proposals.empty()
+  }
+
+  drain(options: AbortOptions = {}): Promise<void> {
+    return this.#leavingOf().drain(options)
+  }
+
+  close(options: AbortOptions = {}): Promise<void> {
+    this.#closing ??= this.#closeOrderly(options)
+    return this.#closing
+  }
+
+  release(): Promise<void> {
+    this.#releasing ??= this.#release()
+    return this.#releasing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  async #closeOrderly(options: AbortOptions): Promise<void> {
+    if (this.#status === 'open') this.#status = 'closing'
+    await this.drain(options)
+    const { clock, closeTimeoutMs, logger } = this.#context
+    const onLate = (error: unknown): void =>
+      logger.warn({ group: this.group, error }, 'a replica failed to close after the deadline')
+    const how = await within(clock, this.release(), closeTimeoutMs, options, onLate)
+    if (how !== 'late') return
+    throw new Failure(
+      'TIMEOUT',
+      `disk or state machine of group "${this.group}" did not finish in ${closeTimeoutMs} ms`,
+    )
+  }
+
+  async #release(): Promise<void> {
+    this.#status = 'closing'
+    if (this.failure === undefined) this.#stop(new Failure('CLOSED', 'the replica was closed'))
+    try {
+      await this.#driver.close()
+    } finally {
+      this.#events?.clear()
+      this.#status = 'closed'
+      this.#context.onClosed(this)
+    }
+  }
+
+  #leavingOf(): Leaving {
+    this.#leaving ??= new Leaving(this.#context, this)
+    return this.#leaving
+  }
+
+  /** A leader with a full disk looks for a successor. */
+  #checkRoom(): void {
+    if (this.leads && this.cramped) this.#leavingOf().checkRoom()
+  }
+
+  #callsOf(): CoreCalls {
+    this.#calls ??= new CoreCalls(
+      this.#context.clock,
+      () => ++this.#lastCallId,
+      (input) => this.#driver.drive(input),
+    )
+    return this.#calls
+  }
+
+  #checkOpen(): void {
+    if (this.#status !== 'open') {
+      throw this.failure ?? new Failure('CLOSED', `the replica of group "${this.group}" is closed`)
+    }
+  }
+
+  onAnswers({
+    reads,
+    completed,
+    rejected,
+  }: Pick<Effects, 'reads' | 'completed' | 'rejected'>): void {
+    for (const { id, index } of reads) this.#barriers?.ready(id, index)
+    for (const { id, membership = this.consensus().membership } of completed) {
+      this.#calls?.complete(id, membership)
+    }
+    for (const rejection of rejected) this.#reject(rejection)
+  }
+
+  onResult(sequence: number, result: Uint8Array): void {
+    this.#proposals?.applied(sequence, result)
+  }
+
+  onApplied(index: LogIndex): void {
+    this.#barriers?.applied(index)
+  }
+
+  onSnapshot(event: ReplicaEvents['snapshot']): void {
+    this.#events?.emit('snapshot', event)
+  }
+
+  onFull(full: boolean): void {
+    this.full = full
+    const { logger } = this.#context
+    if (!full) return logger.info({ group: this.group }, 'the disk has room again')
+    logger.error(
+      { group: this.group },
+      'the disk is full: proposals are refused until there is room',
+    )
+    this.#checkRoom()
+  }
+
+  #reject({ id, code, reason, leader }: Rejection): void {
+    const error = new Failure(code, reason, { details: leader === undefined ? {} : { leader } })
+    if (this.#proposals?.rejectBatch(id, error) || this.#barriers?.rejectRound(id, error)) return
+    this.#calls?.reject(id, error)
+    if (code === 'NOT_LEADER') this.#doubt(leader)
+  }
+
+  /** A request for the leader arrived here: in a hibernating group, the leader may be down. */
+  #doubt(peer: NodeId | undefined): void {
+    if (peer !== undefined) this.#driver.drive({ type: 'peerUnreachable', peer })
+  }
+
+  /**
+   * Hands proposals and reads of this turn to the core, once for all of them; what exceeds one batch
+   * waits for the next turn, so that other groups have theirs.
+   */
+  #flushSoon(): void {
+    if (this.#flushing) return
+    this.#flushing = true
+    this.#context.clock.defer(() => {
+      this.#flushing = false
+      const driver = this.#driver
+      if (!driver.running) return
+      const nextId = (): CallId => ++this.#lastCallId
+      const batch = this.#proposals?.take(nextId)
+      if (batch !== undefined) driver.drive({ type: 'propose', ...batch })
+      const rounds = this.#barriers?.take(nextId) ?? []
+      for (const { id, mode } of rounds) {
+        driver.drive({ type: 'read', id, mode: this.#context.suspensions.modeOf(mode) })
+      }
+      if (this.#proposals?.waiting) this.#flushSoon()
+    })
+  }
+
+  onStatusChanged(): void {
+    const { role, leader, epoch, membership } = this.consensus()
+    const before = this.#role
+    const moved = before !== role || this.#leader !== leader || this.#epoch !== epoch
+    const { meters, logger } = this.#context
+    if (leader !== undefined && leader !== this.#leader) meters.leaderChanges.add()
+    if ((before === 'leader') !== (role === 'leader')) {
+      meters.leading.add(role === 'leader' ? 1 : -1)
+    }
+    // A later leader may replace a membership that is not committed by another of the same version.
+    const reshaped =
+      this.#membership.version !== membership.version || !sameMembers(this.#membership, membership)
+    this.#role = role
+    this.#leader = leader
+    this.#epoch = epoch
+    this.#membership = membership
+    if (before === 'leader' && role !== 'leader') this.#onDeposed(leader)
+    if (before !== 'leader') this.#checkRoom()
+    if (moved) {
+      logger.debug({ group: this.group, role, leader, epoch }, 'leadership changed')
+      this.#events?.emit('leadership', { role, leader, epoch })
+    }
+    if (reshaped) this.#events?.emit('membership', membership)
+  }
+
+  #onDeposed(leader: NodeId | undefined): void {
+    const details = leader === undefined ? {} : { leader }
+    this.#proposals?.rejectAll(
+      new Failure('OUTCOME_UNKNOWN', 'leadership was lost before the proposal was committed', {
+        details,
+      }),
+      new Failure('NOT_LEADER', 'this replica no longer leads', { details }),
+    )
+  }
+
+  onFailed(error: QuorateError): void {
+    this.failure = error
+    this.#context.logger.error(
+      { group: this.group, code: error.code, error },
+      'a replica has stopped',
+    )
+    this.#status = 'closing'
+    this.#stop(error)
+    this.#events?.emit('failed', error)
+    this.#context.onFailed(this.group, error)
+  }
+
+  /** Stops the core, and ends all calls that wait for it. */
+  #stop(cause: QuorateError): void {
+    this.#driver.stop(cause)
+    const { meters } = this.#context
+    meters.replicas.add(-1)
+    if (this.#role === 'leader') meters.leading.add(-1)
+    this.#leaving?.close()
+    this.#proposals?.rejectAll(unknownOutcome(cause), cause)
+    this.#barriers?.rejectAll(cause)
+    this.#calls?.rejectAll(unknownOutcome(cause))
+  }
+}
+
+function unknownOutcome(cause: QuorateError): QuorateError {
+  return new Failure('OUTCOME_UNKNOWN', `the replica stopped: ${cause.message}`, { cause })
+}

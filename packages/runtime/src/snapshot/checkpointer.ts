@@ -1,0 +1,194 @@
+// Truncates the log of a durable state machine by flushes and checkpoints, and orders a full snapshot when another
+// replica asks for a checkpoint.
+import type {
+  Clock,
+  DurableStateMachine,
+  NodeId,
+  SnapshotMeta,
+  SnapshotPosition,
+} from '@quorate/core'
+import { encodeUtf8, isQuorateError, QuorateError } from '@quorate/core'
+import { CHECKPOINT_TEXT, isCheckpoint } from './checkpoint.ts'
+import type { SnapshotPolicy } from '../api/host.ts'
+import type { ServedChunks } from './served-chunks.ts'
+import type { SnapshotTakerContext } from './snapshot-taker.ts'
+import { compactionIndex, isSnapshotDue } from './snapshot-taker.ts'
+
+/** What a checkpointer needs of its replica. */
+export interface CheckpointerContext extends SnapshotTakerContext {
+  /** Takes a full snapshot, unless one is being taken. */
+  orderSnapshot(): void
+  /** A flush failed: the replica must stop. */
+  onFailed(error: QuorateError): void
+}
+
+/** What checkpointers share with the others of their host. */
+export interface CheckpointerHost {
+  readonly clock: Clock
+  /** The requests for chunks of all groups. */
+  readonly served: ServedChunks
+}
+
+/** A full snapshot that other replicas are expected to fetch; it is kept with the log after it. */
+interface Hold {
+  since: number
+  until: number
+  /** {@link ServedChunks.count} at its latest progress. */
+  count: number
+  /** The highest offset that each peer has requested. */
+  readonly offsets: Map<NodeId, number>
+}
+
+/** Writes the checkpoints of one replica. */
+export class Checkpointer {
+  readonly #clock: Clock
+  readonly #served: ServedChunks
+  readonly #context: CheckpointerContext
+  readonly #machine: DurableStateMachine
+  readonly #policy: SnapshotPolicy
+  #newest: SnapshotMeta | undefined
+  #entriesSince = 0
+  #bytesSince = 0
+  /** The position of the next checkpoint. */
+  #position: SnapshotPosition | undefined
+  #hold: Hold | undefined
+  #running: Promise<void> | undefined
+  /** Ends the wait for the apply lane, which runs no jobs once it has stopped. */
+  #cancel: (() => void) | undefined
+  #stopped = false
+
+  /** For a replica whose log names the snapshot `newest`. */
+  constructor(
+    { clock, served }: CheckpointerHost,
+    context: CheckpointerContext,
+    machine: DurableStateMachine,
+    policy: SnapshotPolicy,
+    newest: SnapshotMeta | undefined,
+  ) {
+    this.#clock = clock
+    this.#served = served
+    this.#context = context
+    this.#machine = machine
+    this.#policy = policy
+    this.#newest = newest
+  }
+
+  /** Entries have been applied: writes a checkpoint if the policy requires it, or to free the space of a full snapshot. */
+  applied(entries: number, bytes: number): void {
+    this.#entriesSince += entries
+    this.#bytesSince += bytes
+    if (this.#stopped || this.#running !== undefined || this.#isHeld()) return
+    if (!this.#hasFull() && !isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince))
+      return
+    this.#running = this.#context
+      .exclusive(() => this.#write())
+      .catch((error: unknown) => this.#context.onSnapshotFailed(error))
+      .finally(() => (this.#running = undefined))
+  }
+
+  /** The core has made a snapshot the group's. */
+  recorded(snapshot: SnapshotMeta): void {
+    this.#newest = snapshot
+    this.#position = undefined
+    this.#hold = this.#hasFull() ? this.#newHold() : undefined
+  }
+
+  /**
+   * A peer requests a chunk of a snapshot.
+   *
+   * @throws QuorateError `SNAPSHOT_UNAVAILABLE` for a checkpoint; the core offers the full snapshot once it is written
+   */
+  requested(from: NodeId, id: string, offset: number): void {
+    if (isCheckpoint(id)) {
+      if (!this.#hasFull()) this.#context.orderSnapshot()
+      throw new QuorateError('SNAPSHOT_UNAVAILABLE', 'a full snapshot is being prepared')
+    }
+    if (id !== this.#newest?.id) return
+    const hold = (this.#hold ??= this.#newHold())
+    // A peer that starts again and again must not keep the log from being truncated.
+    if (offset <= (hold.offsets.get(from) ?? -1)) return
+    hold.offsets.set(from, offset)
+    // The peer gets as long for the entries that were appended meanwhile as the transfer has taken.
+    const now = this.#clock.now()
+    if (now >= hold.until) hold.since = now
+    hold.until = now + this.#served.silenceMs + (now - hold.since)
+    hold.count = this.#served.count
+  }
+
+  /** Starts no more, and waits for the end of the current one. */
+  async close(): Promise<void> {
+    this.stop()
+    await this.#running
+  }
+
+  /** Starts no more. */
+  stop(): void {
+    this.#stopped = true
+    this.#cancel?.()
+  }
+
+  #hasFull(): boolean {
+    return this.#newest !== undefined && !isCheckpoint(this.#newest.id)
+  }
+
+  #isHeld(): boolean {
+    const hold = this.#hold
+    if (hold === undefined) return false
+    return this.#clock.now() < hold.until || this.#served.mayAwaitTurn(hold.count)
+  }
+
+  #newHold(): Hold {
+    const since = this.#clock.now()
+    const { silenceMs, count } = this.#served
+    return { since, until: since + silenceMs, count, offsets: new Map() }
+  }
+
+  async #write(): Promise<void> {
+    const position = await new Promise<SnapshotPosition | undefined>((resolve) => {
+      this.#cancel = () => resolve(undefined)
+      this.#context.between(() => resolve(this.#flush()))
+    })
+    if (position === undefined || this.#stopped) return
+    const writer = await this.#context.log.snapshotWriter(position)
+    try {
+      await writer.write(encodeUtf8(CHECKPOINT_TEXT))
+      const checkpoint = await writer.finish()
+      if (!isCheckpoint(checkpoint.id)) {
+        throw new QuorateError(
+          'NOT_SUPPORTED',
+          'a durable state machine needs a storage that names snapshots by snapshotId',
+        )
+      }
+      this.#context.onSnapshotTaken(checkpoint, compactionIndex(this.#policy, checkpoint.index))
+    } finally {
+      await writer.close()
+    }
+  }
+
+  /**
+   * Flushes and returns the position of the checkpoint, which is an earlier one than the flushed state. A core only accepts
+   * a snapshot that is later than its newest, and a group without a leader cannot append an entry to allow a full one.
+   */
+  async #flush(): Promise<SnapshotPosition | undefined> {
+    if (this.#stopped || this.#isHeld()) return undefined
+    const current = this.#context.position()
+    if (current.index <= (this.#newest?.index ?? 0)) return undefined
+    const position = (this.#position ??= current)
+    if (position.index === current.index) return undefined
+    this.#position = undefined
+    this.#entriesSince = 0
+    this.#bytesSince = 0
+    try {
+      await this.#machine.flush(current.index)
+      return position
+    } catch (cause) {
+      const message = 'the state machine could not flush; restart the host once its disk works'
+      this.#context.onFailed(
+        isQuorateError(cause)
+          ? cause
+          : new QuorateError('STATE_MACHINE_FAILED', message, { cause }),
+      )
+      return undefined
+    }
+  }
+}

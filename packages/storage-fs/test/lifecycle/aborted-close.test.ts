@@ -1,0 +1,89 @@
+// A close that is aborted while the segment is being changed: the change goes on for a while, and each file must
+// still be closed exactly once. A second close of a descriptor would close whichever file has its number by then.
+import { crashFs } from '@quorate/sim'
+import { expect, it } from 'vitest'
+import type { LogPipe } from '../../src/pipe/log-pipe.ts'
+import { entry, settled } from '../support/samples.ts'
+import { Store, store } from '../support/stores.ts'
+
+/** Makes a pipe finish its jobs before it closes, as the writer thread does. */
+function finishing(pipe: LogPipe): LogPipe {
+  const close = pipe.close.bind(pipe)
+  pipe.close = async () => {
+    await pipe.run([])
+    await settled()
+    await close()
+  }
+  return pipe
+}
+
+it.each([
+  ['drops', (pipe: LogPipe): LogPipe => pipe],
+  ['finishes', finishing],
+])('closes each file once, at whichever step, if the pipe %s its jobs', async (_, adapt) => {
+  for (let abortsAt = 0; abortsAt < 30; abortsAt++) {
+    const fs = crashFs()
+    const open = fs.open.bind(fs)
+    const closes: { path: string; count: number }[] = []
+    fs.open = (path, flags) => {
+      const file = open(path, flags)
+      const close = file.close.bind(file)
+      const counted = { path, count: 0 }
+      closes.push(counted)
+      file.close = () => {
+        counted.count++
+        close()
+      }
+      return file
+    }
+    const one = new Store({}, fs)
+    one.adapt = adapt
+    await one.open()
+    const steps: (() => void)[] = []
+    one.pace = () => new Promise((resolve) => void steps.push(resolve))
+    const written = Promise.allSettled(
+      [1, 2, 3].map((index) => one.write({ append: [entry(index, 9000)] })),
+    )
+    // The latest step first: the spare segment is then still being built when it is needed.
+    const step = async (): Promise<void> => {
+      steps.pop()?.()
+      await settled()
+    }
+    for (let done = 0; done < abortsAt; done++) await step()
+    const closed = one.storage.close({ signal: AbortSignal.abort() })
+    await settled()
+    while (steps.length > 0) await step()
+    await Promise.all([closed, written])
+    expect(
+      closes.filter(({ count }) => count !== 1),
+      `step ${abortsAt}`,
+    ).toEqual([])
+  }
+})
+
+it('leaves the directory to the next storage, at whichever step', async () => {
+  for (let abortsAt = 0; abortsAt < 30; abortsAt++) {
+    const one = await store()
+    const steps: (() => void)[] = []
+    one.pace = () => new Promise((resolve) => void steps.push(resolve))
+    const written = Promise.allSettled(
+      [1, 2, 3].map((index) => one.write({ append: [entry(index, 9000)] })),
+    )
+    const step = async (): Promise<void> => {
+      steps.shift()?.()
+      await settled()
+    }
+    for (let done = 0; done < abortsAt; done++) await step()
+    const closed = one.storage.close({ signal: AbortSignal.abort() })
+    await settled()
+    while (one.storage.status !== 'closed') await step()
+    await Promise.all([closed, written])
+
+    const next = await store({}, one.fs)
+    const late: string[] = []
+    one.fs.hook = ({ name, path }) => void late.push(`${name} ${path}`)
+    while (steps.length > 0) await step()
+    await store({}, next.crashed())
+    expect(late, `step ${abortsAt}`).toEqual([])
+  }
+})

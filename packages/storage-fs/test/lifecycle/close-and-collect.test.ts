@@ -1,0 +1,34 @@
+// A close that waits for a vote, while old segments wait for a quiet moment: the answer to the vote is the signal for
+// both, and only one of them may write the log at a time.
+import { createRandom } from '@quorate/core'
+import { crashFs } from '@quorate/sim'
+import { expect, it } from 'vitest'
+import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
+import { ALGORITHM, entry, opened, segmentCount, settled, snapshotAt } from '../support/samples.ts'
+
+it.each([1, 2, 3, 4, 5, 6, 7, 8])('keeps the entries that are moved (seed %s)', async (seed) => {
+  const fs = crashFs()
+  const random = createRandom(seed)
+  const storage = storageOver(fs, random, {}, async () => {
+    for (let turns = random.below(4); turns > 0; turns--) await settled()
+  })
+  await storage.open(contextWith(new HandClock()))
+  const [quiet, busy] = [storage.group('quiet', ALGORITHM), storage.group('busy', ALGORITHM)]
+  // Each segment has one small entry that stays needed.
+  let last = 0
+  while (segmentCount(fs) < 5) {
+    last++
+    await busy.write({ seq: last, append: [entry(last, 9000)] })
+    await quiet.write({ seq: last, append: [entry(last, 8)] })
+  }
+  const snapshot = await snapshotAt(busy, last)
+  await busy.write({ seq: last + 1, append: [], snapshot, compactTo: last })
+  const vote = quiet.write({ seq: last + 1, append: [], hardState: Uint8Array.of(1) })
+  // Nothing waits for the close of a log first: it ends after the vote, when the collection has begun.
+  await Promise.all([quiet.close(), busy.close(), storage.close(), vote])
+  const again = await opened(fs.afterCrash(fs.effects))
+  const { tail } = await again.group('quiet', ALGORITHM).load()
+  expect(tail).toEqual(Array.from({ length: last }, (_, at) => entry(at + 1, 8)))
+  expect(again.recovery?.tail).toBe('closed')
+  await again.close()
+})

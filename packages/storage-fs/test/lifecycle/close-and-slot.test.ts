@@ -1,0 +1,43 @@
+// A close while a slot of `meta` is written again without the ballast. The close must not take the other slot
+// meanwhile: that is the only whole one if the second attempt fails too.
+import { expect, it } from 'vitest'
+import { ALGORITHM, failure, settled } from '../support/samples.ts'
+import { store } from '../support/stores.ts'
+
+it.each([0, 1, 2, 3, 4, 5])(
+  'keeps a whole slot on a full disk, if it is closed at step %i of a marker',
+  async (closesAt) => {
+    const one = await store({ ballastBytes: 16_384, markerIdleMs: 50 })
+    const hardState = new Uint8Array(500).fill(1)
+    const gone = one.storage.group('gone', ALGORITHM)
+    await gone.write({ seq: 1, append: [], hardState: new Uint8Array(400).fill(2) })
+    await gone.close()
+    await one.write({ hardState })
+    // The next slot differs from both on the disk in more than its first sector.
+    await one.storage.drop('gone')
+    expect(one.fs.readdir('/data')).toContain('ballast')
+
+    let writes = 0
+    one.fs.hook = ({ name, path }) => {
+      if (name !== 'writev' || !path.endsWith('/meta')) return undefined
+      if (++writes % 2 === 0) throw failure('ENOSPC')
+      return 512
+    }
+    const steps: (() => void)[] = []
+    one.pace = () => new Promise((resolve) => void steps.push(resolve))
+    const step = async (): Promise<void> => {
+      steps.shift()?.()
+      await settled()
+    }
+    await one.clock.pass(50)
+    for (let done = 0; done < closesAt; done++) await step()
+    const closed = Promise.allSettled([one.storage.close()])
+    await settled()
+    while (steps.length > 0) await step()
+    await closed
+    one.fs.hook = undefined
+
+    const next = await store({}, one.fs)
+    expect((await next.log.load()).hardState).toEqual(hardState)
+  },
+)

@@ -1,0 +1,157 @@
+// Where systems differ: what a path is, which directories may be listed, and what a block of a disk is.
+import {
+  chmodSync,
+  chownSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join, win32 } from 'node:path'
+import { noMetrics, silentLogger, systemClock } from '@quorate/core'
+import { describe, expect, it } from 'vitest'
+import { makeDirectories } from '../../src/files/directories.ts'
+import { blockBytes, freeSpace } from '../../src/files/free-space.ts'
+import type { Fs } from '../../src/files/fs.ts'
+import { nodeFs } from '../../src/node-fs.ts'
+import { fsStorage, salvageStore } from '../../src/index.ts'
+import { failure } from '../support/samples.ts'
+
+/** Directories alone; what `refuses` names can be passed through and not opened. */
+function directories(there: readonly string[], refuses: readonly string[] = []) {
+  const made = new Set(there)
+  const synced: string[] = []
+  const check = (path: string): void => {
+    if (!made.has(path)) throw failure('ENOENT')
+    if (refuses.includes(path)) throw failure('EACCES')
+  }
+  const fs = {
+    ...nodeFs,
+    readdir(path: string) {
+      check(path)
+      return []
+    },
+    mkdir: (path: string) => void made.add(path),
+    syncDir(path: string) {
+      check(path)
+      synced.push(path)
+    },
+  } satisfies Fs
+  return { fs, synced, made: () => [...made].slice(there.length) }
+}
+
+describe('the directory of a storage', () => {
+  it('is made with those above it on Windows', () => {
+    const { fs, made, synced } = directories(['C:\\', 'C:\\data'])
+    makeDirectories(fs, 'C:\\data\\quorate\\a', win32.dirname)
+    expect(made()).toEqual(['C:\\data\\quorate', 'C:\\data\\quorate\\a'])
+    expect(synced).toEqual(['C:\\', 'C:\\data', 'C:\\data\\quorate'])
+  })
+
+  it('is not looked for for ever where a drive is missing', () => {
+    const { fs } = directories([])
+    const refuses: Fs = {
+      ...fs,
+      mkdir() {
+        throw failure('ENOENT')
+      },
+    }
+    expect(() => makeDirectories(refuses, 'Z:\\data', win32.dirname)).toThrow('ENOENT')
+  })
+
+  it('may be made with that of another host at the same time', () => {
+    const { fs, made } = directories(['/'])
+    const contested: Fs = {
+      ...fs,
+      mkdir(path) {
+        fs.mkdir(path)
+        if (path === '/data') throw failure('EEXIST')
+      },
+    }
+    makeDirectories(contested, '/data/a')
+    expect(made()).toEqual(['/data', '/data/a'])
+  })
+
+  it('may be below one that only lets pass', () => {
+    const { fs, made } = directories(['/', '/srv', '/srv/me'], ['/srv'])
+    makeDirectories(fs, '/srv/me/data')
+    expect(made()).toEqual(['/srv/me/data'])
+  })
+
+  it('may be mounted below a file system that has no sync, but not below one whose sync fails', () => {
+    const syncedBelow = (code: string): readonly string[] => {
+      const { fs, synced } = directories(['/', '/var'])
+      const syncDir = (path: string): void => {
+        if (path === '/') throw failure(code)
+        fs.syncDir(path)
+      }
+      makeDirectories({ ...fs, syncDir }, '/var/data')
+      return synced
+    }
+    expect(syncedBelow('EINVAL')).toEqual(['/var'])
+    expect(syncedBelow('EROFS')).toEqual(['/var'])
+    expect(() => syncedBelow('EIO')).toThrow('EIO')
+  })
+
+  // Only root can make a directory of another user, and then has to become one that may not list it.
+  it.skipIf(process.getuid?.() !== 0)('may be below one of mode 0711, for the system too', () => {
+    const nobody = 65_534
+    const home = mkdtempSync(join(tmpdir(), 'quorate-home-'))
+    const own = join(home, 'me')
+    mkdirSync(own)
+    chownSync(own, nobody, nobody)
+    chmodSync(home, 0o711)
+    process.seteuid?.(nobody)
+    try {
+      expect(() => readdirSync(home)).toThrow('EACCES')
+      makeDirectories(nodeFs, join(own, 'data'))
+      expect(readdirSync(own)).toEqual(['data'])
+    } finally {
+      process.seteuid?.(0)
+      rmSync(home, { recursive: true })
+    }
+  })
+})
+
+// Only root can leave files that another user cannot open.
+it.skipIf(process.getuid?.() !== 0)(
+  'a store that root repairs stays that of its owner',
+  async () => {
+    const nobody = 65_534
+    const directory = mkdtempSync(join(tmpdir(), 'quorate-owner-'))
+    chownSync(directory, nobody, nobody)
+    try {
+      const storage = fsStorage(directory, { segmentBytes: 16_384, ballastBytes: 0 })
+      const context = { cluster: 'test', host: 'a', clock: systemClock() }
+      await storage.open({ ...context, logger: silentLogger, metrics: noMetrics })
+      await storage.close()
+      await salvageStore(directory, { dryRun: false })
+      const files = readdirSync(directory, { recursive: true, encoding: 'utf8' })
+      expect(files).toContain(join('log.broken', '0000000001.seg'))
+      expect(files.filter((name) => lstatSync(join(directory, name)).uid !== nobody)).toEqual([])
+    } finally {
+      rmSync(directory, { recursive: true })
+    }
+  },
+)
+
+describe('the room on a disk', () => {
+  const counts = { bsize: 1_048_576, blocks: 1000, bavail: 500 }
+
+  it.each([
+    ['as the system says', { ...counts, frsize: 4096 }, undefined, 4096],
+    ['as the size of a block, where that is one', { ...counts, bsize: 4096 }, undefined, 4096],
+    ['as `df` says, where it is the size of a transfer', counts, 3996, 4096],
+    ['as well as can be, where nothing says', counts, undefined, 1_048_576],
+  ])('is counted %s', (_how, given, kibibytes, expected) => {
+    expect(blockBytes(given, () => kibibytes)).toBe(expected)
+  })
+
+  it('is less than all of it', () => {
+    const { freeBytes, totalBytes } = freeSpace(tmpdir())
+    expect(freeBytes).toBeGreaterThan(0)
+    expect(freeBytes).toBeLessThanOrEqual(totalBytes)
+  })
+})

@@ -1,0 +1,22 @@
+// A segment of the largest size, on a file that has only a size.
+import { expect, it } from 'vitest'
+import { SEGMENT_BYTES_MAX } from '../../src/format/layout.ts'
+import { SegmentChain } from '../../src/log/segment-chain.ts'
+
+it('restores no room beyond what a start reads of a segment', () => {
+  const offset = SEGMENT_BYTES_MAX - 1000
+  let size = offset
+  const file = {
+    size: () => size,
+    sync: () => {},
+    writev([bytes]: readonly Uint8Array[], position: number): number {
+      size = position + bytes!.length
+      return bytes!.length
+    },
+  }
+  const log = { segments: [{ header: { store: new Uint8Array(16), seq: 1 }, file }], offset }
+  const parts = [{ segmentBytes: SEGMENT_BYTES_MAX }, log] as unknown
+  const chain = new SegmentChain(...(parts as ConstructorParameters<typeof SegmentChain>))
+  chain.restoreRoom()
+  expect(chain.size).toBe(SEGMENT_BYTES_MAX)
+})

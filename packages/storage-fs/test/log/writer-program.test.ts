@@ -1,0 +1,29 @@
+// The program of the writing thread is kept as text, made of writer-thread.ts: a function that is turned to
+// text at run time is another one once a bundler has renamed its helpers or a tool has put counters into it.
+// QUORATE_REWRITE=1 writes it anew.
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { transformSync } from 'esbuild'
+import { expect, it } from 'vitest'
+
+const source = join(import.meta.dirname, '../../src/pipe')
+
+function programOf(text: string): string {
+  const { code } = transformSync(text, { loader: 'ts', target: 'node20' })
+  return `${code.replace('export function', 'function').trim()}\nwriterThread();\n`
+}
+
+const HEAD = `// The program of the thread that writes, as the text that a worker runs. Made of writer-thread.ts by
+// test/writer-program.test.ts with QUORATE_REWRITE=1: change that file, not this one.
+
+/** The program of the thread. */
+export const writerProgram: string = `
+
+it('is what writer-thread.ts says', () => {
+  const program = programOf(readFileSync(join(source, 'writer-thread.ts'), 'utf8'))
+  const quoted = program.replaceAll('\\', '\\\\').replaceAll('`', '\\`').replaceAll('${', '\\${')
+  const text = `${HEAD}\`${quoted}\`\n`
+  const file = join(source, 'writer-program.ts')
+  if (process.env['QUORATE_REWRITE'] === '1') writeFileSync(file, text)
+  expect(readFileSync(file, 'utf8')).toBe(text)
+})

@@ -1,0 +1,148 @@
+// The cut of a log, as the last resort that it is: it ends with a store that opens, what it promises to
+// keep is kept, and where it was interrupted it can be made again.
+import { crc32c, isQuorateError } from '@quorate/core'
+import { expect, it } from 'vitest'
+import type { CrashFs } from '@quorate/sim'
+import { crashFs } from '@quorate/sim'
+import { repairStoreOn } from '../../src/repair/cut.ts'
+import { verifyStoreOn } from '../../src/repair/inspect.ts'
+import { salvageStoreOn } from '../../src/repair/salvage.ts'
+import { ALGORITHM, entry, opened, workOn } from '../support/samples.ts'
+import { damage, flip, positionOf, recordsIn, store, storeWith } from '../support/stores.ts'
+
+async function lastIndexOf(fs: CrashFs): Promise<number | string> {
+  fs.endProcess()
+  try {
+    const storage = await opened(fs)
+    const { lastIndex } = await storage.group('g', ALGORITHM).load()
+    await storage.close()
+    return lastIndex
+  } catch (error) {
+    return isQuorateError(error) ? error.message : String(error)
+  }
+}
+
+/** Forty entries in four segments. */
+async function filled(): Promise<CrashFs> {
+  const fs = crashFs()
+  const storage = await opened(fs)
+  const log = storage.group('g', ALGORITHM)
+  for (let index = 1; index <= 40; index++) await log.write({ seq: index, append: [entry(index)] })
+  await storage.close()
+  fs.endProcess()
+  return fs.afterCrash(fs.effects)
+}
+
+/** What a file holds, as a checksum. */
+function contentOf(fs: CrashFs, path: string): number {
+  const file = fs.open(path, 'r')
+  const bytes = new Uint8Array(file.size())
+  file.read(bytes, 0)
+  file.close()
+  return crc32c(bytes)
+}
+
+it('opens a store whose last segment is missing, cut where verify says', async () => {
+  const fs = await filled()
+  fs.unlink('/data/log/0000000004.seg')
+  const [finding] = verifyStoreOn(fs, '/data').findings
+  repairStoreOn(fs, '/data', finding!.position!)
+  expect(await lastIndexOf(fs)).toBe(36)
+})
+
+it('keeps the files as they were, also where it is made twice', async () => {
+  const fs = await filled()
+  const names = ['0000000003.seg', '0000000004.seg']
+  const originals = names.map((name) => contentOf(fs, `/data/log/${name}`))
+  // A wrong position first, and then the right one.
+  const { kept } = repairStoreOn(fs, '/data', 25_000)
+  expect(kept).toEqual(names.map((name) => `/data/log/${name}.broken`))
+  repairStoreOn(fs, '/data', 30_000)
+  expect(kept.map((path) => contentOf(fs, path))).toEqual(originals)
+  expect(fs.openFiles).toBe(0)
+})
+
+it('can be made again after a crash', async () => {
+  const fs = await filled()
+  const whole = fs.afterCrash([])
+  repairStoreOn(whole, '/data', 26_000)
+  const expected = await lastIndexOf(whole)
+  const states: CrashFs[] = []
+  fs.hook = () => void states.push(fs.afterCrash([]), fs.afterCrash(fs.effects))
+  repairStoreOn(fs, '/data', 26_000)
+  for (const state of states) {
+    const names = state.readdir('/data/log').join()
+    repairStoreOn(state, '/data', 26_000)
+    expect(`${names}: ${await lastIndexOf(state)}`).toBe(`${names}: ${expected}`)
+  }
+})
+
+/** Expects that a cut at the first finding of a check is refused, and changes nothing. */
+function expectRefusal(fs: CrashFs): void {
+  const [finding] = verifyStoreOn(fs, '/data').findings
+  const before = fs.signature()
+  expect(() => repairStoreOn(fs, '/data', finding!.position!)).toThrow(
+    expect.objectContaining({ code: 'INVALID_ARGUMENT' }),
+  )
+  expect([fs.signature(), fs.openFiles]).toEqual([before, 0])
+}
+
+it('is refused at an entry that a salvage has recorded as lost: sound groups follow it', async () => {
+  const host = await storeWith(1)
+  await host.storage.group('other', ALGORITHM).write({ seq: 1, append: [entry(1)] })
+  const fs = await (await host.append(2, 5)).closed()
+  flip(fs, positionOf(fs, 'entry', 4))
+  salvageStoreOn(fs, '/data', { dryRun: false })
+  expectRefusal(fs)
+})
+
+it('is refused before the only record that names a group', async () => {
+  const host = await store()
+  await workOn(host.log, 44)
+  const fs = await host.closed()
+  const [first] = recordsIn(fs)
+  const state = positionOf(fs, 'state')
+  const early = recordsIn(fs).findLast(({ type, position }) => type === 'entry' && position < state)
+  expect(early!.position).toBeGreaterThan(first!.position)
+  damage(fs, 'entry', early!.index)
+  expectRefusal(fs)
+})
+
+it('is made after earlier damage, which a salvage can then repair', async () => {
+  const fs = await filled()
+  const position = positionOf(fs, 'entry', 30)
+  flip(fs, positionOf(fs, 'entry', 5))
+  repairStoreOn(fs, '/data', position)
+  const { groups } = salvageStoreOn(fs, '/data', { dryRun: true })
+  expect(groups).toMatchObject([{ lastIndex: 29, faulty: [{ first: 5, last: 5 }] }])
+})
+
+it('shows damage that was replaced behind it, which a second cut removes', async () => {
+  const host = await store()
+  for (let index = 1; index <= 40; index++) {
+    const hardState = index % 20 === 0 ? Uint8Array.of(index) : undefined
+    await host.write({ append: [entry(index)], hardState })
+  }
+  const fs = await host.closed()
+  const positions = [damage(fs, 'entry', 30), damage(fs, 'hard-state')]
+  for (const position of positions) {
+    const found = verifyStoreOn(fs, '/data').findings.filter(({ kind }) => kind === 'damage')
+    expect(found).toMatchObject([{ position }])
+    repairStoreOn(fs, '/data', position)
+  }
+  expect(await lastIndexOf(fs)).toBe(19)
+})
+
+it.each([false, true])('keeps the hard state from before a cut (salvage: %s)', async (salvages) => {
+  const host = await store()
+  // The hard state stands for a commit index.
+  for (let index = 1; index <= 40; index++)
+    await host.write({ append: [entry(index)], hardState: Uint8Array.of(index) })
+  const fs = await host.closed()
+  const position = positionOf(fs, 'entry', 30)
+  if (salvages) flip(fs, positionOf(fs, 'entry', 5))
+  repairStoreOn(fs, '/data', position)
+  if (salvages) salvageStoreOn(fs, '/data', { dryRun: false })
+  const { lastIndex, hardState } = await (await store({ onDamage: 'repair' }, fs)).log.load()
+  expect([lastIndex, hardState?.[0]]).toEqual([29, 29])
+})

@@ -1,0 +1,52 @@
+// The reserve and the next segment are made in the background. A failure there leaves no file that only takes space.
+import { describe, expect, it } from 'vitest'
+import { failure, settled, snapshotAt } from '../support/samples.ts'
+import { Store, failing, storeWith } from '../support/stores.ts'
+
+const BYTES = 16_384
+
+// As on NFS, where a close writes what is left.
+describe('a close that reports a full disk', () => {
+  it('does not fail the storage, for the reserve', async () => {
+    const one = new Store({ ballastBytes: BYTES })
+    failing(one.fs, 'close', 'EDQUOT', /ballast/)
+    await one.open()
+    await one.append(1, 3)
+    await one.storage.close()
+    expect(one.fs.openFiles).toBe(0)
+  })
+
+  it('does not keep an unfinished segment', async () => {
+    const one = new Store()
+    one.fs.hook = ({ name, path }) => {
+      if (['sync', 'close'].includes(name) && path.includes('spare')) throw failure('EDQUOT')
+    }
+    await one.open()
+    expect(one.fs.readdir('/data/log')).toEqual(['0000000001.seg'])
+    await one.storage.close()
+  })
+})
+
+it('leaves no reserve behind that a full disk would not give up', async () => {
+  const one = new Store({ ballastBytes: BYTES })
+  // After the recovery, which syncs that directory too.
+  one.adapt = (pipe) => {
+    failing(one.fs, 'syncDir', 'EMFILE', /^\/data$/)
+    return pipe
+  }
+  await one.open()
+  const bytes = one.fs.readdir('/data').includes('ballast') ? BYTES : 0
+  expect(one.watch.last('quorate_storage_ballast_bytes')).toBe(bytes)
+  await one.storage.close()
+})
+
+it('gives the reserve up at the next attempt, where it could not be removed', async () => {
+  const one = await storeWith(1, { ballastBytes: 16_384 })
+  await settled()
+  one.fs.freeBytes = 0
+  failing(one.fs, 'unlink', 'EIO', /ballast$/)
+  await expect(snapshotAt(one.log, 1)).rejects.toMatchObject({ code: 'NO_SPACE' })
+  one.fs.hook = undefined
+  expect((await snapshotAt(one.log, 1)).index).toBe(1)
+  await one.storage.close()
+})
