@@ -115,7 +115,7 @@ async function follow(commands, folder, tools) {
     return 'the tests of the new service pass, and it ends with npm'
   }
   if (!existsSync(join(folder, 'node_modules', 'quorate'))) {
-    copyFileSync(join(root, 'tests', 'integration', 'test', program), join(folder, program))
+    copyFileSync(join(root, 'tests/integration/test/composition', program), join(folder, program))
     return (await run(`node ${program} ${await freePort()}`, folder)).trim()
   }
   const result = await useCommand(folder, tools)

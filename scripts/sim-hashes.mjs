@@ -26,7 +26,7 @@ await main(async () => {
   try {
     const outfile = join(folder, 'hashes.mjs')
     await build({
-      entryPoints: [join(root, 'tests', 'integration', 'test', 'sim-hashes.ts')],
+      entryPoints: [join(root, 'tests/integration/test/simulation/hosts/hashes.ts')],
       outfile,
       bundle: true,
       format: 'esm',

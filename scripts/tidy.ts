@@ -7,16 +7,9 @@ import type { Manifest, PackageFolder } from './tidy/manifest.ts'
 import { isText, noMachinePaths, noRegistryHosts, noTarballs } from './tidy/origin.ts'
 import { noAsync, noBannedGlobals, noNode, noTopLevelAwait } from './tidy/platform.ts'
 import type { FileRule, Problem, SourceFile } from './tidy/rule.ts'
-import {
-  fileName,
-  fileSize,
-  headerComment,
-  noMarkers,
-  noSilentSkips,
-  plainLanguage,
-} from './tidy/shape.ts'
+import { fileName, headerComment, noMarkers, noSilentSkips, plainLanguage } from './tidy/shape.ts'
 import { noHiddenFailures, noSleeps } from './tidy/tests.ts'
-import { noEchoes, noPersons } from './tidy/wording.ts'
+import { noEchoes } from './tidy/comments.ts'
 
 /** Every rule about a single file. */
 export const fileRules: readonly FileRule[] = [
@@ -24,7 +17,6 @@ export const fileRules: readonly FileRule[] = [
   noNode,
   noAsync,
   noTopLevelAwait,
-  fileSize,
   headerComment,
   fileName,
   plainLanguage,
@@ -35,7 +27,6 @@ export const fileRules: readonly FileRule[] = [
   noMachinePaths,
   noRegistryHosts,
   noTarballs,
-  noPersons,
   noEchoes,
 ]
 

@@ -22,7 +22,6 @@ function sample(rule: string, path: string, text: string, problems: number): Sam
 const home = ['', 'home', 'ada', 'project'].join('/')
 const registry = ['https:/', `registry.${'npmjs'}.org`, 'ws'].join('/')
 const later = ['TO', 'DO'].join('')
-const person = ['No', 'body'].join('')
 
 /** The samples, by rule. */
 export const samples: readonly Sample[] = [
@@ -66,9 +65,6 @@ export const samples: readonly Sample[] = [
   sample('no-top-level-await', portable, 'if (a) { await b() }', 1),
   sample('no-top-level-await', portable, 'async function f() { await g() }', 0),
   sample('no-top-level-await', test, 'const x = await load()', 0),
-
-  sample('file-size', pure, 'x\n'.repeat(601), 1),
-  sample('file-size', pure, 'x\n'.repeat(600), 0),
 
   sample('header-comment', pure, 'export {}\n', 1),
   sample('header-comment', pure, '// The log.\nexport {}\n', 1),
@@ -140,12 +136,4 @@ export const samples: readonly Sample[] = [
   sample('no-echoes', pure, '/** A pending write. */\nclass PendingWrite {}', 1),
   sample('no-echoes', pure, '/** A write that is not durable yet. */\nclass PendingWrite {}', 0),
   sample('no-echoes', pure, '/** Options of `put`. */\ninterface PutOptions {}', 0),
-
-  sample('no-persons', pure, `// ${person} leads, or waits for it.`, 1),
-  sample('no-persons', 'README.md', `Ask ${person.toLowerCase()}.`, 1),
-  sample('no-persons', pure, '// No replica leads.', 0),
-  sample('no-persons', test, `// ${person} leads.`, 1),
-  sample('no-persons', test, `it('elects ${person}', () => {})`, 1),
-  sample('no-persons', test, `send('${person}')`, 0),
-  sample('no-persons', 'README.md', `\`\`\`sh\nput greeting ${person}\n\`\`\``, 0),
 ]

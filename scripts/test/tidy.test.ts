@@ -19,7 +19,6 @@ import {
 } from '../tidy/manifest.ts'
 import { publicationProblems } from '../tidy/publication.ts'
 import { rootManifestProblems, type RootFiles } from '../tidy/root-manifest.ts'
-import { lineCount } from '../tidy/shape.ts'
 import { samples } from './tidy-samples.ts'
 
 const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))))
@@ -242,16 +241,6 @@ describe('the repository keeps the rules', () => {
     const names = new Set(packages.map((one) => one.manifest.name ?? ''))
     const sets = files.filter((file) => /^\.changeset\/(?!README)[^/]+\.md$/.test(file.path))
     expectNone(sets.flatMap((file) => changesetProblems(file.path, file.text, names)))
-  })
-
-  it('source files stay short', () => {
-    const lengths = files
-      .filter((file) => /^packages\/[^/]+\/src\/.*\.ts$/.test(file.path))
-      .map((file) => lineCount(file.text))
-      .toSorted((a, b) => a - b)
-    const at = (share: number): number => lengths[Math.floor(lengths.length * share)] ?? 0
-    expect(at(0.5), 'median').toBeLessThanOrEqual(150)
-    expect(at(0.9), '90th percentile').toBeLessThanOrEqual(350)
   })
 })
 

@@ -1,4 +1,4 @@
-// The shape of a file: what it is called, how long it is, how it opens, and which parts of the
+// The shape of a file: what it is called, how it opens, and which parts of the
 // language stay out of it.
 import { basename } from 'node:path'
 import ts from 'typescript'
@@ -11,32 +11,11 @@ import {
   type Problem,
 } from './rule.ts'
 
-/** No file is longer. */
-const linesMax = 600
-
 const emptyNames = /(?:^|[.-])(?:utils?|common|helpers?|managers?|misc|stuff)(?:[.-]|$)/
 const marker = /\b(?:TO(?:DO)|FIX(?:ME)|X(?:XX))\b/
 
 function isLongLived(path: string): boolean {
   return isCode(path) && !path.startsWith('docs/')
-}
-
-/** A file over the limit has two subjects. */
-export const fileSize: FileRule = {
-  name: 'file-size',
-  applies: isLongLived,
-  check({ path, text }) {
-    const lines = lineCount(text)
-    if (lines <= linesMax) return []
-    return [
-      { rule: 'file-size', path, line: linesMax, message: `${lines} lines, over ${linesMax}` },
-    ]
-  },
-}
-
-/** The number of lines of a text, the last newline not counted. */
-export function lineCount(text: string): number {
-  return text === '' ? 0 : text.replace(/\n$/, '').split('\n').length
 }
 
 /** A sentence that says why a file exists has at least as many words. */

@@ -5,9 +5,10 @@ import { createServer } from 'node:net'
 import { availableParallelism } from 'node:os'
 
 const RANGES = Math.min(Math.max(availableParallelism(), 2), 16)
-/** All ranges are below the ephemeral ports. */
-const SIZE = Math.floor(22_000 / RANGES)
-const FIRST = 10_000 + (Number(process.env['VITEST_POOL_ID'] ?? 0) % RANGES) * SIZE
+/** Below the ephemeral ports. `TEST_PORTS=FIRST-LAST` keeps concurrent test runs apart. */
+const [LOW = 10_000, HIGH = 32_000] = process.env['TEST_PORTS']?.split('-').map(Number) ?? []
+const SIZE = Math.floor((HIGH - LOW) / RANGES)
+const FIRST = LOW + (Number(process.env['VITEST_POOL_ID'] ?? 0) % RANGES) * SIZE
 
 /** Test runs at the same time begin at different ports. */
 let nextPort = FIRST + ((process.pid * 131) % SIZE)

@@ -4,7 +4,7 @@ import type { Killer, Mutant, NotApplicable } from '../src/mutant.ts'
 
 function runs(algorithm: 'raft' | 'paxos', seeds: number): Killer {
   return {
-    file: `tests/integration/test/sim-${algorithm}.test.ts`,
+    file: `tests/integration/test/simulation/hosts/${algorithm}.test.ts`,
     name: 'survives every fault',
     env: { SIM_SEEDS: String(seeds), SIM_MINIMISE: '0' },
   }

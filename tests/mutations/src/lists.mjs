@@ -1,7 +1,6 @@
 // Reads the lists of mutants, and applies one to a text. Written in plain JavaScript, since the
 // configuration of vitest and a command of Node both need it before anything is compiled.
-import { execFileSync } from 'node:child_process'
-import { readFileSync, readdirSync } from 'node:fs'
+import { existsSync, readFileSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
@@ -95,12 +94,34 @@ export function applyEdit(id, { file, find, replace }, text) {
   return text.replace(find, () => replace)
 }
 
-/** The hash of the commit that is checked out, or nothing outside of version control. */
-export function commitHash() {
-  try {
-    const options = /** @type {const} */ ({ cwd: root, encoding: 'utf8', stdio: 'pipe' })
-    return execFileSync('git', ['rev-parse', 'HEAD'], options).trim()
-  } catch {
-    return ''
+/**
+ * Why a mutant no longer fits the sources or tests; `undefined` if it can run.
+ * @param {Mutant} mutant
+ * @returns {string | undefined}
+ */
+export function staleReason(mutant) {
+  const missing = [...editsOf(mutant), ...killersOf(mutant)].find(
+    ({ file }) => !existsSync(join(root, file)),
+  )
+  if (missing !== undefined) return `mutant ${mutant.id}: ${missing.file} does not exist`
+  /** @type {Map<string, string>} */
+  const texts = new Map()
+  for (const edit of editsOf(mutant)) {
+    const text = texts.get(edit.file) ?? readFileSync(join(root, edit.file), 'utf8')
+    try {
+      texts.set(edit.file, applyEdit(mutant.id, edit, text))
+    } catch (error) {
+      return /** @type {Error} */ (error).message
+    }
   }
+  return undefined
+}
+
+/**
+ * A killer as the environment and arguments that run it.
+ * @param {Killer} killer
+ */
+export function killerName({ file, name, env = {} }) {
+  const settings = Object.entries(env).map(([key, value]) => `${key}=${value}`)
+  return [...settings, file, ...(name === undefined ? [] : [`-t "${name}"`])].join(' ')
 }

@@ -1,87 +1,31 @@
-// `npm run mutants`: runs mutants against their killers, says which survived, and writes the matrix.
-import { writeFileSync } from 'node:fs'
+// `npm run mutants`: runs mutants against their killers, and reports survivors and stale mutants.
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { commitHash, killersOf, readLists, root } from './lists.mjs'
-import { killerName, pageOf, readResults, renderPage, writeResults } from './matrix.mjs'
+import { shuffled } from '../../../scripts/shuffled.mjs'
+import { killerName, killersOf, readLists, staleReason } from './lists.mjs'
 import { tryKiller } from './trial.mjs'
 
 const usage = `usage: npm run mutants -- [options]
   --only ID[,ID]      these mutants
   --package NAME      the mutants of one list, such as raft
   --sample N          so many, drawn at random
-  --budget SECONDS    as many, drawn at random, as took so long when the matrix was written
-  --seed TEXT         decides what is drawn (default: the commit that is checked out)
+  --budget SECONDS    run them in random order until this time is used up
+  --seed TEXT         decides what is drawn (default: 1)
   --first             one killer for each is enough: the first
   --baseline          first see that the killers pass without a mutant
   --jobs N            how many at a time (default: one for each core)
   --seconds N         the longest that one killer may take (default 180)
-  --write             keep the results, and write the page of each list
+  --stale             report the mutants that no longer apply, and run nothing
   --list              name them and run nothing`
 
 /** The mutants without which a run shows nothing: one that must be found, one that cannot be. */
 const CANARIES = 'canary'
-/** Seconds that a killer is taken to need where nothing is known of it. */
-const GUESS = 5
 
 /**
  * @typedef {import('./lists.mjs').Mutant} Mutant
  * @typedef {import('./mutant.ts').Killer} Killer
  * @typedef {{ list: import('./lists.mjs').List, mutant: Mutant, killer: Killer }} Job
  */
-
-/**
- * A generator of numbers below 1 from a text.
- * @param {string} seed
- */
-function drawing(seed) {
-  let state = 0x811c9dc5
-  for (const letter of seed) state = Math.imul(state ^ (letter.codePointAt(0) ?? 0), 0x01000193)
-  return () => {
-    state = (state + 0x6d2b79f5) | 0
-    let mixed = Math.imul(state ^ (state >>> 15), 1 | state)
-    mixed ^= mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)
-    return ((mixed ^ (mixed >>> 14)) >>> 0) / 2 ** 32
-  }
-}
-
-/**
- * @template T
- * @param {readonly T[]} all
- * @param {string} seed
- */
-function shuffled(all, seed) {
-  const draw = drawing(seed)
-  return all
-    .map((value) => ({ value, at: draw() }))
-    .toSorted((a, b) => a.at - b.at)
-    .map(({ value }) => value)
-}
-
-/**
- * What one of the jobs took when it was last written down.
- * @param {Job} job
- */
-function secondsOf({ list, mutant, killer }) {
-  const known = readResults(list.name)[mutant.id]?.find((one) => one.killer === killerName(killer))
-  return known?.seconds ?? GUESS
-}
-
-/**
- * @param {Job[]} all
- * @param {number} budget
- * @param {string} seed
- */
-function withinBudget(all, budget, seed) {
-  let left = budget
-  return shuffled(all, seed).filter((job) => {
-    const seconds = secondsOf(job)
-    if (seconds > left) return false
-    left -= seconds
-    return true
-  })
-}
 
 /**
  * Runs the jobs, so many at a time, and hands over what came of each.
@@ -132,7 +76,7 @@ async function main() {
       baseline: { type: 'boolean' },
       jobs: { type: 'string' },
       seconds: { type: 'string' },
-      write: { type: 'boolean' },
+      stale: { type: 'boolean' },
       list: { type: 'boolean' },
       help: { type: 'boolean' },
     },
@@ -155,42 +99,54 @@ async function main() {
       (values.package === undefined || list.name === values.package),
   )
   if (chosen.length === 0) throw new Error(`there are no mutants of ${values.package}`)
-  const seed = values.seed ?? (commitHash() || 'no commit')
+  const stale = reportStale(chosen)
+  if (values.stale === true) return undefined
+  const seed = values.seed ?? '1'
   const canaries = all.filter(({ list }) => list.name === CANARIES)
-  const rest = chosen.filter(({ list }) => list.name !== CANARIES)
+  const rest = chosen.filter(({ list, mutant }) => list.name !== CANARIES && !stale.has(mutant))
   const isDrawn = values.sample !== undefined || values.budget !== undefined
-  const drawn = !isDrawn
-    ? rest
-    : values.sample === undefined
-      ? withinBudget(rest, Number(values.budget), seed)
-      : shuffled(rest, seed).slice(0, Number(values.sample))
+  const drawn = isDrawn ? shuffled(rest, seed).slice(0, Number(values.sample ?? Infinity)) : rest
   const jobs = [...canaries, ...drawn]
-  if (isDrawn) console.log(`drawn with --seed ${seed}: ${drawn.length} of ${rest.length} trials`)
+  if (isDrawn) console.log(`drawing from ${rest.length} trials with --seed ${seed}`)
   if (values.list === true) {
     for (const { mutant, killer } of jobs) console.log(`${mutant.id}  ${killerName(killer)}`)
     return undefined
   }
-  await runAll(lists, jobs, {
+  await runAll(jobs, {
     width: Number(values.jobs ?? availableParallelism()),
     secondsMax: Number(values.seconds ?? 180),
     isFirstBare: values.baseline === true,
-    // Canaries run every time. They are written only when chosen, since every change would touch their files.
-    written: values.write === true ? [...new Set(chosen.map(({ list }) => list))] : [],
+    budget: Number(values.budget ?? Infinity),
   })
 }
 
 /**
- * @param {import('./lists.mjs').List[]} lists
- * @param {Job[]} jobs
- * @param {{ width: number, secondsMax: number, isFirstBare: boolean, written: import('./lists.mjs').List[] }} options
+ * Prints and returns the mutants that no longer apply.
+ * @param {readonly Job[]} jobs
  */
-async function runAll(lists, jobs, { width, secondsMax, isFirstBare, written }) {
+function reportStale(jobs) {
+  const mutants = [...new Set(jobs.map(({ mutant }) => mutant))]
+  const stale = mutants.filter((mutant) => staleReason(mutant) !== undefined)
+  for (const mutant of stale) console.log(`stale  ${staleReason(mutant)}`)
+  console.log(`${stale.length} of ${mutants.length} mutants are stale`)
+  return new Set(stale)
+}
+
+/**
+ * @param {Job[]} jobs
+ * @param {{ width: number, secondsMax: number, isFirstBare: boolean, budget: number }} options
+ */
+async function runAll(jobs, { width, secondsMax, isFirstBare, budget }) {
   if (isFirstBare) await baseline(jobs, secondsMax)
   /** @type {string[]} */
   const wrong = []
   let right = 0
-  await atOnce(jobs, width, async ({ list, mutant, killer }) => {
-    const trial = await tryKiller(mutant.id, killer, secondsMax)
+  await atOnce(jobs, width, async ({ mutant, killer }) => {
+    const secondsLeft = budget - performance.now() / 1_000
+    if (secondsLeft <= 0) return
+    const trial = await tryKiller(mutant.id, killer, secondsMax, secondsLeft)
+    // A trial that the budget interrupted has no verdict.
+    if (trial.seconds >= secondsLeft) return
     const name = killerName(killer)
     const { outcome, seconds, seeds, test } = trial
     const isFine = isRight(mutant, trial)
@@ -203,26 +159,9 @@ async function runAll(lists, jobs, { width, secondsMax, isFirstBare, written }) 
       wrong.push(`${mutant.id} is ${outcome} by ${name}`)
       if (outcome === 'broken') console.log(trial.detail.replace(/^/gm, '    | '))
     }
-    if (!written.includes(list)) return
-    const results = readResults(list.name)
-    const kept = (results[mutant.id] ?? []).filter(
-      (known) =>
-        known.killer !== name && killersOf(mutant).some((one) => killerName(one) === known.killer),
-    )
-    const known = {
-      killer: name,
-      outcome,
-      seconds: Math.round(seconds * 10) / 10,
-      ...(seeds === undefined ? {} : { seeds }),
-      ...(test === undefined ? {} : { test }),
-    }
-    writeResults(list, { ...results, [mutant.id]: [...kept, known] })
   })
-  if (written.length > 0) {
-    for (const list of lists) writeFileSync(join(root, pageOf(list.name)), renderPage(list))
-  }
   for (const line of wrong) console.error(`wrong: ${line}`)
-  console.log(`${right} of ${jobs.length} trials ended as they must`)
+  console.log(`${right} of ${right + wrong.length} trials ended as they must`)
   if (wrong.length > 0) process.exitCode = 1
 }
 

@@ -1,11 +1,8 @@
 // One trial: one mutant, one of its killers, one run of vitest, and what came of it.
-import { spawn } from 'node:child_process'
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { root } from './lists.mjs'
-
-const OUTPUT_MAX = 1 << 20
+import { runVitest } from '../../../scripts/run-vitest.mjs'
 
 /**
  * What came of a trial. `broken` says that it showed nothing: the mutant does not compile, was never
@@ -31,13 +28,14 @@ const OUTPUT_MAX = 1 << 20
  * @param {string | undefined} id
  * @param {import('./mutant.ts').Killer} killer
  * @param {number} secondsMax
+ * @param {number} secondsLeft ends the trial earlier, without shortening the timeout of its tests
  * @returns {Promise<Trial>}
  */
-export async function tryKiller(id, killer, secondsMax) {
+export async function tryKiller(id, killer, secondsMax, secondsLeft = Infinity) {
   const folder = mkdtempSync(join(tmpdir(), 'quorate-mutant-'))
   const started = performance.now()
   try {
-    const { code, late, output } = await vitest(id, killer, folder, secondsMax)
+    const { code, late, output } = await vitest(id, killer, folder, secondsMax, secondsLeft)
     const seconds = (performance.now() - started) / 1_000
     const wasApplied = id === undefined || existsSync(join(folder, 'applied'))
     const report = readReport(join(folder, 'report.json'))
@@ -64,66 +62,21 @@ export async function tryKiller(id, killer, secondsMax) {
  * @param {import('./mutant.ts').Killer} killer
  * @param {string} folder
  * @param {number} secondsMax
- * @returns {Promise<{ code: number | null, late: boolean, output: string }>}
+ * @param {number} secondsLeft
  */
-function vitest(id, { file, name, env = {} }, folder, secondsMax) {
+function vitest(id, { file, name, env = {} }, folder, secondsMax, secondsLeft) {
   const args = [
-    join(root, 'node_modules', 'vitest', 'vitest.mjs'),
-    'run',
     file,
     ...(name === undefined ? [] : ['-t', name]),
     '--bail=1',
-    '--maxWorkers=1',
     // With a mutant a test may wait for an answer that never comes: it has to fail before the trial is stopped.
     `--testTimeout=${Math.ceil((secondsMax * 1_000) / 3)}`,
     '--reporter=default',
     '--reporter=json',
     `--outputFile.json=${join(folder, 'report.json')}`,
   ]
-  const { QUORATE_MUTANT: _none, ...outer } = process.env
-  const child = spawn(process.execPath, args, {
-    cwd: root,
-    // A group of its own, so that whatever a test left behind ends with it.
-    detached: true,
-    stdio: ['ignore', 'pipe', 'pipe'],
-    env: {
-      ...outer,
-      NO_COLOR: '1',
-      ...env,
-      ...(id === undefined
-        ? {}
-        : { QUORATE_MUTANT: id, QUORATE_MUTANT_LOG: join(folder, 'applied') }),
-    },
-  })
-  return new Promise((resolve, reject) => {
-    let output = ''
-    let late = false
-    const take = (/** @type {Buffer} */ chunk) => {
-      output = (output + chunk.toString('utf8')).slice(-OUTPUT_MAX)
-    }
-    child.stdout.on('data', take)
-    child.stderr.on('data', take)
-    const timer = setTimeout(() => {
-      late = true
-      endGroup(child.pid)
-    }, secondsMax * 1_000)
-    child.on('error', reject)
-    child.on('close', (code) => {
-      clearTimeout(timer)
-      endGroup(child.pid)
-      resolve({ code, late, output })
-    })
-  })
-}
-
-/** @param {number | undefined} pid */
-function endGroup(pid) {
-  if (pid === undefined) return
-  try {
-    process.kill(-pid, 'SIGKILL')
-  } catch {
-    // It has ended by itself.
-  }
+  const mutation = { QUORATE_MUTANT: id, QUORATE_MUTANT_LOG: join(folder, 'applied') }
+  return runVitest(args, { ...env, ...mutation }, Math.min(secondsMax, secondsLeft))
 }
 
 /**

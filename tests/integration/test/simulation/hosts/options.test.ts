@@ -44,7 +44,7 @@ describe.each(['raft', 'paxos'] as const)('%s', (algorithm) => {
           },
         },
         seeds,
-        `sim-options.test.ts -t "${algorithm} keeps its promises in groups of ${name}\\."`,
+        `options.test.ts -t "${algorithm} keeps its promises in groups of ${name}\\."`,
       )
       expect(result.failures).toEqual([])
       expect(result.committed).toBeGreaterThan(0)

@@ -105,7 +105,7 @@ export async function sweepOf(
   name: AlgorithmName,
   change: Partial<SweepOptions> = {},
   seeds = Number(process.env.SIM_SEEDS ?? 25),
-  test = change.storage === undefined ? `sim-${name}.test.ts` : `sim-files.test.ts -t ${name}`,
+  test = change.storage === undefined ? `${name}.test.ts` : `files.test.ts -t ${name}`,
 ): Promise<JudgedSweep> {
   const firstSeed = Number(process.env.SIM_FIRST_SEED ?? 1)
   const verdicts: Verdicts = { ok: 0, unknown: 0 }
@@ -120,7 +120,7 @@ export async function sweepOf(
     recheck: seeds < 100 ? 0.1 : 0.05,
     minimiseRuns: Number(process.env.SIM_MINIMISE ?? 100),
     replay: (seed, variations) =>
-      `${variations === undefined ? '' : `SIM_VARIATIONS='${JSON.stringify(variations)}' `}SIM_FIRST_SEED=${seed} SIM_SEEDS=1 npx vitest run tests/integration/test/${test}`,
+      `${variations === undefined ? '' : `SIM_VARIATIONS='${JSON.stringify(variations)}' `}SIM_FIRST_SEED=${seed} SIM_SEEDS=1 npx vitest run tests/integration/test/simulation/hosts/${test}`,
     async onFailure({ minimised }) {
       const { recording } = await simulate({ ...minimised.options, record: true })
       if (recording === undefined) return undefined

@@ -15,7 +15,7 @@ describe.each(['raft', 'paxos'] as const)('over %s', (name) => {
       let judged = 0
       for (let seed = first; seed < first + count; seed++) {
         const result = await runSchedule({ ...draw(name, layout, seed), sessions: 2 })
-        expect(report(name, result, 'sim-kv-sessions')).toBe('')
+        expect(report(name, result, 'sessions')).toBe('')
         judged += result.happened['session reads'] ?? 0
       }
       expect(judged).toBeGreaterThan(0)

@@ -47,7 +47,7 @@ export async function kvSweep(
   const total = { schedules: 0, rechecked: 0, decided: 0, simulatedMs: 0, events: 0, operations: 0 }
   const happened: Record<string, number> = {}
   const failures: string[] = []
-  const file = hasDatabases ? 'sim-kv-database' : storage && 'sim-kv-files'
+  const file = hasDatabases ? 'database' : storage && 'files'
   const started = process.cpuUsage()
   for (let seed = first; seed < first + count && failures.length < 3; seed++) {
     const result = await runSchedule(draw(name, layout, seed, options), storage, hasDatabases)
@@ -78,9 +78,10 @@ export async function kvSweep(
 export function report(name: AlgorithmName, result: ScheduleResult, file?: string): string {
   const { schedule, failure, traceHash, events } = result
   if (failure === undefined) return ''
-  const kind = schedule.ranges === undefined ? 'sim-kv' : 'sim-kv-ranges'
-  const usual = file !== undefined ? `${file}.test.ts -t ${name}` : `${kind}-${name}.test.ts`
-  const test = schedule.distances ? `sim-distant.test.ts -t "store over ${name}"` : usual
+  const kind = schedule.ranges === undefined ? '' : 'ranges-'
+  const usual =
+    file !== undefined ? `store/${file}.test.ts -t ${name}` : `store/${kind}${name}.test.ts`
+  const test = schedule.distances ? `hosts/distant.test.ts -t "store over ${name}"` : usual
   const { faults, orders, algorithm: _algorithm, ...rest } = schedule
   const plan = [...faults, ...orders].toSorted((a, b) => a.atMs - b.atMs)
   const text = String(failure.error instanceof Error ? failure.error.stack : failure.error)
@@ -89,6 +90,6 @@ export function report(name: AlgorithmName, result: ScheduleResult, file?: strin
     `  ${text.slice(0, 20_000)}`,
     `setup ${JSON.stringify(rest)}`,
     ...plan.map((each) => `  ${JSON.stringify(each)}`),
-    `replay: SIM_KV_FIRST_SEED=${schedule.seed} SIM_KV_SEEDS=1 npx vitest run tests/integration/test/${test}`,
+    `replay: SIM_KV_FIRST_SEED=${schedule.seed} SIM_KV_SEEDS=1 npx vitest run tests/integration/test/simulation/${test}`,
   ].join('\n')
 }
