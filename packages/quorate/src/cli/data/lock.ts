@@ -4,10 +4,10 @@ import type { ChildProcess } from 'node:child_process'
 import { constants } from 'node:os'
 import type { Command } from 'commander'
 import type { Lock } from '@quorate/kv'
-import { CommandEnd } from '../output/exit-codes.ts'
-import { untilInterrupted } from '../server/until-stopped.ts'
-import type { ClientOptions } from './options.ts'
-import { integer, withClient, withConnection } from './options.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { untilInterrupted } from '../../process/until-stopped.ts'
+import type { ClientOptions } from '../options/options.ts'
+import { integer, withClient, withConnection } from '../options/options.ts'
 
 interface LockCommandOptions extends ClientOptions {
   readonly ttl: number
