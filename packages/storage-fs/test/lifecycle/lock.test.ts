@@ -38,7 +38,7 @@ const children: ChildProcess[] = []
 
 beforeAll(async () => {
   await build({
-    entryPoints: [join(import.meta.dirname, './process/locker.ts')],
+    entryPoints: [join(import.meta.dirname, '../support/process/locker.ts')],
     outfile: program,
     bundle: true,
     platform: 'node',
