@@ -3,7 +3,7 @@
 import { QuorateError } from '@quorate/core'
 import type { Clock, Logger, Unsubscribe } from '@quorate/core'
 import { rawKeyBytes, shownKey } from '../key.ts'
-import { decodeChangeResult } from '../placement/shard-map-machine.ts'
+import { decodeChangeResult } from '../protocol/map-changes.ts'
 import { Audit } from './audit.ts'
 import type { KvAuditEvent } from './audit.ts'
 import { AccessTime } from './access-time.ts'

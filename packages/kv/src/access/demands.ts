@@ -1,7 +1,7 @@
 // The one table of what each operation needs. Every interface asks it, for the requests of remote clients and for
 // the calls that a host makes on behalf of a user; an operation without a line does not compile.
-import type { AdminRequest } from '../placement/admin.ts'
-import { decodeAdmin } from '../placement/admin.ts'
+import type { AdminRequest } from '../protocol/admin.ts'
+import { decodeAdmin } from '../protocol/admin.ts'
 import { decodeCommand } from '../machine/command.ts'
 import type { KvCommand, Op, TransactionBody } from '../machine/command.ts'
 import { decodeQuery } from '../machine/query.ts'

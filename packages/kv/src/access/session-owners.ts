@@ -3,7 +3,7 @@
 import type { NodeId, ShardId } from '@quorate/core'
 import { decodeUtf8 } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
-import { encodeAdmin } from '../placement/admin.ts'
+import { encodeAdmin } from '../protocol/admin.ts'
 import { LONG_ANSWER_MS } from '../routing/slow-line.ts'
 import { EXCEEDS_FRAME } from '../routing/wire.ts'
 import type { KvReply, KvRequest, ReplyError } from '../routing/wire.ts'

@@ -6,9 +6,10 @@ import type { Host } from '@quorate/runtime'
 import { kvLimits } from '../limits.ts'
 import { prefixEnd, rawKey, rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
-import { hexOf, isRangeJson, keyOfHex, rangeFromJson, rangeJson } from '../machine/key-range.ts'
+import { hexOf, keyOfHex, rangeFromJson, rangeJson } from '../machine/key-range.ts'
 import type { RangeJson } from '../machine/key-range.ts'
 import type { ShardCapture, ShardMachine } from '../machine/shard-machine.ts'
+import type { CaptureRequest, HeldState } from '../protocol/capture.ts'
 
 /** Most states of one shard that are held at a time. */
 const CAPTURES_MAX = 4
@@ -16,46 +17,11 @@ const CAPTURES_MAX = 4
 const IDLE_MS = 60_000
 const PAGE_BYTES = 524_288
 
-/** A request about a held state. */
-export type CaptureRequest =
-  /** To a shard's leader: holds its state, with `start` only where a key that is there would be in the shard. */
-  | { readonly op: 'capture'; readonly shard: number; readonly start?: string | undefined }
-  /** To the host that holds it: the entries of a range, from the beginning of that. */
-  | {
-      readonly op: 'captured'
-      readonly shard: number
-      readonly capture: number
-      readonly range: RangeJson
-    }
-
-/** A captured state, as the host reports it. */
-export interface HeldState {
-  /** Names it on that host; 0 where it is not held. */
-  readonly capture: number
-  readonly host: string
-  /** The position in the log. */
-  readonly revision: number
-  /** The keys in it; absent: none. */
-  readonly range?: RangeJson | undefined
-  /** The epoch of the shard; absent from earlier releases. */
-  readonly epoch?: number | undefined
-}
-
 export interface BackupEntry {
   readonly key: Uint8Array
   readonly value: Uint8Array
   /** The remaining lifetime of the key, in milliseconds; 0: unlimited. */
   readonly ttlMs: number
-}
-
-/** Whether this is a request about a held state. */
-export function isCaptureRequest(value: object): value is CaptureRequest {
-  const { op, shard, capture, range, start = '' } = value as Partial<Record<string, unknown>>
-  if (!Number.isSafeInteger(shard) || Number(shard) < 0) return false
-  return (
-    (op === 'capture' && isRangeJson({ start })) ||
-    (op === 'captured' && Number.isSafeInteger(capture) && isRangeJson(range))
-  )
 }
 
 interface Held extends ShardCapture {

@@ -2,14 +2,14 @@
 // becomes unreachable meanwhile, its shard is read again from another one.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
-import { encodeAdmin } from '../placement/admin.ts'
+import { encodeAdmin } from '../protocol/admin.ts'
 import type { RangeJson } from '../machine/key-range.ts'
 import { following } from '../store/following.ts'
 import { KeysInTransitError } from '../routing/routed-call.ts'
 import type { Router } from '../routing/router.ts'
 import { hexOf, keyOfHex } from '../machine/key-range.ts'
 import { afterKey, rangeHolds, readEntries } from './captures.ts'
-import type { HeldState } from './captures.ts'
+import type { HeldState } from '../protocol/capture.ts'
 
 const ATTEMPTS_MAX = 8
 

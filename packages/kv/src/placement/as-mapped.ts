@@ -6,9 +6,9 @@ import { rangeFromJson, sameRange } from '../machine/key-range.ts'
 import type { OwnershipState } from '../machine/ownership.ts'
 import type { Store } from '../store/store.ts'
 import { isWholeChange, rangeChanged } from './range-changes.ts'
-import type { RangeChange } from './range-changes.ts'
+import type { RangeChange, ShardMapChange } from '../protocol/map-changes.ts'
 import { encodeChange } from './shard-map-machine.ts'
-import type { ShardMapChange, ShardMapMachine } from './shard-map-machine.ts'
+import type { ShardMapMachine } from './shard-map-machine.ts'
 import type { ShardMap, ShardPlacement } from './shard-map.ts'
 
 const ORDER_CHECK_MAX_MS = 1_000

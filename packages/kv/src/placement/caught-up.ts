@@ -2,7 +2,7 @@
 // may take long or fail, and a voter serves nothing before its end.
 import { pause } from '../pause.ts'
 import type { Store } from '../store/store.ts'
-import type { AdminRequest } from './admin.ts'
+import type { AdminRequest } from '../protocol/admin.ts'
 import type { ShardMap } from './shard-map.ts'
 
 /** The other moves wait for the answer. */

@@ -7,8 +7,8 @@ import { answerDigest } from '../compare/digest.ts'
 import { encodeCommand } from '../machine/command.ts'
 import { decodeResult } from '../machine/result.ts'
 import type { Store } from '../store/store.ts'
-import { encodeAnswerJson } from './admin.ts'
-import type { AdminRequest, GroupView } from './admin.ts'
+import { encodeAnswerJson } from '../protocol/admin.ts'
+import type { AdminRequest, GroupView } from '../protocol/admin.ts'
 import { hostTable } from './shard-map-machine.ts'
 
 /** The status with which each leader has first reported its membership. */

@@ -6,16 +6,7 @@ import { isTrusted } from './planner.ts'
 import type { ShardMap } from './shard-map.ts'
 import { spread } from './zones.ts'
 import type { HostZones } from './zones.ts'
-
-/** A change of where the map is. */
-export type MapChange =
-  | {
-      readonly type: 'map-plan'
-      readonly to: readonly NodeId[]
-      readonly reason: string
-      readonly dead?: NodeId | undefined
-    }
-  | { readonly type: 'map-complete' | 'map-cancel'; readonly move: number }
+import type { MapChange } from '../protocol/map-changes.ts'
 
 /** Whether a change is one of these. */
 export function isMapChange(change: { readonly type: string }): change is MapChange {

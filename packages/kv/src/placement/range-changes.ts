@@ -5,24 +5,10 @@ import { isRangeJson, joined, rangeFromJson, rangeJson, without } from '../machi
 import type { KeyRange, RangeJson } from '../machine/key-range.ts'
 import { inNextEpoch } from './first-voters.ts'
 import type { ShardMap, ShardPlacement } from './shard-map.ts'
+import type { RangeChange } from '../protocol/map-changes.ts'
 
 /** Most shard numbers that a store of ranges can ever use. */
 export const SHARD_NUMBERS_MAX = 65_536
-
-/** A change of which keys are in which shard. */
-export type RangeChange =
-  /** Plans that the keys from `at` on go to a new shard on the same hosts. */
-  | { readonly type: 'split'; readonly shard: ShardId; readonly epoch: number; readonly at: string }
-  /** Plans that all keys of a shard go to the one before it. */
-  | { readonly type: 'merge'; readonly shard: ShardId; readonly epoch: number }
-  /** The keys are there now. */
-  | { readonly type: 'handed'; readonly shard: ShardId; readonly handover: number }
-  /** The source shard has deleted them. */
-  | { readonly type: 'forgotten'; readonly shard: ShardId; readonly handover: number }
-  /** The source shard keeps the keys of a split, and the new shard is removed. */
-  | { readonly type: 'abandoned'; readonly shard: ShardId; readonly handover: number }
-  /** A shard without keys is needed no more, not even for its sessions. */
-  | { readonly type: 'retire'; readonly shard: ShardId; readonly epoch: number }
 
 const TYPES: readonly string[] = ['split', 'merge', 'handed', 'forgotten', 'abandoned', 'retire']
 

@@ -6,47 +6,13 @@ import type { UserRecords } from '../access/users.ts'
 import { isRangeJson } from '../machine/key-range.ts'
 import { inNextEpoch } from './first-voters.ts'
 import { rangeChanged, isBusy, isRangeChange, isWholeChange } from './range-changes.ts'
-import type { RangeChange } from './range-changes.ts'
 import { isMapChange, mapChanged } from './map-group.ts'
-import type { MapChange } from './map-group.ts'
 import type { HostState, ShardMap, ShardPlacement } from './shard-map.ts'
 import type { Command, NodeId, ShardId, StateMachine } from '@quorate/core'
-
-/** A change of the placement. */
-export type ShardMapChange =
-  | { readonly type: 'host'; readonly id: NodeId; readonly state: HostState | 'gone' }
-  | {
-      readonly type: 'plan'
-      readonly shard: ShardId
-      /** The shard's epoch when it was planned. */
-      readonly epoch: number
-      readonly to: readonly NodeId[]
-      readonly reason: string
-      readonly dead?: NodeId | undefined
-    }
-  | { readonly type: 'complete' | 'cancel'; readonly shard: ShardId; readonly move: number }
-  | { readonly type: 'pause'; readonly paused: boolean }
-  | RangeChange
-  | MapChange
-  | UsersCommand
+import type { ShardMapChange, UsersCommand, ShardMapResult } from '../protocol/map-changes.ts'
 
 /** Changes nothing, in every release: the id of a move is an index of the log. */
 export const NO_CHANGE: ShardMapChange = { type: 'cancel', shard: 0, move: 0 }
-
-/** New records of users; only leaders of releases that know it propose it. */
-export interface UsersCommand {
-  readonly type: 'users'
-  /** The version of the users that it was worked out for. */
-  readonly base: number
-  readonly records: UserRecords
-  /** The order that it carries out. */
-  readonly order: string
-}
-
-/** The result of a change. */
-export type ShardMapResult =
-  | { readonly ok: true; readonly version: number }
-  | { readonly ok: false; readonly message: string }
 
 /** The state machine of a placement. */
 export interface ShardMapMachine extends StateMachine {
@@ -81,11 +47,6 @@ export function shardMapMachine(initial: ShardMap): ShardMapMachine {
  */
 export function encodeChange(command: ShardMapChange, operation?: string): Uint8Array {
   return encodeUtf8(JSON.stringify(operation === undefined ? command : { ...command, operation }))
-}
-
-/** Reads the result of a change. */
-export function decodeChangeResult(bytes: Uint8Array): ShardMapResult {
-  return JSON.parse(decodeUtf8(bytes)) as ShardMapResult
 }
 
 /** The placement after a change, or in words why it does not apply. */

@@ -13,7 +13,8 @@ import type {
   Unsubscribe,
 } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
-import { decodeAdmin, kvAdmin, operationNames } from '../placement/admin.ts'
+import { kvAdmin, operationNames } from '../placement/admin.ts'
+import { decodeAdmin } from '../protocol/admin.ts'
 import type { AdminContext, KvAdmin } from '../placement/admin.ts'
 import type { KvAccess, KvCaller } from '../access/access.ts'
 import { storeFor } from '../access/caller-store.ts'

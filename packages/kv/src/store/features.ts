@@ -3,7 +3,7 @@
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { Clock, NodeId, Timer, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
-import { encodeAdmin } from '../placement/admin.ts'
+import { encodeAdmin } from '../protocol/admin.ts'
 import { errorOf } from '../routing/wire.ts'
 import { SHORT_ANSWER_MS } from '../routing/slow-line.ts'
 import type { KvReply, KvRequest } from '../routing/wire.ts'

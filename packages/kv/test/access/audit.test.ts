@@ -3,7 +3,7 @@ import { silentLogger, systemClock } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { Access } from '../../src/access/access.ts'
 import { demandOfAdmin } from '../../src/access/demands.ts'
-import type { ShardMapChange } from '../../src/placement/shard-map-machine.ts'
+import type { ShardMapChange } from '../../src/protocol/map-changes.ts'
 
 const root = { user: 'root', address: '10.0.0.9' }
 

@@ -9,7 +9,7 @@ import { afterKey, heldPage, holdState, readEntries } from '../../src/backup/cap
 import { inflated, deflated } from '../../src/backup/deflate.ts'
 import { BackupWriter, readBlocks } from '../../src/backup/format.ts'
 import type { KvOperations } from '../../src/index.ts'
-import { decodeAdmin, encodeAnswerJson } from '../../src/placement/admin.ts'
+import { decodeAdmin, encodeAnswerJson } from '../../src/protocol/admin.ts'
 import type { Router } from '../../src/routing/router.ts'
 import type { Route } from '../../src/routing/routes.ts'
 import { Log, bytes, put, remove } from '../support/machine.ts'

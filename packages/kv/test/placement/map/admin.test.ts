@@ -3,30 +3,24 @@
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, ErrorCode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
-import {
-  decodeAdmin,
-  encodeAdmin,
-  encodeAnswerJson,
-  kvAdmin,
-} from '../../../src/placement/admin.ts'
-import type { AdminContext, AdminRequest, KvAdmin } from '../../../src/placement/admin.ts'
+import { kvAdmin } from '../../../src/placement/admin.ts'
+import { decodeAdmin, encodeAdmin, encodeAnswerJson } from '../../../src/protocol/admin.ts'
+import type { AdminContext, KvAdmin } from '../../../src/placement/admin.ts'
+import type { AdminRequest } from '../../../src/protocol/admin.ts'
 import { planMap } from '../../../src/placement/map-group.ts'
 import { planLeaders, planMoves } from '../../../src/placement/planner.ts'
 import { planRanges } from '../../../src/placement/range-planner.ts'
 import type { RangeOptions, RangeStats } from '../../../src/placement/range-planner.ts'
 import {
   changed,
-  decodeChangeResult,
   decodeShardMap,
   encodeChange,
   hostTable,
   shardMapMachine,
 } from '../../../src/placement/shard-map-machine.ts'
-import type {
-  ShardMapChange,
-  ShardMapMachine,
-  ShardMapResult,
-} from '../../../src/placement/shard-map-machine.ts'
+import { decodeChangeResult } from '../../../src/protocol/map-changes.ts'
+import type { ShardMapMachine } from '../../../src/placement/shard-map-machine.ts'
+import type { ShardMapResult, ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import type { ShardMap, ShardPlacement } from '../../../src/placement/shard-map.ts'
 import { inChunks } from '../../support/machine.ts'
 import { thrownBy } from '../../support/turns.ts'

@@ -5,12 +5,9 @@ import { rangeTable } from '@quorate/ring'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv, KvAdmin, OrderOptions, ShardMap } from '../../../src/index.ts'
 import { initialShardMap } from '../../../src/placement/reconciler.ts'
-import {
-  decodeChangeResult,
-  encodeChange,
-  shardMapMachine,
-} from '../../../src/placement/shard-map-machine.ts'
-import type { ShardMapChange, ShardMapResult } from '../../../src/placement/shard-map-machine.ts'
+import { encodeChange, shardMapMachine } from '../../../src/placement/shard-map-machine.ts'
+import { decodeChangeResult } from '../../../src/protocol/map-changes.ts'
+import type { ShardMapResult, ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import { testCluster } from '../../support/cluster.ts'
 import type { TestCluster } from '../../support/cluster.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -2,8 +2,8 @@
 // the effect and default of each option, and when a move is given up.
 import { QuorateError, noMetrics, silentLogger } from '@quorate/core'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import { THE_MAP, decodeAdmin, encodeAnswerJson } from '../../../src/placement/admin.ts'
-import type { AdminRequest, FailedReplicas } from '../../../src/placement/admin.ts'
+import { THE_MAP, decodeAdmin, encodeAnswerJson } from '../../../src/protocol/admin.ts'
+import type { AdminRequest, FailedReplicas } from '../../../src/protocol/admin.ts'
 import { Rebalancer } from '../../../src/placement/rebalancer.ts'
 import type { MoverOptions, RebalancerContext } from '../../../src/placement/rebalancer.ts'
 import {
@@ -11,7 +11,8 @@ import {
   hostTable,
   shardMapMachine,
 } from '../../../src/placement/shard-map-machine.ts'
-import type { ShardMapChange, ShardMapMachine } from '../../../src/placement/shard-map-machine.ts'
+import type { ShardMapMachine } from '../../../src/placement/shard-map-machine.ts'
+import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import type { ShardMap } from '../../../src/placement/shard-map.ts'
 import { okReply } from '../../../src/routing/wire.ts'
 import { ManualClock } from '../../support/manual-clock.ts'

@@ -2,7 +2,7 @@
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
-import type { GroupView } from '../../../src/placement/admin.ts'
+import type { GroupView } from '../../../src/protocol/admin.ts'
 import { planMoves } from '../../../src/placement/planner.ts'
 import type { ShardMap } from '../../../src/placement/shard-map.ts'
 import { UnreachedHosts } from '../../../src/placement/unreached-hosts.ts'

@@ -1,7 +1,7 @@
 // For how long a replica has failed: since its host first reported it, however often that is asked.
 import { QuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { THE_MAP, encodeAnswerJson } from '../../../src/placement/admin.ts'
+import { THE_MAP, encodeAnswerJson } from '../../../src/protocol/admin.ts'
 import { Failures } from '../../../src/placement/failures.ts'
 import { errorReply, okReply } from '../../../src/routing/wire.ts'
 import type { KvReply } from '../../../src/routing/wire.ts'

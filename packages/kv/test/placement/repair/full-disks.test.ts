@@ -2,7 +2,7 @@
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import { THE_MAP } from '../../../src/placement/admin.ts'
+import { THE_MAP } from '../../../src/protocol/admin.ts'
 import { withFullDisk } from '../../../src/placement/failures.ts'
 import { planMap } from '../../../src/placement/map-group.ts'
 import { planMoves } from '../../../src/placement/planner.ts'

@@ -1,0 +1,38 @@
+// The requests with which a backup captures the state of a shard and reads it.
+import { isRangeJson } from '../machine/key-range.ts'
+import type { RangeJson } from '../machine/key-range.ts'
+
+/** A request about a held state. */
+export type CaptureRequest =
+  /** To a shard's leader: holds its state, with `start` only where a key that is there would be in the shard. */
+  | { readonly op: 'capture'; readonly shard: number; readonly start?: string | undefined }
+  /** To the host that holds it: the entries of a range, from the beginning of that. */
+  | {
+      readonly op: 'captured'
+      readonly shard: number
+      readonly capture: number
+      readonly range: RangeJson
+    }
+
+/** A captured state, as the host reports it. */
+export interface HeldState {
+  /** Names it on that host; 0 where it is not held. */
+  readonly capture: number
+  readonly host: string
+  /** The position in the log. */
+  readonly revision: number
+  /** The keys in it; absent: none. */
+  readonly range?: RangeJson | undefined
+  /** The epoch of the shard; absent from earlier releases. */
+  readonly epoch?: number | undefined
+}
+
+/** Whether this is a request about a held state. */
+export function isCaptureRequest(value: object): value is CaptureRequest {
+  const { op, shard, capture, range, start = '' } = value as Partial<Record<string, unknown>>
+  if (!Number.isSafeInteger(shard) || Number(shard) < 0) return false
+  return (
+    (op === 'capture' && isRangeJson({ start })) ||
+    (op === 'captured' && Number.isSafeInteger(capture) && isRangeJson(range))
+  )
+}
