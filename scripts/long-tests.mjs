@@ -19,7 +19,7 @@ export const longTests = [
   'packages/kv-etcd/test/conformance.test.ts',
   'packages/kv-etcd/test/etcd.test.ts',
   'packages/kv-etcd/test/members.test.ts',
-  'packages/kv/test/conformance.test.ts',
+  'packages/kv/test/contract/conformance.test.ts',
   'packages/kv/test/disk/model.test.ts',
   'packages/kv/test/machine/snapshot.test.ts',
   'packages/kv/test/placement/ranges/handed-back.test.ts',

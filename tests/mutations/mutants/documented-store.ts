@@ -78,7 +78,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'After a restore from a snapshot, a replica claims to hold changes from before it.',
     killedBy: [
       {
-        file: 'packages/kv/test/history.test.ts',
+        file: 'packages/kv/test/watch/history.test.ts',
         name: 'history begins anew at a snapshot',
       },
     ],
@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
       'A write whose retry is refused rejects with that refusal although an earlier attempt may have been applied.',
     killedBy: [
       {
-        file: 'packages/kv/test/router.test.ts',
+        file: 'packages/kv/test/routing/router.test.ts',
         name: 'the router a refusal of one attempt does not speak for those before it',
       },
     ],
@@ -113,26 +113,26 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'documented-store-kv-scan-omits-shards-past-32',
-    file: 'packages/kv/src/store/scan.ts',
+    file: 'packages/kv/src/operations/scan.ts',
     find: 'cursors.slice(at, at + FETCHES_MAX)',
     replace: 'cursors.slice(at, FETCHES_MAX)',
     breaks: 'A scan leaves out all shards after the first 32.',
     killedBy: [
       {
-        file: 'packages/kv/test/scan-shard.test.ts',
+        file: 'packages/kv/test/operations/scan-shard.test.ts',
         name: '70 shards are merged in order, 32 asked at a time, reverse: false',
       },
     ],
   },
   {
     id: 'documented-store-kv-key-watch-is-prefix-watch',
-    file: 'packages/kv/src/store/watch.ts',
+    file: 'packages/kv/src/operations/watch.ts',
     find: 'exact: true, before',
     replace: 'exact: false, before',
     breaks: 'A watch of one key also shows longer keys that begin with it.',
     killedBy: [
       {
-        file: 'packages/kv/test/store/operations.test.ts',
+        file: 'packages/kv/test/operations/operations.test.ts',
         name: 'a watch of one key polls its hash slot alone',
       },
     ],
@@ -152,13 +152,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'documented-store-kv-in-flight-bytes-leak',
-    file: 'packages/kv/src/client/serve.ts',
+    file: 'packages/kv/src/server/serve.ts',
     find: 'this.#inFlightBytes -= bytes',
     replace: 'if (reply.ok) this.#inFlightBytes -= bytes',
     breaks: 'The bytes of requests that end in an error count against a connection for ever.',
     killedBy: [
       {
-        file: 'packages/kv/test/promises.test.ts',
+        file: 'packages/kv/test/embedded/promises.test.ts',
         name: 'answered requests do not count for inFlightBytesMax, also if they were refused',
       },
     ],

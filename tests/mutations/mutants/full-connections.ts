@@ -1,13 +1,13 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const BURSTS = 'tests/integration/test/capacity/client-bursts.test.ts'
-const SERVE = 'packages/kv/test/client/serve.test.ts'
-const FRAMES = 'packages/kv/test/small-frames.test.ts'
+const SERVE = 'packages/kv/test/server/serve.test.ts'
+const FRAMES = 'packages/kv/test/client/small-frames.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
     id: 'full-connections-answers-do-not-wait',
-    file: 'packages/kv/src/client/serve.ts',
+    file: 'packages/kv/src/server/serve.ts',
     find: 'this.#connection.mustWait?.(frame.length,',
     replace: 'this.#connection.mustWait?.(-Infinity,',
     breaks: 'A burst of answers ends the connection of a healthy client.',
@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'full-connections-reads-are-kept',
-    file: 'packages/kv/src/client/serve.ts',
+    file: 'packages/kv/src/server/serve.ts',
     find: "const isRead = request.kind === 'query' ||",
     replace: "const isRead = request.kind === 'map' ||",
     breaks: 'A host keeps the answers to all reads of a slow client.',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'full-connections-no-total-limit',
-    file: 'packages/kv/src/client/serve.ts',
+    file: 'packages/kv/src/server/serve.ts',
     find: 'this.#heldBytes <= HELD_BYTES_MAX',
     replace: 'HELD_BYTES_MAX > 0',
     breaks: 'Clients that do not read fill the memory of a host.',
@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'full-connections-answer-not-shortened',
-    file: 'packages/kv/src/store/watch-page.ts',
+    file: 'packages/kv/src/protocol/watch-page.ts',
     find: "kind === 'query' ? shortAnswer",
     replace: "kind === 'map' ? shortAnswer",
     breaks: '`getMany` fails on hosts with small frames.',
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'full-connections-listener-limit-unknown',
-    file: 'packages/kv/src/client/serve.ts',
+    file: 'packages/kv/src/server/serve.ts',
     find: 'Math.min(store.commandBytesMax, fitting)',
     replace: 'Math.max(store.commandBytesMax, fitting)',
     breaks: 'Clients send frames that their listener refuses, until their time is over.',

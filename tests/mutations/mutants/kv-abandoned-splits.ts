@@ -52,7 +52,9 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#info(this.#from).catch(',
     replace: "router.query(this.#from, { type: 'info' }, { timeoutMs: 1_000 }, '').catch(",
     breaks: 'A split without a new leader is abandoned also between distant hosts.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'a split is abandoned' }],
+    killedBy: [
+      { file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'a split is abandoned' },
+    ],
   },
   {
     id: 'kv-abandoned-splits-short-probe-of-yield',
@@ -60,6 +62,6 @@ export const mutants: readonly Mutant[] = [
     find: '{ ...CALL, signal }',
     replace: '{ timeoutMs: 1_000, signal }',
     breaks: 'Keys that no shard serves are noticed also between distant hosts.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'to have yielded' }],
+    killedBy: [{ file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'to have yielded' }],
   },
 ]

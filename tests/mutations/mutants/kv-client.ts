@@ -2,11 +2,11 @@
 // happened, and waits without an end.
 import type { Mutant } from '../src/mutant.ts'
 
-const addresses = 'packages/kv/test/client-addresses.test.ts'
-const owned = 'packages/kv/test/owned-bytes.test.ts'
+const addresses = 'packages/kv/test/client/client-addresses.test.ts'
+const owned = 'packages/kv/test/operations/owned-bytes.test.ts'
 const backup = 'packages/kv/test/backup/backup.test.ts'
-const many = 'packages/kv/test/get-many.test.ts'
-const router = 'packages/kv/test/router.test.ts'
+const many = 'packages/kv/test/operations/get-many.test.ts'
+const router = 'packages/kv/test/routing/router.test.ts'
 const store = 'packages/kv/src/store'
 const routing = 'packages/kv/src/routing'
 
@@ -87,7 +87,7 @@ export const mutants: readonly Mutant[] = [
     find: 'writer.varint(Math.min(Math.max(0, Math.ceil(request.timeoutMs)), Number.MAX_SAFE_INTEGER))',
     replace: 'writer.varint(Math.max(0, Math.ceil(request.timeoutMs)))',
     breaks: 'A request without a limit of time can be written.',
-    killedBy: ['packages/kv/test/codec.test.ts'],
+    killedBy: ['packages/kv/test/protocol/codec.test.ts'],
   },
   {
     id: 'kv-client-half-a-record',
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
     find: '      this.#writer.raw(before)\n',
     replace: '      this.#writer.raw(before.subarray(0, before.length - 1))\n',
     breaks: 'A request that cannot be written leaves those before it as they were.',
-    killedBy: ['packages/kv/test/codec.test.ts'],
+    killedBy: ['packages/kv/test/protocol/codec.test.ts'],
   },
   {
     id: 'kv-client-attempts-bounded',
@@ -151,7 +151,9 @@ export const mutants: readonly Mutant[] = [
     find: "if (ran.every(({ type }) => type === 'get')) throw cause",
     replace: 'if (ran.length > 0) throw cause',
     breaks: 'A transaction that was applied never says that it was not.',
-    killedBy: [{ file: 'packages/kv/test/contract.test.ts', name: 'that were applied say so' }],
+    killedBy: [
+      { file: 'packages/kv/test/contract/contract.test.ts', name: 'that were applied say so' },
+    ],
   },
   {
     id: 'kv-client-torn-values',
@@ -183,7 +185,9 @@ export const mutants: readonly Mutant[] = [
     find: '        if (this.#signal.aborted) return\n',
     replace: '',
     breaks: 'A watch that was ended shows nothing more.',
-    killedBy: [{ file: 'packages/kv/test/contract.test.ts', name: 'show nothing more once' }],
+    killedBy: [
+      { file: 'packages/kv/test/contract/contract.test.ts', name: 'show nothing more once' },
+    ],
   },
   {
     id: 'kv-client-scan-after-abort',
@@ -191,7 +195,9 @@ export const mutants: readonly Mutant[] = [
     find: "      if (options.signal?.aborted === true) throw abortError(options.signal, 'the scan')\n",
     replace: '',
     breaks: 'A scan that was aborted shows nothing more.',
-    killedBy: [{ file: 'packages/kv/test/contract.test.ts', name: 'that are aborted end' }],
+    killedBy: [
+      { file: 'packages/kv/test/contract/contract.test.ts', name: 'that are aborted end' },
+    ],
   },
   {
     id: 'kv-client-timer-before-service',
@@ -199,7 +205,7 @@ export const mutants: readonly Mutant[] = [
     find: '      this.close()\n      throw error\n',
     replace: '      throw error\n',
     breaks: 'A store that could not be made leaves no timer and no service.',
-    killedBy: ['packages/kv/test/closing.test.ts'],
+    killedBy: ['packages/kv/test/embedded/closing.test.ts'],
   },
   {
     id: 'kv-client-timer-before-taken-name',
@@ -215,7 +221,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A store whose name is taken leaves no timer.',
-    killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'whose name is taken' }],
+    killedBy: [{ file: 'packages/kv/test/embedded/closing.test.ts', name: 'whose name is taken' }],
   },
   {
     id: 'kv-client-reads-wait-without-bound',
@@ -223,7 +229,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#readsWaiting >= READS_MAX) {',
     replace: 'if (this.#readsWaiting >= READS_MAX * 10) {',
     breaks: 'Reads that wait for a replica to catch up have a bound.',
-    killedBy: [{ file: 'packages/kv/test/client.test.ts', name: 'reads that wait' }],
+    killedBy: [{ file: 'packages/kv/test/client/client.test.ts', name: 'reads that wait' }],
   },
   {
     id: 'kv-client-expiry-hides-handover',
@@ -287,7 +293,9 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.min(BATCH_BYTES, commandBytesMax / 2)',
     replace: 'Math.max(BATCH_BYTES, commandBytesMax / 2)',
     breaks: 'A backup can be restored on hosts that take small commands only.',
-    killedBy: [{ file: 'packages/kv/test/small-commands.test.ts', name: 'a backup is restored' }],
+    killedBy: [
+      { file: 'packages/kv/test/protocol/small-commands.test.ts', name: 'a backup is restored' },
+    ],
   },
   {
     id: 'kv-client-waits-in-a-full-session',
@@ -365,22 +373,28 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-late-read-between-hosts-discarded',
-    file: 'packages/kv/src/store/late-reads.ts',
+    file: 'packages/kv/src/replica/late-reads.ts',
     find: 'forward(to, request, onReply, waitMs)',
     replace: 'forward(to, request, onReply)',
     breaks: 'A read at another host never succeeds if its answer takes longer than an attempt.',
     killedBy: [
-      { file: 'packages/kv/test/distant-hosts.test.ts', name: 'takes longer than an attempt' },
+      {
+        file: 'packages/kv/test/routing/distant-hosts.test.ts',
+        name: 'takes longer than an attempt',
+      },
     ],
   },
   {
     id: 'kv-client-address-of-removed-host-kept',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: 'if (id !== this.host.id && !hosts.includes(id)) this.#addresses.delete(id)',
     replace: 'void id',
     breaks: 'A host names the addresses of removed hosts to its clients.',
     killedBy: [
-      { file: 'packages/kv/test/client-addresses.test.ts', name: 'no address of a removed host' },
+      {
+        file: 'packages/kv/test/client/client-addresses.test.ts',
+        name: 'no address of a removed host',
+      },
     ],
   },
   {

@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const comparison = 'packages/kv/src/compare/comparison.ts'
-const compare = 'packages/kv/test/compare.test.ts'
+const compare = 'packages/kv/test/compare/compare.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -52,7 +52,9 @@ export const mutants: readonly Mutant[] = [
     find: ' * SHARES[request.op]',
     replace: '',
     breaks: 'Replicas are compared and restored while another one is silent or lags.',
-    killedBy: [{ file: 'packages/kv/test/compare-rules.test.ts', name: 'another host is silent' }],
+    killedBy: [
+      { file: 'packages/kv/test/compare/compare-rules.test.ts', name: 'another host is silent' },
+    ],
   },
   {
     id: 'kv-compare-short-attempts',
@@ -60,7 +62,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isLong: true',
     replace: 'isLong: false',
     breaks: 'A comparison can use all of its time.',
-    killedBy: [{ file: 'packages/kv/test/compare-large.test.ts', name: 'all of its time' }],
+    killedBy: [{ file: 'packages/kv/test/compare/compare-large.test.ts', name: 'all of its time' }],
   },
   {
     id: 'kv-compare-long-wait-for-mark',
@@ -68,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.min(left, MARK_MAX_MS)',
     replace: 'Math.max(left, MARK_MAX_MS)',
     breaks: 'A silent host delays a comparison only briefly.',
-    killedBy: [{ file: 'packages/kv/test/compare-rules.test.ts', name: 'waits briefly' }],
+    killedBy: [{ file: 'packages/kv/test/compare/compare-rules.test.ts', name: 'waits briefly' }],
   },
   {
     id: 'kv-compare-long-wait-for-lag',
@@ -76,7 +78,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.min(timeoutMs, LAG_MAX_MS)',
     replace: 'Math.max(timeoutMs, LAG_MAX_MS)',
     breaks: 'A replica that lags delays a comparison only briefly.',
-    killedBy: [{ file: 'packages/kv/test/compare-rules.test.ts', name: 'waits briefly' }],
+    killedBy: [{ file: 'packages/kv/test/compare/compare-rules.test.ts', name: 'waits briefly' }],
   },
   {
     id: 'kv-compare-drops-marks-of-others',
@@ -85,7 +87,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.drop()',
     breaks: 'Two comparisons of a shard at once both find their states.',
     killedBy: [
-      { file: 'packages/kv/test/compare.test.ts', name: 'two comparisons of a shard at once' },
+      {
+        file: 'packages/kv/test/compare/compare.test.ts',
+        name: 'two comparisons of a shard at once',
+      },
     ],
   },
   {

@@ -6,7 +6,7 @@ const shard = 'packages/kv/test/disk/shard.test.ts'
 const store = 'packages/kv/test/disk/store.test.ts'
 const failedWrites = 'packages/kv/test/disk/failed-writes.test.ts'
 const refusedStarts = 'packages/kv/test/disk/refused-starts.test.ts'
-const long = 'packages/kv/test/long-values.test.ts'
+const long = 'packages/kv/test/operations/long-values.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-damaged-leader-stays',
-    file: 'packages/kv/src/store/shard-replicas.ts',
+    file: 'packages/kv/src/embedded/shard-replicas.ts',
     find: 'onDisk?.onFailure(stopper(replica, machine))',
     replace: 'stopper(replica, machine)',
     breaks: 'A leader that cannot read a value lets another replica answer.',
@@ -123,7 +123,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-state-outlives-log',
-    file: 'packages/kv/src/store/shard-replicas.ts',
+    file: 'packages/kv/src/embedded/shard-replicas.ts',
     find: '    if (this.#disk !== undefined) await this.#disk.drop(shard)\n',
     replace: '    await this.#disk?.close(shard)\n',
     breaks: 'A shard that has moved away takes no room.',
@@ -139,7 +139,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-long-value-for-older-hosts',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: "if (isKnown && feature === 'lifetimes') return",
     replace: 'if (isKnown) return',
     breaks: 'No replica of an older release gets a long value.',
@@ -177,7 +177,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-disk-failure-in-replay-unnoticed',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: "if (replica.status !== 'open') replica.readBarrier('local').catch(onFailed)",
     replace: '',
     breaks: 'A replica that stops while it starts counts as failed, and is replaced.',

@@ -2,8 +2,8 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const model = 'packages/kv/test/machine/model.test.ts'
-const features = 'packages/kv/test/features.test.ts'
-const longHistory = 'packages/kv/test/long-history.test.ts'
+const features = 'packages/kv/test/replica/features.test.ts'
+const longHistory = 'packages/kv/test/watch/long-history.test.ts'
 const keyspace = 'packages/kv/src/machine/keyspace.ts'
 
 /** Lets a mutant forget the failed puts of a key. */
@@ -32,7 +32,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-lifetimes-beside-old-hosts',
-    file: 'packages/kv/src/store/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard-replica.ts',
     find: 'if (refusal !== undefined) this.#refuse(respond, refusal)',
     replace: "if (refusal?.code === 'CLOSED') this.#refuse(respond, refusal)",
     breaks: 'No command reaches a log that a host of the store cannot apply.',
@@ -56,7 +56,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-lifetimes-wait-for-a-host-that-is-down',
-    file: 'packages/kv/src/store/features.ts',
+    file: 'packages/kv/src/replica/features.ts',
     find: 'retryable: isSilent && !isAway',
     replace: 'retryable: isSilent',
     breaks: 'A command that waits in vain for a host that is down is refused within a second.',
@@ -64,15 +64,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-lifetimes-no-time-to-connect',
-    file: 'packages/kv/src/store/features.ts',
+    file: 'packages/kv/src/replica/features.ts',
     find: 'until - clock.now()',
     replace: '0',
     breaks: 'A host that has just started gets time to connect before a new command is refused.',
-    killedBy: [{ file: 'packages/kv/test/store/status.test.ts', name: 'connects in time' }],
+    killedBy: [{ file: 'packages/kv/test/embedded/status.test.ts', name: 'connects in time' }],
   },
   {
     id: 'kv-lifetimes-known-to-one-host',
-    file: 'packages/kv/src/store/features.ts',
+    file: 'packages/kv/src/replica/features.ts',
     find: 'return [...FEATURES, ...others]',
     replace: 'return FEATURES',
     breaks: 'A leader learns from other hosts that one which is down knows a new command.',
@@ -80,11 +80,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-lifetimes-kept-after-a-downgrade',
-    file: 'packages/kv/src/store/features.ts',
+    file: 'packages/kv/src/replica/features.ts',
     find: "if (!reply.ok && !isQuorateError(errorOf(reply.error), 'MALFORMED')) return false",
     replace: "if (!reply.ok) return isQuorateError(errorOf(reply.error), 'MALFORMED')",
     breaks: 'No new command is proposed after a host was set back to the first release.',
-    killedBy: ['packages/kv/test/store/returned-hosts.test.ts'],
+    killedBy: ['packages/kv/test/replica/returned-hosts.test.ts'],
   },
   {
     id: 'kv-lifetimes-history-of-removed',
@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
     find: 'while (oldBytes > limits.bytesMax) strip()',
     replace: '',
     breaks: 'The history for watches stays within its bytes, also where large values are removed.',
-    killedBy: ['packages/kv/test/history.test.ts'],
+    killedBy: ['packages/kv/test/watch/history.test.ts'],
   },
   {
     id: 'kv-lifetimes-removals-end-watches',
@@ -100,11 +100,11 @@ export const mutants: readonly Mutant[] = [
     find: 'while (oldBytes > limits.bytesMax) strip()',
     replace: 'while (oldBytes > limits.bytesMax) drop()',
     breaks: 'No watch ends because large values are removed or replaced.',
-    killedBy: ['packages/kv/test/history.test.ts'],
+    killedBy: ['packages/kv/test/watch/history.test.ts'],
   },
   {
     id: 'kv-lifetimes-watch-of-longer-keys',
-    file: 'packages/kv/src/store/watching.ts',
+    file: 'packages/kv/src/operations/watching.ts',
     find: 'handover !== undefined || equalBytes(key, prefix)',
     replace: 'handover !== undefined || key.length >= prefix.length',
     breaks: 'A watch of one key shows no other, also where a host of the first release answers.',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-lifetimes-unknown-previous',
-    file: 'packages/kv/src/store/watching.ts',
+    file: 'packages/kv/src/operations/watching.ts',
     find: 'if (before === true && page.changes.some(lacksBefore))',
     replace: 'if (before === false && page.changes.some(lacksBefore))',
     breaks: 'A watch never says that there was nothing where it does not know.',

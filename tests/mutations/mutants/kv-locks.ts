@@ -224,7 +224,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-locks-late-acquisition-of-caller-stays',
-    file: 'packages/kv/src/access/caller-store.ts',
+    file: 'packages/kv/src/embedded/caller-store.ts',
     find: 'await this.#router.settled?.(key)',
     replace: 'void this.#router.settled?.(key)',
     breaks: 'A late acquisition through `forCaller` does not block the lock for ttlMs.',

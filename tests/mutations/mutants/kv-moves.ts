@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-redirect-to-former-member',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: 'route?.members.find((id) => id === route.leader)',
     replace: 'route?.leader',
     breaks: 'Two former leaders of a shard redirect its calls to each other for ever.',
@@ -212,7 +212,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-more-owners-found-again',
-    file: 'packages/kv/src/store/create-kv.ts',
+    file: 'packages/kv/src/create-kv.ts',
     find: 'voters === 0 || voters * 2 >= owners.length',
     replace: 'voters >= 0',
     breaks: 'New owners of a shard that is not managed do not found it again without its keys.',
@@ -225,7 +225,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-survivor-refused',
-    file: 'packages/kv/src/store/create-kv.ts',
+    file: 'packages/kv/src/create-kv.ts',
     find: 'membership?.version === 1',
     replace: 'membership !== undefined',
     breaks: 'A host starts after the recovery from a lost majority has left a shard one voter.',
@@ -583,7 +583,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unlisted-map-host-asked-late',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: '...context.unlistedHosts()',
     replace: '...context.unlistedHosts().slice(1)',
     breaks: 'A host of the map that has run and failed does not delay the abandonment of a split.',

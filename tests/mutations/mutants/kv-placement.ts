@@ -43,7 +43,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-routes-of-options-win',
-    file: 'packages/kv/src/store/create-kv.ts',
+    file: 'packages/kv/src/create-kv.ts',
     find: 'Math.min(1, partitioner.version)',
     replace: 'partitioner.version',
     breaks: 'The map of a store replaces the routes of a partitioner of any version.',
@@ -151,7 +151,7 @@ export const mutants: readonly Mutant[] = [
     find: 'stays: () => route.members.length > 0',
     replace: 'stays: () => route.members.length >= 0',
     breaks: 'A write to a key whose range was merged and dropped finds its way.',
-    killedBy: [{ file: 'packages/kv/test/healing.test.ts', name: 'is no more' }],
+    killedBy: [{ file: 'packages/kv/test/routing/healing.test.ts', name: 'is no more' }],
   },
   {
     id: 'kv-placement-shard-by-name',
@@ -215,7 +215,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-session-read-of-old-epoch',
-    file: 'packages/kv/src/store/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard-replica.ts',
     find: 'machine.revision >= revisionMin && machine.epoch >= epoch',
     replace: 'machine.revision >= revisionMin && machine.epoch >= 0',
     breaks: 'A session sees what it has written while another shard had the keys.',
@@ -228,7 +228,7 @@ export const mutants: readonly Mutant[] = [
     replace: "mode: hasChanged && shard < 0 ? 'follower' : 'local', revisionMin: 0",
     breaks:
       'A session sees what it has written to another shard alone, also where its keys are merged.',
-    killedBy: ['packages/kv/test/session-reads.test.ts'],
+    killedBy: ['packages/kv/test/routing/session-reads.test.ts'],
   },
   {
     id: 'kv-placement-failed-and-gone',
@@ -277,12 +277,12 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-silent-leader-is-none',
-    file: 'packages/kv/src/store/report.ts',
+    file: 'packages/kv/src/replica/report.ts',
     find: 'leader: leading?.host ?? leaderByHearsay(sorted, parts.reports)',
     replace: 'leader: leading?.host ?? leaderByHearsay([], parts.reports)',
     breaks:
       'A shard has a leader also where that does not answer the host that is asked for the status.',
-    killedBy: ['packages/kv/test/report.test.ts'],
+    killedBy: ['packages/kv/test/replica/report.test.ts'],
   },
   {
     id: 'kv-placement-founds-what-it-has-lost',
@@ -302,11 +302,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-stopped-stays-open',
-    file: 'packages/kv/src/store/create-kv.ts',
+    file: 'packages/kv/src/create-kv.ts',
     find: '...this.#store.stopped().map(',
     replace: '...this.#store.stopped().slice(9).map(',
     breaks: 'A store can be opened again on its host after one of its replicas has stopped.',
-    killedBy: ['packages/kv/test/closing.test.ts'],
+    killedBy: ['packages/kv/test/embedded/closing.test.ts'],
   },
   {
     id: 'kv-placement-stopped-map-stays',
@@ -351,12 +351,12 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-forgets-an-early-end',
-    file: 'packages/kv/src/store/create-kv.ts',
+    file: 'packages/kv/src/create-kv.ts',
     find: '  const hasLost = rejoin || mark.isThere\n',
     replace: '  const hasLost = rejoin\n',
     breaks:
       'A host whose first start after a loss ended early founds none of its shards at the next.',
-    killedBy: ['packages/kv/test/faults.test.ts'],
+    killedBy: ['packages/kv/test/embedded/faults.test.ts'],
   },
   {
     id: 'kv-placement-whole-with-some-data',
@@ -408,7 +408,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-split-gets-range-of-options',
-    file: 'packages/kv/src/store/shard-replicas.ts',
+    file: 'packages/kv/src/embedded/shard-replicas.ts',
     find: 'isSplitOff ? undefined : this.#first[shard]?.range',
     replace: 'this.#first[shard]?.range',
     breaks: 'A shard that is split off begins without keys, whatever ranges the options name.',
@@ -500,11 +500,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-stopped-outlives-start',
-    file: 'packages/kv/src/store/create-kv.ts',
+    file: 'packages/kv/src/create-kv.ts',
     find: '[...store.replicas(), ...store.stopped()]',
     replace: 'store.replicas()',
     breaks: 'A store can be started again after a failed start in which a replica has stopped.',
-    killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'during a start' }],
+    killedBy: [{ file: 'packages/kv/test/embedded/closing.test.ts', name: 'during a start' }],
   },
   {
     id: 'kv-placement-map-outlives-start',
@@ -513,7 +513,9 @@ export const mutants: readonly Mutant[] = [
     replace:
       '  } catch (error) {\n    await reconciler.close()\n    await held?.replica.close()\n    throw error\n  }\n  look()\n',
     breaks: 'A managed store whose start fails leaves no replica of the map and no timer.',
-    killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'last step of the start' }],
+    killedBy: [
+      { file: 'packages/kv/test/embedded/closing.test.ts', name: 'last step of the start' },
+    ],
   },
   {
     id: 'kv-placement-map-opens-before-record',
@@ -522,7 +524,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       '  if (hasLeft) await left.known().catch(() => startMap(undefined))\n  const known = (hasLeft ?',
     breaks: 'A start that fails at the record of having left the map leaves no replica of the map.',
-    killedBy: [{ file: 'packages/kv/test/closing.test.ts', name: 'having left the map' }],
+    killedBy: [{ file: 'packages/kv/test/embedded/closing.test.ts', name: 'having left the map' }],
   },
   {
     id: 'kv-placement-move-outruns-cancel',

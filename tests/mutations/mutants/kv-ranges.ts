@@ -4,11 +4,11 @@ import type { Mutant } from '../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'kv-ranges-watch-begins-at-merge',
-    file: 'packages/kv/src/store/watching.ts',
+    file: 'packages/kv/src/operations/watching.ts',
     find: '!last && !this.#positions.has(to)',
     replace: '!this.#positions.has(to)',
     breaks: 'A watch shows every change of a range that was split off, in order.',
-    killedBy: ['packages/kv/test/watch-ranges.test.ts'],
+    killedBy: ['packages/kv/test/watch/watch-ranges.test.ts'],
   },
   {
     id: 'kv-ranges-revision-in-two-pages',
@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A watch that begins after a late step of a split was refused shows the keys of the new shard.',
-    killedBy: [{ file: 'packages/kv/test/watch-ranges.test.ts', name: 'was refused' }],
+    killedBy: [{ file: 'packages/kv/test/watch/watch-ranges.test.ts', name: 'was refused' }],
   },
   {
     id: 'kv-ranges-unserved-keys-wait-for-room',
@@ -92,11 +92,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-scan-past-the-next-route',
-    file: 'packages/kv/src/store/ranged-scan.ts',
+    file: 'packages/kv/src/operations/ranged-scan.ts',
     find: 'earlier(route.range?.end, next?.range?.start)',
     replace: 'route.range?.end',
     breaks: 'A scan of a session sees its own writes to a range that was split off.',
-    killedBy: [{ file: 'packages/kv/test/session-reads.test.ts', name: 'whose route is old' }],
+    killedBy: [
+      { file: 'packages/kv/test/routing/session-reads.test.ts', name: 'whose route is old' },
+    ],
   },
   {
     id: 'kv-ranges-lifetimes-not-shifted',
@@ -145,7 +147,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A session sees its own writes to a range that was split off and merged back.',
     killedBy: [
-      { file: 'packages/kv/test/session-reads.test.ts', name: 'merged back behind an old route' },
+      {
+        file: 'packages/kv/test/routing/session-reads.test.ts',
+        name: 'merged back behind an old route',
+      },
     ],
   },
   {
@@ -154,7 +159,9 @@ export const mutants: readonly Mutant[] = [
     find: ' || overlaps(other.range, range)',
     replace: '',
     breaks: 'A session sees a write that was repeated until its range had got the key back.',
-    killedBy: [{ file: 'packages/kv/test/session-reads.test.ts', name: 'has seen the split' }],
+    killedBy: [
+      { file: 'packages/kv/test/routing/session-reads.test.ts', name: 'has seen the split' },
+    ],
   },
   {
     id: 'kv-ranges-new-epoch-raises-no-doubt',
@@ -162,7 +169,9 @@ export const mutants: readonly Mutant[] = [
     find: '    if (!isSame) this.#doubts.set(route.shard, change)',
     replace: '    if (isSame) return\n    this.#doubts.set(route.shard, change)',
     breaks: 'A session sees a repeated write also where its route has missed a split and a merge.',
-    killedBy: [{ file: 'packages/kv/test/session-reads.test.ts', name: 'has missed the split' }],
+    killedBy: [
+      { file: 'packages/kv/test/routing/session-reads.test.ts', name: 'has missed the split' },
+    ],
   },
   {
     id: 'kv-ranges-any-read-confirms-a-route',
@@ -171,7 +180,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.routes.confirm(shard, changes)',
     breaks: 'Only the leader of a shard confirms a route for reads of a session.',
     killedBy: [
-      { file: 'packages/kv/test/session-reads.test.ts', name: 'once its leader has answered' },
+      {
+        file: 'packages/kv/test/routing/session-reads.test.ts',
+        name: 'once its leader has answered',
+      },
     ],
   },
   {

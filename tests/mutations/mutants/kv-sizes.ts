@@ -1,9 +1,9 @@
 // States and answers of a store that are too large to be restored or sent, and histories that copy too much.
 import type { Mutant } from '../src/mutant.ts'
 
-const answers = ['packages/kv/test/large-answers.test.ts']
-const changes = ['packages/kv/test/large-changes.test.ts']
-const history = [{ file: 'packages/kv/test/long-history.test.ts', name: 'copies no values' }]
+const answers = ['packages/kv/test/protocol/large-answers.test.ts']
+const changes = ['packages/kv/test/watch/large-changes.test.ts']
+const history = [{ file: 'packages/kv/test/watch/long-history.test.ts', name: 'copies no values' }]
 
 export const mutants: readonly Mutant[] = [
   {
@@ -48,7 +48,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-sizes-page-refused-too-soon',
-    file: 'packages/kv/src/store/watch-page.ts',
+    file: 'packages/kv/src/protocol/watch-page.ts',
     find: 'reply.body.length + REPLY_OVERHEAD_BYTES <= frameBytesMax',
     replace: 'reply.body.length + REPLY_OVERHEAD_BYTES <= frameBytesMax / 4',
     breaks: 'A watch gets all changes that fit into a frame.',
@@ -56,10 +56,10 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-sizes-page-above-a-frame',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: 'Math.floor(host.limits.frameBytesMax / 2)',
     replace: 'Infinity',
     breaks: 'Scans, splits and backups work with small frames.',
-    killedBy: [{ file: 'packages/kv/test/pages-between-hosts.test.ts', name: 'a backup' }],
+    killedBy: [{ file: 'packages/kv/test/protocol/pages-between-hosts.test.ts', name: 'a backup' }],
   },
 ]

@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const feeds = 'packages/kv/src/engine/feeds.ts'
-const engine = 'packages/kv/test/engine.test.ts'
+const engine = 'packages/kv/test/engine/engine.test.ts'
 const streams = 'packages/kv/test/backup/streams.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-streams-restore-shares-sessions',
-    file: 'packages/kv/src/store/operations.ts',
+    file: 'packages/kv/src/operations/operations.ts',
     find: '{ ...this.#context, sessions: new Map() }',
     replace: '{ ...this.#context }',
     breaks: 'A late batch of a restore overwrites no later write, also behind an older call.',
@@ -90,7 +90,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-streams-restores-share-sessions',
-    file: 'packages/kv/src/store/operations.ts',
+    file: 'packages/kv/src/operations/operations.ts',
     find: 'sessions: new Map()',
     replace:
       'sessions: ((this as { shared?: Map<never, never> }).shared ??= new Map<never, never>())',
@@ -117,11 +117,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-streams-batch-goes-on-after-a-failed-part',
-    file: 'packages/kv/src/store/operations.ts',
+    file: 'packages/kv/src/operations/operations.ts',
     find: '      if (!(cause instanceof QuorateError)) continue\n',
     replace: '      if (cause !== undefined) continue\n',
     breaks:
       'A write that a batch reports as done is not overwritten by an earlier one of that batch.',
-    killedBy: ['packages/kv/test/batch-parts.test.ts'],
+    killedBy: ['packages/kv/test/engine/batch-parts.test.ts'],
   },
 ]

@@ -8,7 +8,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (tookMs > SLOW_MS) route.isSlow = true',
     replace: 'if (tookMs > SLOW_MS) route.isSlow = false',
     breaks: 'A call between distant hosts is done if it has time for its round trips.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'has time for' }],
+    killedBy: [{ file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'has time for' }],
   },
   {
     id: 'kv-surroundings-endless-take',
@@ -16,7 +16,7 @@ export const mutants: readonly Mutant[] = [
     find: 'holder.take({ signal }, deadlineMs)',
     replace: 'holder.take({ signal })',
     breaks: 'The wait for a lock ends after `waitMs`, however late answers are.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'too late' }],
+    killedBy: [{ file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'too late' }],
   },
   {
     id: 'kv-surroundings-chunk-not-copied',
@@ -68,23 +68,27 @@ export const mutants: readonly Mutant[] = [
     find: '++this.#unansweredCount > 1',
     replace: '++this.#unansweredCount < 0',
     breaks: 'A distant host that does not hold the map reads it.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'reads the map from' }],
+    killedBy: [
+      { file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'reads the map from' },
+    ],
   },
   {
     id: 'kv-surroundings-late-routes-dropped',
-    file: 'packages/kv/src/store/late-reads.ts',
+    file: 'packages/kv/src/replica/late-reads.ts',
     find: " || request.kind === 'map'",
     replace: '',
     breaks: 'A host follows the new epoch of a range although routes take over two seconds.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'whose fence' }],
+    killedBy: [{ file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'whose fence' }],
   },
   {
     id: 'kv-surroundings-distant-features-unknown',
-    file: 'packages/kv/src/store/features.ts',
+    file: 'packages/kv/src/replica/features.ts',
     find: 'EARLY_TIMEOUT_MS = SHORT_ANSWER_MS',
     replace: 'EARLY_TIMEOUT_MS = 1_000',
     breaks: 'Hosts learn the features of distant hosts.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'a lifetime is changed' }],
+    killedBy: [
+      { file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'a lifetime is changed' },
+    ],
   },
   {
     id: 'kv-surroundings-distant-failures-unknown',
@@ -92,7 +96,9 @@ export const mutants: readonly Mutant[] = [
     find: 'timeoutMs: SHORT_ANSWER_MS',
     replace: 'timeoutMs: 1_000',
     breaks: 'A failed replica on a distant host is replaced.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'reports its failure' }],
+    killedBy: [
+      { file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'reports its failure' },
+    ],
   },
   {
     id: 'kv-surroundings-slow-routes-without-map',
@@ -110,6 +116,6 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.mapRoute.isSlow === true)',
     replace: 'if (this.#closed)',
     breaks: 'A distant host reads the map although each read waits for an earlier one.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'users confirmed' }],
+    killedBy: [{ file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'users confirmed' }],
   },
 ]

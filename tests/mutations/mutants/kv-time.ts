@@ -2,7 +2,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const time = 'packages/kv/src/time'
-const replica = 'packages/kv/src/store/shard-replica.ts'
+const replica = 'packages/kv/src/replica/shard-replica.ts'
 const unit = 'packages/kv/test/time/cluster-time.test.ts'
 const leaders = 'packages/kv/test/time/changing-leaders.test.ts'
 const expiry = 'packages/kv/test/time/expiry.test.ts'
@@ -168,11 +168,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-service-of-another-store',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: '`kvtime-${name}`',
     replace: '`kv-${name}-time`',
     breaks: 'A host has several stores, whatever they are called.',
-    killedBy: [{ file: 'packages/kv/test/store.test.ts', name: 'several stores' }],
+    killedBy: [{ file: 'packages/kv/test/embedded/store.test.ts', name: 'several stores' }],
   },
   {
     id: 'kv-time-crowd-of-due-keys',
@@ -275,7 +275,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-absent-before-renewal',
-    file: 'packages/kv/src/store/pending-commands.ts',
+    file: 'packages/kv/src/replica/pending-commands.ts',
     find: 'if (!this.#mayFindDue(query, timeMs)) return',
     replace: 'if (timeMs > 0) return',
     breaks: 'A key that a fresh read has found absent does not come back by a slow renewal.',
@@ -307,7 +307,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-waiting-command-proposed-twice',
-    file: 'packages/kv/src/store/applied-waits.ts',
+    file: 'packages/kv/src/replica/applied-waits.ts',
     find: 'if (isChecking) return',
     replace: '',
     breaks: 'A command that waits for keys to go is proposed once, also at a step of the clock.',
@@ -315,7 +315,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-replaced-leader-reports-absent',
-    file: 'packages/kv/src/store/pending-commands.ts',
+    file: 'packages/kv/src/replica/pending-commands.ts',
     find: "await this.#replica.readBarrier('quorum', { timeoutMs })",
     replace: '',
     breaks: 'A fresh read does not miss a key that a newer leader has renewed.',
@@ -323,7 +323,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-renewal-in-doubt-forgotten',
-    file: 'packages/kv/src/store/pending-commands.ts',
+    file: 'packages/kv/src/replica/pending-commands.ts',
     find: '...this.#open, ...this.#unknown.keys()',
     replace: '...this.#open',
     breaks:
@@ -332,7 +332,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-follower-reports-absent',
-    file: 'packages/kv/src/store/pending-commands.ts',
+    file: 'packages/kv/src/replica/pending-commands.ts',
     find: "role !== 'leader' || ",
     replace: '',
     breaks:
@@ -341,7 +341,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-inherited-renewal-ignored',
-    file: 'packages/kv/src/store/pending-commands.ts',
+    file: 'packages/kv/src/replica/pending-commands.ts',
     find: ' || appliedIndex < this.#inheritedIndex',
     replace: '',
     breaks:
@@ -350,7 +350,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-any-write-stops-reads',
-    file: 'packages/kv/src/store/pending-commands.ts',
+    file: 'packages/kv/src/replica/pending-commands.ts',
     find: 'isAsked(key) && ',
     replace: '',
     breaks: 'Expired keys can be read on a full disk, whatever waits for other keys.',
@@ -358,7 +358,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-old-time-at-once',
-    file: 'packages/kv/src/store/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard-replica.ts',
     find: 'const STARVED_MS = 250',
     replace: 'const STARVED_MS = 0',
     breaks: 'A command that waits briefly finds all or none of the keys of one moment.',
@@ -374,7 +374,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-remaining-lifetime-by-the-majority',
-    file: 'packages/kv/src/store/shard-replicas.ts',
+    file: 'packages/kv/src/embedded/shard-replicas.ts',
     find: 'store.replica(shard)?.nowMs ?? 0',
     replace: 'store.timeMs()',
     breaks: 'A remaining lifetime counts down in a shard whose log time is ahead.',
@@ -382,7 +382,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-renewal-in-another-log-ignored',
-    file: 'packages/kv/src/store/pending-commands.ts',
+    file: 'packages/kv/src/replica/pending-commands.ts',
     find: 'if (!this.#hasReplacedLogs()) return true',
     replace: 'this.#hasReplacedLogs()',
     breaks:
@@ -393,7 +393,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-new-leader-needs-a-commit',
-    file: 'packages/kv/src/store/pending-commands.ts',
+    file: 'packages/kv/src/replica/pending-commands.ts',
     find: 'matchIndex >= this.#inheritedIndex',
     replace: 'matchIndex > this.#inheritedIndex',
     breaks:
@@ -407,7 +407,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-new-leader-needs-every-member',
-    file: 'packages/kv/src/store/pending-commands.ts',
+    file: 'packages/kv/src/replica/pending-commands.ts',
     find: 'commitIndex > this.#inheritedCommitIndex',
     replace: 'commitIndex < this.#inheritedCommitIndex',
     breaks: 'Expired keys can be read while a member is down and nothing is committed any more.',
@@ -421,11 +421,11 @@ export const mutants: readonly Mutant[] = [
     find: 'else this.#late.add(id)',
     replace: 'else this.#late.delete(id)',
     breaks: 'Commands do not wait again and again for clocks whose answers are always late.',
-    killedBy: [{ file: 'packages/kv/test/distant-hosts.test.ts', name: 'too far away' }],
+    killedBy: [{ file: 'packages/kv/test/routing/distant-hosts.test.ts', name: 'too far away' }],
   },
   {
     id: 'kv-time-answer-of-an-earlier-state',
-    file: 'packages/kv/src/store/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard-replica.ts',
     find: 'if (revisionOfAnswer(body) !== this.machine.revision) {',
     replace: 'if (revisionOfAnswer(body) > this.machine.revision) {',
     breaks: 'A read shows no expired key, also if a command removes it before the reply is sent.',

@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-unchecked-call-retried',
-    file: 'packages/kv/src/access/caller-store.ts',
+    file: 'packages/kv/src/embedded/caller-store.ts',
     find: 'if (refusal !== undefined) own.abort(refusal)',
     replace: '',
     breaks: 'A host on an empty disk gets no anonymous call through.',
@@ -58,7 +58,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-sessions-of-others',
-    file: 'packages/kv/src/client/guarded.ts',
+    file: 'packages/kv/src/server/guarded.ts',
     find: 'if (owner === user) return go(respond)',
     replace: 'if (owner !== undefined) return go(respond)',
     breaks: 'A user cannot ask for the answers that are kept for another one.',
@@ -191,7 +191,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-session-of-new-range',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: 'this.routes.all[shard]?.members ?? this.#hosts',
     replace: 'this.routes.route(shard).members',
     breaks: 'A user can write to a new range through a host whose map does not have it yet.',

@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-range-of-options',
-    file: 'packages/kv/src/store/shard-replicas.ts',
+    file: 'packages/kv/src/embedded/shard-replicas.ts',
     find: 'init.appliedIndex !== 0',
     replace: 'init.appliedIndex >= 0',
     breaks: 'A range that was split off never begins with keys that the options name.',

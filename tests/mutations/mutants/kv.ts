@@ -6,8 +6,8 @@ const machine = 'packages/kv/src/machine'
 const rangeTransfer = 'packages/kv/test/machine/range-transfer.test.ts'
 const sessions = 'packages/kv/test/machine/sessions.test.ts'
 const planner = 'packages/kv/test/placement/moves/planner.test.ts'
-const routing = 'packages/kv/test/router.test.ts'
-const healing = 'packages/kv/test/healing.test.ts'
+const routing = 'packages/kv/test/routing/router.test.ts'
+const healing = 'packages/kv/test/routing/healing.test.ts'
 const placement = 'packages/kv/src/placement'
 const orders = 'packages/kv/test/placement/map/orders.test.ts'
 const managed = 'packages/kv/test/placement/managed.test.ts'
@@ -163,7 +163,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-bug-says-nothing-happened',
-    file: 'packages/kv/src/routing/wire.ts',
+    file: 'packages/kv/src/protocol/wire.ts',
     find: "return { code: 'OUTCOME_UNKNOWN', message, leader",
     replace: "return { code: 'UNAVAILABLE', message, leader",
     breaks: 'An error without a code says nothing of what was done before it.',
@@ -183,11 +183,11 @@ export const mutants: readonly Mutant[] = [
     find: "isQuorateError(error) && (error.retryable || error.code === 'OUTCOME_UNKNOWN')",
     replace: 'isQuorateError(error) && error.retryable',
     breaks: 'A client that lost its connection asks again where the map is.',
-    killedBy: [{ file: 'packages/kv/test/client.test.ts', name: 'where the map is' }],
+    killedBy: [{ file: 'packages/kv/test/client/client.test.ts', name: 'where the map is' }],
   },
   {
     id: 'kv-own-replica-leads-back',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: 'if (leader !== this.routes.route(shard).failed) this.#believe(shard, leader)',
     replace: 'this.#believe(shard, leader)',
     breaks:
@@ -198,7 +198,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-follower-read-asks-no-core',
-    file: 'packages/kv/src/store/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard-replica.ts',
     find: 'DECIDED.has(reply.error.code) ? respond(reply) : askCore()',
     replace: 'respond(reply)',
     breaks: 'A read at the level follower finds that the leader of a group that sleeps is gone.',
@@ -276,7 +276,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-founder-without-a-shard-unknown',
-    file: 'packages/kv/src/store/store.ts',
+    file: 'packages/kv/src/replica/store.ts',
     find: 'new Set([...named, ...owners])',
     replace: 'new Set([...named.slice(0, 0), ...owners])',
     breaks: 'Every host that a store was founded with is one of its hosts.',
@@ -293,7 +293,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-watch-begins-in-a-gap',
-    file: 'packages/kv/src/store/watch.ts',
+    file: 'packages/kv/src/operations/watch.ts',
     find: 'if (ranged && !isWhole(routes.sorted)) throw new KeysInTransitError()',
     replace:
       'if (ranged && !isWhole(routes.sorted) && routes.version < 0) throw new KeysInTransitError()',

@@ -34,13 +34,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-watch-skips-long-history',
-    file: 'packages/kv/src/store/watch-changes.ts',
+    file: 'packages/kv/src/replica/watch-changes.ts',
     find: 'if (seen >= WATCH_SEEN_MAX) {\n      hasMore = true',
     replace: 'if (seen >= WATCH_SEEN_MAX) {',
     breaks: 'A watch that resumes before many changes of other keys misses the changes after them.',
     killedBy: [
       {
-        file: 'packages/kv/test/store/follower.test.ts',
+        file: 'packages/kv/test/replica/follower.test.ts',
         name: 'no change after more changes of other keys than one poll looks at',
       },
     ],
@@ -55,14 +55,14 @@ export const mutants: readonly Mutant[] = [
       'A write that is aborted between two attempts is reported as not applied, although the first may have been.',
     killedBy: [
       {
-        file: 'packages/kv/test/interrupted-writes.test.ts',
+        file: 'packages/kv/test/operations/interrupted-writes.test.ts',
         name: "would end with ABORTED after 'an attempt with an unknown outcome'",
       },
     ],
   },
   {
     id: 'promises-store-open-range-needs-first-key',
-    file: 'packages/kv/src/access/rights.ts',
+    file: 'packages/kv/src/users/rights.ts',
     find: '(end !== undefined && next >= end)',
     replace: 'end === undefined || next >= end',
     breaks: 'A user with the right for a prefix can scan from there to the last key of the store.',
@@ -85,13 +85,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-delete-range-counts-missing',
-    file: 'packages/kv/src/store/many-keys.ts',
+    file: 'packages/kv/src/operations/many-keys.ts',
     find: 'deleted += results.filter(({ existed }) => existed === true).length',
     replace: 'deleted += results.length',
     breaks: '`deleteRange` counts keys that another caller has removed meanwhile.',
     killedBy: [
       {
-        file: 'packages/kv/test/promises.test.ts',
+        file: 'packages/kv/test/embedded/promises.test.ts',
         name: 'concurrent calls of deleteRange count each key once',
       },
     ],
@@ -106,14 +106,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-follower-read-revives-key',
-    file: 'packages/kv/src/store/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard-replica.ts',
     find: "() => this.#read(local, 'local', true, respond))",
     replace: "() => this.#read(local, 'local', false, respond))",
     breaks:
       'A `follower` read reports a key as expired before the log has removed it, so that a later read can find it again.',
     killedBy: [
       {
-        file: 'packages/kv/test/store/follower.test.ts',
+        file: 'packages/kv/test/replica/follower.test.ts',
         name: "a 'follower' read of a key that is due, at a follower",
       },
     ],
@@ -147,14 +147,14 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-in-flight-bytes-leak',
-    file: 'packages/kv/src/client/serve.ts',
+    file: 'packages/kv/src/server/serve.ts',
     find: 'this.#inFlightBytes -= bytes',
     replace: 'if (reply.ok) this.#inFlightBytes -= bytes',
     breaks:
       'Refused requests count for `inFlightBytesMax` for ever, until a connection is refused everything.',
     killedBy: [
       {
-        file: 'packages/kv/test/promises.test.ts',
+        file: 'packages/kv/test/embedded/promises.test.ts',
         name: 'requests do not count for inFlightBytesMax, also if they were refused',
       },
     ],
@@ -182,7 +182,7 @@ export const mutants: readonly Mutant[] = [
       'A caller whose signal is aborted while it takes a lock leaves it taken until `ttlMs` has passed.',
     killedBy: [
       {
-        file: 'packages/kv/test/promises.test.ts',
+        file: 'packages/kv/test/embedded/promises.test.ts',
         name: 'is aborted after its write of a lock is applied leaves the lock free',
       },
     ],

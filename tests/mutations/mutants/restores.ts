@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
     find: ' && this.stateMachine.restoresAtomically !== true',
     replace: '',
     breaks: 'Local reads of a store time out while the nearest replica is being restored.',
-    killedBy: ['packages/kv/test/store/restoring.test.ts'],
+    killedBy: ['packages/kv/test/replica/restoring.test.ts'],
   },
   {
     id: 'restores-earlier-query-sees-a-part',

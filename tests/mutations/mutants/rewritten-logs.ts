@@ -110,7 +110,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'rewritten-logs-split-waits',
-    file: 'packages/kv/src/store/shard-replicas.ts',
+    file: 'packages/kv/src/embedded/shard-replicas.ts',
     find: 'isNew: isSplitOff || rejoin',
     replace: 'isNew: rejoin',
     breaks: 'A host on a repaired storage founds a range that is split off afterwards.',

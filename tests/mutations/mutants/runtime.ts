@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#options.rejoin && options.members && options.isNew !== true) {',
     replace: 'if (options.members === null) {',
     breaks: 'A host that has lost its votes founds no group by them.',
-    killedBy: [composing, 'packages/kv/test/options.test.ts'],
+    killedBy: [composing, 'packages/kv/test/embedded/options.test.ts'],
   },
   {
     id: 'runtime-promise-before-durable',

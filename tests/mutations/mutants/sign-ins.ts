@@ -17,7 +17,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'sign-ins-records-passed-on',
-    file: 'packages/kv/src/client/guarded.ts',
+    file: 'packages/kv/src/server/guarded.ts',
     find: 'if (demand.ofHosts === true) {',
     replace: 'if (demand.ofHosts === true && access.isOn) {',
     breaks: 'No client gets the hashes of passwords through a new host.',
@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'sign-ins-endless',
-    file: 'packages/kv/src/client/serve.ts',
+    file: 'packages/kv/src/server/serve.ts',
     find: 'if (this.#server.store.access.isOn) this.leave()',
     replace: 'if (!this.#server.store.access.isOn) this.leave()',
     breaks: 'A sign-in ends after its time.',

@@ -8,10 +8,10 @@ import { Audit } from './audit.ts'
 import type { KvAuditEvent } from './audit.ts'
 import { AccessTime } from './access-time.ts'
 import type { Demand } from './demands.ts'
-import type { StoredUsers } from './requests.ts'
-import { missingOf } from './rights.ts'
-import type { KvNeed } from './rights.ts'
-import type { KvSecret, KvToken, UserRecord, UserTable } from './users.ts'
+import type { StoredUsers } from '../users/requests.ts'
+import { missingOf } from '../users/rights.ts'
+import type { KvNeed } from '../users/rights.ts'
+import type { KvSecret, KvToken, UserRecord, UserTable } from '../users/users.ts'
 
 /** How long rights are valid without a confirmation by a majority of the hosts that hold them. */
 export const RIGHTS_VALID_MS = 30_000

@@ -2,7 +2,7 @@
 // may be any number: only the first of each second are shown, and the next line says how many were not.
 import type { Clock, Logger } from '@quorate/core'
 import { rawKeyBytes, shownKey } from '../key.ts'
-import type { KvNeed } from './rights.ts'
+import type { KvNeed } from '../users/rights.ts'
 
 const REFUSED_PER_SECOND = 10
 const SECOND_MS = 1_000

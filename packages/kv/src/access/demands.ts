@@ -6,12 +6,12 @@ import { decodeCommand } from '../machine/command.ts'
 import type { KvCommand, Op, TransactionBody } from '../machine/command.ts'
 import { decodeQuery } from '../machine/query.ts'
 import type { KvQuery } from '../machine/query.ts'
-import type { KvRequest } from '../routing/wire.ts'
-import { keyNeed, prefixNeed, rangeNeed } from './rights.ts'
-import type { KvNeed, KvRight } from './rights.ts'
+import type { KvRequest } from '../protocol/wire.ts'
+import { keyNeed, prefixNeed, rangeNeed } from '../users/rights.ts'
+import type { KvNeed, KvRight } from '../users/rights.ts'
 import { rawKeyBytes } from '../key.ts'
 import { keyOfHex } from '../machine/key-range.ts'
-import type { KvUserChange } from './users.ts'
+import type { KvUserChange } from '../users/users.ts'
 
 /** What an operation needs of the user that asks for it. */
 export interface Demand {

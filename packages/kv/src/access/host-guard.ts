@@ -5,10 +5,10 @@ import type { NodeId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { decodeAdmin, encodeAdmin } from '../protocol/admin.ts'
 import type { AdminRequest } from '../protocol/admin.ts'
-import type { KvReply, KvRequest } from '../routing/wire.ts'
+import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import type { Access } from './access.ts'
 import { ADMINISTRATION } from './demands.ts'
-import type { UsersSeen } from './requests.ts'
+import type { UsersSeen } from '../users/requests.ts'
 
 const ASK_TIMEOUT_MS = 2_000
 

@@ -5,8 +5,8 @@ import { decodeUtf8 } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
 import { encodeAdmin } from '../protocol/admin.ts'
 import { LONG_ANSWER_MS } from '../routing/slow-line.ts'
-import { EXCEEDS_FRAME } from '../routing/wire.ts'
-import type { KvReply, KvRequest, ReplyError } from '../routing/wire.ts'
+import { EXCEEDS_FRAME } from '../protocol/wire.ts'
+import type { KvReply, KvRequest, ReplyError } from '../protocol/wire.ts'
 
 const TIMEOUT_MS = 1_000
 /** No call waits for all sessions of a host, and they take seconds on a slow line. */

@@ -2,8 +2,8 @@
 // frame, and answers are sent in any order.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type { ClusterId, NodeId } from '@quorate/core'
-import { readReply, readRequest, writeReply, writeRequest } from '../routing/wire.ts'
-import type { KvReply, KvRequest } from '../routing/wire.ts'
+import { readReply, readRequest, writeReply, writeRequest } from '../protocol/wire.ts'
+import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import { decodeMap, encodeMap } from '../routing/routes.ts'
 import type { ClusterMap } from '../routing/routes.ts'
 

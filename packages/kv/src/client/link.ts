@@ -5,8 +5,8 @@ import type { ClientDialer, Clock, Connection, NodeId, Random, Timer } from '@qu
 import { deadlines } from '../routing/deadlines.ts'
 import type { Deadlines, Expiring } from '../routing/deadlines.ts'
 import type { Attempts } from '../routing/routed-call.ts'
-import { errorOf, errorReply } from '../routing/wire.ts'
-import type { KvReply, KvRequest } from '../routing/wire.ts'
+import { errorOf, errorReply } from '../protocol/wire.ts'
+import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import { FrameWriter, eachRecord, readReplyRecord, readWelcome } from './frames.ts'
 import type { Welcome } from './frames.ts'
 

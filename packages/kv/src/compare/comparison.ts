@@ -5,10 +5,10 @@ import type { NodeId } from '@quorate/core'
 import { encodeCommand } from '../machine/command.ts'
 import { decodeResult } from '../machine/result.ts'
 import { encodeAdmin } from '../protocol/admin.ts'
-import type { ShardReplica } from '../store/shard-replica.ts'
-import type { Store } from '../store/store.ts'
+import type { ShardReplica } from '../replica/shard-replica.ts'
+import type { Store } from '../replica/store.ts'
 import { reportDifferences } from './differences.ts'
-import type { ComparedReplica, DigestRequest, ShardComparison } from './requests.ts'
+import type { ComparedReplica, DigestRequest, ShardComparison } from '../protocol/compare.ts'
 
 /** The part of the remaining time that each step gets: a silent or lagging host must leave some for the next steps. */
 const SHARES: Readonly<Record<DigestRequest['op'], number>> = {

@@ -1,7 +1,7 @@
 // Reports replicas that differ in the log and in a metric, whether the comparison was periodic or requested.
 import type { Counter } from '@quorate/core'
-import type { Store } from '../store/store.ts'
-import type { ShardComparison } from './requests.ts'
+import type { Store } from '../replica/store.ts'
+import type { ShardComparison } from '../protocol/compare.ts'
 
 const counters = new WeakMap<Store, Counter>()
 

@@ -2,8 +2,8 @@
 import { QuorateError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import { murmur3 } from '@quorate/ring'
-import type { ShardReplica } from '../store/shard-replica.ts'
-import type { DigestRequest } from './requests.ts'
+import type { ShardReplica } from '../replica/shard-replica.ts'
+import type { DigestRequest } from '../protocol/compare.ts'
 
 /** Blocks of a state, of 64 KiB each, that are read without a pause. */
 const BLOCKS_AT_ONCE = 4

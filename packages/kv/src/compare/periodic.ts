@@ -2,11 +2,11 @@
 // so that a defect or damage in memory does not stay until that replica leads.
 import { isQuorateError } from '@quorate/core'
 import type { Timer, Unsubscribe } from '@quorate/core'
-import type { ShardReplica } from '../store/shard-replica.ts'
-import type { Store } from '../store/store.ts'
+import type { ShardReplica } from '../replica/shard-replica.ts'
+import type { Store } from '../replica/store.ts'
 import { compareReplicas } from './comparison.ts'
 import { differingReplicas } from './differences.ts'
-import type { ShardComparison } from './requests.ts'
+import type { ShardComparison } from '../protocol/compare.ts'
 
 /** How long the comparison of one shard may take. */
 const TIMEOUT_MS = 300_000

@@ -3,7 +3,7 @@
 import { QuorateError, offAbort, onAbort } from '@quorate/core'
 import type { Clock, Timer } from '@quorate/core'
 import { rawKey } from '../key.ts'
-import { encodeWatchPage } from '../store/watch-page.ts'
+import { encodeWatchPage } from '../protocol/watch-page.ts'
 import type { EngineChanges, EngineWatch, KvEngine } from './engine.ts'
 
 /** A stream that no poll has taken up again after this time is closed. */

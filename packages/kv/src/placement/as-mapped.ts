@@ -4,12 +4,12 @@ import { QuorateError } from '@quorate/core'
 import type { CallOptions, Replica, ShardId } from '@quorate/core'
 import { rangeFromJson, sameRange } from '../machine/key-range.ts'
 import type { OwnershipState } from '../machine/ownership.ts'
-import type { Store } from '../store/store.ts'
+import type { Store } from '../replica/store.ts'
 import { isWholeChange, rangeChanged } from './range-changes.ts'
 import type { RangeChange, ShardMapChange } from '../protocol/map-changes.ts'
 import { encodeChange } from './shard-map-machine.ts'
 import type { ShardMapMachine } from './shard-map-machine.ts'
-import type { ShardMap, ShardPlacement } from './shard-map.ts'
+import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 
 const ORDER_CHECK_MAX_MS = 1_000
 

@@ -3,10 +3,10 @@
 import { decodeUtf8 } from '@quorate/core'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
 import { SHORT_ANSWER_MS } from '../routing/slow-line.ts'
-import type { Store } from '../store/store.ts'
+import type { Store } from '../replica/store.ts'
 import { THE_MAP, encodeAdmin } from '../protocol/admin.ts'
 import type { FailedReplicas } from '../protocol/admin.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
 

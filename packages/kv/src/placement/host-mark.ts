@@ -3,8 +3,8 @@
 // stored as a group with one member, since only groups are durable.
 import { crc32c, decodeUtf8, encodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
-import type { Store } from '../store/store.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { Store } from '../replica/store.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 const TIMEOUT_MS = 10_000
 const READ_TIMEOUT_MS = 3_000

@@ -1,9 +1,9 @@
 // Keeps a host that has lost data from founding again what it may have had: its votes and
 // acknowledgements there are forgotten. That holds beyond its next start, which knows of no loss.
 import type { ConsensusFactory, ShardId } from '@quorate/core'
-import type { Store } from '../store/store.ts'
+import type { Store } from '../replica/store.ts'
 import { HostMark } from './host-mark.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** What a host has recorded about its data. */
 export interface LossContext {

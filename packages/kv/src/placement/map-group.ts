@@ -3,7 +3,7 @@
 import { compareIds } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { isTrusted } from './planner.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 import { spread } from './zones.ts'
 import type { HostZones } from './zones.ts'
 import type { MapChange } from '../protocol/map-changes.ts'

@@ -4,12 +4,12 @@ import type { ShardId } from '@quorate/core'
 import { encodeCommand } from '../machine/command.ts'
 import { holds } from '../machine/key-range.ts'
 import { decodeResult } from '../machine/result.ts'
-import type { ShardReplica } from '../store/shard-replica.ts'
-import type { Store } from '../store/store.ts'
+import type { ShardReplica } from '../replica/shard-replica.ts'
+import type { Store } from '../replica/store.ts'
 import { hasMappedRange } from './as-mapped.ts'
 import { answerForGroup } from './group-requests.ts'
 import { FORGET_MAX } from './range-transfer.ts'
-import type { ShardMap, ShardPlacement } from './shard-map.ts'
+import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 
 const TIMEOUT_MS = 5_000
 

@@ -3,7 +3,7 @@
 import { compareIds } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { isBusy } from './range-changes.ts'
-import type { ShardMap, ShardPlacement } from './shard-map.ts'
+import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import { overlap, spread } from './zones.ts'
 import type { HostZones } from './zones.ts'
 

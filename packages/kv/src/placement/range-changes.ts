@@ -4,7 +4,7 @@ import type { ShardId } from '@quorate/core'
 import { isRangeJson, joined, rangeFromJson, rangeJson, without } from '../machine/key-range.ts'
 import type { KeyRange, RangeJson } from '../machine/key-range.ts'
 import { inNextEpoch } from './first-voters.ts'
-import type { ShardMap, ShardPlacement } from './shard-map.ts'
+import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import type { RangeChange } from '../protocol/map-changes.ts'
 
 /** Most shard numbers that a store of ranges can ever use. */

@@ -2,7 +2,7 @@
 // was changed a moment ago is left alone, so that nothing is split and merged in turn.
 import type { ShardId } from '@quorate/core'
 import { isBusy } from './range-changes.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** When ranges of keys are split and merged by themselves. */
 export interface RangeOptions {

@@ -7,7 +7,7 @@ import type { KvStatus } from '../kv.ts'
 import { kvLimits } from '../limits.ts'
 import { hexOf } from '../machine/key-range.ts'
 import type { RangeJson } from '../machine/key-range.ts'
-import type { Store } from '../store/store.ts'
+import type { Store } from '../replica/store.ts'
 import { encodeAdmin } from '../protocol/admin.ts'
 import { blockingShard, notAsMapped } from './as-mapped.ts'
 import { isBusy } from './range-changes.ts'
@@ -15,7 +15,7 @@ import type { RangeChange, ShardMapChange } from '../protocol/map-changes.ts'
 import { partingKey, planRanges } from './range-planner.ts'
 import type { PlannedRange, RangeOptions, RangeStats } from './range-planner.ts'
 import { rowBoundary } from './row-boundary.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 const CALL: CallOptions = { timeoutMs: 5_000 }
 /** The weight of the last check: after three others half of it is left. */

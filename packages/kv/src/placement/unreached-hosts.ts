@@ -2,7 +2,7 @@
 // a move never ends. Only the connection counts, so a copy may take any time.
 import type { Clock, NodeId, ShardId } from '@quorate/core'
 import type { GroupView } from '../protocol/admin.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** The connections that moves lack, as the leader of the map sees them. */
 export class UnreachedHosts {

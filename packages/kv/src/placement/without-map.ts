@@ -6,9 +6,9 @@ import { holds } from '../machine/key-range.ts'
 import { decodeMap } from '../routing/routes.ts'
 import type { MappedShard } from '../routing/routes.ts'
 import { LONG_ANSWER_MS } from '../routing/slow-line.ts'
-import type { Store } from '../store/store.ts'
+import type { Store } from '../replica/store.ts'
 import { SHARD_NUMBERS_MAX } from './range-changes.ts'
-import type { ShardMap } from './shard-map.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 const ASK_TIMEOUT_MS = 3_000
 

@@ -1,12 +1,12 @@
 // The wire format of administrative requests. They are rare and should be readable, so they are JSON.
 import { QuorateError, decodeUtf8, encodeUtf8, isId } from '@quorate/core'
 import type { Membership, NodeId, ShardId } from '@quorate/core'
-import { isUserRequest } from '../access/requests.ts'
-import type { UserRequest } from '../access/requests.ts'
+import { isUserRequest } from '../users/requests.ts'
+import type { UserRequest } from '../users/requests.ts'
 import { isCaptureRequest } from './capture.ts'
 import type { CaptureRequest } from './capture.ts'
-import { isComparing } from '../compare/requests.ts'
-import type { CompareRequest, DigestRequest } from '../compare/requests.ts'
+import { isComparing } from './compare.ts'
+import type { CompareRequest, DigestRequest } from './compare.ts'
 import type { ShardMapChange } from './map-changes.ts'
 
 /** An administrative request, for the host that can carry it out. */

@@ -1,8 +1,8 @@
 // The commands that change the shard map, and their results.
 import { decodeUtf8 } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
-import type { UserRecords } from '../access/users.ts'
-import type { HostState } from '../placement/shard-map.ts'
+import type { UserRecords } from '../users/users.ts'
+import type { HostState } from './shard-map.ts'
 
 /** A change of the placement. */
 export type ShardMapChange =

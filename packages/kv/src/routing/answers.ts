@@ -3,7 +3,7 @@ import { decodeAnswer } from '../machine/query.ts'
 import type { KvAnswer } from '../machine/query.ts'
 import { decodeResult } from '../machine/result.ts'
 import type { KvResult } from '../machine/result.ts'
-import type { ReplyError } from './wire.ts'
+import type { ReplyError } from '../protocol/wire.ts'
 
 export type Read<T> = { value: T } | { error: ReplyError }
 

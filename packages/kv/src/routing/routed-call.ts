@@ -4,8 +4,8 @@ import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Clock, NodeId, Random, Timer } from '@quorate/core'
 import type { Deadlines, Expiring } from './deadlines.ts'
 import type { Route } from './routes.ts'
-import { EXCEEDS_FRAME, errorOf } from './wire.ts'
-import type { KvReply, KvRequest, ReplyError } from './wire.ts'
+import { EXCEEDS_FRAME, errorOf } from '../protocol/wire.ts'
+import type { KvReply, KvRequest, ReplyError } from '../protocol/wire.ts'
 import type { Silence } from './silence.ts'
 
 /** The default time limit of a call. */

@@ -2,7 +2,7 @@
 // log, also a proposal whose time has run out, and one of another leader.
 import { QuorateError, silentLogger } from '@quorate/core'
 import { expect, test } from 'vitest'
-import type { HostState } from '../../src/placement/shard-map.ts'
+import type { HostState } from '../../src/protocol/shard-map.ts'
 import { encodeChange, shardMapMachine } from '../../src/placement/shard-map-machine.ts'
 import { UserKeeper } from '../../src/placement/user-keeper.ts'
 import type { UserKeeperContext } from '../../src/placement/user-keeper.ts'

@@ -1,7 +1,7 @@
 // Rights and tokens on a host whose wall clock is set, or whose machine is suspended.
 import { afterEach, expect, test } from 'vitest'
 import type { KvCaller } from '../../src/index.ts'
-import { storeOf } from '../../src/store/create-kv.ts'
+import { storeOf } from '../../src/create-kv.ts'
 import type { TestCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
 import { ROOT, clusterForUsers } from '../support/users.ts'

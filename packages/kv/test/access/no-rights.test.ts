@@ -5,7 +5,7 @@ import { Access } from '../../src/access/access.ts'
 import { demandOf } from '../../src/access/demands.ts'
 import { encodeCommand } from '../../src/machine/command.ts'
 import type { KvCommand } from '../../src/machine/command.ts'
-import type { KvRequest } from '../../src/routing/wire.ts'
+import type { KvRequest } from '../../src/protocol/wire.ts'
 
 const header = { shard: 0, epoch: 1, timeMs: 0 }
 const step = { session: 1, seq: 1, floor: 1, comparisons: [], success: [], failure: [] }

@@ -2,10 +2,10 @@
 import { encodeUtf8, silentLogger, systemClock } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { Access } from '../../src/access/access.ts'
-import { handleFor } from '../../src/client/guarded.ts'
-import { okReply } from '../../src/routing/wire.ts'
-import type { KvReply, KvRequest } from '../../src/routing/wire.ts'
-import type { Store } from '../../src/store/store.ts'
+import { handleFor } from '../../src/server/guarded.ts'
+import { okReply } from '../../src/protocol/wire.ts'
+import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
+import type { Store } from '../../src/replica/store.ts'
 
 test('what a later release can read is passed on to it, as long as there are no users', () => {
   const access = new Access({ clock: systemClock(), logger: silentLogger, timeMs: () => 0 })

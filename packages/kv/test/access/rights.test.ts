@@ -2,8 +2,8 @@
 // lists of calls are held against the stores themselves, and those of requests against the table of rules.
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { ADMINISTRATION, COMMANDS, QUESTIONS, demandOf } from '../../src/access/demands.ts'
-import { keyNeed, missingOf, prefixNeed, rangeNeed } from '../../src/access/rights.ts'
-import type { KvNeed } from '../../src/access/rights.ts'
+import { keyNeed, missingOf, prefixNeed, rangeNeed } from '../../src/users/rights.ts'
+import type { KvNeed } from '../../src/users/rights.ts'
 import { connect, serveKv } from '../../src/index.ts'
 import type { KvCaller, KvClient, KvRight, KvUserStore } from '../../src/index.ts'
 import { hexOf } from '../../src/machine/key-range.ts'

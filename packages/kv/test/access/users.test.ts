@@ -1,7 +1,7 @@
 // Changes of users as a function: which can be read, what they make of the records, and their limits.
 import { describe, expect, test } from 'vitest'
-import { changeUsers, checkUserName, isUserChange } from '../../src/access/users.ts'
-import type { KvToken, KvUserChange, UserRecord, UserTable } from '../../src/access/users.ts'
+import { changeUsers, checkUserName, isUserChange } from '../../src/users/users.ts'
+import type { KvToken, KvUserChange, UserRecord, UserTable } from '../../src/users/users.ts'
 import type { KvGrant } from '../../src/index.ts'
 import { thrownBy } from '../support/turns.ts'
 

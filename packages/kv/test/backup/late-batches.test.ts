@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { BackupWriter } from '../../src/backup/format.ts'
 import type { KvBackups, KvStore } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
-import type { KvRequest } from '../../src/routing/wire.ts'
+import type { KvRequest } from '../../src/protocol/wire.ts'
 import { TwoShards } from '../support/served-shards.ts'
 
 const [A, B] = [0x61, 0x62]

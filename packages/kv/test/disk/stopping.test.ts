@@ -1,7 +1,7 @@
 // A replica whose database has failed stops, also where no client writes to its shard.
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodeQuery } from '../../src/machine/query.ts'
-import { storeOf } from '../../src/store/create-kv.ts'
+import { storeOf } from '../../src/create-kv.ts'
 import { testCluster } from '../support/cluster.ts'
 import type { TestCluster } from '../support/cluster.ts'
 import { Twins } from '../support/disk-shard.ts'

@@ -9,7 +9,7 @@ import type { RangeTransferCommand } from '../../src/machine/range-transfer-comm
 import { shardMachine } from '../../src/machine/shard-machine.ts'
 import type { ShardMachine } from '../../src/machine/shard-machine.ts'
 import { shardMapMachine } from '../../src/placement/shard-map-machine.ts'
-import type { ShardMap } from '../../src/placement/shard-map.ts'
+import type { ShardMap } from '../../src/protocol/shard-map.ts'
 import { bytes, inChunks, put, snapshotBytes, touch } from '../support/machine.ts'
 
 const MOST = Number.MAX_SAFE_INTEGER

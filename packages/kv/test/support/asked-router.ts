@@ -8,7 +8,7 @@ import { createRouter } from '../../src/routing/router.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { routeTable } from '../../src/routing/routes.ts'
 import type { RouteTable } from '../../src/routing/routes.ts'
-import type { KvReply, KvRequest } from '../../src/routing/wire.ts'
+import type { KvReply, KvRequest } from '../../src/protocol/wire.ts'
 import { put } from './machine.ts'
 import { ManualClock } from './manual-clock.ts'
 

@@ -7,7 +7,7 @@ import { connect } from '../../src/index.ts'
 import type { ConnectOptions, KvClient } from '../../src/index.ts'
 import { fingerprint } from '../../src/routing/fingerprint.ts'
 import type { ClusterMap } from '../../src/routing/routes.ts'
-import type { KvReply } from '../../src/routing/wire.ts'
+import type { KvReply } from '../../src/protocol/wire.ts'
 import { ManualClock } from './manual-clock.ts'
 import { pass } from './outcome.ts'
 

@@ -5,7 +5,7 @@ import type { Host } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
 import { decodeCommand } from '../../src/machine/command.ts'
-import { readRequest } from '../../src/routing/wire.ts'
+import { readRequest } from '../../src/protocol/wire.ts'
 import { outcomeOf, pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { firstVoters, inNextEpoch } from '../../../src/placement/first-voters.ts'
 import { initialShardMap } from '../../../src/placement/reconciler.ts'
 import { changed } from '../../../src/placement/shard-map-machine.ts'
-import type { ShardMap, ShardPlacement } from '../../../src/placement/shard-map.ts'
+import type { ShardMap, ShardPlacement } from '../../../src/protocol/shard-map.ts'
 
 const members = ['a', 'b', 'c']
 const mapOf = (replicas: number): ShardMap =>

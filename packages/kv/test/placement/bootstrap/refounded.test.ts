@@ -1,7 +1,7 @@
 // A new replica gets the range that its shard was founded with, whatever the options of its host say.
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import { storeOf } from '../../../src/store/create-kv.ts'
+import { storeOf } from '../../../src/create-kv.ts'
 import { testCluster } from '../../support/cluster.ts'
 import { eventually } from '../../support/eventually.ts'
 

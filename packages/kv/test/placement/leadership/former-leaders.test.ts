@@ -2,7 +2,7 @@
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
-import { storeOf } from '../../../src/store/create-kv.ts'
+import { storeOf } from '../../../src/create-kv.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass, tracked } from '../../support/turns.ts'
 

@@ -21,7 +21,7 @@ import {
 import { decodeChangeResult } from '../../../src/protocol/map-changes.ts'
 import type { ShardMapMachine } from '../../../src/placement/shard-map-machine.ts'
 import type { ShardMapResult, ShardMapChange } from '../../../src/protocol/map-changes.ts'
-import type { ShardMap, ShardPlacement } from '../../../src/placement/shard-map.ts'
+import type { ShardMap, ShardPlacement } from '../../../src/protocol/shard-map.ts'
 import { inChunks } from '../../support/machine.ts'
 import { thrownBy } from '../../support/turns.ts'
 

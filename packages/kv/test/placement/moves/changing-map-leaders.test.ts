@@ -8,7 +8,7 @@ import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
 import { decodeAdmin } from '../../../src/protocol/admin.ts'
 import { NO_CHANGE, encodeChange } from '../../../src/placement/shard-map-machine.ts'
-import { storeOf } from '../../../src/store/create-kv.ts'
+import { storeOf } from '../../../src/create-kv.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass } from '../../support/turns.ts'
 

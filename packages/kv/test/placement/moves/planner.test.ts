@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import { planMap } from '../../../src/placement/map-group.ts'
 import { planLeaders, planMoves } from '../../../src/placement/planner.ts'
 import { changed, hostTable } from '../../../src/placement/shard-map-machine.ts'
-import type { HostState, ShardMap } from '../../../src/placement/shard-map.ts'
+import type { HostState, ShardMap } from '../../../src/protocol/shard-map.ts'
 
 const options = { dead: new Set<string>(), replicas: 3, movesPerHostMax: 2 }
 

@@ -13,8 +13,8 @@ import {
 } from '../../../src/placement/shard-map-machine.ts'
 import type { ShardMapMachine } from '../../../src/placement/shard-map-machine.ts'
 import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
-import type { ShardMap } from '../../../src/placement/shard-map.ts'
-import { okReply } from '../../../src/routing/wire.ts'
+import type { ShardMap } from '../../../src/protocol/shard-map.ts'
+import { okReply } from '../../../src/protocol/wire.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 import { pass, turn } from '../../support/turns.ts'
 

@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { planMoves } from '../../../src/placement/planner.ts'
 import { changed, hostTable } from '../../../src/placement/shard-map-machine.ts'
-import type { HostState, ShardMap } from '../../../src/placement/shard-map.ts'
+import type { HostState, ShardMap } from '../../../src/protocol/shard-map.ts'
 
 const causes: readonly (readonly [string, HostState, readonly string[]])[] = [
   ['balancing', 'active', []],

@@ -8,9 +8,9 @@ import { ownership } from '../../../src/machine/ownership.ts'
 import { decodeAdmin } from '../../../src/protocol/admin.ts'
 import { Ranges } from '../../../src/placement/ranges.ts'
 import { changed, hostTable } from '../../../src/placement/shard-map-machine.ts'
-import type { ShardMap } from '../../../src/placement/shard-map.ts'
+import type { ShardMap } from '../../../src/protocol/shard-map.ts'
 import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
-import type { Store } from '../../../src/store/store.ts'
+import type { Store } from '../../../src/replica/store.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 
 const voters = ['a', 'b', 'c']

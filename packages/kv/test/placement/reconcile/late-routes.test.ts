@@ -1,7 +1,7 @@
 // How long a host without the map waits for the routes of another.
 import { expect, test } from 'vitest'
 import { WithoutMap } from '../../../src/placement/without-map.ts'
-import { storeOf } from '../../../src/store/create-kv.ts'
+import { storeOf } from '../../../src/create-kv.ts'
 import { initialShardMap } from '../../../src/placement/reconciler.ts'
 import { pause } from '../../../src/pause.ts'
 import { StillHosts } from '../../support/still-hosts.ts'

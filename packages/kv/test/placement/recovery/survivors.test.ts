@@ -17,8 +17,8 @@ import { forgetGiven, transferRange } from '../../../src/placement/range-transfe
 import type { RangeTransferContext } from '../../../src/placement/range-transfer.ts'
 import { Ranges } from '../../../src/placement/ranges.ts'
 import { changed } from '../../../src/placement/shard-map-machine.ts'
-import type { ShardMap } from '../../../src/placement/shard-map.ts'
-import type { Store } from '../../../src/store/store.ts'
+import type { ShardMap } from '../../../src/protocol/shard-map.ts'
+import type { Store } from '../../../src/replica/store.ts'
 import { bytes, put } from '../../support/machine.ts'
 import { turn } from '../../support/turns.ts'
 

@@ -4,7 +4,7 @@ import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { planMoves } from '../../../src/placement/planner.ts'
 import { hostTable } from '../../../src/placement/shard-map-machine.ts'
-import type { ShardMap } from '../../../src/placement/shard-map.ts'
+import type { ShardMap } from '../../../src/protocol/shard-map.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass } from '../../support/turns.ts'
 

@@ -3,8 +3,8 @@ import { QuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { THE_MAP, encodeAnswerJson } from '../../../src/protocol/admin.ts'
 import { Failures } from '../../../src/placement/failures.ts'
-import { errorReply, okReply } from '../../../src/routing/wire.ts'
-import type { KvReply } from '../../../src/routing/wire.ts'
+import { errorReply, okReply } from '../../../src/protocol/wire.ts'
+import type { KvReply } from '../../../src/protocol/wire.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 
 test('a failure lasts from its first report until one without it', async () => {

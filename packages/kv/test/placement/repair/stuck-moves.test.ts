@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { nextMoves } from '../../../src/placement/planner.ts'
 import { hostTable } from '../../../src/placement/shard-map-machine.ts'
-import type { ShardMap, ShardPlacement } from '../../../src/placement/shard-map.ts'
+import type { ShardMap, ShardPlacement } from '../../../src/protocol/shard-map.ts'
 
 const options = { dead: new Set(['e', 'f']), replicas: 3, movesMax: 1, movesPerHostMax: 1 }
 const stuck = { epoch: 1, voters: ['a', 'e', 'f'] }

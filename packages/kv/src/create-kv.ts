@@ -1,0 +1,419 @@
+// Composes a store on a host: one replicated group for each shard that the partitioner places
+// there, and routes to all others.
+import { QuorateError, isId, requirePart } from '@quorate/core'
+import type {
+  AbortOptions,
+  ConsensusFactory,
+  EventSource,
+  Lifecycle,
+  NodeId,
+  Partitioner,
+  Replica,
+  ShardId,
+  Unsubscribe,
+} from '@quorate/core'
+import type { Host, SnapshotPolicy } from '@quorate/runtime'
+import { kvAdmin, operationNames } from './placement/admin.ts'
+import { decodeAdmin } from './protocol/admin.ts'
+import type { AdminContext, KvAdmin } from './placement/admin.ts'
+import type { KvAccess, KvCaller } from './access/access.ts'
+import { storeFor } from './embedded/caller-store.ts'
+import type { KvUserStore, UserStoreContext } from './embedded/caller-store.ts'
+import { answerForGroup } from './placement/group-requests.ts'
+import { HostMark } from './placement/host-mark.ts'
+import { initialShardMap } from './placement/reconciler.ts'
+import { MANAGED, RANGES, managedPlacement } from './placement/managed.ts'
+import type { ManagedOptions, ManagedPlacement } from './placement/managed.ts'
+import type { KvBackups } from './backup/backup.ts'
+import { comparePeriodically } from './compare/periodic.ts'
+import type { KvDatabase } from './disk/database.ts'
+import type { KvEvents, KvLifetime } from './kv.ts'
+import type { KvStore } from './kv-store.ts'
+import type { HistoryLimits } from './machine/history.ts'
+import { valueBytesMaxOf } from './limits.ts'
+import type { KvLocks } from './locks/api.ts'
+import { LockingOperations } from './locks/locks.ts'
+import type { LockingContext } from './locks/locks.ts'
+import { isRanged } from './routing/fingerprint.ts'
+import { StartingAdministration } from './replica/administration.ts'
+import type { Administration } from './replica/administration.ts'
+import { shownShard } from './operations/operations.ts'
+import { ShardReplicas } from './embedded/shard-replicas.ts'
+import { Store, shardsOf } from './replica/store.ts'
+import { checkOptionNames } from './options.ts'
+import type { OptionNames } from './options.ts'
+
+/** What a store is made of. */
+export interface KvOptions {
+  /** The host that runs it. It stays open when the store is closed. */
+  readonly host: Host
+  /** The algorithm that replicates each shard: `raft()` or `paxos()`, the same on every host. */
+  readonly consensus: ConsensusFactory
+  /**
+   * Places keys on shards and shards on hosts; the same on every host. Where it has `members`, as those
+   * of `@quorate/ring` have, they are the hosts of the store, also those that own no shard.
+   */
+  readonly partitioner: Partitioner
+  /** Names the store, where a host has several: 1 to 48 of `A-Z a-z 0-9 _ -`. Default `'kv'`. */
+  readonly name?: string | undefined
+  /** When replicas take snapshots. Default: as the host's. */
+  readonly snapshots?: SnapshotPolicy | undefined
+  /**
+   * How much history each replica keeps in memory for watches: `{ bytesMax: 67_108_864 }` for 64 MiB, say. More
+   * than the default is also part of snapshots, and so outlives a restart. Default 4 MiB.
+   */
+  readonly history?: Partial<HistoryLimits> | undefined
+  /**
+   * Lets the store manage its placement: hosts can join and be drained, failed ones are replaced,
+   * and replicas and leaders are balanced. The same on every host. Default: every shard stays where
+   * the partitioner has placed it.
+   */
+  readonly managed?: ManagedOptions | undefined
+  /**
+   * Declares that this host has lost its data: its replicas do not vote until a leader has
+   * readmitted them. Without it an empty host would vote as if it had promised nothing, and
+   * acknowledged writes can be lost. If the host was opened with it the store needs it too, or is
+   * refused (`INVALID_OPTIONS`). Default `false`.
+   */
+  readonly rejoin?: boolean | undefined
+  /**
+   * How often this host compares the replicas of the shards that it leads, in milliseconds, and restores those
+   * that differ; see {@link KvAdmin.compareReplicas}. A shard without writes since then is left out. Default
+   * 3,600,000 (an hour); `Infinity`: never.
+   */
+  readonly compareEveryMs?: number | undefined
+  /**
+   * Keeps the keys and values of this host's replicas on disk, in a database such as `new ClassicLevel(directory)`.
+   * Each host has its own, and may choose for itself. It stays open when the store is closed. Default: in memory.
+   */
+  readonly database?: KvDatabase | undefined
+  /**
+   * Roughly the memory for keys of a `database` that were used recently and for changes that are not written yet, in
+   * bytes. Default 134,217,728 (128 MiB).
+   */
+  readonly databaseCacheBytes?: number | undefined
+}
+
+/** A store, as it is embedded in a host. */
+export interface Kv extends KvStore, KvLocks, KvBackups, KvLifetime, EventSource<KvEvents> {
+  /** Hosts, moves and leaders, for operators. */
+  readonly admin: KvAdmin
+  /** Its users, as this host knows them. */
+  readonly access: KvAccess
+  /** The store with the rights of a user; `undefined`: a client that has not signed in. */
+  forCaller(caller: KvCaller | undefined): KvUserStore
+  /** The name of the store, which tells it from others on the same host. */
+  readonly name: string
+  /** The host that runs it. */
+  readonly host: NodeId
+  /**
+   * Says where this host serves clients in another way, such as those of Redis. The other hosts have it in their status,
+   * as `services`; `undefined` takes it back.
+   */
+  announce(service: string, address: string | undefined): void
+  /** The shard of a key. */
+  shardOf(key: Uint8Array | string): ShardId
+  /** This host's replica of a shard, where it has one. */
+  replica(shard: ShardId): Replica | undefined
+}
+
+const OPTIONS: OptionNames<KvOptions> = {
+  host: true,
+  consensus: true,
+  partitioner: true,
+  name: true,
+  snapshots: true,
+  history: true,
+  managed: true,
+  rejoin: true,
+  compareEveryMs: true,
+  database: true,
+  databaseCacheBytes: true,
+}
+const SNAPSHOTS: OptionNames<SnapshotPolicy> = {
+  everyBytes: true,
+  everyEntries: true,
+  keepEntries: true,
+  initial: true,
+}
+const HISTORY: OptionNames<HistoryLimits> = { changesMax: true, bytesMax: true }
+
+const COMPARE_EVERY_MS = 3_600_000
+const A_PARTITIONER = 'hashRing({ members, shards: 16, replicas: 3 })'
+
+const A_DATABASE = 'new ClassicLevel(directory), of classic-level 3'
+
+const stores = new WeakMap<object, Store>()
+
+/** The store behind a {@link Kv} that {@link createKv} made. */
+export function storeOf(kv: object): Store {
+  const store = stores.get(kv)
+  if (store === undefined) throw new TypeError('the store was not made by createKv')
+  return store
+}
+
+/**
+ * Starts this host's part of a store and recovers it. Resolves when its replicas run; requests may
+ * still have to wait for a leader.
+ *
+ * @throws QuorateError `INVALID_OPTIONS` for a partitioner without hosts, a bad name or an unknown
+ * option, for more than twice the `replicas` that a store without `managed` was founded with,
+ * or where the database is not the one of the host's log, `CONFLICT` if the host has a store of that name, and the errors of `Host.createReplica`
+ */
+export async function createKv(options: KvOptions): Promise<Kv> {
+  checkNames(options)
+  const { host, partitioner, name = 'kv', compareEveryMs = COMPARE_EVERY_MS } = options
+  checkOptions(name, partitioner)
+  if (!(compareEveryMs >= 1)) {
+    const message = `compareEveryMs is a time from 1, or Infinity, not ${String(compareEveryMs)}`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  const { suspectAfterMs } = options.managed ?? {}
+  const starting = new StartingAdministration(host.id)
+  const administration = options.managed === undefined ? placedOnce : () => starting
+  // Any map of a managed store replaces the routes from the options.
+  const version = options.managed && Math.min(1, partitioner.version)
+  let managed: ManagedPlacement | undefined
+  const store = new Store({
+    host,
+    name,
+    partitioner,
+    version,
+    suspectAfterMs,
+    unlistedHosts: () => managed?.unlistedHosts() ?? [],
+    administration,
+  })
+  const shards = new ShardReplicas(store, options)
+  try {
+    await shards.open()
+    if (options.managed === undefined) {
+      await startAll(store, options, shards.startReplica)
+    } else managed = await managedPlacement(store, options, options.managed, starting, shards)
+  } catch (error) {
+    const replicas = [...store.replicas(), ...store.stopped()]
+    store.close()
+    await Promise.allSettled(replicas.map((replica) => replica.close()))
+    await shards.close()
+    throw error
+  }
+  const kv = new EmbeddedKv(store, shards, managed, {
+    router: store.router,
+    origin: { cluster: host.cluster, store: name },
+    status: (callOptions) => store.status(callOptions),
+    commandBytesMax: store.commandBytesMax,
+    valueBytesMax: valueBytesMaxOf(store.commandBytesMax),
+    newName: operationNames(host.clock, host.random.fork(`kv/${name}/locks`)),
+  })
+  stores.set(kv, store)
+  if (compareEveryMs !== Infinity) store.onClose(comparePeriodically(store, compareEveryMs))
+  return kv
+}
+
+/** The administration of a store whose shards stay where the partitioner has placed them. */
+function placedOnce(store: Store): Administration {
+  return {
+    answer: (payload, timeoutMs) => answerForGroup(store, decodeAdmin(payload), timeoutMs),
+    refresh() {},
+    beforeMap: () => Promise.resolve(),
+  }
+}
+
+/**
+ * Starts every replica that the partitioner places on this host. One that has lost its data founds none, nor does
+ * the next start, which may not know of the loss: this one may end before each replica has stored it.
+ */
+async function startAll(
+  store: Store,
+  { consensus, rejoin = false }: Pick<KvOptions, 'consensus' | 'rejoin'>,
+  start: (shard: ShardId, members: readonly NodeId[] | undefined) => Promise<void>,
+): Promise<void> {
+  const { host, partitioner } = store
+  const mine = [...shardsOf(partitioner).entries()].filter(([, { owners }]) =>
+    owners.includes(host.id),
+  )
+  const mark = new HostMark(store, consensus, 'bare')
+  const stored = new Set(host.stored?.())
+  const isWhole = mine.every(([shard]) => stored.has(store.group(shard)))
+  if (rejoin && !isWhole && !mark.isThere) await mark.make(initialShardMap(partitioner, []))
+  const hasLost = rejoin || mark.isThere
+  const startEach = async (areStored: boolean): Promise<void> => {
+    const started = await Promise.allSettled(
+      mine
+        .filter(([shard]) => stored.has(store.group(shard)) === areStored)
+        .map(([shard, { owners }]) => start(shard, hasLost ? undefined : owners)),
+    )
+    const failed = started.find((outcome) => outcome.status === 'rejected')
+    if (failed !== undefined) throw failed.reason
+  }
+  await startEach(true)
+  // After a loss or a repair, this host founds no group that others have.
+  if (!isWhole && !hasLost && host.mayLackGroups !== true) checkOwners(store)
+  await startEach(false)
+  // Where the disk has no room for that, the next start does it.
+  if (isWhole && mark.isThere) await mark.remove().catch(() => undefined)
+}
+
+/** Refuses a partitioner whose new owners of a shard would be a majority: they would found it again, without its keys. */
+function checkOwners(store: Store): void {
+  for (const [shard, { owners }] of shardsOf(store.partitioner).entries()) {
+    const membership = store.replica(shard)?.replica.consensus().membership
+    // Only the first members are from the partitioner: the recovery from a lost majority leaves one voter.
+    const voters = membership?.version === 1 ? membership.voters.length : 0
+    if (voters === 0 || voters * 2 >= owners.length) continue
+    const message =
+      `the partitioner places shard ${shard} on ${owners.length} hosts, but it is stored on ${voters}: ` +
+      'a store that is not managed keeps the replicas that it was founded with'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+}
+
+function checkNames(options: KvOptions): void {
+  checkOptionNames('createKv', options, OPTIONS)
+  const { host, consensus, partitioner } = options
+  requirePart('the host of createKv', host, ['createReplica'], 'await createHost({ … })')
+  requirePart('the consensus of createKv', consensus, ['create'], 'raft()')
+  requirePart('the partitioner of createKv', partitioner, ['shardOf', 'owners'], A_PARTITIONER)
+  if (options.snapshots) checkOptionNames('createKv.snapshots', options.snapshots, SNAPSHOTS)
+  if (options.history) checkHistory(options.history)
+  checkDatabase(options)
+  const { managed } = options
+  if (!managed) return
+  checkOptionNames('createKv.managed', managed, MANAGED)
+  if (!managed.ranges) return
+  checkOptionNames('createKv.managed.ranges', managed.ranges, RANGES)
+  if (!['undefined', 'function'].includes(typeof managed.ranges.rowPrefixBytes)) {
+    throw new QuorateError('INVALID_OPTIONS', 'rowPrefixBytes must be a function, such as () => 8')
+  }
+}
+
+function checkDatabase({ database, databaseCacheBytes: bytes }: KvOptions): void {
+  if (database !== undefined) {
+    const methods = ['open', 'getSync', 'batch', 'clear', 'keys']
+    requirePart('the database of createKv', database, methods, A_DATABASE)
+  }
+  if (bytes === undefined || (database !== undefined && bytes >= 0)) return
+  const message = `databaseCacheBytes is a number from 0 and needs a database, got ${String(bytes)}`
+  throw new QuorateError('INVALID_OPTIONS', message)
+}
+
+function checkHistory(history: Partial<HistoryLimits>): void {
+  checkOptionNames('createKv.history', history, HISTORY)
+  for (const [name, max] of Object.entries(history)) {
+    if (max === undefined || (typeof max === 'number' && max >= 0)) continue
+    const message = `createKv.history.${name} is a number from 0, got ${String(max)}`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+}
+
+function checkOptions(name: string, partitioner: Partitioner): void {
+  if (!isId(name) || name.length > 48) {
+    const message = 'a store is named by 1 to 48 characters of A-Z, a-z, 0-9, "_" and "-"'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  for (const [shard, { owners, range }] of shardsOf(partitioner).entries()) {
+    // Of ranges, numbers that are not in use have no hosts.
+    if (owners.length > 0 || (isRanged(partitioner) && range === undefined)) continue
+    throw new QuorateError('INVALID_OPTIONS', `the partitioner places shard ${shard} on no host`)
+  }
+}
+
+class EmbeddedKv extends LockingOperations implements Kv {
+  readonly name: string
+  readonly host: NodeId
+  readonly admin: KvAdmin
+  readonly access: KvAccess
+  readonly #store: Store
+  readonly #shards: ShardReplicas
+  readonly #managed: ManagedPlacement | undefined
+  readonly #forUsers: UserStoreContext
+  #closing: Promise<void> | undefined
+  #lifecycle: Lifecycle = 'open'
+
+  constructor(
+    store: Store,
+    shards: ShardReplicas,
+    managed: ManagedPlacement | undefined,
+    context: LockingContext,
+  ) {
+    super(context)
+    this.#store = store
+    this.#shards = shards
+    this.#managed = managed
+    const admin: AdminContext = {
+      router: store.router,
+      shardRoute: (shard) => store.routes.route(shard),
+      operation: operationNames(
+        store.host.clock,
+        store.host.random.fork(`kv/${store.name}/orders`),
+      ),
+      replicas: () => store.partitioner.replicas,
+      zones: managed?.zones,
+      readMap: managed?.readMap,
+      mapRoute() {
+        if (managed !== undefined) return Promise.resolve(managed.mapRoute)
+        const message = 'the placement of this store is not managed: see the option "managed"'
+        return Promise.reject(new QuorateError('NOT_SUPPORTED', message))
+      },
+    }
+    this.admin = kvAdmin(admin)
+    this.access = store.access
+    this.#forUsers = { access: store.access, store: context, admin }
+    this.name = store.name
+    this.host = store.host.id
+  }
+
+  get lifecycle(): Lifecycle {
+    return this.#lifecycle
+  }
+
+  forCaller(caller: KvCaller | undefined): KvUserStore {
+    return storeFor(this.#forUsers, caller)
+  }
+
+  announce(service: string, address: string | undefined): void {
+    if (address === undefined) this.#store.services.delete(service)
+    else this.#store.services.set(service, address)
+  }
+
+  shardOf(key: Uint8Array | string): ShardId {
+    return shownShard(this.#store.router, key)
+  }
+
+  replica(shard: ShardId): Replica | undefined {
+    return this.#store.replica(shard)?.replica
+  }
+
+  on<Name extends keyof KvEvents>(
+    name: Name,
+    listener: (event: KvEvents[Name]) => void,
+  ): Unsubscribe {
+    return this.#store.events.on(name, listener)
+  }
+
+  close(options?: AbortOptions): Promise<void> {
+    this.#closing ??= this.#close(options)
+    return this.#closing
+  }
+
+  async #close(options?: AbortOptions): Promise<void> {
+    this.#lifecycle = 'closing'
+    this.#store.router.close()
+    await this.#managed?.stop()
+    const replicas = this.#store.replicas()
+    this.#store.close()
+    const closed = await Promise.allSettled([
+      ...replicas.map((replica) => replica.close(options)),
+      // Their errors are known. Open logs would keep the host from starting the store again.
+      ...this.#store.stopped().map((replica) => replica.close(options).catch(() => {})),
+      this.#managed?.close(options),
+    ])
+    await this.#shards.close()
+    this.#lifecycle = 'closed'
+    const failures = closed.filter((outcome) => outcome.status === 'rejected')
+    if (failures.length > 0) throw failures[0]?.reason
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}

@@ -1,0 +1,207 @@
+// The calls of a store for one of its users, made on a host: of HTTP requests, say. They go the same way as the
+// host's own, after the same check as the requests of remote clients.
+import { isQuorateError, offAbort, onAbort } from '@quorate/core'
+import type { CallOptions, ShardId } from '@quorate/core'
+import type { KvBackups } from '../backup/backup.ts'
+import type { KvStatus } from '../kv.ts'
+import type { KvStore } from '../kv-store.ts'
+import type { KvLocks } from '../locks/api.ts'
+import { LockingOperations } from '../locks/locks.ts'
+import type { LockingContext } from '../locks/locks.ts'
+import type { TransactionBody } from '../machine/command.ts'
+import type { KvAnswer, KvQuery } from '../machine/query.ts'
+import { checkSignal } from '../options.ts'
+import { kvAdmin } from '../placement/admin.ts'
+import { decodeAdmin, encodeAdmin } from '../protocol/admin.ts'
+import type { AdminContext, KvAdmin } from '../placement/admin.ts'
+import type { DoneResult, Router } from '../routing/router.ts'
+import type { Access, KvCaller } from '../access/access.ts'
+import {
+  demandOfAdmin,
+  demandOfQuery,
+  demandOfTransaction,
+  demandOfWatch,
+} from '../access/demands.ts'
+import type { Demand } from '../access/demands.ts'
+
+/** A store with the rights of one user: what it may not do is refused with `UNAUTHORIZED`. */
+export interface KvUserStore extends KvStore, KvLocks, KvBackups {
+  /** Hosts, moves, leaders and users. */
+  readonly admin: KvAdmin
+}
+
+/** What the calls of a user are made with: those of the host itself. */
+export interface UserStoreContext {
+  readonly access: Access
+  readonly store: LockingContext
+  readonly admin: AdminContext
+}
+
+/** The store for a user. Without users it is the store for any client. */
+export function storeFor(
+  { access, store, admin }: UserStoreContext,
+  caller: KvCaller | undefined,
+): KvUserStore {
+  const router = new CheckedRouter(store.router, access, caller)
+  const status = (options: CallOptions): Promise<KvStatus> =>
+    router.checked(
+      () => ({ operation: 'status', needs: [] }),
+      options,
+      (own) => store.status(own),
+    )
+  const operations = new LockingOperations({ ...store, router, status })
+  return Object.assign(operations, { admin: kvAdmin({ ...admin, router }) })
+}
+
+/** A router that checks each request before it passes it on. */
+class CheckedRouter implements Router {
+  readonly #router: Router
+  readonly #access: Access
+  readonly #caller: KvCaller | undefined
+
+  constructor(router: Router, access: Access, caller: KvCaller | undefined) {
+    this.#router = router
+    this.#access = access
+    this.#caller = caller
+  }
+
+  get ranged(): Router['ranged'] {
+    return this.#router.ranged
+  }
+
+  get routes(): Router['routes'] {
+    return this.#router.routes
+  }
+
+  get clock(): Router['clock'] {
+    return this.#router.clock
+  }
+
+  get closed(): AbortSignal {
+    return this.#router.closed
+  }
+
+  get calls(): number {
+    return this.#router.calls
+  }
+
+  shardOf(key: Uint8Array): ShardId | undefined {
+    return this.#router.shardOf(key)
+  }
+
+  relearn(): Promise<void> {
+    return this.#router.relearn()
+  }
+
+  transact(
+    shard: ShardId,
+    body: TransactionBody,
+    options: CallOptions,
+    what: string,
+  ): Promise<DoneResult> {
+    return this.checked(
+      () => demandOfTransaction(body),
+      options,
+      (own) => this.#router.transact(shard, body, own, what),
+    )
+  }
+
+  async settled(key: Uint8Array): Promise<void> {
+    await this.#router.settled?.(key)
+  }
+
+  query<Type extends KvQuery['type']>(
+    shard: ShardId,
+    query: KvQuery & { readonly type: Type },
+    options: CallOptions,
+    what: string,
+  ): Promise<KvAnswer & { readonly type: Type }> {
+    return this.checked(
+      () => demandOfQuery(query),
+      options,
+      (own) => this.#router.query<Type>(shard, query, own, what),
+    )
+  }
+
+  watch(...[shard, after, prefix, options]: Parameters<Router['watch']>): Promise<Uint8Array> {
+    return this.checked(
+      () => demandOfWatch(prefix),
+      options,
+      (own) => this.#router.watch(shard, after, prefix, own),
+    )
+  }
+
+  propose(...[command, route, options]: Parameters<Router['propose']>): Promise<DoneResult> {
+    return this.checked(
+      () => ({ operation: command.type, needs: [], ofHosts: true }),
+      options,
+      (own) => this.#router.propose(command, route, own),
+    )
+  }
+
+  async admin(
+    ...[route, payload, options, what]: Parameters<Router['admin']>
+  ): Promise<Uint8Array> {
+    const demand = demandOfAdmin(decodeAdmin(payload))
+    const send = (bytes: Uint8Array): Promise<Uint8Array> =>
+      this.checked(
+        () => demand,
+        options,
+        (own) => this.#router.admin(route, bytes, own, what),
+      )
+    let answer: Uint8Array
+    if (this.#access.isOn || demand.operation !== 'user-add') answer = await send(payload)
+    else {
+      // The first user turns the checks on, which would end its own call: another one shows that there are none.
+      await send(encodeAdmin({ op: 'user-list' }))
+      this.#check(demand)
+      answer = await this.#router.admin(route, payload, options, what)
+    }
+    this.#access.note(this.#caller, demand, answer)
+    return answer
+  }
+
+  /**
+   * Makes a call that the user may make. One that begins without users is checked when they come, and aborted: a
+   * host on an empty disk learns of them only from the answer to its first attempt, and is trusted at the second.
+   */
+  async checked<Options extends CallOptions, T>(
+    demandOf: () => Demand,
+    options: Options,
+    call: (options: Options) => Promise<T>,
+  ): Promise<T> {
+    const access = this.#access
+    if (access.isOn) {
+      this.#check(demandOf())
+      return call(options)
+    }
+    const { signal } = options
+    checkSignal(signal)
+    if (signal?.aborted === true) return call(options)
+    const own = new AbortController()
+    const follow = (): void => own.abort(signal?.reason)
+    let refusal: Error | undefined
+    const forget = access.onChange(() => {
+      refusal ??= access.check(this.#caller, demandOf())
+      if (refusal !== undefined) own.abort(refusal)
+    })
+    if (signal !== undefined) onAbort(signal, follow)
+    try {
+      return await call({ ...options, signal: own.signal })
+    } catch (error) {
+      // A write that may have been done keeps its own error.
+      throw refusal !== undefined && isQuorateError(error, 'ABORTED') ? refusal : error
+    } finally {
+      forget()
+      if (signal !== undefined) offAbort(signal, follow)
+    }
+  }
+
+  #check(demand: Demand): void {
+    const refusal = this.#access.check(this.#caller, demand)
+    if (refusal !== undefined) throw refusal
+  }
+
+  /** The router is the host's own, and stays open. */
+  close(): void {}
+}

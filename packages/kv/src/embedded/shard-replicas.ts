@@ -1,0 +1,153 @@
+// Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
+import { QuorateError } from '@quorate/core'
+import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
+import type { SnapshotPolicy } from '@quorate/runtime'
+import { openDiskShards } from '../disk/disk-shards.ts'
+import type { DiskShards, DiskShardsOptions } from '../disk/disk-shards.ts'
+import { encodeCommand } from '../machine/command.ts'
+import type { HistoryLimits } from '../machine/history.ts'
+import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
+import type { ShardMachine, ShardMachineOptions } from '../machine/shard-machine.ts'
+import { HostMark } from '../placement/host-mark.ts'
+import { initialShardMap } from '../placement/reconciler.ts'
+import { shardsOf } from '../replica/store.ts'
+import type { PlacedShard, Store } from '../replica/store.ts'
+
+/** The options of a store that concern its replicas. */
+export interface ShardReplicasOptions extends DiskShardsOptions {
+  readonly consensus: ConsensusFactory
+  readonly snapshots?: SnapshotPolicy | undefined
+  readonly history?: Partial<HistoryLimits> | undefined
+}
+
+/** The replicas of a store's shards on one host. */
+export class ShardReplicas {
+  readonly #store: Store
+  readonly #options: ShardReplicasOptions
+  readonly #first: readonly PlacedShard[]
+  #disk: DiskShards | undefined
+
+  constructor(store: Store, options: ShardReplicasOptions) {
+    this.#store = store
+    this.#options = options
+    this.#first = shardsOf(store.partitioner)
+  }
+
+  /** Opens the database, where there is one. */
+  async open(): Promise<void> {
+    const store = this.#store
+    const { host, name, partitioner } = store
+    const record = (token?: string): HostMark =>
+      new HostMark(store, this.#options.consensus, 'disk', token)
+    const mark = {
+      get isThere() {
+        return record().isThere
+      },
+      hasToken: record().hasOther,
+      names: (token: string) => record(token).isThere,
+      async make(token: string) {
+        const map = initialShardMap(partitioner, [])
+        // A crash between the two must not leave a log that has a database and knows no token.
+        for (const one of [record(token), record()]) if (!one.isThere) await one.make(map)
+      },
+    }
+    const group = (shard: ShardId): string => store.group(shard)
+    this.#disk = await openDiskShards({ host, name, group, mark }, this.#options)
+  }
+
+  /** Starts a replica: with its first members, or to join a group that exists. `isSplitOff`: a split made the shard. */
+  readonly startReplica = (
+    shard: ShardId,
+    members?: readonly NodeId[],
+    isSplitOff = false,
+  ): Promise<void> => this.#start(this.#options.consensus, shard, members, isSplitOff)
+
+  /**
+   * Starts a stored replica of which no map is known.
+   *
+   * @throws QuorateError `UNAVAILABLE` for a range without a stored state: only the map says with which keys it begins
+   */
+  readonly reopenReplica = (shard: ShardId): Promise<void> => {
+    const { consensus } = this.#options
+    const checked = this.#store.routes.ranged ? onlyWithState(consensus) : consensus
+    return this.#start(checked, shard, undefined, false)
+  }
+
+  async #start(
+    consensus: ConsensusFactory,
+    shard: ShardId,
+    members: readonly NodeId[] | undefined,
+    isSplitOff: boolean,
+  ): Promise<void> {
+    const store = this.#store
+    const { snapshots, rejoin } = this.#options
+    const options = this.#machineOptions(shard, isSplitOff)
+    const onDisk = this.#disk && (await this.#disk.open(options))
+    const machine = onDisk ?? shardMachine(options)
+    const replica = await store.host.createReplica({
+      group: store.group(shard),
+      consensus,
+      stateMachine: onDisk?.durable() ?? machine,
+      members: members && { voters: members },
+      // A host that rejoins is given members only where it cannot have been one, and so is any host after a split.
+      isNew: isSplitOff || rejoin,
+      // The first range of a shard comes from the partitioner, and counts only when the shard is founded.
+      snapshots: options.range === undefined ? snapshots : { ...snapshots, initial: true },
+    })
+    onDisk?.onFailure(stopper(replica, machine))
+    onDisk?.claim()
+    store.add(shard, replica, machine)
+  }
+
+  /** Deletes the log of a replica, and then its state: a state without a log is deleted at the next start. */
+  readonly dropReplica = async (shard: ShardId): Promise<void> => {
+    await this.#store.host.dropReplica(this.#store.group(shard))
+    if (this.#disk !== undefined) await this.#disk.drop(shard)
+  }
+
+  /** Ends the use of the database, after the replicas are closed. */
+  async close(): Promise<void> {
+    await this.#disk?.closeAll()
+  }
+
+  #machineOptions(shard: ShardId, isSplitOff: boolean): ShardMachineOptions {
+    const store = this.#store
+    // A range that was not there at first begins with nothing, and gets its keys from another.
+    const founded = isSplitOff ? undefined : this.#first[shard]?.range
+    const range = store.routes.ranged ? (founded ?? 'none') : undefined
+    const now = (): number => store.replica(shard)?.nowMs ?? 0
+    const { history } = this.#options
+    const isLong = history?.bytesMax !== undefined && history.bytesMax > HISTORY_BYTES_MAX
+    const savesHistory = (): boolean => isLong && store.allHave('histories')
+    return { shard, range, history, savesHistory, now }
+  }
+}
+
+/** An algorithm that starts no replica whose state machine is still as it was made. */
+function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
+  const { name, wireVersion, format, codec } = consensus
+  const create: ConsensusFactory['create'] = (init) => {
+    if (init.appliedIndex !== 0) return consensus.create(init)
+    throw new QuorateError('UNAVAILABLE', `group "${init.group}" has no snapshot yet`)
+  }
+  return { name, wireVersion, format, codec, create }
+}
+
+/** Only a command stops a replica whose database has failed, and its shard may get none for a long time. */
+function stopper(replica: Replica, machine: ShardMachine): () => void {
+  let hasFailed = false
+  let pending = 0
+  const ended = (): void => void pending--
+  const propose = (): void => {
+    pending++
+    const { shard, epoch } = machine
+    const tick = encodeCommand({ type: 'tick', shard, epoch, timeMs: 0 })
+    replica.propose(tick, { forward: true }).then(ended, ended)
+  }
+  // Without a leader it is refused.
+  replica.on('leadership', () => hasFailed && propose())
+  return () => {
+    hasFailed = true
+    if (pending === 0) propose()
+  }
+}

@@ -1,0 +1,579 @@
+// The operations of a store, on top of a router: what a caller passes is checked and becomes
+// transactions and queries of single shards.
+import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
+import type { CallOptions, Codec, Key, ShardId } from '@quorate/core'
+import { boundBytes, keyBytes, prefixEnd, rawKey, shownKey } from '../key.ts'
+import type {
+  BatchOptions,
+  CompareAndSetResult,
+  Expected,
+  KvEntry,
+  KvEvent,
+  KvStatus,
+  ReadOptions,
+  ScanOptions,
+  TransactionResult,
+} from '../kv.ts'
+import type {
+  CountOptions,
+  DeleteRangeOptions,
+  IncrementOptions,
+  KvPutOptions,
+  KvPutResult,
+  KvStore,
+  KvWatchOptions,
+  KvWriteResult,
+  StepTransaction,
+  StepTransactionResult,
+  TakeOptions,
+  TouchOptions,
+  TransactionStep,
+  TransactionStepResult,
+  WriteOptions,
+  WriteStep,
+} from '../kv-store.ts'
+import { kvLimits } from '../limits.ts'
+import type { Op, TransactionBody } from '../machine/command.ts'
+import type { FoundValue, OpResult } from '../machine/result.ts'
+import type { DoneResult, Router } from '../routing/router.ts'
+import type { SessionCallOptions } from '../routing/session.ts'
+import { isUncertain } from '../uncertain.ts'
+import {
+  BACKUP,
+  BATCH,
+  CALL,
+  COUNT,
+  DELETE,
+  DELETE_RANGE,
+  INCREMENT,
+  KV_PUT,
+  checkCallOptions,
+  checkCondition,
+  checkExpected,
+  checkList,
+  checkObject,
+  checkStep,
+  PUT,
+  READ,
+  RESTORE,
+  SCAN,
+  TOUCH,
+  WATCH,
+} from './call-options.ts'
+import { backUp, restoreInto } from '../backup/backup.ts'
+import type {
+  BackupOptions,
+  BackupOrigin,
+  BackupProgress,
+  BackupSource,
+  KvBackups,
+  RestoreOptions,
+} from '../backup/backup.ts'
+import { countKeys, deleteKeys } from './many-keys.ts'
+import { answeredEntry, codecValues, entryOf, plainValues } from './entry.ts'
+import type { ValueFormat } from './entry.ts'
+import type { RangeQuery } from '../machine/query.ts'
+import { checkOptionNames } from '../options.ts'
+import type { OptionNames } from '../options.ts'
+import { KeysMovedError } from '../routing/routed-call.ts'
+import { byShard, following, shardOf, unlessMoved } from '../routing/following.ts'
+import { rangedScan } from './ranged-scan.ts'
+import { readKeys, readType } from './read-keys.ts'
+import { mergedScan } from './scan.ts'
+import { comparisonsOf, conditionOf, countingBody, opOf } from './steps.ts'
+import type { Page } from './scan.ts'
+import { watchShards } from './watch.ts'
+
+/** What operations work with. */
+export interface OperationsContext {
+  /** Sends requests to shards. */
+  readonly router: Router
+  readonly origin: BackupOrigin
+  /** Requests the status of the store. */
+  status(options: CallOptions): Promise<KvStatus>
+  /** Most bytes of one command. */
+  readonly commandBytesMax: number
+  /** Most bytes of one value. Default `kvLimits.valueBytesMax`. */
+  readonly valueBytesMax?: number | undefined
+  /** Most writes of a batch that go to a shard together, unless the batch is atomic. Default: all. */
+  readonly partOpsMax?: number | undefined
+  /** The sessions of batches. Default: those of the router. */
+  readonly sessions?: SessionCallOptions['sessions']
+}
+
+const TRANSACTION: OptionNames<StepTransaction> = { if: true, do: true, else: true }
+
+/** The operations of a store. */
+export class Operations<In, Out> implements KvStore<In, Out>, KvBackups {
+  readonly #context: OperationsContext
+  readonly #format: ValueFormat<In, Out>
+
+  constructor(context: OperationsContext, format: ValueFormat<In, Out>) {
+    this.#context = context
+    this.#format = { ...format, toBytes: (value) => format.toBytes(value, context.valueBytesMax) }
+  }
+
+  async put(key: Key, value: In, options: KvPutOptions = {}): Promise<KvPutResult<Out>> {
+    checkCallOptions('put', options, KV_PUT)
+    const op = this.#op({ type: 'put', key, value, ttlMs: options.ttlMs })
+    if (options.previous !== true) {
+      const { revision } = await this.#write(op.key, plain([op]), options, 'put')
+      return { version: revision }
+    }
+    const result = await this.#write(
+      op.key,
+      plain([{ type: 'get', key: op.key }, op]),
+      options,
+      'put',
+    )
+    return { version: result.revision, previous: this.#found(op.key, result) }
+  }
+
+  async get(key: Key, options: ReadOptions = {}): Promise<KvEntry<Out> | undefined> {
+    checkCallOptions('get', options, READ)
+    const bytes = keyBytes(key)
+    const { router } = this.#context
+    const query = { type: readType(options), keys: [bytes] } as const
+    const { found } = await following(router, options, 'get', (left) =>
+      router.query(shardOf(router, bytes), query, left, 'get'),
+    )
+    return found[0] && entryOf(this.#format, bytes, found[0])
+  }
+
+  async getMany(
+    keys: readonly Key[],
+    options: ReadOptions = {},
+  ): Promise<readonly (KvEntry<Out> | undefined)[]> {
+    checkList('what getMany asks for', keys)
+    checkCallOptions('getMany', options, READ)
+    const bytes = keys.map(keyBytes)
+    const entries = new Map<Uint8Array, KvEntry<Out>>()
+    const { commandBytesMax: requestBytesMax } = this.#context
+    const router = this.#steady()
+    const found = (key: Uint8Array, value: FoundValue | undefined): void => {
+      if (value !== undefined) entries.set(key, entryOf(this.#format, key, value))
+      // It may have existed before the keys of its shard had to be read again.
+      else entries.delete(key)
+    }
+    let left: readonly number[] = [...bytes.keys()]
+    await following(router, options, 'getMany', async (within) => {
+      const groups = [...byShard(router, left, bytes)]
+      const moved = await Promise.all(
+        groups.map(([shard, part]) => {
+          const reader = { router, shard, options: within, requestBytesMax, found }
+          const asked = part.map((member) => bytes[member] as Uint8Array)
+          return unlessMoved(readKeys(reader, asked), part)
+        }),
+      )
+      left = moved.flat()
+      if (left.length > 0) throw new KeysMovedError()
+    })
+    return bytes.map((key) => entries.get(key))
+  }
+
+  delete(key: Key, options?: CallOptions): Promise<boolean>
+  delete(key: Key, options: TakeOptions): Promise<KvEntry<Out> | undefined>
+  async delete(
+    key: Key,
+    options: CallOptions & Partial<TakeOptions> = {},
+  ): Promise<boolean | KvEntry<Out> | undefined> {
+    checkCallOptions('delete', options, DELETE)
+    const op = this.#op({ type: 'delete', key })
+    if (options.previous !== true) {
+      const result = await this.#write(op.key, plain([op]), options, 'delete')
+      return resultOf(result, 'delete').existed
+    }
+    const body = plain([{ type: 'get', key: op.key }, op])
+    return this.#found(op.key, await this.#write(op.key, body, options, 'delete'))
+  }
+
+  /** What a write found that began with a read; the write is done, whether the value can be read or not. */
+  #found(key: Uint8Array, result: DoneResult): KvEntry<Out> | undefined {
+    const { found } = resultOf(result, 'get')
+    try {
+      return found && answeredEntry(this.#format, key, found)
+    } catch (cause) {
+      throw unreadable(cause, { version: result.revision })
+    }
+  }
+
+  async compareAndSet(
+    key: Key,
+    expected: Expected<In>,
+    value: In | undefined,
+    options: WriteOptions = {},
+  ): Promise<CompareAndSetResult<Out>> {
+    checkExpected(expected)
+    checkCallOptions('compareAndSet', options, PUT)
+    const op =
+      value === undefined
+        ? this.#op({ type: 'delete', key })
+        : this.#op({ type: 'put', key, value, ttlMs: options.ttlMs })
+    const comparisons = comparisonsOf(this.#format, conditionOf(key, expected))
+    const body = { comparisons, success: [op], failure: [{ type: 'get', key: op.key }] } as const
+    const result = await this.#write(op.key, body, options, 'compareAndSet')
+    if (result.succeeded) return { swapped: true, version: result.revision }
+    const { found } = resultOf(result, 'get')
+    const current = found && answeredEntry(this.#format, op.key, found)
+    return { swapped: false, current }
+  }
+
+  async batch(
+    ops: readonly WriteStep<In>[],
+    options: BatchOptions = {},
+  ): Promise<readonly KvWriteResult[]> {
+    checkList('a batch', ops)
+    checkCallOptions('batch', options, BATCH)
+    ops.forEach(checkStep)
+    // The caller may reuse its list as soon as the call has returned.
+    const steps = ops.map((op) => this.#op(op))
+    const results: (KvWriteResult | QuorateError)[] = Array.from({ length: steps.length })
+    const { router } = this.#context
+    const keys = steps.map(({ key }) => key)
+    let left: readonly number[] = [...steps.keys()]
+    const write = async (within: CallOptions): Promise<void> => {
+      const groups = byShard(router, left, keys)
+      if (options.atomic === true && groups.size > 1) throw crossShard('a batch', groups.size)
+      const { partOpsMax = steps.length } = this.#context
+      const size = options.atomic === true ? steps.length : partOpsMax
+      const shards = [...groups].map(([shard, whole]) => {
+        const parts = inParts(whole, size).map((part) => {
+          const body = plain(part.map((member) => steps[member] as Op))
+          this.#checkSize(body)
+          return { part, body }
+        })
+        return { shard, whole, parts }
+      })
+      const moved = await Promise.all(
+        shards.map(({ shard, whole, parts }) =>
+          unlessMoved(this.#writeParts(shard, parts, results, within), whole),
+        ),
+      )
+      left = moved.flat()
+      if (left.length > 0) throw new KeysMovedError()
+    }
+    await following(router, options, 'batch', write).catch((error: unknown) => {
+      // The results of earlier items show which of them were applied.
+      if (!(error instanceof QuorateError) || left.length === steps.length) throw error
+      for (const member of left) results[member] = error
+    })
+    const failure = results.find((result) => result instanceof QuorateError)
+    if (failure === undefined) return results as KvWriteResult[]
+    const { code, message, retryable } = failure
+    throw new QuorateError(code, message, { cause: failure, retryable, details: { results } })
+  }
+
+  /** Writes the items of one shard in their order, up to the first part that fails. */
+  async #writeParts(
+    shard: ShardId,
+    parts: readonly { readonly part: readonly number[]; readonly body: TransactionBody }[],
+    results: (KvWriteResult | QuorateError)[],
+    options: CallOptions,
+  ): Promise<void> {
+    for (const [at, { part, body }] of parts.entries()) {
+      await this.#writePart(shard, part, body, results, options)
+      const cause = results[part[0] as number]
+      if (!(cause instanceof QuorateError)) continue
+      // The failed part may yet be applied, or be repeated: either would overwrite later items.
+      const message = 'the write was not sent: an earlier part of the batch got no answer'
+      const unsent = isUncertain(cause)
+        ? new QuorateError('UNAVAILABLE', message, { cause, retryable: true })
+        : cause
+      for (const later of parts.slice(at + 1)) for (const item of later.part) results[item] = unsent
+      return
+    }
+  }
+
+  /**
+   * Writes some items of one shard, and stores their outcome in `results`, unless their keys have
+   * moved.
+   */
+  async #writePart(
+    shard: ShardId,
+    part: readonly number[],
+    body: TransactionBody,
+    results: (KvWriteResult | QuorateError)[],
+    options: CallOptions,
+  ): Promise<void> {
+    const { router, sessions } = this.#context
+    try {
+      const { revision: version, results: done } = await router.transact(
+        shard,
+        body,
+        sessions === undefined ? options : { ...options, sessions },
+        'batch',
+      )
+      for (const [at, member] of part.entries()) {
+        const result = done[at]
+        results[member] =
+          result !== undefined && 'existed' in result
+            ? { version, existed: result.existed }
+            : { version }
+      }
+    } catch (error) {
+      if (!(error instanceof QuorateError)) throw error
+      for (const member of part) results[member] = error
+    }
+  }
+
+  async transact(
+    transaction: StepTransaction<In>,
+    options: CallOptions = {},
+    // A transaction without a touch has no result of one.
+  ): Promise<StepTransactionResult<Out> & TransactionResult<Out>> {
+    checkObject('a transaction', transaction)
+    checkOptionNames('a transaction', transaction, TRANSACTION)
+    checkCallOptions('transact', options, CALL)
+    transaction.if?.forEach(checkCondition)
+    for (const steps of [transaction.do, transaction.else]) steps?.forEach(checkStep)
+    const body: TransactionBody = {
+      comparisons: (transaction.if ?? []).flatMap((one) => comparisonsOf(this.#format, one)),
+      success: (transaction.do ?? []).map((op) => this.#op(op)),
+      failure: (transaction.else ?? []).map((op) => this.#op(op)),
+    }
+    const keys = [...body.comparisons, ...body.success, ...body.failure].map(({ key }) => key)
+    const [first] = keys
+    if (first === undefined) throw new QuorateError('INVALID_ARGUMENT', 'an empty transaction')
+    const { router } = this.#context
+    this.#checkSize(body)
+    const done = await following(router, options, 'transaction', (left) => {
+      const shards = new Set(keys.map((key) => shardOf(router, key)))
+      if (shards.size > 1) throw crossShard('a transaction', shards.size)
+      const what = `transaction of ${shownKey(first)}`
+      return router.transact(shardOf(router, first), body, left, what)
+    })
+    const { revision, succeeded, results } = done
+    const ran = succeeded ? body.success : body.failure
+    try {
+      const shown = results.map((result, at) => this.#shown((ran[at] as Op).key, result))
+      return { succeeded, version: revision, results: shown as TransactionResult<Out>['results'] }
+    } catch (cause) {
+      if (ran.every(({ type }) => type === 'get')) throw cause
+      throw unreadable(cause, { succeeded, version: revision })
+    }
+  }
+
+  async increment(key: Key, by = 1, options: IncrementOptions = {}): Promise<number> {
+    checkCallOptions('increment', options, INCREMENT)
+    const body = countingBody(key, by, options.ttlMs)
+    const result = await this.#write((body.success[0] as Op).key, body, options, 'increment')
+    const isNew = body.comparisons.length > 0 && result.succeeded
+    return isNew ? by : resultOf(result, 'increment').value
+  }
+
+  async touch(key: Key, options: TouchOptions): Promise<boolean> {
+    checkCallOptions('touch', options, TOUCH)
+    const op = this.#op({ type: 'touch', key, ttlMs: options.ttlMs })
+    const result = await this.#write(op.key, plain([op]), options, 'touch')
+    return resultOf(result, 'touch').existed
+  }
+
+  async *scan(options: ScanOptions = {}): AsyncGenerator<KvEntry<Out>> {
+    checkCallOptions('scan', options, SCAN)
+    const router = this.#steady()
+    const range = rangeOf(options)
+    const keysOnly = options.keysOnly ?? false
+    const type = options.lifetimes === true ? 'lasting' : 'range'
+    const limit = options.limit ?? Number.POSITIVE_INFINITY
+    const page = (shard: ShardId, part: RangeQuery, within: CallOptions = options): Promise<Page> =>
+      router.query(shard, { type, ...part }, within, 'scan')
+    const shards = shardsToScan(router, options.shard)
+    const entries = router.ranged
+      ? rangedScan({ router, range, limit, options, page })
+      : mergedScan({ shards, range, limit, page })
+    for await (const found of entries) {
+      if (options.signal?.aborted === true) throw abortError(options.signal, 'the scan')
+      yield keysOnly ? keyEntry<Out>(found.key, found) : entryOf(this.#format, found.key, found)
+    }
+  }
+
+  async count(options: CountOptions = {}): Promise<number> {
+    checkCallOptions('count', options, COUNT)
+    return countKeys(this, options)
+  }
+
+  async deleteRange(options: DeleteRangeOptions): Promise<number> {
+    checkCallOptions('deleteRange', options, DELETE_RANGE)
+    return deleteKeys(this, options, this.#context.commandBytesMax)
+  }
+
+  async *watch(options: KvWatchOptions = {}): AsyncGenerator<KvEvent<Out>> {
+    checkCallOptions('watch', options, WATCH)
+    yield* watchShards(this.#context.router, options, this.#format)
+  }
+
+  backup(options: BackupOptions = {}): AsyncIterable<Uint8Array> {
+    checkCallOptions('backup', options, BACKUP)
+    return backUp(this.#context.router, this.#context.origin, options)
+  }
+
+  async restore(source: BackupSource, options: RestoreOptions = {}): Promise<BackupProgress> {
+    checkCallOptions('restore', options, RESTORE)
+    const { commandBytesMax } = this.#context
+    const store = new Operations({ ...this.#context, sessions: new Map() }, plainValues)
+    return restoreInto(store, source, options, commandBytesMax)
+  }
+
+  async status(options: CallOptions = {}): Promise<KvStatus> {
+    checkCallOptions('status', options, CALL)
+    const { signal } = options
+    if (signal === undefined) return this.#context.status(options)
+    if (signal.aborted) throw abortError(signal, 'status')
+    return new Promise((resolve, reject) => {
+      const end = (): void => reject(abortError(signal, 'status'))
+      onAbort(signal, end)
+      this.#context
+        .status(options)
+        .finally(() => offAbort(signal, end))
+        .then(resolve, reject)
+    })
+  }
+
+  withCodec<T>(codec: Codec<T>): KvStore<T, T> {
+    return new Operations(this.#context, codecValues(codec))
+  }
+
+  #write(
+    key: Uint8Array,
+    body: TransactionBody,
+    options: CallOptions,
+    what: string,
+  ): Promise<DoneResult> {
+    this.#checkSize(body)
+    const { router } = this.#context
+    const shown = `${what} of ${shownKey(key)}`
+    return following(router, options, what, (left) =>
+      router.transact(shardOf(router, key), body, left, shown),
+    )
+  }
+
+  /** A router for reads that belong together. */
+  #steady(): Router {
+    const { router } = this.#context
+    return router.steady?.() ?? router
+  }
+
+  #op(step: TransactionStep<In>): Op {
+    return opOf(this.#format, step)
+  }
+
+  #shown(key: Uint8Array, result: OpResult): TransactionStepResult<Out> {
+    if (result.type !== 'get') return result
+    const { found } = result
+    return { type: 'get', entry: found && answeredEntry(this.#format, key, found) }
+  }
+
+  #checkSize(body: TransactionBody): void {
+    let bytes = 128
+    for (const list of [body.comparisons, body.success, body.failure]) {
+      if (list.length > kvLimits.opsMax) throw tooMuch('operations', kvLimits.opsMax, list.length)
+      for (const item of list)
+        bytes += item.key.length + ('value' in item ? item.value.length : 0) + 24
+    }
+    const max = this.#context.commandBytesMax
+    if (bytes > max) throw tooMuch('bytes', max, bytes)
+  }
+}
+
+/** A list in parts of up to `size` items. */
+function inParts<T>(items: readonly T[], size: number): readonly (readonly T[])[] {
+  if (items.length <= size) return [items]
+  const count = Math.ceil(items.length / size)
+  return Array.from({ length: count }, (_, at) => items.slice(at * size, (at + 1) * size))
+}
+
+function plain(success: readonly Op[]): TransactionBody {
+  return { comparisons: [], success, failure: [] }
+}
+
+function resultOf<Type extends OpResult['type']>(
+  result: DoneResult,
+  type: Type,
+): OpResult & { readonly type: Type } {
+  const [first] = result.results
+  if (first?.type === type) return first as OpResult & { readonly type: Type }
+  throw new QuorateError('MALFORMED', `the response to a ${type} has the wrong type`)
+}
+
+/** The first page of a scan. */
+function rangeOf(options: ScanOptions): RangeQuery {
+  const {
+    prefix,
+    start,
+    end,
+    reverse = false,
+    keysOnly = false,
+    limit,
+    pageEntries = 256,
+  } = options
+  if (prefix !== undefined && (start !== undefined || end !== undefined)) {
+    throw new QuorateError('INVALID_ARGUMENT', 'a scan has a prefix, or a start and an end')
+  }
+  checkCount(limit ?? 0, 'limit', 0)
+  checkCount(pageEntries, 'pageEntries', 1)
+  const first = boundBytes(prefix ?? start ?? '', 'a bound')
+  return {
+    start: first,
+    end: prefix === undefined ? boundBytes(end ?? '', 'a bound') : prefixEnd(first),
+    reverse,
+    keysOnly,
+    limit: Math.min(limit ?? pageEntries, pageEntries, kvLimits.pageEntriesMax),
+    bytesMax: 262_144,
+  }
+}
+
+function shardsToScan(router: Router, only: ShardId | undefined): readonly ShardId[] {
+  if (only === undefined) return router.routes.all.map(({ shard }) => shard)
+  if (router.ranged) {
+    const message = 'sorted ranges cannot be scanned by shard, since they split; use start and end'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  checkCount(only, 'shard', 0)
+  return [router.routes.route(only).shard]
+}
+
+function checkCount(value: number, what: string, min: number): void {
+  if (Number.isSafeInteger(value) && value >= min) return
+  throw new QuorateError('INVALID_ARGUMENT', `${what} is a whole number from ${min}, not ${value}`)
+}
+
+/** The error for a write that was applied, and found what a codec cannot read. */
+function unreadable(cause: unknown, details: Readonly<Record<string, unknown>>): QuorateError {
+  const message = `it was applied, but a value that it found cannot be read: ${String(cause)}`
+  return new QuorateError('OUTCOME_UNKNOWN', message, { cause, details })
+}
+
+function tooMuch(unit: string, limit: number, size: number): QuorateError {
+  const message = `a batch or transaction of one shard has at most ${limit} ${unit}, got ${size}`
+  return new QuorateError('LIMIT_EXCEEDED', message, { details: { limit, size } })
+}
+
+function crossShard(what: string, shards: number): QuorateError {
+  return new QuorateError(
+    'CROSS_SHARD',
+    `the keys of ${what} are in ${shards} shards; give them one hash tag, as in "{user:1}:name"`,
+    { details: { shards } },
+  )
+}
+
+/** The shard of a key for results: during a transfer, the previous one. */
+export function shownShard(router: Router, key: Key): ShardId {
+  const bytes = keyBytes(key)
+  const shard = router.shardOf(bytes)
+  if (shard !== undefined) return shard
+  const raw = rawKey(bytes)
+  const before = router.routes.sorted.filter(
+    ({ range }) => range !== undefined && range.start <= raw,
+  )
+  return (before.at(-1) ?? router.routes.route(0)).shard
+}
+
+const NO_BYTES = new Uint8Array(0)
+
+function keyEntry<Out>(key: Uint8Array, found: FoundValue): KvEntry<Out> {
+  const plainEntry = entryOf({ toBytes: () => NO_BYTES, fromBytes: () => NO_BYTES }, key, {
+    ...found,
+    value: NO_BYTES,
+  })
+  return plainEntry as KvEntry<never>
+}

@@ -1,0 +1,37 @@
+// How long this host takes to answer commands and reads of its shards: what its clients wait for, without the network
+// between them.
+import { noMetrics } from '@quorate/core'
+import type { Clock, Histogram, Metrics } from '@quorate/core'
+import type { KvReply } from '../protocol/wire.ts'
+
+type Respond = (reply: KvReply) => void
+
+/** Measures the answers of one store on one host. */
+export class RequestTimes {
+  readonly #clock: Clock
+  /** None where the host has no metrics. */
+  readonly #histograms: Readonly<Record<'command' | 'query', Histogram>> | undefined
+
+  constructor(
+    { clock, metrics }: { readonly clock: Clock; readonly metrics: Metrics },
+    store: string,
+  ) {
+    this.#clock = clock
+    if (metrics === noMetrics) return
+    const help = 'time from a request for a shard of this host to its answer'
+    const of = (kind: string): Histogram =>
+      metrics.histogram('kv_request_seconds', help, { store, kind })
+    this.#histograms = { command: of('write'), query: of('read') }
+  }
+
+  /** Measures one request; those that are refused do not count. */
+  timed(kind: 'command' | 'query', respond: Respond): Respond {
+    const histogram = this.#histograms?.[kind]
+    if (histogram === undefined) return respond
+    const beganMs = this.#clock.now()
+    return (reply) => {
+      if (reply.ok) histogram.record((this.#clock.now() - beganMs) / 1_000)
+      respond(reply)
+    }
+  }
+}

@@ -1,0 +1,91 @@
+// Requests of clients on their way to the store: each is held against the rights of its user, and the sessions of
+// a user are used by that user alone.
+import { QuorateError } from '@quorate/core'
+import type { KvCaller } from '../access/access.ts'
+import { demandOf } from '../access/demands.ts'
+import type { Demand } from '../access/demands.ts'
+import { decodeResult } from '../machine/result.ts'
+import { errorReply } from '../protocol/wire.ts'
+import type { KvReply, KvRequest } from '../protocol/wire.ts'
+import type { Store } from '../replica/store.ts'
+
+type Respond = (reply: KvReply) => void
+
+/** Does a request for a user, on this host or, with a target, on another one; calls `respond` once. */
+export function handleFor(
+  store: Store,
+  caller: KvCaller | undefined,
+  target: string,
+  request: KvRequest,
+  respond: Respond,
+): void {
+  const go = (then: Respond): void => {
+    if (target === '') store.handle(request, then)
+    else store.passOn(target, request, then)
+  }
+  const { access } = store
+  if (!access.isOn) respond = checkedLater(store, caller, request, respond)
+  // The first user comes while nothing is checked, and is noted too.
+  if (!access.isOn && request.kind !== 'admin') return go(respond)
+  const refuse = (error: unknown): void => respond(errorReply(store.routes.version, error))
+  let demand: Demand
+  try {
+    demand = demandOf(request)
+  } catch (error) {
+    // The host that it is for may have a later release, and can read it.
+    return access.isOn ? refuse(error) : go(respond)
+  }
+  const refusal = access.check(caller, demand)
+  if (refusal !== undefined) return refuse(refusal)
+  // The store may have users that this host does not know of yet, and other hosts would give it their records.
+  if (demand.ofHosts === true) {
+    return refuse(new QuorateError('UNAUTHORIZED', 'only hosts of the cluster may ask for this'))
+  }
+  if (demand.isNoted === true) {
+    return go((reply) => {
+      if (reply.ok) access.note(caller, demand, reply.body)
+      respond(reply)
+    })
+  }
+  if (demand.session === undefined) return go(respond)
+  const { shard, id } = demand.session
+  const { owners } = store
+  // No user has the name of an operator.
+  const user = caller?.isOperator === true ? '' : (caller?.user ?? '')
+  if (id === undefined) {
+    return go((reply) => {
+      const opened = reply.ok ? decodeResult(reply.body) : undefined
+      if (opened?.ok !== true) return respond(reply)
+      owners.announce(shard, opened.revision, user).then(() => respond(reply), refuse)
+    })
+  }
+  const goIfOwn = (owner: string | undefined): void => {
+    if (owner === user) return go(respond)
+    refuse(new QuorateError('SESSION_EXPIRED', `session ${id} does not belong to this user`))
+  }
+  const known = owners.of(shard, id)
+  if (known !== undefined) return goIfOwn(known)
+  owners.find(shard, id).then(goIfOwn, refuse)
+}
+
+/** Withholds what an unchecked request has read if the host has learnt of users since, and they do not allow it. */
+function checkedLater(
+  { access, routes }: Store,
+  caller: KvCaller | undefined,
+  request: KvRequest,
+  respond: Respond,
+): Respond {
+  return (reply) => {
+    if (!access.isOn || !reply.ok) return respond(reply)
+    let refusal: unknown
+    try {
+      const demand = demandOf(request)
+      // A change has been made, such as that of the first user, and a refusal would deny that.
+      const isDone = request.kind === 'command' || demand.isNoted === true
+      refusal = isDone ? undefined : access.check(caller, demand)
+    } catch (error) {
+      refusal = error
+    }
+    respond(refusal === undefined ? reply : errorReply(routes.version, refusal))
+  }
+}

@@ -1,0 +1,436 @@
+// Lets clients reach a store through one host: frames have many requests or answers, and requests
+// above a limit are refused before they use resources.
+import { QuorateError } from '@quorate/core'
+import type {
+  AbortOptions,
+  ClientListener,
+  Clock,
+  Closeable,
+  Connection,
+  ConnectionHandlers,
+  Lifecycle,
+  Random,
+  Timer,
+  Unsubscribe,
+} from '@quorate/core'
+import type { KvCaller } from '../access/access.ts'
+import { storeOf } from '../create-kv.ts'
+import type { Kv } from '../create-kv.ts'
+import type { KvOperations } from '../kv.ts'
+import type { Store } from '../replica/store.ts'
+import { sendable } from '../protocol/watch-page.ts'
+import { checkOptionNames } from '../options.ts'
+import type { OptionNames } from '../options.ts'
+import { errorReply } from '../protocol/wire.ts'
+import type { KvReply, KvRequest } from '../protocol/wire.ts'
+import { handleFor } from './guarded.ts'
+import { FrameWriter, eachRecord, readHello, readRequestRecord } from '../client/frames.ts'
+import type { RequestRecord } from '../client/frames.ts'
+
+const OPTIONS: OptionNames<ServeKvOptions> = {
+  kv: true,
+  listener: true,
+  advertise: true,
+  inFlightMax: true,
+  inFlightBytesMax: true,
+  connectionsMax: true,
+  callerOf: true,
+  signInTtlMs: true,
+}
+const SIGN_IN_TTL_MS = 43_200_000
+const HELLO_TIMEOUT_MS = 5_000
+const FRAME_TARGET_BYTES = 262_144
+/** While so many bytes wait for room in a connection, the answer to a read is not kept: it is read again later. */
+const READ_AHEAD_BYTES = 4_194_304
+/** Most bytes that wait for room in all connections together. */
+const HELD_BYTES_MAX = 134_217_728
+/** What a waiting frame costs besides its bytes. */
+const FRAME_COST = 256
+/** Most bytes that a request needs in a frame besides its command. */
+const REQUEST_OVERHEAD_BYTES = 256
+const TOO_SLOW = 'answers are not read fast enough'
+
+/** What a store is served by. */
+export interface ServeKvOptions {
+  /** The store, as {@link createKv} made it. */
+  readonly kv: KvOperations & Pick<Kv, 'name' | 'host'>
+  /** Accepts connections. It is started here and closed with what is returned. */
+  readonly listener: ClientListener
+  /**
+   * The address of this host for clients. Default: none; clients know it already, or use other
+   * hosts.
+   */
+  readonly advertise?: string | undefined
+  /** Most concurrent requests on one connection; others are refused. Default 16,384. */
+  readonly inFlightMax?: number | undefined
+  /** Most bytes of concurrent requests on one connection. Default 67,108,864 (64 MiB). */
+  readonly inFlightBytesMax?: number | undefined
+  /** Most connections. Default 10,000. */
+  readonly connectionsMax?: number | undefined
+  /**
+   * The user of a connection, by its `identity`; asked once it has been accepted. `undefined`: it has not signed
+   * in, and is refused while the store has users. Default: the user that has the identity as its name.
+   */
+  readonly callerOf?: ((connection: Connection) => KvCaller | undefined) | undefined
+  /**
+   * While the store has users, a connection ends within the last tenth of this many milliseconds. Its client connects
+   * again by itself, with its credentials. Default 43,200,000 (12 hours).
+   */
+  readonly signInTtlMs?: number | undefined
+}
+
+/** A store that is served to clients. */
+export interface KvServer extends Closeable {
+  /** How many clients are connected. */
+  readonly connections: number
+  /** The number of current requests of clients. */
+  readonly inFlight: number
+}
+
+/**
+ * Serves a store to clients. Resolves once connections are accepted.
+ *
+ * @throws QuorateError what the listener throws, such as `PORT_IN_USE`; `INVALID_OPTIONS` for an
+ * option that there is not, or a `signInTtlMs` that is not a positive integer
+ */
+export async function serveKv(options: ServeKvOptions): Promise<KvServer> {
+  checkOptionNames('serveKv', options, OPTIONS)
+  const { signInTtlMs = SIGN_IN_TTL_MS } = options
+  if (!Number.isSafeInteger(signInTtlMs) || signInTtlMs < 1) {
+    const message = `signInTtlMs of serveKv must be a positive integer, got ${signInTtlMs}`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  const server = new Server(storeOf(options.kv), options)
+  await server.start()
+  return server
+}
+
+class Server implements KvServer {
+  readonly store: Store
+  readonly inFlightMax: number
+  readonly inFlightBytesMax: number
+  readonly #options: ServeKvOptions
+  readonly #random: Random
+  readonly #clients = new Set<ClientConnection>()
+  #heldBytes = 0
+  #lifecycle: Lifecycle = 'opening'
+  #closing: Promise<void> | undefined
+  #forget: Unsubscribe = () => {}
+
+  constructor(store: Store, options: ServeKvOptions) {
+    this.store = store
+    this.#options = options
+    this.#random = store.host.random.fork(`sign-ins/${store.host.id}`)
+    this.inFlightMax = options.inFlightMax ?? 16_384
+    this.inFlightBytesMax = options.inFlightBytesMax ?? 67_108_864
+  }
+
+  get status(): Lifecycle {
+    return this.#lifecycle
+  }
+
+  get connections(): number {
+    return this.#clients.size
+  }
+
+  get inFlight(): number {
+    let sum = 0
+    for (const client of this.#clients) sum += client.inFlight
+    return sum
+  }
+
+  async start(): Promise<void> {
+    const { clock, limits, logger, metrics } = this.store.host
+    await this.#options.listener.start({ clock, limits, logger, metrics }, (connection) =>
+      this.#accept(connection),
+    )
+    this.store.announce(this.#options.advertise)
+    // Clients whose password or token is not valid any more connect anew, and sign in again.
+    this.#forget = this.store.access.onChange(() => {
+      for (const client of this.#clients) {
+        if (!this.store.access.isValid(client.caller)) client.leave()
+      }
+    })
+    this.#lifecycle = 'open'
+  }
+
+  close(options?: AbortOptions): Promise<void> {
+    this.#closing ??= this.#close(options)
+    return this.#closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** How long the next sign-in lasts. They differ, so that a client does not lose all of its hosts at once. */
+  signInMs(): number {
+    return (this.#options.signInTtlMs ?? SIGN_IN_TTL_MS) * (1 - this.#random.fraction() / 10)
+  }
+
+  /** Counts bytes that wait for clients. Over the limit, the client with most of them is disconnected. */
+  count(bytes: number): void {
+    this.#heldBytes += bytes
+    if (bytes <= 0 || this.#heldBytes <= HELD_BYTES_MAX) return
+    const clients = [...this.#clients]
+    clients.reduce((a, b) => (b.heldBytes > a.heldBytes ? b : a)).drop(TOO_SLOW)
+  }
+
+  forget(client: ClientConnection): void {
+    this.#clients.delete(client)
+  }
+
+  async #close(options?: AbortOptions): Promise<void> {
+    this.#lifecycle = 'closing'
+    this.store.announce(undefined)
+    this.#forget()
+    for (const client of this.#clients) client.end('the store is no longer served')
+    await this.#options.listener.close(options)
+    this.#lifecycle = 'closed'
+  }
+
+  #accept(connection: Connection): ConnectionHandlers {
+    const caller = (this.#options.callerOf ?? callerByIdentity)(connection)
+    const client = new ClientConnection(this, connection, this.store.host.clock, caller)
+    this.#clients.add(client)
+    const max = this.#options.connectionsMax ?? 10_000
+    if (this.#clients.size > max) client.end(`there are ${max} connections already`)
+    return client
+  }
+}
+
+/** Who the listener has found a client to be. */
+function callerByIdentity({ identity }: Connection): KvCaller | undefined {
+  if (identity === undefined || identity === '') return undefined
+  return { user: identity, address: '' }
+}
+
+/** A request in flight. */
+interface Call extends RequestRecord {
+  /** The length of its record. */
+  readonly bytes: number
+  /** When its client stops waiting, on the monotonic clock. */
+  readonly untilMs: number
+  /** The length of the answer for which there was no room; 0 before that. */
+  answerBytes: number
+}
+
+/** One client, seen from the host. */
+class ClientConnection implements ConnectionHandlers {
+  /** The user that it has signed in as. */
+  readonly caller: KvCaller | undefined
+  readonly #server: Server
+  readonly #connection: Connection
+  readonly #clock: Clock
+  readonly #out = new FrameWriter()
+  /** Frames that wait for room in the connection. */
+  readonly #held: Uint8Array[] = []
+  /** Reads whose answers had no room, oldest first. */
+  readonly #postponed: Call[] = []
+  /** The expected bytes of answers to reads that are being repeated. */
+  #expectedBytes = 0
+  #helloTimer: Timer | undefined
+  #signInTimer: Timer | undefined
+  #greeted = false
+  #closed = false
+  #flushing = false
+  #isLeaving = false
+  #inFlightBytes = 0
+  /** Polls of watches among the requests in flight. */
+  #polls = 0
+  inFlight = 0
+  /** The memory of frames that wait for room. */
+  heldBytes = 0
+
+  constructor(server: Server, connection: Connection, clock: Clock, caller: KvCaller | undefined) {
+    this.caller = caller
+    this.#server = server
+    this.#connection = connection
+    this.#clock = clock
+    this.#helloTimer = clock.setTimer(HELLO_TIMEOUT_MS, () => this.end('no handshake in time'))
+  }
+
+  onFrame(frame: Uint8Array): void {
+    if (this.#closed) return
+    try {
+      eachRecord(frame, (record) => {
+        if (this.#closed) return
+        if (this.#greeted) this.#request(record)
+        else this.#hello(record)
+      })
+    } catch (error) {
+      this.#server.store.host.logger.warn({ error }, 'a client sent a malformed request')
+      this.end('a malformed frame')
+    }
+  }
+
+  onClose(): void {
+    this.#closed = true
+    this.#helloTimer?.cancel()
+    this.#signInTimer?.cancel()
+    this.#server.forget(this)
+    this.#held.length = this.#postponed.length = 0
+    this.#count(-this.heldBytes)
+  }
+
+  /**
+   * Ends the connection once current requests are answered: the client has to sign in again. Watches would keep it
+   * waiting for seconds, and continue on the next connection.
+   */
+  leave(): void {
+    this.#isLeaving = true
+    if (this.inFlight !== this.#polls) return
+    this.#flush()
+    if (this.#held.length === 0) this.end('sign in again')
+  }
+
+  #expireLater(): void {
+    this.#signInTimer = this.#clock.setTimer(this.#server.signInMs(), () => {
+      if (this.#server.store.access.isOn) this.leave()
+      else this.#expireLater()
+    })
+  }
+
+  /** Ends the connection, with the answers that it has room for. */
+  end(reason: string): void {
+    this.#flush()
+    this.drop(reason)
+  }
+
+  /** Ends the connection without the answers that wait. */
+  drop(reason: string): void {
+    if (this.#closed) return
+    this.onClose()
+    this.#connection.close(reason)
+  }
+
+  #hello(record: Uint8Array): void {
+    const { store, inFlightMax } = this.#server
+    const wanted = readHello(record)
+    if (wanted !== store.name) {
+      const message = `host ${store.host.id} serves store "${store.name}", not "${wanted.slice(0, 64)}"`
+      this.#out.reply(0, errorReply(0, new QuorateError('INVALID_OPTIONS', message)))
+      return this.end('another store')
+    }
+    // The map is for users too.
+    const refusal = store.access.check(this.caller, { operation: 'connect', needs: [] })
+    if (refusal !== undefined) {
+      this.#out.reply(0, errorReply(0, refusal))
+      return this.end('not signed in')
+    }
+    this.#greeted = true
+    this.#helloTimer?.cancel()
+    if (this.caller !== undefined) this.#expireLater()
+    // A client keeps its commands, and the requests that share a frame, within this size.
+    const { frameBytesMax = Number.POSITIVE_INFINITY } = this.#connection
+    const fitting = Math.max(0, Math.floor(frameBytesMax) - REQUEST_OVERHEAD_BYTES)
+    this.#out.welcome({
+      host: store.host.id,
+      cluster: store.host.cluster,
+      fingerprint: store.fingerprint,
+      commandBytesMax: Math.min(store.commandBytesMax, fitting),
+      inFlightMax,
+      map: store.map(),
+    })
+    this.#flush()
+  }
+
+  #request(record: Uint8Array): void {
+    const { id, target, request }: RequestRecord = readRequestRecord(record)
+    const { store, inFlightMax, inFlightBytesMax } = this.#server
+    const bytes = record.length
+    if (this.inFlight >= inFlightMax || this.#inFlightBytes + bytes > inFlightBytesMax) {
+      const message = 'this client has too many requests in flight'
+      const error = new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
+      return this.#answer(id, errorReply(store.routes.version, error))
+    }
+    if (this.#isLeaving) {
+      const error = new QuorateError('UNAVAILABLE', 'this connection ends: sign in again')
+      return this.#answer(id, errorReply(store.routes.version, error))
+    }
+    this.inFlight++
+    if (request.kind === 'watch') this.#polls++
+    this.#inFlightBytes += bytes
+    const untilMs = this.#clock.now() + request.timeoutMs
+    this.#run({ id, target, request, bytes, untilMs, answerBytes: 0 }, request)
+  }
+
+  #run(call: Call, request: KvRequest): void {
+    this.#expectedBytes += call.answerBytes
+    handleFor(this.#server.store, this.caller, call.target, request, (reply) => {
+      this.#expectedBytes -= call.answerBytes
+      const isRead = request.kind === 'query' || request.kind === 'watch'
+      if (!isRead || !reply.ok || this.heldBytes < READ_AHEAD_BYTES)
+        return this.#finish(call, reply)
+      call.answerBytes = reply.body.length
+      this.#postponed.push(call)
+    })
+  }
+
+  #finish({ id, request, bytes }: Call, reply: KvReply): void {
+    this.inFlight--
+    if (request.kind === 'watch') this.#polls--
+    this.#inFlightBytes -= bytes
+    this.#answer(id, sendable(request, reply, this.#server.store.host.limits.frameBytesMax))
+    if (this.#isLeaving) this.leave()
+  }
+
+  /** Repeats as many postponed reads as there is room for. */
+  #resume(): void {
+    while (this.heldBytes + this.#expectedBytes < READ_AHEAD_BYTES) {
+      const call = this.#postponed.shift()
+      if (call === undefined) return
+      const timeoutMs = call.untilMs - this.#clock.now()
+      if (timeoutMs > 0) this.#run(call, { ...call.request, timeoutMs })
+      else {
+        const error = new QuorateError('TIMEOUT', `${TOO_SLOW}: make fewer reads at once`)
+        this.#finish(call, errorReply(this.#server.store.routes.version, error))
+      }
+    }
+  }
+
+  #answer(id: number, reply: KvReply): void {
+    // With earlier answers it might exceed a frame, which is only certain to hold a command.
+    const bytes = this.#out.length + (reply.ok ? reply.body.length : 0)
+    if (bytes > this.#server.store.commandBytesMax) this.#flush()
+    if (this.#closed) return
+    this.#out.reply(id, reply)
+    if (this.#out.length >= FRAME_TARGET_BYTES) this.#flush()
+    if (this.#flushing) return
+    this.#flushing = true
+    this.#clock.defer(() => {
+      this.#flushing = false
+      this.#flush()
+      this.#resume()
+    })
+  }
+
+  #flush(): void {
+    if (this.#closed || this.#out.length === 0) return
+    const frame = this.#out.take()
+    this.#held.push(frame)
+    this.#count(frame.length + FRAME_COST)
+    this.#sendHeld()
+  }
+
+  #sendHeld(): void {
+    for (let frame = this.#held[0]; frame !== undefined; frame = this.#held[0]) {
+      if (this.#connection.mustWait?.(frame.length, this.#onRoom) === true) return
+      this.#held.shift()
+      this.#count(-frame.length - FRAME_COST)
+      // If the connection cannot tell when it has room, nothing ends the wait for a client that does not read.
+      if (this.#connection.send(frame) === 'dropped') this.drop(TOO_SLOW)
+    }
+  }
+
+  readonly #onRoom = (): void => {
+    this.#sendHeld()
+    this.#resume()
+    if (this.#isLeaving) this.leave()
+  }
+
+  #count(bytes: number): void {
+    this.heldBytes += bytes
+    this.#server.count(bytes)
+  }
+}

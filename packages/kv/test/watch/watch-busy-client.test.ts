@@ -1,0 +1,48 @@
+// A watch of a client whose other calls use up `callsMax`.
+import { createRandom } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { connect, serveKv } from '../../src/index.ts'
+import { outcomeOf, pass } from '../support/outcome.ts'
+import { StillHosts } from '../support/still-hosts.ts'
+
+/** A client with room for one call, and its watch between two polls. */
+async function betweenPolls() {
+  const hosts = new StillHosts('a')
+  const { clock, network } = hosts
+  const kv = await hosts.store('a')
+  await hosts.run(serveKv({ kv, listener: network.listener('a'), advertise: 'a' }))
+  const options = { addresses: ['a'], dialer: network.dialer(), clock, random: createRandom(1) }
+  const client = await hosts.run(connect({ ...options, callsMax: 1 }))
+  const events = client.watch()[Symbol.asyncIterator]()
+  const first = events.next()
+  await pass(clock, 1_000, 25)
+  await hosts.run(kv.put('first', 'v'))
+  const after: string | undefined = (await hosts.run(first)).value?.token
+  return { hosts, clock, client, events, after }
+}
+
+test('a watch goes on after a burst of calls between two polls', async () => {
+  const { hosts, clock, client, events } = await betweenPolls()
+  const burst = client.put('k', 'v')
+  const second = outcomeOf(events.next())
+  await hosts.run(burst)
+  await pass(clock, 1_000, 25)
+  expect(second.state).toBe('done')
+  expect(second.value?.value?.keyText()).toBe('k')
+})
+
+test('a watch ends if other watches leave it no room: a new one at once', async () => {
+  const { clock, client, events, after } = await betweenPolls()
+  const begin = () => outcomeOf(client.watch({ after })[Symbol.asyncIterator]().next())
+  const [other, refused] = [begin(), begin()]
+  await pass(clock, 0)
+  const displaced = outcomeOf(events.next())
+  await pass(clock, 1_000, 50)
+  expect([other.state, refused.state, displaced.state]).toEqual([
+    'waits',
+    'LIMIT_EXCEEDED',
+    'waits',
+  ])
+  await pass(clock, 20_000, 50)
+  expect(displaced.state).toBe('LIMIT_EXCEEDED')
+})
