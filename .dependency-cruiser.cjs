@@ -2,6 +2,7 @@
 // new arrow between two packages is a decision that shows in the review of this file.
 const { readFileSync, readdirSync } = require('node:fs')
 const { join } = require('node:path')
+const { layerRules } = require('./scripts/layers.cjs')
 
 const CORE = ['core']
 /** What the sources of each package may import: workspace packages, and npm packages by name. */
@@ -98,6 +99,7 @@ function allowList(folder, { packages, npm }) {
 module.exports = {
   forbidden: [
     ...folders.map((folder) => allowList(folder, allowed[folder])),
+    ...layerRules,
     {
       name: 'imports-of-conformance-consensus',
       comment: 'The consensus suites use core and the simulator, and no algorithm.',

@@ -12,7 +12,9 @@ import { openServer } from './support/store.ts'
 
 const count = Number(process.env['RESP_SEEDS'] ?? 20)
 const only = process.env['RESP_SEED']
-const seeds = only === undefined ? Array.from({ length: count }, (_, at) => at + 1) : [Number(only)]
+const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)
+const seeds =
+  only === undefined ? Array.from({ length: count }, (_, at) => firstSeed + at) : [Number(only)]
 const COMMANDS = 250
 /** Both are asked one after the other, so that what is left of a lifetime differs. */
 const APART_MS = 600_000

@@ -9,7 +9,9 @@ import { encodeCommand } from './support/raw-client.ts'
 
 const count = Number(process.env['RESP_SEEDS'] ?? 100)
 const only = process.env['RESP_SEED']
-const seeds = only === undefined ? Array.from({ length: count }, (_, at) => at + 1) : [Number(only)]
+const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)
+const seeds =
+  only === undefined ? Array.from({ length: count }, (_, at) => firstSeed + at) : [Number(only)]
 const limits: RequestLimits = { argumentBytesMax: 300, argumentsMax: 8, commandBytesMax: 700 }
 
 function bytes(random: Random, length: number): Buffer {

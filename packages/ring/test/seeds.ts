@@ -1,5 +1,4 @@
-// How random tests are seeded: fresh on every run, printed where a test fails, and set again by
-// an environment variable to replay it. RING_RUNS multiplies how many cases are tried.
+// How many cases a property tries. RING_SEED replays a failure, and RING_RUNS multiplies the number of cases.
 import fc from 'fast-check'
 
 const given = process.env['RING_SEED']

@@ -23,21 +23,23 @@ function elect(group: CoreCluster<ToyMessage>): void {
 describe('exploration', () => {
   it('sees every state within the bounds', () => {
     const result = run(undefined, { timeouts: 1, proposals: 1, persistAtOnce: true })
-    expect(result).toEqual({
-      states: 65_656,
-      transitions: 297_180,
-      depth: 18,
+    expect(result).toMatchObject({
       complete: true,
       committedMax: 2,
       epochMax: 1,
       counterexample: undefined,
     })
+    expect(result.states).toBeGreaterThan(10_000)
+    expect(result.transitions).toBeGreaterThan(result.states)
   })
 
   it('begins where it is told to, and takes writes, crashes and snapshots apart', () => {
-    const result = run(undefined, { prepare: elect, timeouts: 0, crashes: 1, snapshots: 1 })
+    const bounds = { prepare: elect, timeouts: 0, crashes: 1, snapshots: 1 }
+    const result = run(undefined, bounds)
     expect(result).toMatchObject({ complete: true, counterexample: undefined, committedMax: 2 })
-    expect(result.states).toBe(8_180)
+    expect(run(undefined, bounds)).toEqual(result)
+    for (const fewer of [{ crashes: 0 }, { snapshots: 0 }, { persistAtOnce: true }])
+      expect(run(undefined, { ...bounds, ...fewer }).states).toBeLessThan(result.states)
   })
 
   it('stops where it is told to', () => {

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { equalBytes, isQuorateError, randomSeed } from '@quorate/core'
+import { equalBytes, isQuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { BATCH_FRAMES_MAX, framedBytes, readFrames, writeFrame } from '../src/batch.ts'
 import { ClientConnection } from '../src/client-connection.ts'
@@ -14,7 +14,7 @@ import { fuzzer, varint } from './fuzz.ts'
 import { Caller, context } from './rig.ts'
 
 const INPUTS = Number(process.env['QUORATE_FUZZ_INPUTS'] ?? 200_000)
-const seed = Number(process.env['QUORATE_SEED'] ?? randomSeed())
+const seed = Number(process.env['QUORATE_SEED'] ?? 1)
 const FRAME_BYTES_MAX = 1_000
 
 type Outcome = 'ok' | 'refused'

@@ -1,14 +1,14 @@
 // A store of sorted ranges: it is used while its ranges are split, merged and moved, and what is
 // found in it is what a map of one process would hold, whatever it is composed of.
 import type { Partitioner } from '@quorate/core'
-import { createRandom, isQuorateError, randomSeed } from '@quorate/core'
+import { createRandom, isQuorateError } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv, KvClient, KvOperations, ManagedOptions, ShardMap } from '../../src/index.ts'
 import { collect, keysOf } from './context.ts'
 import { eventually } from '../support/eventually.ts'
 
-const seed = Number(process.env['KV_SEED'] ?? randomSeed())
+const seed = Number(process.env['KV_SEED'] ?? 1)
 const IDS = ['a', 'b', 'c']
 
 /** Hosts of one store of sorted ranges. */

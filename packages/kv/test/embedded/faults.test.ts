@@ -1,13 +1,13 @@
 // A cluster under faults: leaders are killed and cut off while clients write, and in the end every
 // acknowledged write is there, exactly once.
-import { createRandom, isQuorateError, randomSeed } from '@quorate/core'
+import { createRandom, isQuorateError } from '@quorate/core'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { KvOperations } from '../../src/index.ts'
 import { testCluster } from '../support/cluster.ts'
 import type { TestCluster } from '../support/cluster.ts'
 import { eventually } from '../support/eventually.ts'
 
-const seed = Number(process.env['KV_SEED'] ?? randomSeed())
+const seed = Number(process.env['KV_SEED'] ?? 1)
 const rounds = Number(process.env['KV_FAULT_ROUNDS'] ?? 4)
 
 /** Writers that count, each in keys of its own and in a few that all share. */

@@ -1,6 +1,6 @@
 // Semaphores and jobs that run once in a period, as programs use them: through several hosts and clients,
 // over hash slots and sorted ranges.
-import { QuorateError, createRandom, randomSeed, systemClock } from '@quorate/core'
+import { QuorateError, createRandom, systemClock } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { connect } from '../../src/index.ts'
@@ -9,7 +9,7 @@ import { testCluster } from '../support/cluster.ts'
 import type { TestCluster } from '../support/cluster.ts'
 
 const members = ['a', 'b', 'c']
-const seed = Number(process.env['KV_SEED'] ?? randomSeed())
+const seed = Number(process.env['KV_SEED'] ?? 1)
 /** So long that no test sees its end. */
 const AGE: PeriodOptions = { periodMs: 1e12 }
 

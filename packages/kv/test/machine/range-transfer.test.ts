@@ -1,6 +1,6 @@
 // Keys on their way from one shard to another, step by step: every step is made to fail, before and
 // after it was done, and late copies of steps arrive when others have gone on.
-import { createRandom, randomSeed } from '@quorate/core'
+import { createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { rawKey } from '../../src/key.ts'
@@ -23,7 +23,7 @@ import { StalledSplits } from '../../src/placement/stalled-splits.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { EVERYTHING, Log, bytes, inChunks, put, remove, snapshotBytes } from '../support/machine.ts'
 
-const seed = Number(process.env['KV_SEED'] ?? randomSeed())
+const seed = Number(process.env['KV_SEED'] ?? 1)
 const GIVER = 0
 const TAKER = 1
 

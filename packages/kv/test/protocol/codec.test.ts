@@ -1,6 +1,6 @@
 // Every decoder against hostile bytes: what it reads it can write again, everything else is a
 // typed error, and a state machine answers whatever stands in its log.
-import { ByteWriter, createRandom, equalBytes, isQuorateError, randomSeed } from '@quorate/core'
+import { ByteWriter, createRandom, equalBytes, isQuorateError } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { FrameWriter, eachRecord, readHello, readReplyRecord } from '../../src/client/frames.ts'
@@ -17,7 +17,7 @@ import { decodeToken, encodeToken } from '../../src/operations/watch-token.ts'
 import { EVERYTHING, Log, add, bytes, inChunks, put, read, remove } from '../support/machine.ts'
 import { snapshotBytes } from '../support/machine.ts'
 
-const seed = Number(process.env['KV_SEED'] ?? randomSeed())
+const seed = Number(process.env['KV_SEED'] ?? 1)
 const inputs = Number(process.env['KV_FUZZ_INPUTS'] ?? 60_000)
 
 const written = (write: (writer: ByteWriter) => void): Uint8Array => {

@@ -1,14 +1,7 @@
 // The time that most hosts agree on, while a minority of clocks is wrong, is set, or stops with its
 // machine, and hosts start again.
 import type { Clock, NodeId, Random } from '@quorate/core'
-import {
-  ByteReader,
-  QuorateError,
-  createRandom,
-  noMetrics,
-  randomSeed,
-  silentLogger,
-} from '@quorate/core'
+import { ByteReader, QuorateError, createRandom, noMetrics, silentLogger } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
@@ -17,7 +10,7 @@ import { medianBounds } from '../../src/time/median.ts'
 import { shardTime } from '../../src/time/shard-time.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
-const seed = Number(process.env['KV_SEED'] ?? randomSeed())
+const seed = Number(process.env['KV_SEED'] ?? 1)
 const EPOCH = 1_700_000_000_000
 const YEAR = 365 * 24 * 3_600_000
 type Handler = Parameters<Host['serve']>[1]

@@ -1,5 +1,5 @@
 // What a leader does about keys that are due, over a log that is applied when the test says so.
-import { QuorateError, createRandom, decodeUtf8, encodeUtf8, randomSeed } from '@quorate/core'
+import { QuorateError, createRandom, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import type { ShardMachine } from '../../src/machine/shard-machine.ts'
@@ -192,7 +192,7 @@ class Leader {
 
   /** What a backup is asked of this host. */
   async admin(request: CaptureRequest): Promise<Uint8Array> {
-    const host = { id: 'a', clock: this.clock, random: createRandom(randomSeed()) }
+    const host = { id: 'a', clock: this.clock, random: createRandom(1) }
     const store = { host, replica: () => this.served, timeMs: () => this.time.now() ?? 0 }
     return answerForGroup(store as unknown as Store, request, 60_000)
   }

@@ -317,7 +317,9 @@ class Run {
 
 const count = Number(process.env['PAXOS_LIVENESS_SEEDS'] ?? 18)
 const only = process.env['PAXOS_SEED']
-const seeds = only === undefined ? Array.from({ length: count }, (_, at) => at + 1) : [Number(only)]
+const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)
+const seeds =
+  only === undefined ? Array.from({ length: count }, (_, at) => firstSeed + at) : [Number(only)]
 
 test('a group recovers from interrupted changes once all hosts run', () => {
   expect(seeds.length).toBeGreaterThan(0)

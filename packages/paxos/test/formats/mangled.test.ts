@@ -5,9 +5,10 @@ import { chaosGroups } from '../simulation/chaos.ts'
 import { thrownFor } from '../support/mangled.ts'
 
 const count = Number(process.env['PAXOS_SEEDS'] ?? 3)
+const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)
 
 test.each(['three voters', 'tight limits, and members that change'])('%s', (name) => {
-  for (let seed = 1; seed <= count; seed++) {
+  for (let seed = firstSeed; seed < firstSeed + count; seed++) {
     const thrown = thrownFor({ ...chaosGroups[name], seed, steps: 1_500 })
     expect(thrown.slice(0, 3), `seed ${seed}`).toEqual([])
   }

@@ -6,9 +6,11 @@ import { chaos } from './chaos.ts'
 
 const count = Number(process.env['RAFT_SEEDS'] ?? 60)
 const only = process.env['RAFT_SEED']
+const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)
 
 function expectAll(options: Omit<ChaosOptions, 'seed' | 'steps'>): void {
-  const all = only === undefined ? Array.from({ length: count }, (_, at) => at + 1) : [Number(only)]
+  const all =
+    only === undefined ? Array.from({ length: count }, (_, at) => firstSeed + at) : [Number(only)]
   const broken: string[] = []
   for (const seed of all) {
     try {

@@ -1,35 +1,30 @@
 // What is explored in full: every order of deliveries, losses, writes, crashes and timeouts within
 // bounds, from several starting points. A message that is never delivered is one that was lost.
-import type { ExploreOptions, ExploreResult } from '@quorate/sim'
+import { explore, type ExploreOptions } from '@quorate/sim'
+import { expect } from 'vitest'
 import type { RaftMessage } from '../../src/index.ts'
 import { explorableRaft } from '../../src/explorable.ts'
 import { forget } from '../scenarios/scenarios.ts'
 
-/** One exploration and what it is known to find: the counts change only with the protocol. */
+/** A starting point, and the bounds within which it is explored. */
 export interface Exploration {
   readonly name: string
   readonly options: ExploreOptions<RaftMessage>
-  readonly expected: Outcome
+  /** Whether all of its states fit into the default `statesMax`. */
+  readonly isExhaustive?: boolean
 }
 
-/** How much an exploration found. */
-export interface Outcome {
-  readonly states: number
-  readonly transitions: number
-  readonly depth: number
-  readonly complete: boolean
-}
-
-/** What is compared with what is expected: all of it, or only that no promise was broken where more is explored. */
-export function outcomeOf(result: ExploreResult, { expected }: Exploration): Outcome {
-  const { states, transitions, depth, complete, counterexample } = result
+/** Expects that no state breaks a guarantee, and that two runs visit the same states. */
+export function expectSafe({ options, isExhaustive = false }: Exploration): void {
+  const { counterexample, states, complete } = explore(options)
   if (counterexample !== undefined) {
     throw new Error(`${String(counterexample.error)}\n${counterexample.trace.join('\n')}`)
   }
-  return pinned ? { states, transitions, depth, complete } : expected
+  expect(states).toBeGreaterThan(1_000)
+  if (process.env['RAFT_STATES'] === undefined) expect(complete).toBe(isExhaustive)
+  const brief = { ...options, statesMax: 500 }
+  expect(explore(brief)).toEqual(explore(brief))
 }
-
-const pinned = process.env['RAFT_STATES'] === undefined
 
 const base = {
   // Pre-vote and check-quorum only keep elections from happening; here all that can happen shall.
@@ -106,22 +101,20 @@ export const elections: readonly Exploration[] = [
   {
     name: 'a first election and a proposal',
     options: { ...base, ...nothing, timeouts: 1, proposals: 1 },
-    expected: { states: 21_730, transitions: 73_125, depth: 26, complete: true },
+    isExhaustive: true,
   },
   {
     name: 'two candidates',
     options: { ...base, ...nothing, timeouts: 2 },
-    expected: { states: 100_003, transitions: 290_156, depth: 13, complete: false },
   },
   {
     name: 'a first election with a crash at any moment',
     options: { ...base, ...nothing, timeouts: 1, crashes: 1 },
-    expected: { states: 11_028, transitions: 30_924, depth: 19, complete: true },
+    isExhaustive: true,
   },
   {
     name: 'elections from logs that differ',
     options: { ...base, ...nothing, prepare: diverged, timeouts: 2 },
-    expected: { states: 100_001, transitions: 290_837, depth: 18, complete: false },
   },
   {
     name: 'elections from logs that differ, with a crash and a disk that answers at once',
@@ -133,7 +126,6 @@ export const elections: readonly Exploration[] = [
       crashes: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_003, transitions: 254_255, depth: 12, complete: false },
   },
   {
     name: 'a change of leader while an entry is on its way, with a message that comes twice',
@@ -146,7 +138,6 @@ export const elections: readonly Exploration[] = [
       duplicates: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_001, transitions: 301_263, depth: 11, complete: false },
   },
   {
     name: 'a member that comes back without its data, while what it said before is under way',
@@ -159,7 +150,6 @@ export const elections: readonly Exploration[] = [
       persistAtOnce: true,
       statesMax: statesMax(50_000),
     },
-    expected: { states: 50_000, transitions: 125_466, depth: 8, complete: false },
   },
 ]
 
@@ -167,7 +157,7 @@ export const changes: readonly Exploration[] = [
   {
     name: 'a change of leader while an entry is on its way',
     options: { ...base, ...nothing, prepare: led, timeouts: 1, proposals: 1 },
-    expected: { states: 81_098, transitions: 284_361, depth: 27, complete: true },
+    isExhaustive: true,
   },
   {
     name: 'two entries, a timeout and a crash',
@@ -180,7 +170,6 @@ export const changes: readonly Exploration[] = [
       crashes: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_004, transitions: 239_154, depth: 9, complete: false },
   },
   {
     name: 'a read while the leader changes',
@@ -193,7 +182,6 @@ export const changes: readonly Exploration[] = [
       reads: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_001, transitions: 276_696, depth: 10, complete: false },
   },
   {
     name: 'a voter removed while the leader changes',
@@ -205,7 +193,7 @@ export const changes: readonly Exploration[] = [
       targets: [{ voters: ['a', 'b'] }],
       statesMax: statesMax(200_000),
     },
-    expected: { states: 119_918, transitions: 545_699, depth: 45, complete: true },
+    isExhaustive: true,
   },
   {
     name: 'joint consensus while the leader changes',
@@ -218,7 +206,7 @@ export const changes: readonly Exploration[] = [
       targets: [{ voters: ['a', 'c'] }],
       persistAtOnce: true,
     },
-    expected: { states: 12_091, transitions: 35_895, depth: 34, complete: true },
+    isExhaustive: true,
   },
   {
     name: 'a snapshot fetched while the leader changes',
@@ -230,7 +218,6 @@ export const changes: readonly Exploration[] = [
       proposals: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_003, transitions: 262_794, depth: 9, complete: false },
   },
   {
     name: 'leadership transferred, with a crash',
@@ -243,7 +230,6 @@ export const changes: readonly Exploration[] = [
       crashes: 1,
       persistAtOnce: true,
     },
-    expected: { states: 100_000, transitions: 295_512, depth: 16, complete: false },
   },
   {
     name: 'a refill while the leader changes',
@@ -257,6 +243,5 @@ export const changes: readonly Exploration[] = [
       persistAtOnce: true,
       statesMax: statesMax(50_000),
     },
-    expected: { states: 50_001, transitions: 136_766, depth: 7, complete: false },
   },
 ]

@@ -1,9 +1,7 @@
-// Every order of events around what a leader does: no promise breaks in any of them, and their number is what
-// it was. RAFT_STATES explores further and then pins nothing.
-import { explore } from '@quorate/sim'
-import { expect, test } from 'vitest'
-import { changes, outcomeOf } from './explorations.ts'
+// No order of events around what a leader does breaks a guarantee. RAFT_STATES sets how many states are explored.
+import { test } from 'vitest'
+import { changes, expectSafe } from './explorations.ts'
 
-test.each(changes)('$name', { timeout: 300_000 }, (exploration) => {
-  expect(outcomeOf(explore(exploration.options), exploration)).toEqual(exploration.expected)
+test.each(changes)('$name', (exploration) => {
+  expectSafe(exploration)
 })

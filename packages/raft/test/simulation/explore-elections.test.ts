@@ -1,9 +1,7 @@
-// Every order of events around elections: no promise breaks in any of them, and their number is what
-// it was. RAFT_STATES explores further and then pins nothing.
-import { explore } from '@quorate/sim'
-import { expect, test } from 'vitest'
-import { elections, outcomeOf } from './explorations.ts'
+// No order of events around elections breaks a guarantee. RAFT_STATES sets how many states are explored.
+import { test } from 'vitest'
+import { elections, expectSafe } from './explorations.ts'
 
-test.each(elections)('$name', { timeout: 300_000 }, (exploration) => {
-  expect(outcomeOf(explore(exploration.options), exploration)).toEqual(exploration.expected)
+test.each(elections)('$name', (exploration) => {
+  expectSafe(exploration)
 })

@@ -12,7 +12,6 @@ import {
   encodeUtf8,
   isQuorateError,
   QuorateError,
-  randomSeed,
 } from '@quorate/core'
 import { unwrapCommand, wrapCommand } from '../../src/lanes/envelope.ts'
 import { FORWARD_SERVICE } from '../../src/replica/forwarding.ts'
@@ -33,7 +32,7 @@ import { scriptedGroup } from '../support/group.ts'
 import { scriptedConsensus } from '../support/scripted-core.ts'
 
 const INPUTS = Number(process.env['QUORATE_FUZZ_INPUTS'] ?? 200_000)
-const seed = Number(process.env['QUORATE_SEED'] ?? randomSeed())
+const seed = Number(process.env['QUORATE_SEED'] ?? 1)
 const factory = scriptedConsensus()
 const tag = algorithmTag(factory)
 const pick = <T>(random: Random, items: readonly T[]): T => items[random.below(items.length)] as T

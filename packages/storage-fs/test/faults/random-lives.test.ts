@@ -11,8 +11,10 @@ import { HandClock, contextWith, storageOver } from '../support/crash-run.ts'
 import { ALGORITHM, MEMBERSHIP, settled } from '../support/samples.ts'
 
 const ONLY = process.env['LIVES_SEED']
+const firstSeed = Number(process.env['SOAK_SEED'] ?? 1)
 const COUNT = Number(process.env['LIVES_SEEDS'] ?? 24)
-const SEEDS = ONLY === undefined ? Array.from({ length: COUNT }, (_, at) => at + 1) : [Number(ONLY)]
+const SEEDS =
+  ONLY === undefined ? Array.from({ length: COUNT }, (_, at) => firstSeed + at) : [Number(ONLY)]
 const IDS = ['busy', 'busy', 'busy', 'other', 'other', 'quiet']
 
 /** All that can be read of a group; an entry is its epoch, its size and its first byte. */

@@ -21,7 +21,7 @@ export interface Stalls {
 export function seedsOf(name: string, byDefault: number): number[] {
   const [first, count] = [process.env[`${name}_SEED`], process.env[`${name}_SEEDS`]]
   const length = Number(count ?? (first === undefined ? byDefault : 1))
-  return Array.from({ length }, (_, offset) => Number(first ?? 1) + offset)
+  return Array.from({ length }, (_, offset) => Number(first ?? process.env.SOAK_SEED ?? 1) + offset)
 }
 
 export function pick<T>(random: Random, from: readonly T[]): T {

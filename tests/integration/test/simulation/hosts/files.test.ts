@@ -3,6 +3,7 @@
 // SIM_SEEDS and SIM_FIRST_SEED choose more, or other, runs; a failure prints how to repeat it.
 import { describe, expect, it } from 'vitest'
 import { failureReport, simulate } from '@quorate/sim'
+import { sampled } from '../sample.ts'
 import { keptOnFiles } from './kept-seeds.ts'
 import { storages } from './storage.ts'
 import type { AlgorithmName } from './sweep.ts'
@@ -13,7 +14,7 @@ const names: readonly AlgorithmName[] = ['raft', 'paxos']
 
 describe.each(names)('%s on files', (name) => {
   it('survives every fault', { timeout: 3_600_000 }, async () => {
-    const result = await sweepOf(name, { storage }, Number(process.env.SIM_SEEDS ?? 20))
+    const result = await sweepOf(name, { storage }, Number(process.env.SIM_SEEDS ?? sampled(20)))
     expect(result.failures).toEqual([])
     expect(result.committed).toBeGreaterThan(0)
     expect(result.verdicts.unknown).toBeLessThanOrEqual(result.seeds / 20)

@@ -1,11 +1,12 @@
 // Quorums, zones, witnesses, priorities and the other options in combination, on whole hosts with changes, transfers and restarts.
 // SIM_SEEDS and SIM_FIRST_SEED choose more, or other, runs for each shape of group.
 import { describe, expect, it } from 'vitest'
+import { sampled } from '../sample.ts'
 import type { Drawn } from './options.ts'
 import { drawnOptions, settingsOfShape, shapes } from './options.ts'
 import { sweepOf } from './sweep.ts'
 
-const seeds = Number(process.env.SIM_SEEDS ?? 40)
+const seeds = Number(process.env.SIM_SEEDS ?? sampled(40))
 /** The faults that every two values of options have to meet. */
 const OPERATIONS = ['membership', 'transfer', 'crash'] as const
 

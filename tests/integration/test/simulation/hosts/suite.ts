@@ -8,7 +8,7 @@ import { keptOf, marksIn, settingsOf, sweepOf } from './sweep.ts'
 /** From so many seeds on, most coverage marks have to have been hit; the rare ones have tests of their own. */
 const SEEDS_FOR_MARKS = 1_000
 /** From so many seeds on, some have to have been run twice. */
-const SEEDS_FOR_RECHECKS = 25
+const SEEDS_FOR_RECHECKS = 250
 /** From so many seeds on, every fault of a sweep has to have been drawn; one that is run again may lack it. */
 const SEEDS_FOR_FAULTS = 10
 

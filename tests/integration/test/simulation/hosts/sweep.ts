@@ -17,6 +17,7 @@ import {
   simulate,
   sweep,
 } from '@quorate/sim'
+import { sampled } from '../sample.ts'
 import type { KeptSeed } from './kept-seeds.ts'
 import { keptSeeds } from './kept-seeds.ts'
 import type { Verdicts } from './judge.ts'
@@ -104,7 +105,7 @@ export type JudgedSweep = SweepResult & { readonly verdicts: Verdicts }
 export async function sweepOf(
   name: AlgorithmName,
   change: Partial<SweepOptions> = {},
-  seeds = Number(process.env.SIM_SEEDS ?? 25),
+  seeds = Number(process.env.SIM_SEEDS ?? sampled(25)),
   test = change.storage === undefined ? `${name}.test.ts` : `files.test.ts -t ${name}`,
 ): Promise<JudgedSweep> {
   const firstSeed = Number(process.env.SIM_FIRST_SEED ?? 1)

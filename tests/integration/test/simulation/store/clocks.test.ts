@@ -1,13 +1,14 @@
 // One wrong clock changes no lifetime: schedules that their seed decides, over both algorithms.
 // SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more, or other ones.
 import { expect, it } from 'vitest'
+import { sampled } from '../sample.ts'
 import { runLifetimes } from './clocks.ts'
 
 it.each(['raft', 'paxos'] as const)(
   'keys live as long as they were given, whatever one clock says (%s)',
   { timeout: 3_600_000 },
   async (name) => {
-    const count = Number(process.env.SIM_KV_SEEDS ?? 4)
+    const count = Number(process.env.SIM_KV_SEEDS ?? sampled(4))
     const first = Number(process.env.SIM_KV_FIRST_SEED ?? 1)
     const total = { found: 0, gone: 0, set: 0 }
     let tried = 0

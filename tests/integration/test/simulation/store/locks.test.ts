@@ -1,13 +1,14 @@
 // No two clients have one lock, tokens grow, and every waiting client is served: schedules that their seed
 // decides, over both algorithms. SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more, or other ones.
 import { expect, it } from 'vitest'
+import { sampled } from '../sample.ts'
 import { runLocks } from './locks.ts'
 
 it.each(['raft', 'paxos'] as const)(
   'a lock has one holder, and an election an end (%s)',
   { timeout: 3_600_000 },
   async (name) => {
-    const count = Number(process.env.SIM_KV_SEEDS ?? 3)
+    const count = Number(process.env.SIM_KV_SEEDS ?? sampled(3))
     const first = Number(process.env.SIM_KV_FIRST_SEED ?? 1)
     const total = { acquired: 0, led: 0, lost: 0 }
     let tried = 0

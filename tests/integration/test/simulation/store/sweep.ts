@@ -1,6 +1,6 @@
 // Many schedules of one algorithm: how many, what they print, which are run twice, and how one that
 // fails is run again.
-import { createRandom } from '@quorate/core'
+import { sampled } from '../sample.ts'
 import type { AlgorithmName, DrawOptions, Schedule } from './plan.ts'
 import { drawRanged, drawSchedule } from './plan.ts'
 import type { ScheduleResult } from './run.ts'
@@ -42,7 +42,7 @@ export async function kvSweep(
   hasDatabases = false,
   options: DrawOptions = {},
 ): Promise<KvSweepResult> {
-  const count = Number(process.env.SIM_KV_SEEDS ?? usual)
+  const count = Number(process.env.SIM_KV_SEEDS ?? sampled(usual))
   const first = Number(process.env.SIM_KV_FIRST_SEED ?? 1)
   const total = { schedules: 0, rechecked: 0, decided: 0, simulatedMs: 0, events: 0, operations: 0 }
   const happened: Record<string, number> = {}
@@ -59,7 +59,7 @@ export async function kvSweep(
     for (const [what, times] of Object.entries(result.happened))
       happened[what] = (happened[what] ?? 0) + times
     if (result.failure !== undefined) failures.push(report(name, result, file))
-    else if (createRandom(seed).fork('recheck').fraction() < 0.05) {
+    else if (seed % 20 === 0) {
       const again = await runSchedule(draw(name, layout, seed, options), storage, hasDatabases)
       if (again.traceHash === result.traceHash) total.rechecked++
       else failures.push(`seed ${seed} gave ${result.traceHash}, then ${again.traceHash}`)

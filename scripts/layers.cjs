@@ -1,0 +1,80 @@
+// The layers inside the larger packages, as rules for dependency-cruiser. A folder or file imports only from rows
+// below its own, so folders cannot form a cycle.
+
+/** The rows of each package's `src`, top first. `*.ts` stands for the files of `src` that no other row names. */
+const layers = {
+  runtime: ['index.ts', 'host', 'replica', 'lanes', 'snapshot', 'rpc', 'api metrics', 'time'],
+  'storage-fs': [
+    '*.ts',
+    'repair scrub',
+    'log',
+    'recovery snapshots',
+    'allocation lock',
+    'format pipe groups metrics',
+    'files',
+  ],
+  kv: [
+    'index.ts',
+    'server traced-store.ts',
+    'create-kv.ts',
+    'client embedded engine',
+    'placement',
+    'locks compare',
+    'operations replica',
+    'access backup',
+    'routing',
+    'protocol',
+    'kv-store.ts',
+    'users disk kv.ts',
+    'machine time',
+    '*.ts',
+  ],
+  quorate: [
+    'cli.ts index.ts',
+    'cli/command-groups.ts',
+    'cli/data cli/cluster cli/host cli/topics cli/users cli/tools cli/top',
+    'cli/options dev/chaos dev/demo import/load',
+    'dev/supervisor import/files',
+    'config',
+    'host output',
+    'server/http server/redis',
+    'server/monitor server/auth',
+    'server/topics membership json',
+    'tls net process',
+  ],
+}
+
+/**
+ * @param {string} name
+ * @param {readonly string[]} rows
+ */
+function rulesOf(name, rows) {
+  const src = `^packages/${name}/src/`
+  const members = rows.flatMap((row, depth) => row.split(' ').map((path) => ({ path, depth })))
+  const named = members.map(({ path }) => path).filter((path) => path !== '*.ts')
+  const pattern = (/** @type {{ path: string }} */ { path }) =>
+    path === '*.ts' ? `${src}(?!(${named.join('|')})$)[^/]+$` : `${src}${path}(/|$)`
+  return [
+    ...members.map((member) => ({
+      name: `layers-of-${name}`,
+      comment: 'Import only from lower rows of scripts/layers.cjs.',
+      severity: 'error',
+      from: { path: pattern(member) },
+      to: {
+        path: src,
+        pathNot: members
+          .filter((other) => other === member || other.depth > member.depth)
+          .map(pattern),
+      },
+    })),
+    {
+      name: `no-layer-in-${name}`,
+      comment: 'Add the new folder to scripts/layers.cjs.',
+      severity: 'error',
+      from: { path: src, pathNot: members.map(pattern) },
+      to: {},
+    },
+  ]
+}
+
+exports.layerRules = Object.entries(layers).flatMap(([name, rows]) => rulesOf(name, rows))
