@@ -156,7 +156,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'cuts-map-asked-late',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'if (this.#context.waitsForMap) this.refresh()',
     replace: '',
     breaks: 'A repaired host of the map opens its shards without waiting for its first check.',

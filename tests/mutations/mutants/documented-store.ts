@@ -178,7 +178,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'documented-store-kv-repairs-safest-shards-first',
-    file: 'packages/kv/src/placement/planner.ts',
+    file: 'packages/kv/src/placement/plan/planner.ts',
     find: 'a.left - b.left ||',
     replace: 'b.left - a.left ||',
     breaks: 'Repair begins with the shards that have the most replicas left.',

@@ -1,7 +1,7 @@
 // The first voters of a shard, for a host that first starts after `replicas` has changed.
 import type { Mutant } from '../src/mutant.ts'
 
-const file = 'packages/kv/src/placement/first-voters.ts'
+const file = 'packages/kv/src/placement/map/first-voters.ts'
 const direct = ['packages/kv/test/placement/bootstrap/first-voters.test.ts']
 
 export const mutants: readonly Mutant[] = [
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'first-voters-lost-by-abandoned-split',
-    file: 'packages/kv/src/placement/range-changes.ts',
+    file: 'packages/kv/src/placement/map/range-changes.ts',
     find: '...inNextEpoch(rest), epoch: epochAfterKeep(held)',
     replace: '...rest, epoch: epochAfterKeep(held)',
     breaks: 'A shard whose first split is abandoned keeps its first voters.',
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'first-voters-lost-in-a-merge',
-    file: 'packages/kv/src/placement/range-changes.ts',
+    file: 'packages/kv/src/placement/map/range-changes.ts',
     find: '...inNextEpoch(taker)',
     replace: '...taker, epoch: taker.epoch + 1',
     breaks: 'A first voter that starts late votes in a shard that has taken the keys of another.',

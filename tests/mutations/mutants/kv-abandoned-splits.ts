@@ -1,7 +1,7 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const ownership = 'packages/kv/src/machine/ownership.ts'
-const transfer = 'packages/kv/src/placement/range-transfer.ts'
+const transfer = 'packages/kv/src/placement/ranges/range-transfer.ts'
 const killedBy = ['packages/kv/test/placement/ranges/abandoned-splits.test.ts']
 
 export const mutants: readonly Mutant[] = [
@@ -48,7 +48,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-abandoned-splits-short-probe',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: 'this.#info(this.#from).catch(',
     replace: "router.query(this.#from, { type: 'info' }, { timeoutMs: 1_000 }, '').catch(",
     breaks: 'A split without a new leader is abandoned also between distant hosts.',
@@ -58,7 +58,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-abandoned-splits-short-probe-of-yield',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: '{ ...CALL, signal }',
     replace: '{ timeoutMs: 1_000, signal }',
     breaks: 'Keys that no shard serves are noticed also between distant hosts.',

@@ -1,7 +1,7 @@
 // Which moves get the limited room while some shards have lost their majority, and when a move is abandoned.
 import type { Mutant } from '../src/mutant.ts'
 
-const file = 'packages/kv/src/placement/planner.ts'
+const file = 'packages/kv/src/placement/plan/planner.ts'
 const killedBy = ['packages/kv/test/placement/repair/stuck-moves.test.ts']
 
 export const mutants: readonly Mutant[] = [
@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-map-waits-for-failed-replica',
-    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/map-rebalancer.ts',
     find: 'dead.has(id) || context.stopped?.has(id) === true',
     replace: 'dead.has(id)',
     breaks: 'A move of the map is abandoned if its new replica has failed.',
@@ -36,7 +36,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unopened-map-not-reported',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: '        if (hold) this.#unopened.add(THE_MAP)\n',
     replace: '',
     breaks: 'A move of the map is abandoned if its new replica does not open.',
@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-cancelled-by-deposed-leader',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: "await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })",
     replace:
       "if (kept.length < learners.length) await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })",
@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-leadership-offered-for-ever',
-    file: 'packages/kv/src/placement/successors.ts',
+    file: 'packages/kv/src/placement/rebalance/successors.ts',
     find: '    if (next !== undefined) hosts.add(next)\n',
     replace: '',
     breaks: 'A move away from a leader ends, whatever comes of the transfers of its leadership.',
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-lost-report-ends-failure',
-    file: 'packages/kv/src/placement/failures.ts',
+    file: 'packages/kv/src/placement/rebalance/failures.ts',
     find: "code === 'MALFORMED' ? NONE : undefined",
     replace: 'NONE',
     breaks: 'A failed replica is replaced although some answers of its host are lost.',
@@ -84,7 +84,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-large-value-unreported',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: 'store.host.logger.warn({ shard, error }, message)',
     replace: 'store.host.logger.debug({ shard, error }, message)',
     breaks: 'A split that waits for a higher limit is reported.',
@@ -94,7 +94,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-starved-by-range-transfer',
-    file: 'packages/kv/src/placement/rate-limiter.ts',
+    file: 'packages/kv/src/placement/rebalance/rate-limiter.ts',
     find: 'if (ahead > 0) return false',
     replace: 'if (owed > 0) return false',
     breaks: 'A repair begins although a range transfer uses all of moveBytesPerSecond.',
@@ -115,7 +115,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-replica-begun-by-older-map',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: '    if (!this.#wants(shard)) return\n',
     replace: '',
     breaks: 'A host creates no replica that its map has elsewhere by now.',
@@ -125,7 +125,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-own-prepare-without-limit',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'await this.#waitFor(this.#lane, timeoutMs)',
     replace: 'await this.#lane.then(() => true)',
     breaks: 'A host leaves the map although its rebalancer has waited for one of its own replicas.',
@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-prepared-before-a-drop',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'isThere = isCurrent && ',
     replace: 'isThere = ',
     breaks: 'A move uses no replica that its host is about to drop.',
@@ -151,7 +151,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-postponed-drop-forgotten',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'if (ends && !(await this.#end(shard))) continue',
     replace: 'if (ends) await this.#end(shard)',
     breaks:
@@ -165,7 +165,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-passes-pile-up',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: '    if (this.#isQueued) return\n',
     replace: '',
     breaks:
@@ -179,7 +179,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-new-host-founds',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'if (held?.voters.includes(id) !== true) return undefined',
     replace: 'if (held === undefined) return undefined',
     breaks: 'A host to which a shard is moved joins its group, whatever its options say.',
@@ -189,7 +189,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-removal-waits-for-good',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: 'voters.length > move.to.length && lackMajority(move.to, isLost)',
     replace: 'false',
     breaks: 'A move that only removes a voter does not wait for good for a host that has failed.',
@@ -199,7 +199,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-removal-without-majority',
-    file: 'packages/kv/src/placement/planner.ts',
+    file: 'packages/kv/src/placement/plan/planner.ts',
     find: 'areEnough && this.#haveMajority(others, shard)',
     replace: 'areEnough',
     breaks: 'A removal that would be abandoned at once is not planned.',
@@ -235,7 +235,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-uncommitted-members',
-    file: 'packages/kv/src/placement/group-requests.ts',
+    file: 'packages/kv/src/placement/reconcile/group-requests.ts',
     find: 'return commitIndex >= first.lastIndex',
     replace: 'return commitIndex >= 0',
     breaks: 'A move acts on no membership whose version can be used again.',
@@ -248,7 +248,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-removal-waits-for-writes',
-    file: 'packages/kv/src/placement/group-requests.ts',
+    file: 'packages/kv/src/placement/reconcile/group-requests.ts',
     find: 'if (isStalled) return confirmsMembers(replica, membership, timeoutMs)',
     replace: 'if (isStalled) return false',
     breaks: 'A voter that keeps its shard from committing can be removed.',
@@ -261,7 +261,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-stalled-members-unconfirmed',
-    file: 'packages/kv/src/placement/group-requests.ts',
+    file: 'packages/kv/src/placement/reconcile/group-requests.ts',
     find: 'if (isStalled) return confirmsMembers(replica, membership, timeoutMs)',
     replace: 'if (isStalled) return true',
     breaks: 'A leader that commits nothing reports only committed members as settled.',
@@ -274,7 +274,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-map-keeps-strays',
-    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/map-rebalancer.ts',
     find: 'return removeStrays(context)',
     replace: 'return',
     breaks: 'A learner of the map that belongs to no move is removed.',
@@ -284,7 +284,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-repeated-join-checked-again',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'if (known) return encodeAnswerJson(known)',
     replace: '',
     breaks: 'A command that is repeated with its key gets the same answer.',
@@ -294,7 +294,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-recovered-shard-stays-alone',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: 'to: targetOf(moving, isLost)',
     replace: 'to: planned.to',
     breaks: 'A shard that was made of its last replica gets its replicas back.',
@@ -307,7 +307,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-recovered-map-stays-alone',
-    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/map-rebalancer.ts',
     find: 'to: targetOf(moving, isLost)',
     replace: 'to: planned.to',
     breaks: 'A map that was made of its last replica gets its replicas back.',
@@ -317,7 +317,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-promoted-survivor-dropped',
-    file: 'packages/kv/src/placement/move-target.ts',
+    file: 'packages/kv/src/placement/rebalance/move-target.ts',
     find: 'voters.includes(id) && !named.includes(id))',
     replace: 'voters.includes(id) && named.length === 0)',
     breaks: 'A move is not cancelled once a new host of it is a voter.',
@@ -330,7 +330,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-survivor-leaves-without-lost-hosts',
-    file: 'packages/kv/src/placement/move-target.ts',
+    file: 'packages/kv/src/placement/rebalance/move-target.ts',
     find: 'if (!to.some((id) => voters.includes(id))) return to',
     replace: '',
     breaks: 'A move that leaves out lost hosts keeps a voter of the group.',
@@ -343,7 +343,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-survivor-keeps-old-epoch',
-    file: 'packages/kv/src/placement/missed-epochs.ts',
+    file: 'packages/kv/src/placement/reconcile/recovered-shards.ts',
     find: 'if (!routes.ranged) return true',
     replace: 'if (!routes.ranged) return false',
     breaks: 'A recovered shard takes writes although its survivor has missed a move.',
@@ -353,7 +353,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unreached-host-awaited',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: 'group, isOut, epoch',
     replace: 'group, isLost, epoch',
     breaks: 'A move ends although the leader of the shard does not reach its new host.',
@@ -366,7 +366,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unreached-host-avoided-for-good',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: '!due.includes(shard) &&',
     replace: 'shard !== next &&',
     breaks: 'A host gets replicas again once the leader of the shard reaches it.',
@@ -379,7 +379,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-merged-survivor-fenced',
-    file: 'packages/kv/src/placement/as-mapped.ts',
+    file: 'packages/kv/src/placement/ranges/ownership-checks.ts',
     find: 'return owned === range',
     replace: 'return true',
     breaks: 'A move does not route merged keys back to a survivor that has missed the merge.',
@@ -402,7 +402,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-survivor-keeps-given-keys',
-    file: 'packages/kv/src/placement/missed-epochs.ts',
+    file: 'packages/kv/src/placement/reconcile/recovered-shards.ts',
     find: 'if (handover === undefined) return',
     replace: 'if (handover !== -1) return',
     breaks: 'A survivor that has missed only the deletion of given keys is split and merged again.',
@@ -412,7 +412,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-survivor-forgets-returned-keys',
-    file: 'packages/kv/src/placement/missed-epochs.ts',
+    file: 'packages/kv/src/placement/reconcile/recovered-shards.ts',
     find: '|| holds(owned, outgoing.start)',
     replace: '|| holds(undefined, outgoing.start)',
     breaks: 'A repeated deletion spares keys that were merged back.',
@@ -422,7 +422,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-old-map-forgets-current-split',
-    file: 'packages/kv/src/placement/missed-epochs.ts',
+    file: 'packages/kv/src/placement/reconcile/recovered-shards.ts',
     find: 'machine.epoch > held.epoch ||',
     replace: '',
     breaks: 'Keys are deleted only once the map has recorded their transfer.',
@@ -432,7 +432,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-survivor-gives-range',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: 'if (!isAsMapped(source, giver))',
     replace: 'if (id < 0)',
     breaks: 'A survivor with another range gets no epoch by a split or merge.',
@@ -442,7 +442,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-survivor-merge-planned',
-    file: 'packages/kv/src/placement/as-mapped.ts',
+    file: 'packages/kv/src/placement/ranges/ownership-checks.ts',
     find: 'of [change.shard, to]',
     replace: 'of [change.shard]',
     breaks: 'No automatic merge keeps the neighbor of a survivor busy for ever.',
@@ -455,7 +455,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-begun-merge-refused',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: '=== id ? hasMappedRange : isAsMapped',
     replace: '=== -1 ? hasMappedRange : isAsMapped',
     breaks: 'A merge ends that an earlier release has begun with a survivor of the right range.',
@@ -475,7 +475,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-map-hosts-stay-unlisted',
-    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/map-rebalancer.ts',
     find: 'if (leaving.length < 2)',
     replace: 'if (leaving.length < 9)',
     breaks:
@@ -486,7 +486,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unlisted-map-host-not-drained',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'isKnown ? command :',
     replace: 'isKnown && isThere ? command :',
     breaks: 'A host of the map can be drained although the partitioner does not name it.',
@@ -499,7 +499,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unlisted-map-host-before-drained',
-    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/map-rebalancer.ts',
     find: "(hosts[id] ?? 'draining') === 'draining'",
     replace: 'hosts[id] === undefined',
     breaks:
@@ -513,7 +513,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-single-unlisted-map-host-stays',
-    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/map-rebalancer.ts',
     find: 'leaving.length < 2',
     replace: 'leaving.length < 1',
     breaks: 'The map moves off a single host that the partitioner does not name.',
@@ -526,7 +526,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-refused-cordon-blocks-map',
-    file: 'packages/kv/src/placement/map-rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/map-rebalancer.ts',
     find: "results.some(({ status }) => status === 'fulfilled')",
     replace: 'results.length > 0',
     breaks: 'A host of the map that cannot be cordoned is replaced.',
@@ -539,7 +539,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-cordon-undoes-drain',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'if (ifUnlisted && !isUnlisted)',
     replace: 'if (ifUnlisted && !isUnlisted && !isThere)',
     breaks: 'The cordon by the leader of the map does not undo an order of an operator.',
@@ -549,7 +549,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unlisted-map-host-blocks-others',
-    file: 'packages/kv/src/placement/map-group.ts',
+    file: 'packages/kv/src/placement/map/map-group.ts',
     find: 'unlisted.length > 0 ?',
     replace: 'unlisted.length > 1 ?',
     breaks:
@@ -560,7 +560,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unlisted-map-host-misses-abandonment',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: "'abandoned-splits', withMapHosts(reconciler.placement)",
     replace: "'abandoned-splits'",
     breaks: 'A split is abandoned only once every host of the map knows that command.',
@@ -573,7 +573,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unlisted-map-host-misses-users',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'withMapHosts(machine.placement)',
     replace: 'Object.keys(machine.placement.hosts)',
     breaks: 'The first user comes only once every host of the map knows users.',
@@ -596,7 +596,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-unlisted-map-host-not-awaited',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'withMapHosts(placement())',
     replace: 'Object.keys(placement().hosts)',
     breaks: 'A change of users ends once every host that is reached has it.',
@@ -609,7 +609,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-repair-waits-for-busy-host',
-    file: 'packages/kv/src/placement/planner.ts',
+    file: 'packages/kv/src/placement/plan/planner.ts',
     find: '[...free, ...candidates]',
     replace: '[...candidates, ...free]',
     breaks: 'A host whose moves never end does not keep other shards from repair.',
@@ -619,7 +619,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-refused-writes-are-not-full',
-    file: 'packages/kv/src/placement/failures.ts',
+    file: 'packages/kv/src/placement/rebalance/failures.ts',
     find: " || code === 'DISK_FULL'",
     replace: '',
     breaks: 'A move to a disk that refuses writes is abandoned, also if the disk reports space.',
@@ -629,7 +629,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-votes-before-restore',
-    file: 'packages/kv/src/placement/caught-up.ts',
+    file: 'packages/kv/src/placement/reconcile/caught-up.ts',
     find: 'if (waitedMs >= WAIT_MAX_MS) return false',
     replace: 'if (waitedMs >= WAIT_MAX_MS) return true',
     breaks: 'A new replica becomes a voter only once it has restored its snapshot.',
@@ -637,7 +637,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-waits-for-lasting-backlog',
-    file: 'packages/kv/src/placement/caught-up.ts',
+    file: 'packages/kv/src/placement/reconcile/caught-up.ts',
     find: '? commitIndex : firstIndex - 1',
     replace: '? commitIndex : commitIndex',
     breaks:
@@ -658,7 +658,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-first-map-not-stored',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: 'map.replica.consensus().appliedIndex === 0',
     replace: 'map.replica.consensus().appliedIndex < 0',
     breaks: 'A map that has never changed is stored, so other options do not replace it.',
@@ -666,7 +666,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-founds-with-other-replicas',
-    file: 'packages/kv/src/placement/first-voters.ts',
+    file: 'packages/kv/src/placement/map/first-voters.ts',
     find: 'map.replicas !== initial.replicas',
     replace: 'map.replicas < 0',
     breaks: 'A host that first starts after `replicas` has changed founds no second group.',
@@ -674,7 +674,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-first-voter-only-joins',
-    file: 'packages/kv/src/placement/first-voters.ts',
+    file: 'packages/kv/src/placement/map/first-voters.ts',
     find: 'held?.epoch === 1',
     replace: 'held?.epoch === 1 && !hasChanged',
     breaks: 'A shard begins also if a voter that it needs first starts with another `replicas`.',

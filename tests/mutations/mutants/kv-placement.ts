@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-map-snapshot-late',
-    file: 'packages/kv/src/placement/shard-map-machine.ts',
+    file: 'packages/kv/src/placement/map/shard-map-machine.ts',
     find: '  snapshot(): Iterable<Uint8Array> {',
     replace:
       '  *snapshot(): Iterable<Uint8Array> {\n    yield* this.chunks()\n  }\n\n  chunks(): Iterable<Uint8Array> {',
@@ -35,7 +35,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-version-of-options-wins',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: '(isOlder && this.#placement !== initial)',
     replace: '(isOlder && placement !== initial)',
     breaks: 'The map of a store replaces a partitioner of any version.',
@@ -441,7 +441,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-drop-without-pause',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'FETCH_TIMEOUT_MS }, false)',
     replace: 'FETCH_TIMEOUT_MS })',
     breaks: 'A host that cannot drop a replica does not keep the leader of the map busy.',
@@ -454,7 +454,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-drain-adds-host',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: "isKnown ? command : { ...command, state: 'gone' }",
     replace: 'command',
     breaks: 'The drain of a host that has left does not add it again.',
@@ -462,7 +462,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-move-to-full-disk-stays',
-    file: 'packages/kv/src/placement/failures.ts',
+    file: 'packages/kv/src/placement/rebalance/failures.ts',
     find: '[...report.shards, ...coming]',
     replace: 'report.shards',
     breaks: 'A move to a full disk is abandoned, so that its shard can be repaired.',
@@ -472,7 +472,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-balances-onto-full-disk',
-    file: 'packages/kv/src/placement/planner.ts',
+    file: 'packages/kv/src/placement/plan/planner.ts',
     find: '      if (this.#options.full?.has(target)) continue\n',
     replace: '',
     breaks: 'A host whose disk is full gets no new replicas.',
@@ -482,7 +482,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-map-waits-for-space',
-    file: 'packages/kv/src/placement/map-group.ts',
+    file: 'packages/kv/src/placement/map/map-group.ts',
     find: 'lost === undefined ? undefined : others[0]',
     replace: 'undefined',
     breaks: 'A lost host of the map is replaced although all other disks are nearly full.',
@@ -492,7 +492,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-leave-out-of-turn',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: "if (command.type !== 'host') return",
     replace: "if (command.type !== 'host' || command.state === 'gone') return",
     breaks: 'The drain of a host that is leaving does not add it again.',

@@ -20,7 +20,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-stuck-transfers-first',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: 'this.#nextTransfer = shard + 1',
     replace: 'this.#nextTransfer = 0',
     breaks: 'Ranges without a quorum do not keep the transfer of another one from its end.',
@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-unserved-keys-wait-for-room',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: 'return info?.ownership.outgoing?.handover === id',
     replace: 'return info?.ownership.outgoing?.handover === -id',
     breaks: 'Keys that no shard serves do not wait until other ranges are copied.',
@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-fixed-time-for-pages',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: 'CALL_MS * 2 ** failures',
     replace: 'CALL_MS',
     breaks: 'A range transfer ends on a line on which a page takes seconds.',
@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-not-retired-by-hand',
-    file: 'packages/kv/src/placement/ranges.ts',
+    file: 'packages/kv/src/placement/ranges/ranges.ts',
     find: '    await this.#retire(placement)',
     replace: '    if (options !== false) await this.#retire(placement)',
     breaks: 'The shard that a merge has emptied is removed, whatever planned the merge.',
@@ -102,7 +102,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-lifetimes-not-shifted',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: 'shifted(entry, shiftMs)',
     replace: 'shifted(entry, 0)',
     breaks: 'Keys keep their lifetimes in a shard with another log time.',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-delay-shifts-lifetimes',
-    file: 'packages/kv/src/placement/time-shift.ts',
+    file: 'packages/kv/src/placement/ranges/time-shift.ts',
     find: 'router.clock.now() - beganMs <= APART_MS',
     replace: 'beganMs >= 0',
     breaks: 'Slow answers change no lifetime of a transferred key.',
@@ -122,7 +122,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-given-keys-wait-for-a-tick',
-    file: 'packages/kv/src/placement/time-shift.ts',
+    file: 'packages/kv/src/placement/ranges/time-shift.ts',
     find: 'if (!isGiven) throw error',
     replace: 'if (isGiven || !isGiven) throw error',
     breaks: 'Keys that no shard serves do not wait for room on the disk of their source.',
@@ -132,7 +132,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-full-source-shifts-nothing',
-    file: 'packages/kv/src/placement/time-shift.ts',
+    file: 'packages/kv/src/placement/ranges/time-shift.ts',
     find: 'if (Math.abs(shiftMs) <= APART_MS) return 0',
     replace: 'if (!canCommit || Math.abs(shiftMs) <= APART_MS) return 0',
     breaks: 'Keys from a full disk keep their lifetimes in a shard with another log time.',
@@ -188,7 +188,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-slow-target-shortens-lifetimes',
-    file: 'packages/kv/src/placement/time-shift.ts',
+    file: 'packages/kv/src/placement/ranges/time-shift.ts',
     find: 'isTimeAgreed() ? timeMs() : sourceMs',
     replace: 'isTimeAgreed() ? 0 : sourceMs',
     breaks: 'A slow clock at the leader of the target ends no transferred key early.',
@@ -222,7 +222,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-right-clocks-shift-lifetimes',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: 'const ms = mayDiffer ?',
     replace: 'const ms = mayDiffer || !mayDiffer ?',
     breaks: 'With right clocks no delay changes the end of a transferred key.',
@@ -232,7 +232,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-idle-shard-not-ahead',
-    file: 'packages/kv/src/placement/group-requests.ts',
+    file: 'packages/kv/src/placement/reconcile/group-requests.ts',
     find: 'nowMs - store.timeMs()',
     replace: '0',
     breaks: 'A shard that is ahead is noticed also after a long time without writes.',
@@ -242,7 +242,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-unserved-keys-wait-for-a-report',
-    file: 'packages/kv/src/placement/time-shift.ts',
+    file: 'packages/kv/src/placement/ranges/time-shift.ts',
     find: 'shard === from && isGiven',
     replace: 'shard === from && isGiven && !isGiven',
     breaks: 'A transfer ends after the yield although the leader of its source is not reached.',
@@ -255,7 +255,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-older-target-not-ticked',
-    file: 'packages/kv/src/placement/time-shift.ts',
+    file: 'packages/kv/src/placement/ranges/time-shift.ts',
     find: "await router.propose({ type: 'tick', epoch: toEpoch }, router.routes.route(to), options)",
     replace: 'void toEpoch',
     breaks: 'No key ends early in a target whose leader has restarted or is of an earlier release.',
@@ -269,7 +269,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-slow-reading-shifts-nothing',
-    file: 'packages/kv/src/placement/time-shift.ts',
+    file: 'packages/kv/src/placement/ranges/time-shift.ts',
     find: 'if (isExact || readings === READINGS_MAX) return shiftMs',
     replace: 'return isExact ? shiftMs : 0',
     breaks: 'Slow answers end no key early in a target that is ahead.',
@@ -279,7 +279,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-given-keys-wait-out-a-tick',
-    file: 'packages/kv/src/placement/time-shift.ts',
+    file: 'packages/kv/src/placement/ranges/time-shift.ts',
     find: '{ ...options, timeoutMs: GIVEN_TICK_MS }',
     replace: 'options',
     breaks: 'Keys that no shard serves wait only a second for a source whose followers are full.',
@@ -292,7 +292,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-shift-read-once',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: 'clock.now() + SHIFT_VALID_MS',
     replace: 'Infinity',
     breaks: 'Keys that are written late in a long transfer keep their lifetimes.',
@@ -302,7 +302,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-silent-host-forgotten',
-    file: 'packages/kv/src/placement/ranges.ts',
+    file: 'packages/kv/src/placement/ranges/ranges.ts',
     find: 'const asked = new Map(before?.asked)',
     replace:
       'const asked = new Map(before?.asked)\n      for (const id of asked.keys()) if (!replicas.some(({ host }) => host === id)) asked.set(id, { requests: 0, atMs: now })',
@@ -313,7 +313,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-ranges-urgent-copy-waits',
-    file: 'packages/kv/src/placement/rebalancer.ts',
+    file: 'packages/kv/src/placement/rebalance/rebalancer.ts',
     find: 'if (isUrgent) this.#limiter.owe(bytes)',
     replace: 'if (isUrgent && bytes < 0) this.#limiter.owe(bytes)',
     breaks: 'A put does not wait for moveBytesPerSecond while no shard serves its key.',

@@ -28,7 +28,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-surroundings-closed-store-kept',
-    file: 'packages/kv/src/placement/failures.ts',
+    file: 'packages/kv/src/placement/rebalance/failures.ts',
     find: "if (code === 'UNAVAILABLE' && reply.mapVersion === 0) return 'closed'",
     replace: '',
     breaks: 'The replicas of a closed store are replaced although its host answers.',
@@ -36,7 +36,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-surroundings-stopped-host-failed',
-    file: 'packages/kv/src/placement/failures.ts',
+    file: 'packages/kv/src/placement/rebalance/failures.ts',
     find: 'if (hosts.includes(id)) continue',
     replace: 'if (id) continue',
     breaks: 'A host that has stopped is replaced only by the rules for unreachable hosts.',
@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-surroundings-leaders-back-and-forth',
-    file: 'packages/kv/src/placement/planner.ts',
+    file: 'packages/kv/src/placement/plan/planner.ts',
     find: 'if (resting.has(shard)) continue',
     replace: 'if (resting.size < 0) continue',
     breaks: 'Leadership that returns by its priority is not transferred at every check.',
@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-surroundings-refusal-is-closed-store',
-    file: 'packages/kv/src/placement/failures.ts',
+    file: 'packages/kv/src/placement/rebalance/failures.ts',
     find: ' && reply.mapVersion === 0',
     replace: '',
     breaks: 'A running store that refuses a request is not taken for a closed one.',
@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-surroundings-distant-failures-unknown',
-    file: 'packages/kv/src/placement/failures.ts',
+    file: 'packages/kv/src/placement/rebalance/failures.ts',
     find: 'timeoutMs: SHORT_ANSWER_MS',
     replace: 'timeoutMs: 1_000',
     breaks: 'A failed replica on a distant host is replaced.',
@@ -102,7 +102,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-surroundings-slow-routes-without-map',
-    file: 'packages/kv/src/placement/without-map.ts',
+    file: 'packages/kv/src/placement/reconcile/fallback-routes.ts',
     find: '? LONG_ANSWER_MS',
     replace: '? 3_000',
     breaks: 'A host without the map gets routes over a slow line.',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-surroundings-short-map-reads-only',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'if (this.mapRoute.isSlow === true)',
     replace: 'if (this.#closed)',
     breaks: 'A distant host reads the map although each read waits for an earlier one.',

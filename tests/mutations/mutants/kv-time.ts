@@ -224,7 +224,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-backup-before-it-is-known',
-    file: 'packages/kv/src/placement/group-requests.ts',
+    file: 'packages/kv/src/placement/reconcile/group-requests.ts',
     find: 'await served.timeMs()',
     replace: 'store.timeMs()',
     breaks: 'A backup has what keys have left to live, also in the first moments of a host.',

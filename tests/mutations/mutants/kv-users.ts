@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-open-after-a-restart',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'context.store.access.turnOn()',
     replace: '',
     breaks: 'A host refuses clients after a restart until it knows their rights.',
@@ -74,7 +74,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-promise-without-end',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'if (host.clock.now() - sinceMs > RIGHTS_VALID_MS) access.turnOn()',
     replace: 'void sinceMs',
     breaks:
@@ -83,7 +83,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-promise-lost-with-a-removal',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'if (usersRemoved > this.#promisedAfter) this.#forget()',
     replace: 'if (usersRemoved > this.#promisedAfter * 0) this.#forget()',
     breaks:
@@ -94,7 +94,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-trusted-across-a-removal',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'after < stored.version) store.access.turnOff()',
     replace: 'after < stored.version) void after',
     breaks:
@@ -105,7 +105,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-join-beside-the-first',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'const done = this.#arrivals.then(() => {',
     replace: 'const done = Promise.resolve().then(() => {',
     breaks: 'A host that joins while the first user is added has to check its clients.',
@@ -113,7 +113,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-cordon-adds-unchecked',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: "command.state === 'active' || !isThere",
     replace: "command.state === 'active'",
     breaks: 'A host that a cordon adds has to check its clients.',
@@ -139,7 +139,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-forgotten',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'if (access.version > 0 && usersRemoved > access.version) this.#turnOff(usersRemoved)',
     replace: 'if (access.version > usersRemoved * 0) this.#turnOff(usersRemoved)',
     breaks: 'A map that knows no users lets no client in.',
@@ -199,7 +199,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-check-before-pending-entry',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'if (appliedIndex < lastIndex) await',
     replace: 'if (appliedIndex > lastIndex) await',
     breaks: 'A change of hosts or users is checked against a proposal that has timed out.',
@@ -207,7 +207,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-check-of-earlier-epoch',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'consensus().epoch === epoch',
     replace: 'consensus().epoch >= epoch',
     breaks: 'The first user is not proposed after a check that another leader has outdated.',
@@ -215,7 +215,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-users-promise-ended-by-a-read',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: "await askLeader({ op: 'change', command: NO_CHANGE }, READ)",
     replace: "await askLeader({ op: 'placement' }, READ)",
     breaks:

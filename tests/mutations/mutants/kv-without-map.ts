@@ -7,7 +7,7 @@ const follower = 'packages/kv/test/placement/reconcile/reconciler.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'kv-without-map-stored-replicas-wait',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: '          this.#serveWithoutMap()\n',
     replace: '',
     breaks: 'A host opens its stored replicas while the map has no majority.',
@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-routes-not-asked',
-    file: 'packages/kv/src/placement/without-map.ts',
+    file: 'packages/kv/src/placement/reconcile/fallback-routes.ts',
     find: 'if (reply.ok) this.#merge(',
     replace: "if (reply.ok && host === '') this.#merge(",
     breaks: 'A host without a map finds the shards of other hosts.',
@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-hosts-of-options',
-    file: 'packages/kv/src/placement/without-map.ts',
+    file: 'packages/kv/src/placement/reconcile/fallback-routes.ts',
     find: ', ...this.#hosts])',
     replace: '])',
     breaks: 'A host without a map counts the hosts that have joined.',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-repaired-disk-opened',
-    file: 'packages/kv/src/placement/without-map.ts',
+    file: 'packages/kv/src/placement/reconcile/fallback-routes.ts',
     find: 'store.host.mayLackGroups === true ? [] : ',
     replace: '',
     breaks: 'A host that may have lost the record of users opens no replica without the map.',
@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-users-recorded-late',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: '    if (!isStored) await this.#users.record()\n',
     replace: '',
     breaks: 'A host that has a replica has recorded that the store has users.',
@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-checks-put-off',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'this.#firstPromisedMs ??= ',
     replace: 'this.#firstPromisedMs = ',
     breaks: 'A host without the map checks its clients 30 seconds after its first promise.',
@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-unconfirmed-removal',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'isLeft && this.#isConfirmed',
     replace: 'isLeft',
     breaks:
@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-merged-range-of-options',
-    file: 'packages/kv/src/placement/without-map.ts',
+    file: 'packages/kv/src/placement/reconcile/fallback-routes.ts',
     find: 'shards: current',
     replace: 'shards',
     breaks: 'A host without the map finds the keys of a first shard that was merged and removed.',
@@ -82,7 +82,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-merged-range-of-old-map',
-    file: 'packages/kv/src/placement/without-map.ts',
+    file: 'packages/kv/src/placement/reconcile/fallback-routes.ts',
     find: 'if (other === shard || ',
     replace: 'if (other === shard || route.epoch > 1 || ',
     breaks: 'Hosts without the map find the keys of a merged shard that an old map still names.',
@@ -95,7 +95,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-checks-late',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: '=== Number.NEGATIVE_INFINITY) access.turnOn()',
     replace: '=== Number.POSITIVE_INFINITY) access.turnOn()',
     breaks:
@@ -109,7 +109,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-without-map-late-for-good',
-    file: 'packages/kv/src/placement/without-map.ts',
+    file: 'packages/kv/src/placement/reconcile/fallback-routes.ts',
     find: 'this.#late.delete(host)',
     replace: 'this.#late.has(host)',
     breaks: 'A host without the map waits longer only for hosts whose routes are still late.',

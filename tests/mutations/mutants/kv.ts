@@ -90,7 +90,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-handover-no-last-copy',
-    file: 'packages/kv/src/placement/range-transfer.ts',
+    file: 'packages/kv/src/placement/ranges/range-transfer.ts',
     find: `    await this.#copy()
     const { outgoing }`,
     replace: '    const { outgoing }',
@@ -123,7 +123,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-repair-when-cut-off',
-    file: 'packages/kv/src/placement/planner.ts',
+    file: 'packages/kv/src/placement/plan/planner.ts',
     find: 'return ids.filter((id) => away.has(id)).length * 3 <= ids.length',
     replace: 'return ids.filter((id) => away.has(id)).length <= ids.length',
     breaks: 'Nothing is replaced while more than a third of the hosts seem dead.',
@@ -131,7 +131,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-balance-ping-pong',
-    file: 'packages/kv/src/placement/planner.ts',
+    file: 'packages/kv/src/placement/plan/planner.ts',
     find: 'if (this.#loadOf(from) - this.#loadOf(target) < 2) break',
     replace: 'if (this.#loadOf(from) - this.#loadOf(target) < 1) break',
     breaks: 'What is balanced stays where it is.',
@@ -139,7 +139,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-plan-against-old-epoch',
-    file: 'packages/kv/src/placement/shard-map-machine.ts',
+    file: 'packages/kv/src/placement/map/shard-map-machine.ts',
     find: '    if (held.epoch !== command.epoch) return `shard ${shard} has epoch ${held.epoch}`\n',
     replace: '',
     breaks: 'A move that was planned against something older does not apply.',
@@ -211,7 +211,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-map-healed-when-cut-off',
-    file: 'packages/kv/src/placement/map-group.ts',
+    file: 'packages/kv/src/placement/map/map-group.ts',
     find: '|| !isTrusted(placement, options))',
     replace: '|| (asked === -1 && !isTrusted(placement, options)))',
     breaks: 'Hosts of the map are not replaced while more than a third of the hosts seem dead.',
@@ -228,7 +228,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-pace-forgives',
-    file: 'packages/kv/src/placement/rate-limiter.ts',
+    file: 'packages/kv/src/placement/rebalance/rate-limiter.ts',
     find: '    owed += bytes\n',
     replace: '    owed = Math.min(bytes, bytesPerSecond)\n',
     breaks: 'Moves copy no more bytes a second than they may.',
@@ -236,7 +236,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-merge-too-soon',
-    file: 'packages/kv/src/placement/range-planner.ts',
+    file: 'packages/kv/src/placement/ranges/range-planner.ts',
     find: '} else if (unchangedMs >= mergeAfterMs) {',
     replace: '} else {',
     breaks: 'What was changed a moment ago is not merged.',

@@ -120,7 +120,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-moves-per-host-forgets-running',
-    file: 'packages/kv/src/placement/planner.ts',
+    file: 'packages/kv/src/placement/plan/planner.ts',
     find: 'has(shard)) this.#occupy(voters, move.to)',
     replace: 'has(shard)) this.#occupy(voters, voters)',
     breaks: 'Moves that are under way do not count for `movesPerHostMax`.',
@@ -133,7 +133,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-failed-replica-never-replaced',
-    file: 'packages/kv/src/placement/failures.ts',
+    file: 'packages/kv/src/placement/rebalance/failures.ts',
     find: '[shard, before?.get(shard) ?? now]',
     replace: '[shard, Math.max(before?.get(shard) ?? now, now)]',
     breaks:

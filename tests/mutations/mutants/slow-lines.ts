@@ -5,7 +5,7 @@ const liveness = 'packages/transport-ws/test/liveness.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'slow-lines-users-in-short-attempts',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: "this.#isReadLong ||= isQuorateError(error, 'TIMEOUT')",
     replace: '',
     breaks: 'A host learns megabytes of users over a slow line.',
@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-lines-size-of-users-forgotten',
-    file: 'packages/kv/src/placement/user-keeper.ts',
+    file: 'packages/kv/src/placement/reconcile/user-keeper.ts',
     find: 'bytes.length > LONG_READ_BYTES',
     replace: 'false',
     breaks: 'Megabytes of users cross a slow line once for each change.',
@@ -66,7 +66,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-lines-map-in-short-attempts',
-    file: 'packages/kv/src/placement/map-reader.ts',
+    file: 'packages/kv/src/placement/reconcile/map-reader.ts',
     find: 'bytes.length > BRIEF_BYTES_MAX',
     replace: 'bytes.length < 0',
     breaks: 'A host learns a large shard map over a slow line.',
@@ -76,7 +76,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-lines-routes-wait-for-whole-map',
-    file: 'packages/kv/src/placement/reconciler.ts',
+    file: 'packages/kv/src/placement/reconcile/reconciler.ts',
     find: 'await this.#waitFor(this.#tryFetch(MAP_TIMEOUT_MS), MAP_TIMEOUT_MS)',
     replace: 'await this.#tryFetch(MAP_TIMEOUT_MS)',
     breaks: 'A host answers with its routes while it reads a large shard map.',
@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-lines-admin-map-shared',
-    file: 'packages/kv/src/placement/map-reader.ts',
+    file: 'packages/kv/src/placement/reconcile/map-reader.ts',
     find: 'return decodeShardMap(encodeAnswerJson(map))',
     replace: 'return map',
     breaks: 'A caller that changes its shard map does not change that of the host.',

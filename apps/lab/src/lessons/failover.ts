@@ -75,7 +75,7 @@ export const failoverLesson: Lesson = {
         'If many hosts vanish at once, it replaces none of them: the network is more likely to be broken than all of these hosts.',
       ],
       code: {
-        file: 'packages/kv/src/placement/planner.ts',
+        file: 'packages/kv/src/placement/plan/planner.ts',
         text: `  return ids.filter((id) => away.has(id)).length * 3 <= ids.length`,
         meaning: 'Hosts are replaced only while at most a third of all hosts is away.',
       },
@@ -105,7 +105,7 @@ export const failoverLesson: Lesson = {
         ]
       },
       code: {
-        file: 'packages/kv/src/placement/planner.ts',
+        file: 'packages/kv/src/placement/plan/planner.ts',
         text: `      const difference = of(from) + leaving - of(to)
       if (to === from || !wanted || difference <= gain) continue`,
         meaning:

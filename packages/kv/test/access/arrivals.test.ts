@@ -3,9 +3,9 @@
 import { QuorateError, silentLogger } from '@quorate/core'
 import { expect, test } from 'vitest'
 import type { HostState } from '../../src/protocol/shard-map.ts'
-import { encodeChange, shardMapMachine } from '../../src/placement/shard-map-machine.ts'
-import { UserKeeper } from '../../src/placement/user-keeper.ts'
-import type { UserKeeperContext } from '../../src/placement/user-keeper.ts'
+import { encodeChange, shardMapMachine } from '../../src/placement/map/shard-map-machine.ts'
+import { UserKeeper } from '../../src/placement/reconcile/user-keeper.ts'
+import type { UserKeeperContext } from '../../src/placement/reconcile/user-keeper.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { ROOT } from '../support/users.ts'
 

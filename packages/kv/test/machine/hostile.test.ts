@@ -8,7 +8,7 @@ import type { KvCommand } from '../../src/machine/command.ts'
 import type { RangeTransferCommand } from '../../src/machine/range-transfer-command.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
 import type { ShardMachine } from '../../src/machine/shard-machine.ts'
-import { shardMapMachine } from '../../src/placement/shard-map-machine.ts'
+import { shardMapMachine } from '../../src/placement/map/shard-map-machine.ts'
 import type { ShardMap } from '../../src/protocol/shard-map.ts'
 import { bytes, inChunks, put, snapshotBytes, touch } from '../support/machine.ts'
 

@@ -1,9 +1,9 @@
 // A host that founds a shard with other voters than its first ones begins a second group.
 import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import { firstVoters, inNextEpoch } from '../../../src/placement/first-voters.ts'
-import { initialShardMap } from '../../../src/placement/reconciler.ts'
-import { changed } from '../../../src/placement/shard-map-machine.ts'
+import { firstVoters, inNextEpoch } from '../../../src/placement/map/first-voters.ts'
+import { initialShardMap } from '../../../src/placement/reconcile/reconciler.ts'
+import { changed } from '../../../src/placement/map/shard-map-machine.ts'
 import type { ShardMap, ShardPlacement } from '../../../src/protocol/shard-map.ts'
 
 const members = ['a', 'b', 'c']

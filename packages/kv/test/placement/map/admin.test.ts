@@ -7,19 +7,19 @@ import { kvAdmin } from '../../../src/placement/admin.ts'
 import { decodeAdmin, encodeAdmin, encodeAnswerJson } from '../../../src/protocol/admin.ts'
 import type { AdminContext, KvAdmin } from '../../../src/placement/admin.ts'
 import type { AdminRequest } from '../../../src/protocol/admin.ts'
-import { planMap } from '../../../src/placement/map-group.ts'
-import { planLeaders, planMoves } from '../../../src/placement/planner.ts'
-import { planRanges } from '../../../src/placement/range-planner.ts'
-import type { RangeOptions, RangeStats } from '../../../src/placement/range-planner.ts'
+import { planMap } from '../../../src/placement/map/map-group.ts'
+import { planLeaders, planMoves } from '../../../src/placement/plan/planner.ts'
+import { planRanges } from '../../../src/placement/ranges/range-planner.ts'
+import type { RangeOptions, RangeStats } from '../../../src/placement/ranges/range-planner.ts'
 import {
   changed,
   decodeShardMap,
   encodeChange,
   hostTable,
   shardMapMachine,
-} from '../../../src/placement/shard-map-machine.ts'
+} from '../../../src/placement/map/shard-map-machine.ts'
 import { decodeChangeResult } from '../../../src/protocol/map-changes.ts'
-import type { ShardMapMachine } from '../../../src/placement/shard-map-machine.ts'
+import type { ShardMapMachine } from '../../../src/placement/map/shard-map-machine.ts'
 import type { ShardMapResult, ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import type { ShardMap, ShardPlacement } from '../../../src/protocol/shard-map.ts'
 import { inChunks } from '../../support/machine.ts'

@@ -4,7 +4,7 @@ import type { Replica } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { beforeEach, expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
-import { encodeChange } from '../../../src/placement/shard-map-machine.ts'
+import { encodeChange } from '../../../src/placement/map/shard-map-machine.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass } from '../../support/turns.ts'
 

@@ -2,9 +2,9 @@
 // before another is there, and is silent where nothing is wrong.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { planMap } from '../../../src/placement/map-group.ts'
-import { planLeaders, planMoves } from '../../../src/placement/planner.ts'
-import { changed, hostTable } from '../../../src/placement/shard-map-machine.ts'
+import { planMap } from '../../../src/placement/map/map-group.ts'
+import { planLeaders, planMoves } from '../../../src/placement/plan/planner.ts'
+import { changed, hostTable } from '../../../src/placement/map/shard-map-machine.ts'
 import type { HostState, ShardMap } from '../../../src/protocol/shard-map.ts'
 
 const options = { dead: new Set<string>(), replicas: 3, movesPerHostMax: 2 }

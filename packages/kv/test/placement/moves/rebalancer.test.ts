@@ -4,14 +4,17 @@ import { QuorateError, noMetrics, silentLogger } from '@quorate/core'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { THE_MAP, decodeAdmin, encodeAnswerJson } from '../../../src/protocol/admin.ts'
 import type { AdminRequest, FailedReplicas } from '../../../src/protocol/admin.ts'
-import { Rebalancer } from '../../../src/placement/rebalancer.ts'
-import type { MoverOptions, RebalancerContext } from '../../../src/placement/rebalancer.ts'
+import { Rebalancer } from '../../../src/placement/rebalance/rebalancer.ts'
+import type {
+  MoverOptions,
+  RebalancerContext,
+} from '../../../src/placement/rebalance/rebalancer.ts'
 import {
   encodeChange,
   hostTable,
   shardMapMachine,
-} from '../../../src/placement/shard-map-machine.ts'
-import type { ShardMapMachine } from '../../../src/placement/shard-map-machine.ts'
+} from '../../../src/placement/map/shard-map-machine.ts'
+import type { ShardMapMachine } from '../../../src/placement/map/shard-map-machine.ts'
 import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import type { ShardMap } from '../../../src/protocol/shard-map.ts'
 import { okReply } from '../../../src/protocol/wire.ts'

@@ -1,7 +1,7 @@
 // The planner looks again while moves are under way: their limit holds over all looks together.
 import { expect, test } from 'vitest'
-import { planMoves } from '../../../src/placement/planner.ts'
-import { changed, hostTable } from '../../../src/placement/shard-map-machine.ts'
+import { planMoves } from '../../../src/placement/plan/planner.ts'
+import { changed, hostTable } from '../../../src/placement/map/shard-map-machine.ts'
 import type { HostState, ShardMap } from '../../../src/protocol/shard-map.ts'
 
 const causes: readonly (readonly [string, HostState, readonly string[]])[] = [

@@ -4,7 +4,7 @@ import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import { encodeChange } from '../../../src/placement/shard-map-machine.ts'
+import { encodeChange } from '../../../src/placement/map/shard-map-machine.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass, tracked } from '../../support/turns.ts'
 

@@ -1,6 +1,6 @@
 // Where a range is split when the first byte of a key is its row.
 import { expect, test } from 'vitest'
-import { rowBoundary } from '../../../src/placement/row-boundary.ts'
+import { rowBoundary } from '../../../src/placement/ranges/row-boundary.ts'
 
 test.each([
   ['before the row', '6205', { start: '61' }, '62'],

@@ -3,7 +3,7 @@
 import { rangeTable } from '@quorate/ring'
 import { describe, expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
-import { isBusy } from '../../../src/placement/range-changes.ts'
+import { isBusy } from '../../../src/placement/map/range-changes.ts'
 import { storeOf } from '../../../src/create-kv.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass } from '../../support/turns.ts'

@@ -1,8 +1,8 @@
 // How long a host without the map waits for the routes of another.
 import { expect, test } from 'vitest'
-import { WithoutMap } from '../../../src/placement/without-map.ts'
+import { WithoutMap } from '../../../src/placement/reconcile/fallback-routes.ts'
 import { storeOf } from '../../../src/create-kv.ts'
-import { initialShardMap } from '../../../src/placement/reconciler.ts'
+import { initialShardMap } from '../../../src/placement/reconcile/reconciler.ts'
 import { pause } from '../../../src/pause.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 

@@ -2,7 +2,7 @@
 import { silentLogger } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import { repeatMissedSteps } from '../../../src/placement/missed-epochs.ts'
+import { repeatMissedSteps } from '../../../src/placement/reconcile/recovered-shards.ts'
 import type { Store } from '../../../src/replica/store.ts'
 import { testCluster } from '../../support/cluster.ts'
 import type { TestCluster } from '../../support/cluster.ts'

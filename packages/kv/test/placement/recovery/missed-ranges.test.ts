@@ -2,7 +2,7 @@
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
-import { isBusy } from '../../../src/placement/range-changes.ts'
+import { isBusy } from '../../../src/placement/map/range-changes.ts'
 import { testCluster } from '../../support/cluster.ts'
 import type { TestCluster } from '../../support/cluster.ts'
 import { eventually } from '../../support/eventually.ts'

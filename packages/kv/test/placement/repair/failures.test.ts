@@ -2,7 +2,7 @@
 import { QuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { THE_MAP, encodeAnswerJson } from '../../../src/protocol/admin.ts'
-import { Failures } from '../../../src/placement/failures.ts'
+import { Failures } from '../../../src/placement/rebalance/failures.ts'
 import { errorReply, okReply } from '../../../src/protocol/wire.ts'
 import type { KvReply } from '../../../src/protocol/wire.ts'
 import { ManualClock } from '../../support/manual-clock.ts'

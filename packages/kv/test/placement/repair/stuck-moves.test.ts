@@ -1,8 +1,8 @@
 // Only so many replicas are moved at a time. A shard that has lost its majority cannot change its members, and must
 // leave room for the repair of those that can.
 import { expect, test } from 'vitest'
-import { nextMoves } from '../../../src/placement/planner.ts'
-import { hostTable } from '../../../src/placement/shard-map-machine.ts'
+import { nextMoves } from '../../../src/placement/plan/planner.ts'
+import { hostTable } from '../../../src/placement/map/shard-map-machine.ts'
 import type { ShardMap, ShardPlacement } from '../../../src/protocol/shard-map.ts'
 
 const options = { dead: new Set(['e', 'f']), replicas: 3, movesMax: 1, movesPerHostMax: 1 }

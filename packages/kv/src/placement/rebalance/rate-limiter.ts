@@ -2,7 +2,7 @@
 // nothing is owed, and what follows waits until it is paid for.
 import { abortError } from '@quorate/core'
 import type { Clock } from '@quorate/core'
-import { pause } from '../pause.ts'
+import { pause } from '../../pause.ts'
 
 /** A bound on bytes over time. */
 export interface RateLimiter {

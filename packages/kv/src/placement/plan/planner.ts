@@ -2,8 +2,8 @@
 // priority over draining, and draining over balancing; a balanced placement does not change.
 import { compareIds } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
-import { isBusy } from './range-changes.ts'
-import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
+import { isBusy } from '../map/range-changes.ts'
+import type { ShardMap, ShardPlacement } from '../../protocol/shard-map.ts'
 import { overlap, spread } from './zones.ts'
 import type { HostZones } from './zones.ts'
 

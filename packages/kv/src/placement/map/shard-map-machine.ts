@@ -1,15 +1,15 @@
 // The map of a store as replicated state: the replicas of each shard, the current moves, and the
 // hosts. Every change has the version that it was planned for, so it is applied once.
 import { QuorateError, compareIds, crc32c, decodeUtf8, encodeUtf8, isId } from '@quorate/core'
-import type { StoredUsers } from '../users/requests.ts'
-import type { UserRecords } from '../users/users.ts'
-import { isRangeJson } from '../machine/key-range.ts'
+import type { StoredUsers } from '../../users/requests.ts'
+import type { UserRecords } from '../../users/users.ts'
+import { isRangeJson } from '../../machine/key-range.ts'
 import { inNextEpoch } from './first-voters.ts'
 import { rangeChanged, isBusy, isRangeChange, isWholeChange } from './range-changes.ts'
 import { isMapChange, mapChanged } from './map-group.ts'
-import type { HostState, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
+import type { HostState, ShardMap, ShardPlacement } from '../../protocol/shard-map.ts'
 import type { Command, NodeId, ShardId, StateMachine } from '@quorate/core'
-import type { ShardMapChange, UsersCommand, ShardMapResult } from '../protocol/map-changes.ts'
+import type { ShardMapChange, UsersCommand, ShardMapResult } from '../../protocol/map-changes.ts'
 
 /** Changes nothing, in every release: the id of a move is an index of the log. */
 export const NO_CHANGE: ShardMapChange = { type: 'cancel', shard: 0, move: 0 }

@@ -1,15 +1,15 @@
 // The answers of a host to requests about one shard's group, in a managed placement and without one.
 import { ByteWriter, QuorateError } from '@quorate/core'
 import type { ConsensusStatus, Membership, NodeId, Replica } from '@quorate/core'
-import { heldPage, holdState } from '../backup/captures.ts'
-import { compareReplicas } from '../compare/comparison.ts'
-import { answerDigest } from '../compare/digest.ts'
-import { encodeCommand } from '../machine/command.ts'
-import { decodeResult } from '../machine/result.ts'
-import type { Store } from '../replica/store.ts'
-import { encodeAnswerJson } from '../protocol/admin.ts'
-import type { AdminRequest, GroupView } from '../protocol/admin.ts'
-import { hostTable } from './shard-map-machine.ts'
+import { heldPage, holdState } from '../../backup/captures.ts'
+import { compareReplicas } from '../../compare/comparison.ts'
+import { answerDigest } from '../../compare/digest.ts'
+import { encodeCommand } from '../../machine/command.ts'
+import { decodeResult } from '../../machine/result.ts'
+import type { Store } from '../../replica/store.ts'
+import { encodeAnswerJson } from '../../protocol/admin.ts'
+import type { AdminRequest, GroupView } from '../../protocol/admin.ts'
+import { hostTable } from '../map/shard-map-machine.ts'
 
 /** The status with which each leader has first reported its membership. */
 const firstReports = new WeakMap<Replica, ConsensusStatus>()

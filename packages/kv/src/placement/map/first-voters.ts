@@ -1,6 +1,6 @@
 // The first voters of the shards that a store began with, which a host needs if it starts for the first time long after.
 import type { NodeId, ShardId } from '@quorate/core'
-import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
+import type { ShardMap, ShardPlacement } from '../../protocol/shard-map.ts'
 
 /** A shard in its next epoch, from which on its voters may not be the first ones. */
 export function inNextEpoch(held: ShardPlacement): ShardPlacement {

@@ -1,14 +1,14 @@
 // Replaces hosts of the map's group, on its leader: the new host joins as a learner, catches up,
 // replaces the old one, and the map records it.
 import type { NodeId, Replica, ShardId } from '@quorate/core'
-import { THE_MAP } from '../protocol/admin.ts'
-import type { Reconciler } from './reconciler.ts'
-import { planMap } from './map-group.ts'
+import { THE_MAP } from '../../protocol/admin.ts'
+import type { Reconciler } from '../reconcile/reconciler.ts'
+import { planMap } from '../map/map-group.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
-import type { MapMove, ShardMap } from '../protocol/shard-map.ts'
-import type { ShardMapChange } from '../protocol/map-changes.ts'
+import type { MapMove, ShardMap } from '../../protocol/shard-map.ts'
+import type { ShardMapChange } from '../../protocol/map-changes.ts'
 import type { Successors } from './successors.ts'
-import type { HostZones } from './zones.ts'
+import type { HostZones } from '../plan/zones.ts'
 
 const STEP_TIMEOUT_MS = 5_000
 

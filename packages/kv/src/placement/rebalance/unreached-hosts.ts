@@ -1,8 +1,8 @@
 // New hosts of moves to which the leader of the shard has no connection, although the leader of the map may have one. Such
 // a move never ends. Only the connection counts, so a copy may take any time.
 import type { Clock, NodeId, ShardId } from '@quorate/core'
-import type { GroupView } from '../protocol/admin.ts'
-import type { ShardMap } from '../protocol/shard-map.ts'
+import type { GroupView } from '../../protocol/admin.ts'
+import type { ShardMap } from '../../protocol/shard-map.ts'
 
 /** The connections that moves lack, as the leader of the map sees them. */
 export class UnreachedHosts {

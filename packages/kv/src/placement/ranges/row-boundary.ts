@@ -1,8 +1,8 @@
 // Moves the key of an automatic split to the boundary of its row, so that a row stays in one shard.
 import { QuorateError } from '@quorate/core'
-import { prefixEnd, rawKey, rawKeyBytes } from '../key.ts'
-import type { RangeJson } from '../machine/key-range.ts'
-import { hexOf, keyOfHex } from '../machine/key-range.ts'
+import { prefixEnd, rawKey, rawKeyBytes } from '../../key.ts'
+import type { RangeJson } from '../../machine/key-range.ts'
+import { hexOf, keyOfHex } from '../../machine/key-range.ts'
 
 /**
  * The start of the row of `at`, or its end if the range begins with that row; `undefined` if the range is one row.

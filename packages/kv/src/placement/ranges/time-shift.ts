@@ -1,9 +1,9 @@
 // A key ends at a log time, and that of one shard can be far ahead of another's after a clock was wrong. Keys that
 // are transferred between such shards keep what is left of their lifetimes.
 import type { CallOptions, ShardId } from '@quorate/core'
-import type { SentEntry } from '../machine/range-transfer-command.ts'
-import type { Router } from '../routing/router.ts'
-import { APART_MS } from '../time/shard-time.ts'
+import type { SentEntry } from '../../machine/range-transfer-command.ts'
+import type { Router } from '../../routing/router.ts'
+import { APART_MS } from '../../time/shard-time.ts'
 
 const READINGS_MAX = 3
 /** How long keys that no shard serves wait for a tick of their source, and for the report of its leader. */

@@ -2,11 +2,11 @@
 // shard, so that no host is permanently necessary.
 import { compareIds } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
-import { isTrusted } from './planner.ts'
-import type { ShardMap } from '../protocol/shard-map.ts'
-import { spread } from './zones.ts'
-import type { HostZones } from './zones.ts'
-import type { MapChange } from '../protocol/map-changes.ts'
+import { isTrusted } from '../plan/planner.ts'
+import type { ShardMap } from '../../protocol/shard-map.ts'
+import { spread } from '../plan/zones.ts'
+import type { HostZones } from '../plan/zones.ts'
+import type { MapChange } from '../../protocol/map-changes.ts'
 
 /** Whether a change is one of these. */
 export function isMapChange(change: { readonly type: string }): change is MapChange {

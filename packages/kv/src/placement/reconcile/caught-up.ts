@@ -1,9 +1,9 @@
 // The leader of a shard knows only the log of a new replica, which is complete once it has stored a snapshot. The restore
 // may take long or fail, and a voter serves nothing before its end.
-import { pause } from '../pause.ts'
-import type { Store } from '../replica/store.ts'
-import type { AdminRequest } from '../protocol/admin.ts'
-import type { ShardMap } from '../protocol/shard-map.ts'
+import { pause } from '../../pause.ts'
+import type { Store } from '../../replica/store.ts'
+import type { AdminRequest } from '../../protocol/admin.ts'
+import type { ShardMap } from '../../protocol/shard-map.ts'
 
 /** The other moves wait for the answer. */
 const WAIT_MAX_MS = 1_000

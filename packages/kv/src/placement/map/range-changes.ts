@@ -1,11 +1,11 @@
 // Splits and merges in the map: keys are planned to go from one shard to another, and from one
 // entry on they are there. A shard's number is never used for another.
 import type { ShardId } from '@quorate/core'
-import { isRangeJson, joined, rangeFromJson, rangeJson, without } from '../machine/key-range.ts'
-import type { KeyRange, RangeJson } from '../machine/key-range.ts'
+import { isRangeJson, joined, rangeFromJson, rangeJson, without } from '../../machine/key-range.ts'
+import type { KeyRange, RangeJson } from '../../machine/key-range.ts'
 import { inNextEpoch } from './first-voters.ts'
-import type { ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
-import type { RangeChange } from '../protocol/map-changes.ts'
+import type { ShardMap, ShardPlacement } from '../../protocol/shard-map.ts'
+import type { RangeChange } from '../../protocol/map-changes.ts'
 
 /** Most shard numbers that a store of ranges can ever use. */
 export const SHARD_NUMBERS_MAX = 65_536

@@ -2,11 +2,11 @@
 // are not noticed otherwise, and each reduces the failures that its shard can tolerate.
 import { decodeUtf8 } from '@quorate/core'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
-import { SHORT_ANSWER_MS } from '../routing/slow-line.ts'
-import type { Store } from '../replica/store.ts'
-import { THE_MAP, encodeAdmin } from '../protocol/admin.ts'
-import type { FailedReplicas } from '../protocol/admin.ts'
-import type { ShardMap } from '../protocol/shard-map.ts'
+import { SHORT_ANSWER_MS } from '../../routing/slow-line.ts'
+import type { Store } from '../../replica/store.ts'
+import { THE_MAP, encodeAdmin } from '../../protocol/admin.ts'
+import type { FailedReplicas } from '../../protocol/admin.ts'
+import type { ShardMap } from '../../protocol/shard-map.ts'
 
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
 

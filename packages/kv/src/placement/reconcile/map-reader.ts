@@ -10,13 +10,13 @@ import {
   onAbort,
 } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
-import { DEFAULT_TIMEOUT_MS } from '../routing/routed-call.ts'
-import type { AdminCallOptions } from '../routing/router.ts'
-import { LONG_ANSWER_MS } from '../routing/slow-line.ts'
-import { encodeAnswerJson } from '../protocol/admin.ts'
-import type { AskLeader } from './admin.ts'
-import { decodeShardMap } from './shard-map-machine.ts'
-import type { ShardMap } from '../protocol/shard-map.ts'
+import { DEFAULT_TIMEOUT_MS } from '../../routing/routed-call.ts'
+import type { AdminCallOptions } from '../../routing/router.ts'
+import { LONG_ANSWER_MS } from '../../routing/slow-line.ts'
+import { encodeAnswerJson } from '../../protocol/admin.ts'
+import type { AskLeader } from '../admin.ts'
+import { decodeShardMap } from '../map/shard-map-machine.ts'
+import type { ShardMap } from '../../protocol/shard-map.ts'
 
 /** So many bytes take a fifth of a second on a line of 4 Mbit/s; a host may make several reads at a time. */
 const BRIEF_BYTES_MAX = 100_000
