@@ -1,4 +1,4 @@
-// `npm run newcomer`: each way to install that docs/guides/install.md names, in an empty directory, and then the
+// `npm run newcomer`: each way to install that docs/get-started/install.md names, in an empty directory, and then the
 // commands of README.md, up to a value that outlives the leader that accepted it. It runs the text of these
 // documents, so that a command which a reader copies is one that works.
 import {
@@ -137,7 +137,7 @@ await main(async () => {
     writeFileSync(join(bin, 'pnpm'), `#!/bin/sh\nexec node '${pnpm}' "$@"\n`)
     chmodSync(join(bin, 'pnpm'), 0o755)
 
-    const ways = commandsOf('docs/guides/install.md').map((text) => ({ text, tools: [bin] }))
+    const ways = commandsOf('docs/get-started/install.md').map((text) => ({ text, tools: [bin] }))
     const packedWay = ways.find(({ text }) => /^npm install .*\/quorate\.tgz$/m.test(text))
     if (packedWay === undefined)
       throw new Error('no installation of the packed quorate is documented')

@@ -11,7 +11,7 @@ const compilerOptions = {
   skipLibCheck: false,
   exactOptionalPropertyTypes: true,
   target: 'es2023',
-  // As docs/guides/install.md has it.
+  // As docs/get-started/install.md has it.
   lib: ['es2023', 'esnext.disposable'],
   types: ['node'],
   noEmit: true,

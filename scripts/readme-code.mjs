@@ -84,7 +84,7 @@ export function notInstalled(text, code) {
 }
 
 /** Markdown files with code for readers. */
-function documents() {
+export function documents() {
   const nested = ['packages', 'apps'].flatMap((group) =>
     existsSync(join(root, group))
       ? readdirSync(join(root, group)).map((name) => join(group, name, 'README.md'))
@@ -207,14 +207,15 @@ async function run(entry, expected) {
   return `did not print ${missing.map((row) => JSON.stringify(row)).join(', ')} but\n${result.stdout}`
 }
 
-/** Checks every document of the repository. */
+/** Checks the documents named as arguments, or all of them. */
 async function checkAll() {
   const folder = join(root, '.readme-code')
   rmSync(folder, { recursive: true, force: true })
   mkdirSync(folder)
   try {
     linkLibraries(folder)
-    const examples = documents().flatMap((file) =>
+    const named = process.argv.slice(2)
+    const examples = (named.length > 0 ? named : documents()).flatMap((file) =>
       examplesOf(file, readFileSync(join(root, file), 'utf8')),
     )
     /** @type {Map<string, Example>} */

@@ -1,5 +1,5 @@
 # Three hosts that survive the loss of one: kubectl apply -f quorate.yaml
-# Without certificates every pod of the cluster can use the store: docs/guides/secure-a-cluster.md.
+# Without certificates every pod of the cluster can use the store: docs/operate/tls.md.
 apiVersion: v1
 kind: ConfigMap
 metadata: { name: quorate }

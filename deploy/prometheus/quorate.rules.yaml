@@ -1,5 +1,5 @@
 # Alerts for hosts that Prometheus scrapes as the job "quorate".
-# docs/guides/look-after-a-cluster.md says what to do about each.
+# docs/operate/monitoring.md says what to do about each.
 groups:
   - name: quorate
     rules:

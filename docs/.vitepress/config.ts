@@ -17,49 +17,17 @@ function apiSidebars(): Record<string, DefaultTheme.SidebarItem[]> {
   return Object.fromEntries(paths.map((path) => [path, sidebarAt(path)]))
 }
 
-/** The pages of a folder by their first heading, in the order of that or of what `by` gives. */
-function pages(
-  folder: string,
-  by = (page: DefaultTheme.SidebarItem): string => page.text ?? '',
-): DefaultTheme.SidebarItem[] {
+/** The pages of a folder, titled by their first heading: those in `first`, then the others by file name. */
+function pages(folder: string, first: readonly string[]): DefaultTheme.SidebarItem[] {
   const path = new URL(`../${folder}/`, import.meta.url)
-  return readdirSync(path)
-    .filter((file) => file.endsWith('.md') && file !== 'index.md' && file !== 'template.md')
-    .map((file) => {
-      const text = readFileSync(new URL(file, path), 'utf8')
-      const name = file.replace(/\.md$/, '')
-      return { text: /^# (.+)$/m.exec(text)?.[1] ?? name, link: `/${folder}/${name}` }
-    })
-    .toSorted((a, b) => (by(a) < by(b) ? -1 : 1))
-}
-
-/** The guides in the order in which they are needed; those that are not listed come last. */
-const GUIDES = [
-  'install',
-  'open-a-store',
-  'embed-a-store',
-  'state-on-disk',
-  'sessions',
-  'cache',
-  'locks',
-  'recipes',
-  'run-a-cluster',
-  'topics',
-  'secure-a-cluster',
-  'use-http',
-  'deploy',
-  'break-a-cluster',
-  'chaos',
-  'look-after-a-cluster',
-  'lost-majority',
-  'move-to-etcd',
-  'test-your-state-machine',
-  'durable-state',
-]
-
-function guideOrder({ link = '' }: DefaultTheme.SidebarItem): string {
-  const at = GUIDES.indexOf(link.replace('/guides/', ''))
-  return at < 0 ? `z${link}` : String(at).padStart(2, '0')
+  const names = readdirSync(path)
+    .filter((file) => file.endsWith('.md') && file !== 'template.md')
+    .map((file) => file.replace(/\.md$/, ''))
+  return [...new Set([...first, ...names.toSorted()])].map((name) => {
+    const text = readFileSync(new URL(`${name}.md`, path), 'utf8')
+    const link = `/${folder}/${name === 'index' ? '' : name}`
+    return { text: /^# (.+)$/m.exec(text)?.[1] ?? name, link }
+  })
 }
 
 const packages = readdirSync(new URL('../../packages/', import.meta.url)).map((name) => ({
@@ -67,16 +35,77 @@ const packages = readdirSync(new URL('../../packages/', import.meta.url)).map((n
   link: `/packages/${name}`,
 }))
 
-const reading: DefaultTheme.SidebarItem[] = [
-  { text: 'Guides', items: pages('guides', guideOrder) },
-  { text: 'Concepts', items: pages('concepts') },
-  { text: 'Reference', items: [...pages('reference'), { text: 'API', link: '/api/' }] },
-  { text: 'Packages', items: packages, collapsed: false },
-]
-
-const decisions: DefaultTheme.SidebarItem[] = [
-  { text: 'About decisions', link: '/adr/' },
-  ...pages('adr', (page) => page.link ?? ''),
+const manual: DefaultTheme.SidebarItem[] = [
+  {
+    text: 'Get started',
+    items: pages('get-started', ['install', 'embed-a-store', 'run-a-cluster', 'try-failures']),
+    collapsed: false,
+  },
+  {
+    text: 'Develop',
+    items: pages('develop', [
+      'keys',
+      'transactions',
+      'watches',
+      'errors-and-retries',
+      'locks',
+      'topics',
+      'blobs',
+      'http',
+      'redis',
+      'sessions',
+      'cache',
+      'recipes',
+    ]),
+    collapsed: false,
+  },
+  {
+    text: 'Operate',
+    items: pages('operate', [
+      'checklist',
+      'sizing',
+      'deployment',
+      'tls',
+      'users',
+      'monitoring',
+      'add-and-remove-hosts',
+      'backup-and-restore',
+      'import-and-export',
+      'upgrades',
+      'on-disk-state',
+    ]),
+    collapsed: false,
+  },
+  {
+    text: 'Troubleshoot',
+    items: pages('troubleshoot', ['index', 'known-issues']),
+    collapsed: true,
+  },
+  {
+    text: 'Concepts',
+    items: pages('concepts', ['overview', 'guarantees', 'sharding']),
+    collapsed: true,
+  },
+  {
+    text: 'Extend',
+    items: pages('extend', [
+      'compose-a-store',
+      'simulation',
+      'durable-state',
+      'storage',
+      'transport',
+      'consensus',
+      'partitioner',
+    ]),
+    collapsed: true,
+  },
+  {
+    text: 'Reference',
+    items: pages('reference', ['cli', 'configuration', 'store-options']),
+    collapsed: true,
+  },
+  { text: 'Internals', items: pages('internals', []), collapsed: true },
+  { text: 'Packages', items: packages, collapsed: true },
 ]
 
 export default defineConfig({
@@ -95,13 +124,17 @@ export default defineConfig({
           searchOptions: {
             // Hundreds of API pages would otherwise bury the guides. The browser gets this function as text.
             boostDocument: (id: string) =>
-              id.includes('/api/') ? 0.1 : id.includes('/guides/') ? 2 : 1,
+              id.includes('/api/')
+                ? 0.1
+                : id.includes('/adr/') || id.includes('/internals/')
+                  ? 1
+                  : 2,
           },
         },
       },
     },
     nav: [
-      { text: 'Guides', link: '/guides/embed-a-store' },
+      { text: 'Manual', link: '/get-started/embed-a-store' },
       { text: 'Lab', link: '/lab/', target: '_self' },
       { text: 'Learn', link: '/learn' },
       { text: 'Packages', link: '/packages/kv' },
@@ -111,11 +144,8 @@ export default defineConfig({
     ],
     sidebar: {
       ...apiSidebars(),
-      '/guides/': reading,
-      '/concepts/': reading,
-      '/reference/': reading,
-      '/packages/': reading,
-      '/adr/': [{ text: 'Decisions', items: decisions }],
+      '/adr/': [{ text: 'Decisions', items: pages('adr', ['index']) }],
+      '/': manual,
     },
     outline: { level: [2, 3] },
   },

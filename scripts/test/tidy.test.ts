@@ -263,7 +263,7 @@ describe('documented codes', () => {
     const inSource = [
       ...text('packages/quorate/src/process/exit-codes.ts').matchAll(/\[(\d+), '([^']+)'\]/g),
     ]
-    const inGuide = [...text('docs/guides/run-a-cluster.md').matchAll(/^\| (\d+) +\| (.+?) +\|$/gm)]
+    const inGuide = [...text('docs/reference/cli.md').matchAll(/^\| (\d+) +\| (.+?) +\|$/gm)]
     expect(inSource.length).toBeGreaterThan(8)
     expect(inGuide.map(([, code, meaning]) => `${code} ${meaning}`)).toEqual(
       inSource.map(([, code, meaning]) => `${code} ${meaning}`),

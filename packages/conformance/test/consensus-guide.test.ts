@@ -17,10 +17,7 @@ interface Guide {
   survives(seeds: number): Promise<void>
 }
 
-const guide = readFileSync(
-  new URL('../../../docs/guides/write-a-consensus-core.md', import.meta.url),
-  'utf8',
-)
+const guide = readFileSync(new URL('../../../docs/extend/consensus.md', import.meta.url), 'utf8')
 const code = [...guide.matchAll(/^```ts\b.*\n([\s\S]*?)^```$/gm)]
   .map(([, block = '']) => block)
   .filter((block) => !block.includes("from 'node:test'"))

@@ -5,7 +5,7 @@ import ts from 'typescript'
 import { describe, it } from 'vitest'
 import { transportConformance } from '../src/transport/index.ts'
 
-const guide = new URL('../../../docs/guides/write-a-transport.md', import.meta.url)
+const guide = new URL('../../../docs/extend/transport.md', import.meta.url)
 const [, source] = /```ts\n(.*?)\n```/s.exec(readFileSync(guide, 'utf8'))!
 const { outputText } = ts.transpileModule(source!, {
   compilerOptions: { target: ts.ScriptTarget.ES2022, module: ts.ModuleKind.CommonJS },

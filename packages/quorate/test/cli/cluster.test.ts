@@ -348,7 +348,7 @@ describe('a transaction', () => {
 })
 
 it('the guide lists every exit code with the words of the command', async () => {
-  const guide = new URL('../../../../docs/guides/run-a-cluster.md', import.meta.url)
+  const guide = new URL('../../../../docs/reference/cli.md', import.meta.url)
   const rows = [...(await readFile(guide, 'utf8')).matchAll(/^\| (\d+) +\| (.*?) +\|$/gm)]
   expect(rows.map(([, code, meaning]) => [Number(code), meaning])).toEqual(Object.values(exitCodes))
 })

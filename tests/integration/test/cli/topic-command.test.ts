@@ -18,7 +18,7 @@ import { servedHosts } from '../support/served-hosts.ts'
 
 const WAIT = { timeout: 60_000 }
 const guide = (name: string): Promise<string> =>
-  readFile(new URL(`../../../../docs/guides/${name}.md`, import.meta.url), 'utf8')
+  readFile(new URL(`../../../../docs/${name}.md`, import.meta.url), 'utf8')
 const linesOf = (text: string): string[] => text.split('\n').slice(0, -1)
 const codeOf = async (running: Promise<CommandResult>): Promise<number> => (await running).code
 
@@ -43,7 +43,7 @@ describe('three hosts', () => {
   afterAll(() => cluster.remove())
 
   it('do what the guide shows', async () => {
-    const [, session = ''] = /```console\n(.*?)```/s.exec(await guide('topics')) ?? []
+    const [, session = ''] = /```console\n(.*?)```/s.exec(await guide('develop/topics')) ?? []
     const lines = linesOf(session)
     const commands = lines.filter((line) => line.startsWith('$ ')).map((line) => line.slice(2))
     const script = [`quorate() { "$NODE" "$CLI" "$@"; }`, ...commands].join('\n')
@@ -122,7 +122,7 @@ it('topics need the certificates and rights of the store', async () => {
   const hosts = await servedHosts()
   onTestFinished(() => hosts.remove())
   const file = (name: string): string => join(hosts.directory, name)
-  const [, script = ''] = /```bash\n(.*?)```/s.exec(await guide('secure-a-cluster')) ?? []
+  const [, script = ''] = /```bash\n(.*?)```/s.exec(await guide('operate/tls')) ?? []
   const here = script.replaceAll(/10\.0\.0\.\d/g, '127.0.0.1')
   await promisify(execFile)('bash', ['-ec', here], { cwd: hosts.directory })
   const settings = ['topics: true', 'sign-in-ttl: 1000', 'cluster: orders', 'shards: 1']

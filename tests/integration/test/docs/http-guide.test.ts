@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import type { ServedHosts } from '../support/served-hosts.ts'
 import { servedHosts } from '../support/served-hosts.ts'
 
-const GUIDE = new URL('../../../../docs/guides/use-http.md', import.meta.url)
+const GUIDE = new URL('../../../../docs/develop/http.md', import.meta.url)
 let hosts: ServedHosts
 let origin: string
 

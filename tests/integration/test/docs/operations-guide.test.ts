@@ -20,7 +20,7 @@ const environment: Record<string, string> = {}
 
 /** The fenced blocks of a section, or of a whole guide. */
 async function blocksOf(guide: string, language: string, section = ''): Promise<readonly string[]> {
-  const path = new URL(`../../../../docs/guides/${guide}.md`, import.meta.url)
+  const path = new URL(`../../../../docs/${guide}.md`, import.meta.url)
   const parts = (await readFile(path, 'utf8')).split(/^(?=## )/m)
   const text =
     section === '' ? parts.join('') : parts.find((part) => part.startsWith(`## ${section}\n`))
@@ -103,8 +103,8 @@ afterAll(async () => {
 
 // Other systems have another `script`, and not all addresses that begin with 127.
 it.skipIf(process.platform !== 'linux')('do what they say', async () => {
-  const [file = ''] = await blocksOf('run-a-cluster', 'yaml', 'On several machines')
-  const [found = ''] = await blocksOf('run-a-cluster', 'sh', 'On several machines')
+  const [file = ''] = await blocksOf('get-started/run-a-cluster', 'yaml', 'On several machines')
+  const [found = ''] = await blocksOf('get-started/run-a-cluster', 'sh', 'On several machines')
   const [check = '', serve = ''] = found.split('\n')
   for (const id of FOUNDERS) await writeFile(join(directory, id, 'quorate.yaml'), on(id, file))
   await type(check, 'a')
@@ -113,17 +113,17 @@ it.skipIf(process.platform !== 'linux')('do what they say', async () => {
 
   environment['QUORATE_CONNECT'] = `ws://${NETWORK}1:7401`
   await type('quorate put before security')
-  const [grow = ''] = await blocksOf('run-a-cluster', 'sh', 'Grow and heal')
+  const [grow = ''] = await blocksOf('operate/add-and-remove-hosts', 'sh', 'Add a host')
   await start('d', grow.split('\n').find((line) => line.includes('--bind')) ?? '')
   expect(await type('quorate members')).toMatch(/^d .*active/m)
-  const [leave = ''] = await blocksOf('run-a-cluster', 'sh', 'Take a host out')
+  const [leave = ''] = await blocksOf('operate/add-and-remove-hosts', 'sh', 'Remove a host')
   await type(leave)
   await stop('d')
   expect(await type('quorate members')).not.toMatch(/^d /m)
 
-  const [verify = ''] = await blocksOf('look-after-a-cluster', 'sh', 'Compare replicas')
+  const [verify = ''] = await blocksOf('troubleshoot/corruption', 'sh', 'Compare replicas')
   await type(verify)
-  const [copy = ''] = await blocksOf('look-after-a-cluster', 'sh', 'Keep a copy')
+  const [copy = ''] = await blocksOf('operate/backup-and-restore', 'sh')
   const [backup = '', restore = ''] = copy.split('\n')
   await type(backup)
   // The other cluster is one host, which commands find in the same way.
@@ -131,12 +131,12 @@ it.skipIf(process.platform !== 'linux')('do what they say', async () => {
   await type(`export QUORATE_CONNECT=ws://${NETWORK}4:7401\n${restore}\nquorate get before`)
   await stop('d')
 
-  const [certificates = '', ...none] = await blocksOf('secure-a-cluster', 'bash')
-  const [settings = ''] = await blocksOf('secure-a-cluster', 'yaml')
-  const [clients = '', secret = '', users = '', back = '', ...more] = await blocksOf(
-    'secure-a-cluster',
-    'sh',
-  )
+  const [certificates = '', ...none] = await blocksOf('operate/tls', 'bash')
+  const [settings = ''] = await blocksOf('operate/tls', 'yaml')
+  const [clients = '', secret = '', users = '', back = '', ...more] = [
+    ...(await blocksOf('operate/tls', 'sh')),
+    ...(await blocksOf('operate/users', 'sh')),
+  ]
   // A new block of the guide needs a line here.
   expect([none, more]).toEqual([[], []])
   await type(certificates)

@@ -19,7 +19,7 @@ interface Guide {
   }): Partitioner
 }
 
-const guide = new URL('../../../../docs/guides/write-a-partitioner.md', import.meta.url)
+const guide = new URL('../../../../docs/extend/partitioner.md', import.meta.url)
 const module = fileURLToPath(new URL('./.partitioner-guide.ts', import.meta.url))
 const [, code = ''] = /^```ts\n([\s\S]*?)^```$/m.exec(readFileSync(guide, 'utf8')) ?? []
 writeFileSync(module, code)

@@ -16,9 +16,7 @@ interface Guide {
   readonly draw: (seed: number) => Promise<void>
 }
 
-const guide = fileURLToPath(
-  new URL('../../../../docs/guides/test-your-state-machine.md', import.meta.url),
-)
+const guide = fileURLToPath(new URL('../../../../docs/extend/simulation.md', import.meta.url))
 const module = fileURLToPath(new URL('./.guide.ts', import.meta.url))
 
 async function load(): Promise<Guide> {

@@ -17,7 +17,7 @@ import { freePorts, runCommand, runWithInput } from '../support/processes.ts'
 import type { ServedHost, ServedHosts } from '../support/served-hosts.ts'
 import { servedHosts } from '../support/served-hosts.ts'
 
-const GUIDE = new URL('../../../../docs/guides/secure-a-cluster.md', import.meta.url)
+const GUIDE = new URL('../../../../docs/operate/tls.md', import.meta.url)
 const IDS = ['a', 'b', 'c']
 const OLD = 'the first secret of all hosts'
 const NEW = 'the second secret of all hosts'

@@ -12,7 +12,7 @@ import { runCommand } from '../support/processes.ts'
 import type { ServedHost, ServedHosts } from '../support/served-hosts.ts'
 import { servedHosts } from '../support/served-hosts.ts'
 
-const GUIDE = new URL('../../../../docs/guides/secure-a-cluster.md', import.meta.url)
+const GUIDE = new URL('../../../../docs/operate/tls.md', import.meta.url)
 let hosts: ServedHosts
 let issue: string
 let a: ServedHost

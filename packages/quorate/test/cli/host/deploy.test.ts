@@ -64,7 +64,7 @@ it('Compose runs one cluster', async () => {
 })
 
 it('the image has the package that `npm run pack` writes', async () => {
-  const guide = await readFile(new URL('../docs/guides/install.md', DEPLOY), 'utf8')
+  const guide = await readFile(new URL('../docs/get-started/install.md', DEPLOY), 'utf8')
   const [, packed = ''] = /^COPY (packed\/\S+)/m.exec(await read('docker/Dockerfile')) ?? []
   expect(guide).toContain(`npm install /path/to/quorate/${packed}\n`)
 })
