@@ -15,3 +15,14 @@ export function pause(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
     if (signal !== undefined) onAbort(signal, end)
   })
 }
+
+/** Resolves with whether `work` has finished within `timeoutMs`. The work is not cancelled. */
+export function finishesWithin(
+  clock: Clock,
+  work: Promise<void>,
+  timeoutMs: number,
+): Promise<boolean> {
+  const over = new AbortController()
+  const limit = pause(clock, timeoutMs, over.signal)
+  return Promise.race([work.then(() => true), limit.then(() => false)]).finally(() => over.abort())
+}

@@ -9,7 +9,7 @@ import type { HistoryLimits } from '../machine/history.ts'
 import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
 import type { ShardMachine, ShardMachineOptions } from '../machine/shard-machine.ts'
 import { HostMark } from '../placement/host-mark.ts'
-import { initialShardMap } from '../placement/reconcile/reconciler.ts'
+import { initialShardMap } from '../placement/map/initial-map.ts'
 import { shardsOf } from '../replica/store.ts'
 import type { PlacedShard, Store } from '../replica/store.ts'
 

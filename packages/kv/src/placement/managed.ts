@@ -9,9 +9,10 @@ import type { StartingAdministration } from '../replica/administration.ts'
 import { hostsOf } from '../replica/store.ts'
 import type { Store } from '../replica/store.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
-import type { AskLeader } from './admin.ts'
-import { Reconciler, initialShardMap } from './reconcile/reconciler.ts'
-import type { ReconcilerContext } from './reconcile/reconciler.ts'
+import type { AskLeader } from './reconcile/map-reader.ts'
+import { initialShardMap } from './map/initial-map.ts'
+import { Reconciler } from './reconcile/reconciler.ts'
+import type { ReconcilerContext } from './reconcile/context.ts'
 import { HostMark } from './host-mark.ts'
 import { Loss } from './loss.ts'
 import { unlistedMapHosts } from './map/map-group.ts'
@@ -170,12 +171,12 @@ export async function managedPlacement(
     throw error
   }
   return {
-    mapRoute: reconciler.mapRoute,
+    mapRoute: reconciler.follower.mapRoute,
     async readMap(ask, within) {
-      const map = await reconciler.reader.readFor(ask, within, host.clock)
+      const map = await reconciler.follower.reader.readFor(ask, within, host.clock)
       // A recovered shard does not correct an old route. The caller may change its own copy.
       const isNewer = map.version > store.routes.version
-      if (isNewer) reconciler.install(decodeShardMap(encodeAnswerJson(map)))
+      if (isNewer) reconciler.follower.install(decodeShardMap(encodeAnswerJson(map)))
       return map
     },
     zones,

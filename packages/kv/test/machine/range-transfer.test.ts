@@ -16,10 +16,13 @@ import type { KvQuery } from '../../src/machine/query.ts'
 import { decodeResult } from '../../src/machine/result.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
 import type { ShardMachine } from '../../src/machine/shard-machine.ts'
-import { transferRange, forgetGiven } from '../../src/placement/ranges/range-transfer.ts'
+import {
+  StalledSplits,
+  transferRange,
+  forgetGiven,
+} from '../../src/placement/ranges/range-transfer.ts'
 import type { RangeTransferContext } from '../../src/placement/ranges/range-transfer.ts'
 import type { ShardPlacement } from '../../src/protocol/shard-map.ts'
-import { StalledSplits } from '../../src/placement/ranges/stalled-splits.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { EVERYTHING, Log, bytes, inChunks, put, remove, snapshotBytes } from '../support/machine.ts'
 

@@ -108,3 +108,8 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
   const to = [...map.hosts, ...spread(zones, map.hosts, able, size - map.hosts.length)]
   return { to, reason: `${map.hosts.length} hosts are too few to hold it` }
 }
+
+/** Whether a host is a voter of the map's group, or is becoming one. */
+export function isMapHost({ map }: ShardMap, id: NodeId): boolean {
+  return map === undefined || map.hosts.includes(id) || map.move?.to.includes(id) === true
+}

@@ -2,17 +2,16 @@
 // them, stops the source for the remaining changes, and lets the target serve them. Each step
 // depends only on the state of both shards, so another leader can continue from any point.
 import { QuorateError } from '@quorate/core'
-import type { CallOptions, ShardId } from '@quorate/core'
+import type { CallOptions, Clock, ShardId } from '@quorate/core'
 import { rawKey, rawKeyBytes } from '../../key.ts'
 import type { RawKey } from '../../key.ts'
-import type { ByteRange, SentEntry } from '../../machine/range-transfer-command.ts'
 import { rangeBytes, rangeFromJson } from '../../machine/key-range.ts'
 import type { ShardInfo } from '../../machine/query.ts'
-import { hasMappedRange, isAsMapped, notAsMapped } from './ownership-checks.ts'
-import { epochAfterKeep } from '../map/range-changes.ts'
-import type { ShardHandover, ShardPlacement } from '../../protocol/shard-map.ts'
+import type { ByteRange, SentEntry } from '../../machine/range-transfer-command.ts'
 import type { ShardMapChange } from '../../protocol/map-changes.ts'
-import type { StalledSplits } from './stalled-splits.ts'
+import type { ShardHandover, ShardPlacement } from '../../protocol/shard-map.ts'
+import { epochAfterKeep } from '../map/range-changes.ts'
+import { hasMappedRange, isAsMapped, notAsMapped } from './ownership-checks.ts'
 import { hasLifetime, isEitherAhead, shifted, timeShiftMs } from './time-shift.ts'
 import type { TimeShiftContext } from './time-shift.ts'
 
@@ -335,4 +334,38 @@ function afterKey(key: Uint8Array): Uint8Array {
 
 function stopped(): QuorateError {
   return new QuorateError('CLOSED', 'the management of the placement is being stopped')
+}
+
+/**
+ * Times the splits whose new shard does not answer although the old one does. Such a group may never have a leader, for
+ * example if most of its initial members have a repaired disk, and the old shard cannot be moved meanwhile.
+ */
+export class StalledSplits {
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #patienceMs: number
+  /** By new shard, on the monotonic clock. */
+  readonly #since = new Map<ShardId, number>()
+
+  constructor(clock: Pick<Clock, 'now'>, patienceMs: number) {
+    this.#clock = clock
+    this.#patienceMs = patienceMs
+  }
+
+  /** Only the old shard has answered; returns whether that has lasted for too long. */
+  stalls(shard: ShardId): boolean {
+    const now = this.#clock.now()
+    const since = this.#since.get(shard) ?? now
+    this.#since.set(shard, since)
+    return now - since >= this.#patienceMs
+  }
+
+  /** The new shard has answered, or neither has: its time begins again. */
+  forget(shard: ShardId): void {
+    this.#since.delete(shard)
+  }
+
+  /** Removes everything. */
+  reset(): void {
+    this.#since.clear()
+  }
 }

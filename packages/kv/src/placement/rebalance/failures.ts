@@ -1,12 +1,12 @@
-// Replicas that have stopped permanently on reachable hosts, such as one with a failed disk: they
-// are not noticed otherwise, and each reduces the failures that its shard can tolerate.
+// Failures that the map's leader cannot see from its own connections: stopped replicas on reachable hosts,
+// and missing connections between other hosts.
 import { decodeUtf8 } from '@quorate/core'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
-import { SHORT_ANSWER_MS } from '../../routing/slow-line.ts'
-import type { Store } from '../../replica/store.ts'
 import { THE_MAP, encodeAdmin } from '../../protocol/admin.ts'
-import type { FailedReplicas } from '../../protocol/admin.ts'
+import type { FailedReplicas, GroupView } from '../../protocol/admin.ts'
 import type { ShardMap } from '../../protocol/shard-map.ts'
+import type { Store } from '../../replica/store.ts'
+import { SHORT_ANSWER_MS } from '../../routing/slow-line.ts'
 
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
 
@@ -104,24 +104,53 @@ export class Failures {
   }
 }
 
-/** Adds to the report of a host whether its disk is full. Its new replicas then count as failed: they may never catch up. */
-export function withFullDisk(
-  report: FailedReplicas,
-  { host }: Pick<Store, 'host'>,
-  { shards, map }: ShardMap,
-): FailedReplicas {
-  const { reasons } = host.health()
-  if (!reasons.some(({ code }) => code === 'SPACE_LOW' || code === 'DISK_FULL')) return report
-  const isNew = (voters: readonly NodeId[], to: readonly NodeId[] = []): boolean =>
-    to.includes(host.id) && !voters.includes(host.id)
-  const coming = shards.flatMap(({ voters, move }, shard) =>
-    isNew(voters, move?.to) ? [shard] : [],
-  )
-  if (map !== undefined && isNew(map.hosts, map.move?.to)) coming.push(THE_MAP)
-  return { ...report, shards: [...report.shards, ...coming], isFull: true }
-}
-
 /** The report for a host without any running replica. */
 function allFailed(shardCount: number): FailedReplicas {
   return { shards: [THE_MAP, ...Array(shardCount).keys()], isUnsound: true }
+}
+
+/**
+ * New hosts of moves to which the shard's leader has no connection, although the map's leader may have one. Such a move
+ * never ends. Only the connection counts, so a copy may take any time.
+ */
+export class UnreachedHosts {
+  readonly #clock: Pick<Clock, 'now'>
+  readonly #patienceMs: number
+  /** By the host that leads, since all its shards lack the same connections; on the monotonic clock. */
+  readonly #since = new Map<NodeId, ReadonlyMap<NodeId, number>>()
+
+  constructor(clock: Pick<Clock, 'now'>, patienceMs: number) {
+    this.#clock = clock
+    this.#patienceMs = patienceMs
+  }
+
+  /** The leaders that lack a connection. It counts as missing until they report it, also after the move. */
+  get leaders(): readonly NodeId[] {
+    return [...this.#since.keys()]
+  }
+
+  /** Takes the report of a shard's leader. */
+  note({ leader, reached }: GroupView, shard: ShardId, { hosts, shards }: ShardMap): void {
+    const { move, voters = [] } = shards[shard] ?? {}
+    const coming = move?.to.filter((id) => !voters.includes(id)) ?? []
+    const since = new Map(this.#since.get(leader))
+    for (const id of coming) if (!since.has(id)) since.set(id, this.#clock.now())
+    for (const id of since.keys()) {
+      const isMissing = id !== leader && reached?.includes(id) === false
+      if (!isMissing || hosts[id] === undefined) since.delete(id)
+    }
+    if (since.size > 0) this.#since.set(leader, since)
+    else this.#since.delete(leader)
+  }
+
+  /** Whether a leader has not reached a host for too long. */
+  lasts(leader: NodeId | undefined, id: NodeId): boolean {
+    const since = leader === undefined ? undefined : this.#since.get(leader)?.get(id)
+    return since !== undefined && this.#clock.now() - since >= this.#patienceMs
+  }
+
+  /** Removes everything. */
+  reset(): void {
+    this.#since.clear()
+  }
 }

@@ -13,7 +13,7 @@ import type { ShardMap } from '../../protocol/shard-map.ts'
 const ASK_TIMEOUT_MS = 3_000
 
 /** What a host works with while it has no confirmed map. */
-export interface WithoutMapContext {
+export interface FallbackRoutesContext {
   readonly store: Store
   /** Whether a quorum has confirmed the map by now, or the store is closing. */
   isOver(): boolean
@@ -26,8 +26,8 @@ export interface WithoutMapContext {
 }
 
 /** Serves the shards of a host whose reads of the map have all failed. */
-export class WithoutMap {
-  readonly #context: WithoutMapContext
+export class FallbackRoutes {
+  readonly #context: FallbackRoutesContext
   /** The hosts that routes have named. */
   readonly #hosts = new Set<NodeId>()
   /** The states, by {@link stateOf}, of shards that have been merged into others since. */
@@ -36,7 +36,7 @@ export class WithoutMap {
   readonly #late = new Set<NodeId>()
   #isLooking = false
 
-  constructor(context: WithoutMapContext) {
+  constructor(context: FallbackRoutesContext) {
     this.#context = context
   }
 

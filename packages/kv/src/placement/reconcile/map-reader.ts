@@ -10,13 +10,13 @@ import {
   onAbort,
 } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
+import { encodeAnswerJson } from '../../protocol/admin.ts'
+import type { AdminRequest } from '../../protocol/admin.ts'
+import type { ShardMap } from '../../protocol/shard-map.ts'
 import { DEFAULT_TIMEOUT_MS } from '../../routing/routed-call.ts'
 import type { AdminCallOptions } from '../../routing/router.ts'
 import { LONG_ANSWER_MS } from '../../routing/slow-line.ts'
-import { encodeAnswerJson } from '../../protocol/admin.ts'
-import type { AskLeader } from '../admin.ts'
 import { decodeShardMap } from '../map/shard-map-machine.ts'
-import type { ShardMap } from '../../protocol/shard-map.ts'
 
 /** So many bytes take a fifth of a second on a line of 4 Mbit/s; a host may make several reads at a time. */
 const BRIEF_BYTES_MAX = 100_000
@@ -24,6 +24,9 @@ const BRIEF_BYTES_MAX = 100_000
 const WHOLE_READ: AdminCallOptions = { timeoutMs: LONG_ANSWER_MS, isLong: true }
 /** The first byte of a tag, which is a string of JSON; a map is an object. */
 const QUOTE = 0x22
+
+/** Sends a request to the leader of the map. */
+export type AskLeader = (request: AdminRequest, options: AdminCallOptions) => Promise<Uint8Array>
 
 /** The answer to a brief read: the bytes of a small map, or the tag of a large one. */
 export function briefAnswer({ version }: ShardMap, bytes: Uint8Array): Uint8Array {

@@ -2,7 +2,7 @@
 import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { firstVoters, inNextEpoch } from '../../../src/placement/map/first-voters.ts'
-import { initialShardMap } from '../../../src/placement/reconcile/reconciler.ts'
+import { initialShardMap } from '../../../src/placement/map/initial-map.ts'
 import { changed } from '../../../src/placement/map/shard-map-machine.ts'
 import type { ShardMap, ShardPlacement } from '../../../src/protocol/shard-map.ts'
 

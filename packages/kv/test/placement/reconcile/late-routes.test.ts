@@ -1,8 +1,8 @@
 // How long a host without the map waits for the routes of another.
 import { expect, test } from 'vitest'
-import { WithoutMap } from '../../../src/placement/reconcile/fallback-routes.ts'
+import { FallbackRoutes } from '../../../src/placement/reconcile/fallback-routes.ts'
 import { storeOf } from '../../../src/create-kv.ts'
-import { initialShardMap } from '../../../src/placement/reconcile/reconciler.ts'
+import { initialShardMap } from '../../../src/placement/map/initial-map.ts'
 import { pause } from '../../../src/pause.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 
@@ -10,7 +10,7 @@ test('a host that was late gets more time until its routes come in time again', 
   const still = new StillHosts('a', 'b')
   const store = storeOf(await still.store('a'))
   await still.store('b')
-  const withoutMap = new WithoutMap({
+  const withoutMap = new FallbackRoutes({
     store,
     isOver: () => false,
     placement: () => initialShardMap(store.partitioner, ['a']),

@@ -10,7 +10,7 @@ import type { AdminRequest } from '../../../src/protocol/admin.ts'
 import { answerForGroup } from '../../../src/placement/reconcile/group-requests.ts'
 import type { HostMark } from '../../../src/placement/host-mark.ts'
 import { Reconciler } from '../../../src/placement/reconcile/reconciler.ts'
-import type { ReconcilerContext } from '../../../src/placement/reconcile/reconciler.ts'
+import type { ReconcilerContext } from '../../../src/placement/reconcile/context.ts'
 import {
   encodeChange,
   hostTable,

@@ -1,0 +1,151 @@
+// Answers the administrative requests that operators and the leader of the shard map send to this host.
+import { QuorateError } from '@quorate/core'
+import type { NodeId } from '@quorate/core'
+import { finishesWithin, pause } from '../../pause.ts'
+import { THE_MAP, decodeAdmin, encodeAnswerJson } from '../../protocol/admin.ts'
+import type { AdminRequest, FailedReplicas } from '../../protocol/admin.ts'
+import type { ShardMapChange } from '../../protocol/map-changes.ts'
+import type { ShardMap } from '../../protocol/shard-map.ts'
+import type { Store } from '../../replica/store.ts'
+import { isUserRequest } from '../../users/requests.ts'
+import { proposeOrder } from '../ranges/ownership-checks.ts'
+import type { ReconcilerContext } from './context.ts'
+import { answerForGroup } from './group-requests.ts'
+import type { LocalReplicas } from './local-replicas.ts'
+import type { MapFollower } from './map-follower.ts'
+import { briefAnswer } from './map-reader.ts'
+import type { MapReplica } from './map-replica.ts'
+import type { UserKeeper } from './user-keeper.ts'
+
+/** The other moves wait for the answer. */
+const WAIT_MAX_MS = 1_000
+const LOOK_EVERY_MS = 50
+
+/** The parts of the reconciler that requests are answered from. */
+export interface AdminParts {
+  readonly follower: MapFollower
+  readonly replicas: LocalReplicas
+  readonly mapReplica: MapReplica
+  readonly users: UserKeeper
+}
+
+/** Handles the administrative requests of a managed store. */
+export class AdminHandler {
+  readonly #context: ReconcilerContext
+  readonly #parts: AdminParts
+  /** Whether a replica has failed here since this host started. */
+  #isUnsound = false
+
+  constructor(context: ReconcilerContext, parts: AdminParts) {
+    this.#context = context
+    this.#parts = parts
+  }
+
+  async answer(payload: Uint8Array, timeoutMs: number): Promise<Uint8Array> {
+    const { store } = this.#context
+    const { follower, replicas, mapReplica, users } = this.#parts
+    const request = decodeAdmin(payload)
+    if (isUserRequest(request)) return users.answer(request, timeoutMs)
+    switch (request.op) {
+      case 'failed':
+        return encodeAnswerJson(this.#failed())
+      case 'where':
+        return encodeAnswerJson(follower.mapRoute.members)
+      case 'placement': {
+        const { replica, machine } = mapReplica.require()
+        await replica.readBarrier('quorum', { timeoutMs })
+        const bytes = machine.query(new Uint8Array(0))
+        return request.isBrief === true ? briefAnswer(machine.placement, bytes) : bytes
+      }
+      case 'change': {
+        // The checks for a new command may fail by now.
+        const known = request.operation && this.#context.map()?.machine.outcome(request.operation)
+        if (known) return encodeAnswerJson(known)
+        const propose = (leftMs: number, command: ShardMapChange): Promise<Uint8Array> =>
+          proposeOrder(store, mapReplica.require(), { ...request, command }, leftMs)
+        return users.admit(request.command, timeoutMs, propose, request.ifUnlisted)
+      }
+      case 'outcome': {
+        const { replica, machine } = mapReplica.require()
+        await replica.readBarrier('quorum', { timeoutMs })
+        return encodeAnswerJson(machine.outcome(request.operation))
+      }
+      case 'prepare': {
+        await follower.fetch({ timeoutMs })
+        // Until the queue has got this far, the replica may be one that an older map has it drop.
+        const isCurrent = await finishesWithin(store.host.clock, replicas.idle, timeoutMs)
+        const isThere = isCurrent && (await isReady(store, follower.placement, request))
+        if (isThere) return encodeAnswerJson(true)
+        throw new QuorateError(
+          'UNAVAILABLE',
+          `shard ${request.shard} has no ready replica here yet`,
+        )
+      }
+      case 'prepare-map':
+        await follower.fetch({ timeoutMs })
+        // The queue may wait for this host's rebalancer, which may have sent this request.
+        await finishesWithin(store.host.clock, mapReplica.idle, timeoutMs)
+        if (this.#context.map() !== undefined) return encodeAnswerJson(true)
+        throw new QuorateError('UNAVAILABLE', 'the map has no replica here yet')
+      default:
+        return answerForGroup(store, request, timeoutMs)
+    }
+  }
+
+  #failed(): FailedReplicas {
+    const { follower, replicas, mapReplica } = this.#parts
+    const shards = [...replicas.failed(), ...(mapReplica.hasFailed ? [THE_MAP] : [])]
+    this.#isUnsound ||= shards.length > 0
+    return withFullDisk(
+      { shards, isUnsound: this.#isUnsound },
+      this.#context.store,
+      follower.placement,
+    )
+  }
+}
+
+/** Adds to the report of a host whether its disk is full. Its new replicas then count as failed: they may never catch up. */
+export function withFullDisk(
+  report: FailedReplicas,
+  { host }: Pick<Store, 'host'>,
+  { shards, map }: ShardMap,
+): FailedReplicas {
+  const { reasons } = host.health()
+  if (!reasons.some(({ code }) => code === 'SPACE_LOW' || code === 'DISK_FULL')) return report
+  const isNew = (voters: readonly NodeId[], to: readonly NodeId[] = []): boolean =>
+    to.includes(host.id) && !voters.includes(host.id)
+  const coming = shards.flatMap(({ voters, move }, shard) =>
+    isNew(voters, move?.to) ? [shard] : [],
+  )
+  if (map !== undefined && isNew(map.hosts, map.move?.to)) coming.push(THE_MAP)
+  return { ...report, shards: [...report.shards, ...coming], isFull: true }
+}
+
+/**
+ * Whether this host has the replica for a move. One that may vote next also has to have restored its snapshot,
+ * which its leader cannot see. If every majority
+ * will need it, it has to apply soon all that it now knows to be committed. No repair waits for that: under load a backlog may never
+ * shrink.
+ */
+async function isReady(
+  store: Store,
+  { shards }: ShardMap,
+  { shard, mayVoteNext }: AdminRequest & { readonly op: 'prepare' },
+): Promise<boolean> {
+  const served = store.replica(shard)
+  if (served === undefined || mayVoteNext !== true) return served !== undefined
+  const { replica } = served
+  const { commitIndex, firstIndex } = replica.consensus()
+  const isNeeded = (shards[shard]?.move?.to.length ?? 0) <= 2
+  const neededIndex = isNeeded ? commitIndex : firstIndex - 1
+  for (
+    let waitedMs = 0;
+    replica.consensus().appliedIndex < neededIndex;
+    waitedMs += LOOK_EVERY_MS
+  ) {
+    if (waitedMs >= WAIT_MAX_MS) return false
+    await pause(store.host.clock, LOOK_EVERY_MS)
+    if (store.replica(shard) !== served) return false
+  }
+  return true
+}
