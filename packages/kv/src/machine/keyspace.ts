@@ -10,8 +10,9 @@ import { holds } from './key-range.ts'
 import type { KeyRange } from './key-range.ts'
 import { orderedMap } from './ordered-map.ts'
 import type { CapturedView, OrderedMap, OrderedView } from './ordered-map.ts'
+import { packedMap } from './packed-map.ts'
 import type { OpResult } from './result.ts'
-import { StoredOnDisk, storedOf, touched, valueLength } from './stored.ts'
+import { StoredOnDisk, retainedValue, storedOf, touched, valueLength } from './stored.ts'
 import type { Stored } from './stored.ts'
 
 const TIME_BYTES = 7
@@ -33,7 +34,7 @@ export interface Keyspace {
   readonly nextExpiryMs: number
   /** How many keys are due by a time; beyond `max` they are not counted. */
   dueBy(timeMs: number, max: number): number
-  /** What a key holds. */
+  /** What a key holds. The value may be a view that is valid only until the next change. */
   get(key: RawKey): Stored | undefined
   /** All entries, to read. */
   readonly entries: OrderedView<Stored>
@@ -74,7 +75,7 @@ export function keyspace(
   entries: readonly (readonly [RawKey, Stored])[],
   range: KeyRange | undefined,
 ): Keyspace {
-  const keys = keyspaceOf({ entries: orderedMap(), due: orderedMap(), bytes: 0, mortal: 0 }, range)
+  const keys = keyspaceOf({ entries: packedMap(), due: orderedMap(), bytes: 0, mortal: 0 }, range)
   for (const [key, stored] of entries) keys.place(key, stored)
   return keys
 }
@@ -205,7 +206,10 @@ class Space implements Keyspace {
     const stored = staged.has(key) ? staged.get(key) : this.entries.get(key)
     if (op.type === 'get') {
       // A plain object, since engines copy results by a spread.
-      return { type: 'get', found: stored && { version: stored.version, value: stored.value } }
+      return {
+        type: 'get',
+        found: stored && { version: stored.version, value: retainedValue(stored) },
+      }
     }
     if (op.type === 'delete') {
       if (stored !== undefined) staged.set(key, undefined)

@@ -1,8 +1,9 @@
 // What is stored under a key, as the keyspace holds it and snapshots and range transfers carry it.
-import { rawKey, rawKeyBytes } from '../key.ts'
 
 /** Up to this size V8 allocates a `Uint8Array` on its heap, which is cheap enough to do for each read. */
 export const SHORT_BYTES_MAX = 64
+/** In memory, a value up to this size is stored in a page, and reading it gives a view of that page. */
+export const INLINE_BYTES_MAX = 1_024
 
 /** What a shard stores under a key; immutable. `value` may be a getter, which a spread does not copy. */
 export interface Stored {
@@ -11,23 +12,6 @@ export interface Stored {
   readonly version: number
   /** Log time at which it goes, in milliseconds; 0: never. */
   readonly expiresMs: number
-}
-
-/** A short value as a string with one character for each byte: a `Uint8Array` takes some 180 bytes more. */
-class ShortStored implements Stored {
-  readonly characters: string
-  readonly version: number
-  readonly expiresMs: number
-
-  constructor(value: Uint8Array, version: number, expiresMs: number) {
-    this.characters = rawKey(value)
-    this.version = version
-    this.expiresMs = expiresMs
-  }
-
-  get value(): Uint8Array {
-    return rawKeyBytes(this.characters)
-  }
 }
 
 /** Where long values are that are not in memory. */
@@ -67,7 +51,6 @@ export class StoredOnDisk implements Stored {
 
 /** An entry with a copy of the value: a view would keep a whole frame from being freed. */
 export function storedOf(value: Uint8Array, version: number, expiresMs: number): Stored {
-  if (value.length <= SHORT_BYTES_MAX) return new ShortStored(value, version, expiresMs)
   // Not `slice`, which returns a view of a Buffer.
   return { value: new Uint8Array(value), version, expiresMs }
 }
@@ -77,14 +60,15 @@ export function touched(stored: Stored, version: number, expiresMs: number): Sto
   if (stored instanceof StoredOnDisk) {
     return new StoredOnDisk(stored.records, stored.id, stored.length, version, expiresMs)
   }
-  const { value } = stored
-  return value.length > SHORT_BYTES_MAX
-    ? { value, version, expiresMs }
-    : storedOf(value, version, expiresMs)
+  return { value: retainedValue(stored), version, expiresMs }
+}
+
+/** The value of an entry, safe to keep while the keyspace changes. */
+export function retainedValue({ value }: Stored): Uint8Array {
+  return value.length > INLINE_BYTES_MAX ? value : new Uint8Array(value)
 }
 
 /** The bytes of a value, without allocating; 0 for none. */
 export function valueLength(stored: Pick<Stored, 'value'> | undefined): number {
-  if (stored instanceof ShortStored) return stored.characters.length
   return stored instanceof StoredOnDisk ? stored.length : (stored?.value.length ?? 0)
 }

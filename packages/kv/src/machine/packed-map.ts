@@ -1,0 +1,220 @@
+// The entries of a shard in memory, packed into pages outside the JavaScript heap. A capture shares all pages,
+// and a shared page is copied before its first change.
+import type { RawKey } from '../key.ts'
+import { kvLimits } from '../limits.ts'
+import { EntryPage, PAGE_BYTES } from './entry-page.ts'
+import { orderedMap } from './ordered-map.ts'
+import type { CapturedView, OrderedMap, OrderedView, Visit } from './ordered-map.ts'
+import { INLINE_BYTES_MAX } from './stored.ts'
+import type { Stored } from './stored.ts'
+
+/** The bound of the last page: above every key. */
+const LAST_BOUND = '\u00ff'.repeat(kvLimits.keyBytesMax + 1)
+/** A page up to this size takes records of a full neighbour. Splits alone would leave pages a third empty. */
+const SHARE_BYTES_MAX = PAGE_BYTES * 0.85
+/** Stands in a page for an entry with a long value. No entry has version 0. */
+const LONG: Stored = { value: new Uint8Array(0), version: 0, expiresMs: 0 }
+
+/** An ordered map of entries. A value from `get` or a scan is a view, valid until the map changes. */
+export interface PackedMap extends OrderedMap<Stored> {
+  /** The memory that its pages take, in bytes. */
+  readonly pageBytes: number
+}
+
+/** Makes an empty map. */
+export function packedMap(): PackedMap {
+  return new Entries(orderedMap(), orderedMap(), 0)
+}
+
+class View<
+  Pages extends OrderedView<EntryPage>,
+  Long extends OrderedView<Stored>,
+> implements OrderedView<Stored> {
+  /** The pages by their bounds. */
+  protected readonly pages: Pages
+  /** The entries whose values are too long for a page. */
+  protected readonly long: Long
+  size: number
+
+  constructor(pages: Pages, long: Long, size: number) {
+    this.pages = pages
+    this.long = long
+    this.size = size
+  }
+
+  get(key: RawKey): Stored | undefined {
+    const page = this.pageOf(key)
+    if (page === undefined) return undefined
+    const slot = page.find(key)
+    return slot < 0 ? undefined : this.#read(page, slot, key)
+  }
+
+  scan(from: RawKey, to: RawKey | undefined, visit: Visit<Stored>): void {
+    this.pages.scan(from, undefined, (bound, page) => {
+      const end = to === undefined ? page.count : page.lowerBound(to)
+      for (let slot = page.lowerBound(from); slot < end; slot++) {
+        const key = page.key(slot)
+        if (!visit(key, this.#read(page, slot, key))) return false
+      }
+      return to === undefined || bound < to
+    })
+  }
+
+  scanReverse(from: RawKey, to: RawKey | undefined, visit: Visit<Stored>): void {
+    const last = to === undefined ? undefined : this.pageOf(to)
+    this.pages.scanReverse(from, last && after(last), (_, page) => {
+      const start = page.lowerBound(from)
+      const end = to === undefined ? page.count : page.lowerBound(to)
+      for (let slot = end - 1; slot >= start; slot--) {
+        const key = page.key(slot)
+        if (!visit(key, this.#read(page, slot, key))) return false
+      }
+      return true
+    })
+  }
+
+  /** The page in which a key belongs. */
+  protected pageOf(key: RawKey): EntryPage | undefined {
+    let found: EntryPage | undefined
+    this.pages.scan(key, undefined, (_, page) => {
+      found = page
+      return false
+    })
+    return found
+  }
+
+  #read(page: EntryPage, slot: number, key: RawKey): Stored {
+    const stored = page.read(slot)
+    return stored.version === LONG.version ? (this.long.get(key) as Stored) : stored
+  }
+}
+
+class Entries extends View<OrderedMap<EntryPage>, OrderedMap<Stored>> implements PackedMap {
+  #generation = 0
+
+  get pageBytes(): number {
+    return this.pages.size * PAGE_BYTES
+  }
+
+  capture(): CapturedView<Stored> {
+    this.#generation++
+    const view = new View(this.pages.capture(), this.long.capture(), this.size)
+    return Object.assign(view, { release() {} })
+  }
+
+  clear(): void {
+    this.pages.clear()
+    this.long.clear()
+    this.size = 0
+  }
+
+  set(key: RawKey, stored: Stored): Stored | undefined {
+    let page = this.#writable(this.pageOf(key) ?? this.#addPage(LAST_BOUND))
+    let slot = page.find(key)
+    const before = slot < 0 ? undefined : this.#detach(page, slot, key)
+    if (before === undefined) this.size++
+    const isLong = stored.value.length > INLINE_BYTES_MAX || stored.version === LONG.version
+    if (isLong) this.long.set(key, stored)
+    const { usedBytes } = page
+    let attempts = 0
+    while (!page.write(slot, key, isLong ? LONG : stored)) {
+      if (attempts++ > 0 || !this.#share(page)) this.#split(page, ~slot === page.count)
+      page = this.#writable(this.pageOf(key) as EntryPage)
+      slot = page.find(key)
+    }
+    if (attempts === 0 && page.usedBytes < usedBytes) this.#mergeIfSparse(page)
+    return before
+  }
+
+  delete(key: RawKey): Stored | undefined {
+    const found = this.pageOf(key)
+    const slot = found?.find(key) ?? -1
+    if (found === undefined || slot < 0) return undefined
+    const page = this.#writable(found)
+    const before = this.#detach(page, slot, key)
+    page.remove(slot, slot + 1)
+    this.size--
+    this.#mergeIfSparse(page)
+    return before
+  }
+
+  /** The entry of a record that is about to be replaced or removed, with a value that stays valid. */
+  #detach(page: EntryPage, slot: number, key: RawKey): Stored | undefined {
+    const { value, version, expiresMs } = page.read(slot)
+    if (version === LONG.version) return this.long.delete(key)
+    return { value: new Uint8Array(value), version, expiresMs }
+  }
+
+  #writable(page: EntryPage): EntryPage {
+    if (page.generation === this.#generation) return page
+    const copy = page.copy(this.#generation)
+    this.pages.set(copy.bound, copy)
+    return copy
+  }
+
+  #addPage(bound: RawKey): EntryPage {
+    const page = new EntryPage(this.#generation, bound)
+    this.pages.set(bound, page)
+    return page
+  }
+
+  /** Moves the first half of a page to a new page; nearly all of it if keys arrive in ascending order. */
+  #split(page: EntryPage, isAppend: boolean): void {
+    const count = isAppend ? page.count - 1 : page.count >> 1
+    page.moveTo(this.#addPage(page.key(count - 1)), 0, 0, count)
+  }
+
+  /** Evens out a full page with a neighbour. Returns whether a neighbour had room. */
+  #share(page: EntryPage): boolean {
+    const pair = this.#withNeighbour(page, SHARE_BYTES_MAX)
+    if (pair === undefined) return false
+    const [left, right] = pair
+    const excess = Math.abs(left.usedBytes - right.usedBytes) / 2
+    if (left.usedBytes > right.usedBytes) {
+      let start = left.count
+      while (left.usedBytes - left.offset(start - 1) <= excess) start--
+      left.moveTo(right, 0, start, left.count)
+    } else {
+      let end = 0
+      while (right.offset(end + 1) <= excess) end++
+      right.moveTo(left, left.count, 0, end)
+    }
+    this.pages.delete(left.bound)
+    left.bound = left.key(left.count - 1)
+    this.pages.set(left.bound, left)
+    return true
+  }
+
+  /** Joins a page with a neighbour if both fit with room to spare. Only the sole page of a map is ever empty. */
+  #mergeIfSparse(page: EntryPage): void {
+    if (page.usedBytes > PAGE_BYTES / 2) return
+    const pair = this.#withNeighbour(
+      page,
+      page.count === 0 ? PAGE_BYTES : SHARE_BYTES_MAX - page.usedBytes,
+    )
+    if (pair === undefined) return
+    const [left, right] = pair
+    left.moveTo(right, 0, 0, left.count)
+    this.pages.delete(left.bound)
+  }
+
+  /** A page and a neighbour of at most `bytesMax`, writable and in key order. */
+  #withNeighbour(page: EntryPage, bytesMax: number): readonly [EntryPage, EntryPage] | undefined {
+    let previous: EntryPage | undefined
+    this.pages.scanReverse('', page.bound, (_, found) => {
+      previous = found
+      return false
+    })
+    if (previous !== undefined && previous.usedBytes <= bytesMax)
+      return [this.#writable(previous), page]
+    const next = page.bound === LAST_BOUND ? undefined : this.pageOf(after(page))
+    return next !== undefined && next.usedBytes <= bytesMax
+      ? [page, this.#writable(next)]
+      : undefined
+  }
+}
+
+/** The least key above the bound of a page. */
+function after(page: EntryPage): RawKey {
+  return `${page.bound}\0`
+}
