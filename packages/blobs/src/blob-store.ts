@@ -1,6 +1,7 @@
 // The calls of an open blob store: each checks its arguments and runs as a task that closing aborts.
 import type { AbortOptions, Lifecycle, NodeId, Unsubscribe } from '@quorate/core'
 import { QuorateError, checkId, rejectUnknownOptions } from '@quorate/core'
+import { guardLeave } from '@quorate/runtime'
 import type {
   BlobBody,
   BlobDownload,
@@ -31,6 +32,7 @@ export class BlobStore implements Blobs {
   readonly #context: BlobsContext
   readonly #maintenance: Maintenance
   readonly #stopServing: Unsubscribe
+  #stopGuarding: Unsubscribe | undefined
   #closing: Promise<void> | undefined
 
   /** Takes the name of the service, so that a second store of this name on the host fails before it changes anything. */
@@ -43,6 +45,7 @@ export class BlobStore implements Blobs {
   start(): void {
     const { tasks, host } = this.#context
     this.status = 'open'
+    this.#stopGuarding = guardLeave(host, (id) => this.#leaveObjection(id))
     tasks
       .run(undefined, (signal) => this.#maintenance.run(signal))
       .catch((error: unknown) => host.logger.error({ error }, 'maintenance of blobs has stopped'))
@@ -138,8 +141,16 @@ export class BlobStore implements Blobs {
     return this.close()
   }
 
+  async #leaveObjection(id: NodeId): Promise<string | undefined> {
+    const { name, registry, tasks } = this.#context
+    const { hosts } = await tasks.run(undefined, (signal) => registry.refresh(signal))
+    if (!hosts.some((host) => host.id === id)) return undefined
+    return `it is a host of the blob store "${name}"; restart it with weight: 0, wait until health() shows no blocks on it, stop it, and call removeHost('${id}')`
+  }
+
   async #close(): Promise<void> {
     this.status = 'closing'
+    this.#stopGuarding?.()
     await this.#context.tasks.close()
     this.#stopServing()
     this.status = 'closed'

@@ -1,6 +1,7 @@
 // Answers one attempt of a client: from the catalog, or at the leader of a partition. Clients do the retries.
 import type { NodeId, Random } from '@quorate/core'
 import { isQuorateError, membersOf, QuorateError } from '@quorate/core'
+import { guardLeave } from '@quorate/runtime'
 import { missingTopic, retentionChange, topicSettings } from '../checks.ts'
 import { pack } from '../wire/message.ts'
 import type { PartitionRequest, Request } from '../wire/requests.ts'
@@ -12,11 +13,15 @@ import { retryableIfLocal } from './local-failure.ts'
 import type { HostContext } from './partitions.ts'
 import { Partitions } from './partitions.ts'
 
+/** Shorter than an attempt of the request to leave, so that the caller gets the reason. */
+const LEAVE_CHECK_MS = 1_000
+
 export class Broker {
   readonly context: HostContext
   readonly #partitions: Partitions
   readonly #service: string
   readonly #stopServing: () => void
+  readonly #stopGuarding: () => void
   readonly #random: Random
   /** The last known leaders of partitions, by the catalog's list of their hosts. */
   readonly #leaders = new WeakMap<readonly NodeId[], NodeId>()
@@ -33,6 +38,7 @@ export class Broker {
       throw new QuorateError('MALFORMED', 'only requests for partitions are forwarded')
     })
     this.#partitions = new Partitions(context)
+    this.#stopGuarding = guardLeave(context.host, (id) => this.#leaveObjection(id))
   }
 
   /** @param authorize - throws if the client may not make the request */
@@ -80,8 +86,23 @@ export class Broker {
       await this.#partitions.close()
     } finally {
       this.#stopServing()
+      this.#stopGuarding()
       await this.context.catalogReplica.close()
     }
+  }
+
+  /** Every topic needs the catalog, so every member counts, also one without a partition. */
+  async #leaveObjection(id: NodeId): Promise<string | undefined> {
+    const { catalog, catalogReplica } = this.context
+    if (!membersOf(catalogReplica.consensus().membership).includes(id)) return undefined
+    try {
+      await catalogReplica.readBarrier('quorum', { timeoutMs: LEAVE_CHECK_MS })
+    } catch {
+      return 'it is a topic host, and the topics cannot be listed; start a majority of the topic hosts and retry'
+    }
+    const [first] = catalog.topics.values()
+    if (first === undefined) return undefined
+    return `it holds topics, such as "${first.name}", which cannot move; start the replacement machine under the name ${id} with an empty data directory, or delete all topics first`
   }
 
   /** Has a request authorized; `false` if the id of its topic is unknown, which a later topic may get. */
