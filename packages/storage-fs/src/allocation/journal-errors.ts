@@ -81,3 +81,11 @@ export function asStorageError(error: unknown, directory: string): unknown {
     { cause: error },
   )
 }
+
+/** The error of a storage whose files were deleted or moved while it was open. */
+export function directoryRemoved(directory: string): QuorateError {
+  return new QuorateError(
+    'STORAGE_FAILED',
+    `the data directory ${directory} was removed while in use: put it back and restart this host. If the data is lost, a host of a cluster recovers it from its peers at the restart; a single host needs a backup`,
+  )
+}

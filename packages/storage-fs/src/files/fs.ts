@@ -124,3 +124,12 @@ export function namesIn(fs: Fs, path: string): readonly string[] | undefined {
     throw error
   }
 }
+
+/** Whether a directory certainly has no files. A failure to read it, such as `EMFILE`, is no evidence. */
+export function isEmptyOrMissing(fs: Fs, path: string): boolean {
+  try {
+    return (namesIn(fs, path) ?? []).length === 0
+  } catch {
+    return false
+  }
+}
