@@ -1,14 +1,13 @@
-// The one file to change for another algorithm, storage or placement: all other code uses the
-// choices only by their contracts.
-import type { ConsensusFactory, HostStorage, NodeId, Partitioner, Random } from '@quorate/core'
+// The algorithms and storages that the command offers by name.
+import type { ConsensusFactory, HostStorage, Random } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { paxos } from '@quorate/paxos'
 import type { SimulateOptions } from '@quorate/sim'
 import { raft } from '@quorate/raft'
-import { hashRing, redisSlotHash } from '@quorate/ring'
 import { fsStorage } from '@quorate/storage-fs'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
 import { memoryStorage } from '@quorate/storage-memory'
+import type { StorageChoice } from './start-options.ts'
 
 /** What an algorithm is made from. */
 export interface ConsensusChoice {
@@ -58,15 +57,6 @@ export const simulatedConsensus: Readonly<Record<string, Simulated>> = {
   paxos: { consensus: simulatedPaxos, promises: { leaderPerEpoch: false, epochsAgree: false } },
 }
 
-/** What a storage is made from. */
-export interface StorageChoice {
-  readonly directory: string
-  /** What becomes of entries that the disk has lost: refuse to start, or get them from other hosts. */
-  readonly onDamage: 'halt' | 'repair'
-  /** Whether a second process is kept out. Default `true`. */
-  readonly lock?: boolean | undefined
-}
-
 export const storageChoices: Readonly<Record<string, (choice: StorageChoice) => HostStorage>> = {
   fs: ({ directory, ...options }) => fsStorage(directory, options),
   memory: () => memoryStorage(),
@@ -90,17 +80,6 @@ const simulatedFiles: SimulateOptions['storage'] = ({ fs, pace, random }) => {
 export const simulatedStorage: Readonly<Record<string, Pick<SimulateOptions, 'storage'>>> = {
   memory: {},
   fs: { storage: simulatedFiles },
-}
-
-/** How keys are placed on hosts. */
-export function placement(
-  members: readonly NodeId[],
-  shards: number,
-  replicas: number,
-  redisSlots: boolean = false,
-): Partitioner {
-  const hash = redisSlots ? redisSlotHash : undefined
-  return hashRing({ members: [...members], shards, replicas, hash })
 }
 
 /**

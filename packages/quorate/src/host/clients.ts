@@ -1,14 +1,11 @@
 // The port for programs elsewhere: the store's operations over WebSocket, and beside them the requests of hosts
 // that join, as at the port of `quorate node`.
-import { once } from 'node:events'
-import type { Server } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import type { Closeable } from '@quorate/core'
-import { QuorateError } from '@quorate/core'
 import type { Kv, KvServer } from '@quorate/kv'
 import { serveKv } from '@quorate/kv'
 import { webSocketListener } from '@quorate/transport-ws'
 import { urlHost } from '../net/address.ts'
+import { listen } from '../net/ports.ts'
 import type { HostDirectory } from '../membership/host-directory.ts'
 import { createJoinHttp } from '../server/http/hosts-http.ts'
 import { connectionUsers } from '../server/auth/connections.ts'
@@ -62,33 +59,12 @@ export async function servePort(
   open.push({
     close: () => new Promise((resolve) => http.close(() => resolve()).closeAllConnections()),
   })
-  const address = `ws://${urlHost(bind)}:${await listen(http, port, bind)}`
+  const remedy = 'stop the program that uses it, or choose another port for clients'
+  const address = `ws://${urlHost(bind)}:${await listen(http, port, bind, remedy)}`
   const { authenticate, callerOf } = connectionUsers(signIn)
   const listener = webSocketListener({ server: http, authenticate })
   const advertise = isShared ? address : undefined
   const server = await serveKv({ kv, listener, callerOf, advertise })
   open.push(server)
   return { server, address }
-}
-
-async function listen(http: Server, port: number, bind: string): Promise<number> {
-  try {
-    await once(http.listen({ port, host: bind, exclusive: true }), 'listening')
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException
-    if (code === 'EADDRINUSE')
-      throw new QuorateError(
-        'PORT_IN_USE',
-        `port ${port} of ${bind} is in use: stop what listens there, or choose another port for clients`,
-        { cause: error },
-      )
-    throw new QuorateError(
-      'INVALID_OPTIONS',
-      `clients cannot be served at port ${port}: ${message}`,
-      {
-        cause: error,
-      },
-    )
-  }
-  return (http.address() as AddressInfo).port
 }

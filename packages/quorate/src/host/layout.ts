@@ -1,11 +1,10 @@
-// What a store was founded with, and its hosts. Keys are on other shards with another number of them, and new
-// hosts with other members found a second store, so a later start has to use the same values. They are kept
-// in the file that `quorate node` has too; a host that joins gets them from the others.
+// The layout of the store and the addresses of its hosts: from the options, from the address table (ID.hosts.json), or
+// from the cluster that the host joins. Whether the host is new, returning or wiped is decided later, by `createKv`.
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { compareIds, QuorateError } from '@quorate/core'
-import { raft } from '@quorate/raft'
 import type { Host } from '@quorate/runtime'
+import type { JoinAnswer, JoinRequest } from '../membership/host-directory.ts'
 import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from '../membership/host-table.ts'
 import {
   differing,
@@ -14,229 +13,259 @@ import {
   readHostFile,
   withAddresses,
 } from '../membership/host-table.ts'
-import { askToJoin } from '../membership/join.ts'
-import { checkPort } from '../net/ports.ts'
-import { CommandEnd } from '../process/exit-codes.ts'
+import { askToJoin, JoinUnauthorized } from '../membership/join.ts'
 import { boundTo } from '../net/address.ts'
+import { checkPort } from '../net/ports.ts'
+import { CommandEnd, exitOf } from '../process/exit-codes.ts'
 import { idOf, invalid } from './checks.ts'
-import type { StoreOptions } from './options.ts'
+import type { StartOptions } from './start-options.ts'
+import { PROGRAM_WORDING } from './wording.ts'
 
 /** A store's fixed values, and its hosts. */
 export interface Layout {
-  /** What it was founded with. */
+  /** What the store was created with. */
   readonly plan: ClusterPlan
   /** Where each host is reached; those that have left are there too. */
   readonly hosts: readonly HostEntry[]
-  /** Whether this host was part of it before, by its record. */
-  readonly isKnown: boolean
+  /** Whether the cluster is known to exist, so that an empty disk must not create it again. */
+  readonly exists: boolean
+  /** Whether the host adds itself to the shard map, and whether its start waits for that. */
+  readonly placing: 'wait' | 'background' | 'no'
 }
 
-/** Where a host's record is kept; nowhere without `data`. */
-export function recordPath(options: StoreOptions): string | undefined {
+type Found = Omit<Layout, 'placing'>
+
+/** The path of a host's address table; `undefined` without `data`. */
+export function tablePath(options: StartOptions): string | undefined {
   return options.data === undefined ? undefined : hostFilePath(options.data, idOf(options))
 }
 
 /**
- * The layout of the store to open: of this host's record, of the cluster that it joins, or a new one.
+ * The layout of the store to open.
  *
- * @throws QuorateError `INVALID_OPTIONS` where options contradict it, `UNAVAILABLE` where no host of the store
- * answers a new one, `STORAGE_CORRUPT` for a damaged record
+ * @throws QuorateError `INVALID_OPTIONS` if options contradict it, `UNAVAILABLE` if no host of the store
+ * responds to a new one, `STORAGE_CORRUPT` for a damaged address table
  */
-export async function layoutOf(options: StoreOptions): Promise<Layout> {
+export async function layoutOf(options: StartOptions): Promise<Layout> {
   const id = idOf(options)
-  const path = recordPath(options)
-  const before = path === undefined ? undefined : await readRecord(path)
-  const isFresh = options.data === undefined || !existsSync(join(options.data, id))
-  if (before !== undefined) checkPresent(id, before, isFresh, options)
-  const layout =
-    options.join === undefined
-      ? before && continued(options, before)
-      : await joined(options, before, isFresh)
-  const found = layout ?? founded(options)
-  checkRejoin(options, found)
-  return { ...found, isKnown: before !== undefined }
+  const { data, isVolatile = false, isInitialMember = false } = options
+  const table = await readTable(options)
+  const isEmpty = isVolatile || data === undefined || !existsSync(join(data, id, 'log'))
+  if (!isEmpty) checkNotRemoved(options, table)
+  const canAsk = options.join !== undefined || options.askToJoin !== undefined
+  const found =
+    canAsk && (isEmpty || table === undefined || !isInitialMember)
+      ? await fromCluster(options, table, isEmpty)
+      : fromThisHost(options, table)
+  checkNotRemoved(options, found)
+  checkRecoverable(options, found, isEmpty)
+  if (canAsk && !isInitialMember)
+    return { ...found, placing: isEmpty || table === undefined ? 'wait' : 'background' }
+  // An initial member on a new disk may have been removed from the shard map.
+  return { ...found, placing: (isEmpty || canAsk) && found.hosts.length > 1 ? 'background' : 'no' }
 }
 
-type Found = Omit<Layout, 'isKnown'>
+function fromThisHost(options: StartOptions, table: HostFile | undefined): Found {
+  if (table !== undefined && options.isVolatile !== true) return fromTable(options, table)
+  const { peers = { [idOf(options)]: '' } } = options
+  const plan = { ...initialOf(options), members: Object.keys(peers).toSorted(compareIds) }
+  // A cluster in memory may have ended or not. Hosts that had joined it can tell, if they still run.
+  const joined = presentHosts(table?.hosts ?? []).filter(({ stamp }) => stamp > 0)
+  return { plan, hosts: withAddresses(joined, peers), exists: false }
+}
 
-function founded(options: StoreOptions): Found {
-  const { peers = { [idOf(options)]: '' }, shards = 16, consensus = raft() } = options
-  return {
-    plan: {
-      cluster: options.host?.cluster ?? 'quorate',
-      consensus: consensus.name,
-      shards,
-      replicas: options.replicas ?? (options.peers === undefined ? 1 : 3),
-      members: Object.keys(peers).toSorted(compareIds),
-    },
-    hosts: withAddresses([], peers),
+function fromTable(options: StartOptions, table: HostFile): Found {
+  const { wording = PROGRAM_WORDING, peers = { [idOf(options)]: '' } } = options
+  checkPeers(options, table)
+  const plan = { ...table.plan, replicas: replicasOf(options, table) }
+  const given = expectedOf(options)
+  const name = differing(given, plan)
+  if (name === undefined) return { plan, hosts: withAddresses(table.hosts, peers), exists: true }
+  const remedies: Partial<Record<typeof name, string>> = {
+    consensus: 'use the algorithm that made it, or another directory',
+    replicas: 'omit the option, and change the replication factor with "quorate replicas"',
+  }
+  throw new QuorateError(
+    wording.mismatchCodes[name] ?? 'INVALID_OPTIONS',
+    `the store was created with ${wording.option(name, plan[name] ?? false)}, got ${wording.option(name, given[name])}; ${remedies[name] ?? 'omit the option, or use another directory'}`,
+  )
+}
+
+async function fromCluster(
+  options: StartOptions,
+  table: HostFile | undefined,
+  fresh: boolean,
+): Promise<Found> {
+  const id = idOf(options)
+  const { peers = {}, rejoin = false, isInitialMember = false } = options
+  const request = { id, peer: peers[id] ?? '', fresh, rejoin, expected: expectedOf(options) }
+  try {
+    const { plan, hosts } = await (options.askToJoin?.(request) ??
+      askAsProgram(options, request, table))
+    if (!isInitialMember) return { plan, hosts, exists: true }
+    // The host that responds may be waiting for this one, to bootstrap together.
+    const hasRun = table !== undefined && options.isVolatile !== true
+    const isReadmitted = hosts.some((entry) => entry.id === id && entry.stamp > 0)
+    return { plan, hosts: withAddresses(hosts, peers), exists: hasRun || isReadmitted }
+  } catch (error) {
+    if (exitOf(error) !== 'unavailable') throw error
+    // The other hosts may be starting too.
+    if (isInitialMember) {
+      const found = fromThisHost(options, table)
+      return { ...found, exists: found.exists || error instanceof JoinUnauthorized }
+    }
+    // They learn a new address only from the request.
+    if (table?.hosts.some((entry) => entry.id === id && entry.peer === request.peer) !== true)
+      throw error
+    return fromTable(options, table)
   }
 }
 
-function continued(options: StoreOptions, { plan, hosts }: HostFile): Found {
-  const id = idOf(options)
-  const { peers = { [id]: '' } } = options
-  if (
-    options.peers === undefined &&
-    options.transport === undefined &&
-    presentHosts(hosts).length > 1
+async function askAsProgram(
+  { join: addresses = [], joinToken, clients, transport }: StartOptions,
+  request: JoinRequest,
+  table: HostFile | undefined,
+): Promise<JoinAnswer> {
+  // The cluster reserves the name at the first request: a port that is in use is reported before.
+  if (table === undefined) {
+    const { host: bind, port } = boundTo(request.peer)
+    const remedy = 'stop the program that uses it, or choose another one'
+    if (transport === undefined) await checkPort(port, bind, `${remedy} in peers`)
+    if (typeof clients === 'number') await checkPort(clients, bind, `${remedy} for clients`)
+  }
+  const authorization = joinToken === undefined ? undefined : `Bearer ${joinToken.trim()}`
+  try {
+    return await askToJoin([addresses].flat(), request, { authorization })
+  } catch (cause) {
+    // Hosts, including released ones, respond with the names of flags.
+    const message = (cause as Error).message
+      .replace('--rejoin', 'rejoin: true')
+      .replace('--token-file', 'joinToken')
+      .replaceAll('--', '')
+    const code = exitOf(cause) === 'unavailable' ? 'UNAVAILABLE' : 'INVALID_OPTIONS'
+    throw new QuorateError(code, message, { cause })
+  }
+}
+
+function initialOf(options: StartOptions): Omit<ClusterPlan, 'members'> {
+  const {
+    initial,
+    host,
+    consensus,
+    peers,
+    shards = 16,
+    replicas = peers === undefined ? 1 : 3,
+  } = options
+  return (
+    initial ?? {
+      cluster: host?.cluster ?? 'quorate',
+      consensus: consensus?.name ?? 'raft',
+      shards,
+      replicas,
+    }
   )
+}
+
+function expectedOf({ expected, shards, replicas, host, consensus }: StartOptions): ExpectedPlan {
+  return (
+    expected ?? { shards, replicas, cluster: host?.cluster, consensus: consensus?.name ?? 'raft' }
+  )
+}
+
+/** A single host has one replica of each shard whatever the option says, so the option can still change. */
+function replicasOf(options: StartOptions, { plan, hosts }: HostFile): number {
+  if (hosts.length > 1) return plan.replicas
+  return expectedOf(options).replicas ?? Math.max(plan.replicas, initialOf(options).replicas)
+}
+
+/** Hosts are added by joining and removed by leaving, never by editing `peers`. */
+function checkPeers(options: StartOptions, { plan, hosts }: HostFile): void {
+  const id = idOf(options)
+  const { wording = PROGRAM_WORDING, peers = { [id]: '' } } = options
+  const present = presentHosts(hosts).map((entry) => entry.id)
+  const known = `its hosts are ${present.join(', ')}`
+  if (options.peers === undefined && options.transport === undefined && present.length > 1)
     throw refusal(
-      `its hosts are ${names(hosts)}: pass id and peers, where they reach each other; a new store needs another directory`,
+      `${known}: pass id and peers, where they reach each other; a new store needs another directory`,
     )
   const stranger = Object.keys(peers).find((name) => !hosts.some((entry) => entry.id === name))
   if (stranger !== undefined)
     throw refusal(
-      `its hosts are ${names(hosts)}, and peers names ${stranger}: start ${stranger} with join: 'ws://…', the address where one of them has its clients, and it becomes one of them`,
+      `${known}, and ${wording.option('peers')} names ${stranger}: start ${stranger} with ${wording.option('join', "'ws://…'")}, the client address of a running host`,
     )
-  // A host that has joined needs to name no other, and one that was there before need not name it.
-  const missing = presentHosts(hosts).find(
-    (entry) =>
-      plan.members.includes(id) &&
-      plan.members.includes(entry.id) &&
-      !Object.hasOwn(peers, entry.id),
-  )
+  // Hosts that have joined neither list the others nor are listed by them.
+  if (!plan.members.includes(id) || options.isInitialMember === false) return
+  const missing = present.find((name) => plan.members.includes(name) && !Object.hasOwn(peers, name))
   if (missing !== undefined)
     throw refusal(
-      `its hosts are ${names(hosts)}: name ${missing.id} by peers too, or remove it first with quorate drain and quorate members leave`,
+      `${known}: add ${missing} to ${wording.option('peers')}, or remove it first with quorate drain and quorate members leave`,
     )
-  return {
-    plan: checked(options, grown(options, plan, hosts)),
-    hosts: withAddresses(hosts, peers),
-  }
 }
 
-async function joined(
-  options: StoreOptions,
-  before: HostFile | undefined,
-  isFresh: boolean,
-): Promise<Found> {
+function checkNotRemoved(options: StartOptions, table: Pick<HostFile, 'hosts'> | undefined): void {
   const id = idOf(options)
-  const { join: places = [], joinToken, peers = {}, rejoin = false } = options
-  const addresses = typeof places === 'string' ? [places] : places
-  const peer = peers[id] ?? ''
-  if (before === undefined) await checkPortsFree(options, peer)
-  const request = { id, peer, fresh: isFresh, rejoin, expected: expectedOf(options) }
-  const authorization = joinToken === undefined ? undefined : `Bearer ${joinToken.trim()}`
-  try {
-    return await askToJoin(addresses, request, { authorization })
-  } catch (error) {
-    if (!(error instanceof CommandEnd)) throw refusal(inProgram((error as Error).message))
-    const isAway = error.exit === 'unavailable'
-    // The other hosts may be starting too: the record of a known host suffices.
-    if (isAway && before !== undefined && !rejoin) return continued(options, before)
-    throw new QuorateError(isAway ? 'UNAVAILABLE' : 'INVALID_OPTIONS', inProgram(error.message), {
-      cause: error,
-    })
-  }
-}
-
-/** Hosts answer with options as the command has them. */
-function inProgram(message: string): string {
-  return message
-    .replace('--rejoin', 'rejoin: true')
-    .replace('--token-file', 'joinToken')
-    .replaceAll('--', '')
-}
-
-/** The store reserves the name at the first request: a port that is in use is reported before. */
-async function checkPortsFree({ clients, transport }: StoreOptions, own: string): Promise<void> {
-  const { host: bind, port } = boundTo(own)
-  if (transport === undefined)
-    await checkPort(port, bind, 'stop the program that uses it, or choose another one in peers')
-  if (typeof clients === 'number' && clients > 0)
-    await checkPort(clients, bind, 'stop the program that uses it, or choose another for clients')
-}
-
-/** A host alone has one replica of each shard, whatever it is to be later: it can still be changed. */
-function grown(
-  { peers, replicas }: StoreOptions,
-  plan: ClusterPlan,
-  hosts: readonly HostEntry[],
-): ClusterPlan {
-  if (hosts.length > 1) return plan
-  const usual = peers === undefined ? plan.replicas : Math.max(3, plan.replicas)
-  return { ...plan, replicas: replicas ?? usual }
-}
-
-/** The fixed values that options name. */
-function expectedOf({ shards, replicas, host, consensus = raft() }: StoreOptions): ExpectedPlan {
-  return { shards, replicas, cluster: host?.cluster, consensus: consensus.name }
-}
-
-function checked(options: StoreOptions, plan: ClusterPlan): ClusterPlan {
-  const given = expectedOf(options)
-  const name = differing(given, plan)
-  if (name === undefined) return plan
-  throw refusal(
-    `it was founded with ${name}: ${plan[name]}, which cannot change; got ${given[name]}`,
-  )
-}
-
-function checkPresent(
-  id: string,
-  { hosts }: HostFile,
-  isFresh: boolean,
-  options: StoreOptions,
-): void {
-  if (hosts.some((entry) => entry.id === id && entry.gone === true))
-    throw refusal(`host ${id} has left it, and its name cannot be used again`)
-  if (!isFresh || options.rejoin === true) return
-  const remedy =
-    hosts.length > 1
-      ? 'if it is lost for good, open the store once with rejoin: true'
-      : `to begin with an empty store, remove ${recordPath(options)}`
-  throw refusal(`the data of host ${id} is missing: ${remedy}`)
-}
-
-/** Only others can bring back what a host has lost. */
-function checkRejoin({ rejoin }: StoreOptions, { hosts }: Found): void {
-  if (rejoin !== true || presentHosts(hosts).length > 1) return
+  const { wording = PROGRAM_WORDING } = options
+  if (table?.hosts.some((entry) => entry.id === id && entry.gone === true) !== true) return
   throw invalid(
-    'rejoin needs other hosts to recover from: start a single host without it, or from a backup with quorate restore',
+    `host ${id} has left the cluster: to add it again, start it with an empty data directory and ${wording.option('join')}`,
   )
 }
 
-async function readRecord(path: string): Promise<HostFile | undefined> {
-  try {
-    return await readHostFile(path)
-  } catch (error) {
-    const [code, why] =
-      error instanceof CommandEnd
-        ? ([
-            'STORAGE_CORRUPT',
-            'is damaged: remove it, and open the store with the peers, shards and replicas that it was founded with',
-          ] as const)
-        : (['STORAGE_FAILED', `cannot be read: ${(error as Error).message}`] as const)
-    throw new QuorateError(code, `${path} ${why}`, { cause: error })
-  }
+/** A host that must get its data from peers, and knows none, would wait forever. */
+function checkRecoverable(options: StartOptions, { hosts, exists }: Found, isEmpty: boolean): void {
+  const { wording = PROGRAM_WORDING } = options
+  const isLost = isEmpty && options.isVolatile !== true && existsSync(tablePath(options) ?? '')
+  if (isLost && options.rejoin !== true && hosts.length > 1)
+    throw refusal(`its data is missing: if it is lost, add ${wording.option('rejoin', true)}`)
+  if (presentHosts(hosts).length > 1) return
+  const ofCluster = `if this host belongs to a cluster, add ${wording.option('join')} with the client address of another host`
+  if (options.rejoin === true)
+    throw invalid(
+      `${wording.option('rejoin')} needs other hosts to recover from: ${ofCluster}; start a single host without it, or from a backup with quorate restore`,
+    )
+  if (isEmpty && exists)
+    throw refusal(
+      `the data of host ${idOf(options)} is missing: to begin with an empty store, remove ${tablePath(options)}; ${ofCluster}`,
+    )
 }
 
-function names(hosts: readonly HostEntry[]): string {
-  return presentHosts(hosts)
-    .map((entry) => entry.id)
-    .join(', ')
+async function readTable(options: StartOptions): Promise<HostFile | undefined> {
+  const path = tablePath(options)
+  try {
+    return path === undefined ? undefined : await readHostFile(path)
+  } catch (cause) {
+    if (!(cause instanceof CommandEnd))
+      throw new QuorateError(
+        'STORAGE_FAILED',
+        `${path} cannot be read: ${(cause as Error).message}`,
+        { cause },
+      )
+    const remedy =
+      'remove it, and open the store with the peers, shards and replicas that it was created with'
+    throw new QuorateError('STORAGE_CORRUPT', `${path} is damaged: ${remedy}`, { cause })
+  }
 }
 
 function refusal(why: string): QuorateError {
-  return invalid(`the store cannot be opened like this: ${why}`)
+  return invalid(`cannot open the store: ${why}`)
 }
 
 /**
- * Refuses another number of shards than a directory without a record has, such as one that a program has made
+ * Refuses another number of shards than a directory without an address table has, such as one that a program has made
  * from the parts: their keys would not be found.
  *
  * @throws QuorateError `INVALID_OPTIONS`
  */
 export function checkStored(
   host: Pick<Host, 'stores'>,
-  name = 'kv',
-  { plan: { shards }, hosts }: Layout,
+  { data, peers, kv: { name = 'kv' } = {}, wording = PROGRAM_WORDING }: StartOptions,
+  { plan: { shards }, hosts, exists }: Layout,
 ): void {
-  // Of several hosts, each has some of the shards only.
-  if (hosts.length > 1 || !host.stores(`${name}-0`)) return
+  // Of several hosts, each has some of the shards only. Without `data`, those that have joined are not recorded.
+  const isAlone = hosts.length === 1 && (data !== undefined || peers === undefined)
+  if (exists || !isAlone || !host.stores(`${name}-0`)) return
   let stored = 1
   while (host.stores(`${name}-${stored}`)) stored++
   if (stored === shards) return
-  throw refusal(`it has ${stored} shards, not ${shards}: set shards: ${stored}`)
+  throw refusal(`it has ${stored} shards, not ${shards}: set ${wording.option('shards', stored)}`)
 }

@@ -1,25 +1,16 @@
-// A store in one call: the host, the store on it and its clients' side, opened in this order and
-// closed in the opposite one, also where a later one fails to open.
-import type { AbortOptions, Closeable, Lifecycle } from '@quorate/core'
-import { closeAll } from '@quorate/core'
+// A store in one call: checks the options, starts the host, and serves programs elsewhere.
+import type { Closeable } from '@quorate/core'
 import type { Kv, KvServer } from '@quorate/kv'
-import { createKv, serveKv } from '@quorate/kv'
+import { serveKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
-import { createHost } from '@quorate/runtime'
-import type { HostFile } from '../membership/host-table.ts'
-import { presentHosts, writeHostFile } from '../membership/host-table.ts'
-import { joinPlacement } from '../membership/join.ts'
-import { warnOfOpenHosts } from '../server/auth/access.ts'
 import { boundTo } from '../net/address.ts'
-import type { HostDirectory } from '../membership/host-directory.ts'
-import { hostDirectory, placedHosts, setRecordedPeer } from '../membership/host-directory.ts'
+import { warnOfOpenHosts } from '../server/auth/access.ts'
 import { recoveryFileOf } from '../server/auth/sign-in.ts'
-import { checkStoreOptions, idOf } from './checks.ts'
+import { checkStoreOptions } from './checks.ts'
 import { servePort } from './clients.ts'
-import type { Layout } from './layout.ts'
-import { checkStored, layoutOf, recordPath } from './layout.ts'
 import type { StoreOptions } from './options.ts'
-import { planStore } from './plan.ts'
+import type { HostParts } from './start-host.ts'
+import { startHost } from './start-host.ts'
 
 /** An open store, and what it is composed of. */
 export interface Store extends Closeable {
@@ -43,69 +34,27 @@ export interface Store extends Closeable {
  */
 export async function openStore(options: StoreOptions): Promise<Store> {
   checkStoreOptions(options)
-  const layout = options.partitioner === undefined ? await layoutOf(options) : undefined
-  const plan = planStore(options, layout)
-  const open: Pick<Closeable, 'close'>[] = []
-  try {
-    const host = await createHost(plan.host)
-    open.push(host)
-    const file = layout && recordOf(layout)
-    const path = recordPath(options)
-    // A host that has others may hold any of the shards. Without a record, its peers do not name them all.
-    const isAlone = path !== undefined || options.peers === undefined
-    if (layout?.isKnown === false && isAlone) checkStored(host, plan.kv.name, layout)
-    if (file !== undefined && path !== undefined) await writeHostFile(path, file)
-    const kv = await createKv({ host, ...plan.kv })
-    open.push(kv)
-    const { peers, secret, transport } = options
-    if (peers !== undefined && secret === undefined && transport === undefined) {
-      warnOfOpenHosts(kv.access, host.logger)
-    }
-    const directory = file && peers && (await admitHosts(host, kv, file, path, peers))
-    if (directory !== undefined) open.push(directory)
-    const { server, clientAddress } = await serveClients(options, host.cluster, kv, directory, open)
-    if (options.join !== undefined) await takePart(host, kv, layout?.isKnown === true)
-    return new OpenStore({ host, kv, server, clientAddress, open })
-  } catch (error) {
-    // The first failure is the one to report; what closing adds has the same cause.
-    await closeAll(open).catch(() => undefined)
-    throw error
-  }
-}
-
-/** The ports are for hosts of the command that do not know their own address: here `peers` has it. */
-function recordOf({ plan, hosts }: Layout): HostFile {
-  return { plan, hosts, peerPort: 0, clientPort: 0 }
-}
-
-/** Keeps the addresses of all hosts, and passes those of new ones to the transport. */
-function admitHosts(
-  host: Host,
-  kv: Kv,
-  file: HostFile,
-  path: string | undefined,
-  peers: Readonly<Record<string, string>>,
-): Promise<HostDirectory> {
-  for (const { id, peer } of presentHosts(file.hosts)) {
-    if (id === host.id) continue
-    // A wrong address in the options is an error of this start.
-    if (peers[id] === peer) host.setPeer(id, peer)
-    else setRecordedPeer(host, id, peer)
-  }
-  return hostDirectory({
+  const started = await startHost(options, (parts) => serveClients(options, parts))
+  const { host, kv, server, clientAddress } = started
+  const { peers, secret, transport } = options
+  if (peers !== undefined && secret === undefined && transport === undefined)
+    warnOfOpenHosts(kv.access, host.logger)
+  return {
     host,
-    file,
-    path,
-    placed: () => placedHosts(kv.admin),
-  })
+    kv,
+    server,
+    clientAddress,
+    get status() {
+      return host.status
+    },
+    close: (how) => started.close(how),
+    [Symbol.asyncDispose]: () => started.close(),
+  }
 }
 
 async function serveClients(
   options: StoreOptions,
-  cluster: string,
-  kv: Kv,
-  directory: HostDirectory | undefined,
-  open: Pick<Closeable, 'close'>[],
+  { host: { id, cluster }, kv, directory, open }: HostParts,
 ): Promise<Pick<Store, 'server' | 'clientAddress'>> {
   const { clients, data, peers } = options
   if (clients === undefined) return { server: undefined, clientAddress: undefined }
@@ -114,7 +63,6 @@ async function serveClients(
     open.push(server)
     return { server, clientAddress: undefined }
   }
-  const id = idOf(options)
   const own = peers?.[id]
   const bind = own === undefined ? '127.0.0.1' : boundTo(own).host
   const recoveryFile = data === undefined ? undefined : recoveryFileOf(data, id)
@@ -122,46 +70,4 @@ async function serveClients(
   const port = { port: clients, bind, cluster, recoveryFile, directory, isShared }
   const { server, address } = await servePort(kv, port, open)
   return { server, clientAddress: address }
-}
-
-/** A new host waits until it may get replicas; a known one usually may, and the others may be starting too. */
-async function takePart(host: Host, kv: Kv, isKnown: boolean): Promise<void> {
-  const joining = joinPlacement(kv, host.id)
-  if (!isKnown) return joining
-  joining.catch((error: unknown) => {
-    if (host.status === 'open') host.logger.warn({ error }, 'this host may not get replicas yet')
-  })
-}
-
-class OpenStore implements Store {
-  readonly host: Host
-  readonly kv: Kv
-  readonly server: KvServer | undefined
-  readonly clientAddress: string | undefined
-  readonly #open: readonly Pick<Closeable, 'close'>[]
-  #closing: Promise<void> | undefined
-
-  constructor(
-    parts: Pick<Store, 'host' | 'kv' | 'server' | 'clientAddress'> & {
-      readonly open: readonly Pick<Closeable, 'close'>[]
-    },
-  ) {
-    this.host = parts.host
-    this.kv = parts.kv
-    this.server = parts.server
-    this.clientAddress = parts.clientAddress
-    this.#open = parts.open
-  }
-
-  get status(): Lifecycle {
-    return this.host.status
-  }
-
-  close(options?: AbortOptions): Promise<void> {
-    return (this.#closing ??= closeAll(this.#open, options))
-  }
-
-  [Symbol.asyncDispose](): Promise<void> {
-    return this.close()
-  }
 }

@@ -11,8 +11,9 @@ import { webSockets } from '@quorate/transport-ws'
 import { presentHosts } from '../membership/host-table.ts'
 import { boundTo } from '../net/address.ts'
 import { idOf } from './checks.ts'
+import { errorLogger } from './error-logger.ts'
 import type { Layout } from './layout.ts'
-import type { StoreOptions } from './options.ts'
+import type { StartOptions } from './start-options.ts'
 
 /** What `createHost` and `createKv` are called with. */
 export interface StorePlan {
@@ -36,9 +37,10 @@ const DATABASE_SNAPSHOTS = { everyBytes: 16_777_216, keepEntries: 250 }
  * @param layout - `undefined` with a partitioner of the caller
  * @throws QuorateError `INVALID_OPTIONS`, `INVALID_MEMBERSHIP` for values out of range
  */
-export function planStore(options: StoreOptions, layout: Layout | undefined): StorePlan {
+export function planStore(options: StartOptions, layout: Layout | undefined): StorePlan {
   // Only with a partitioner of the caller there is no layout.
-  const { consensus = raft(), rejoin, partitioner = ringOf(layout as Layout) } = options
+  const { parts, rejoin, partitioner = ringOf(layout as Layout) } = options
+  const { consensus = (layout && parts?.consensus(layout.plan.consensus)) ?? raft() } = options
   // `managed: undefined` is no choice: a store that has moved shards would look for them where they began.
   const managed = options.kv?.managed ?? {}
   const hasDatabase = options.kv?.database !== undefined
@@ -48,6 +50,7 @@ export function planStore(options: StoreOptions, layout: Layout | undefined): St
       ...(hasDatabase && { limits: withDefaults(options.host?.limits, DATABASE_LIMITS) }),
       cluster: options.host?.cluster ?? layout?.plan.cluster,
       id: idOf(options),
+      logger: options.host?.logger ?? errorLogger(idOf(options)),
       storage: options.storage ?? storageOf(options, layout),
       transport: options.transport ?? transportOf(options, layout),
       rejoin,
@@ -74,25 +77,29 @@ function ringOf({
   return hashRing({ members: [...members], shards, replicas, hash: redisSlots && redisSlotHash })
 }
 
-function storageOf(options: StoreOptions, layout: Layout | undefined): HostStorage {
+function storageOf(options: StartOptions, layout: Layout | undefined): HostStorage {
   const { partitioner, peers = {} } = options
   const replicas = layout?.plan.replicas ?? partitioner?.replicas ?? 1
-  const hosts = layout?.plan.members.length ?? Object.keys(peers).length
+  const hosts = (layout === undefined ? Object.keys(peers) : presentHosts(layout.hosts)).length
   // What the disk has lost is fetched from other hosts, where there are any that have it.
-  const hasCopies = Math.min(replicas, hosts) > 1
-  return fsStorage(join(options.data ?? '', idOf(options)), {
-    onDamage: hasCopies ? 'repair' : 'halt',
-  })
+  const onDamage = Math.min(replicas, hosts) > 1 ? 'repair' : 'halt'
+  const directory = join(options.data ?? '', idOf(options))
+  return options.parts?.storage({ directory, onDamage }) ?? fsStorage(directory, { onDamage })
 }
 
-function transportOf(options: StoreOptions, layout: Layout | undefined): Transport {
-  const { peers, secret } = options
+function transportOf(options: StartOptions, layout: Layout | undefined): Transport {
+  const { parts, peers, route, secret } = options
   const id = idOf(options)
+  const recorded = presentHosts(layout?.hosts ?? []).filter((entry) => entry.id !== id)
+  if (parts !== undefined)
+    return parts.transport(
+      Object.fromEntries(recorded.map((entry) => [entry.id, route?.(entry) ?? entry.peer])),
+    )
   const own = peers?.[id]
   if (own === undefined) return memoryNetwork().transport()
   const listen = { ...boundTo(own), path: new URL(own).pathname }
   // This transport has no certificates: a host that is recorded with them is added later, without its address.
-  const known = presentHosts(layout?.hosts ?? []).filter(({ peer }) => !peer.startsWith('wss:'))
+  const known = recorded.filter(({ peer }) => !peer.startsWith('wss:'))
   const addresses = {
     ...peers,
     ...Object.fromEntries(known.map((entry) => [entry.id, entry.peer])),

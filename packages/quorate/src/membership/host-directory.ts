@@ -43,7 +43,7 @@ export interface DirectoryContext {
   /** Where that is kept; `undefined` for a host in memory, which learns it from the others again. */
   readonly path: string | undefined
   /** The address to dial for a host. Default: that of its entry. */
-  route?(entry: HostEntry): string
+  readonly route?: ((entry: HostEntry) => string) | undefined
   /** The hosts in the placement. */
   placed(): Promise<readonly NodeId[]>
 }

@@ -42,7 +42,7 @@ export function differing(
   expected: ExpectedPlan,
   plan: ClusterPlan,
 ): keyof ExpectedPlan | undefined {
-  const names = ['cluster', 'consensus', 'shards', 'replicas'] as const
+  const names = ['cluster', 'consensus', 'shards', 'replicas', 'redisSlots'] as const
   return names.find((name) => expected[name] !== undefined && expected[name] !== plan[name])
 }
 

@@ -2,6 +2,7 @@
 // receives the options of the cluster and the addresses of all others.
 import { isQuorateError, QuorateError } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
+import type { Host } from '@quorate/runtime'
 import { askHost, askInTurn } from './ask-host.ts'
 import type { HostCredentials } from './ask-host.ts'
 import { isClusterPlan, isHostEntry } from './host-table.ts'
@@ -11,7 +12,10 @@ import type { JoinAnswer, JoinRequest } from './host-directory.ts'
 /** The HTTP path of requests to join and leave. */
 export const HOSTS_PATH = '/api/hosts'
 const CALL_TIMEOUT_MS = 5_000
-const JOIN_TIMEOUT_MS = 60_000
+const RETRY_MS = 100
+
+/** No host has admitted this one, and one has asked for a token: so the cluster exists. */
+export class JoinUnauthorized extends CommandEnd {}
 
 /**
  * Asks the hosts at `addresses`, one after the other, to admit a host.
@@ -25,6 +29,7 @@ export async function askToJoin(
   credentials: HostCredentials = {},
 ): Promise<JoinAnswer> {
   let failure = ''
+  let needsToken = false
   // The map tells whether a known host without data has lost it.
   const turns = askInTurn(addresses, request.fresh && !request.rejoin, (address, timeoutMs) =>
     askHost(address, 'POST', HOSTS_PATH, request, credentials, timeoutMs),
@@ -43,6 +48,7 @@ export async function askToJoin(
     if (status === 409) throw new CommandEnd('config', message)
     if (status !== 200) {
       failure = message || `it answered with HTTP status ${status}`
+      needsToken ||= status === 401
       if (status === 401) failure += '; a host joins with the token of an admin: --token-file'
       continue
     }
@@ -62,21 +68,29 @@ export async function askToJoin(
       ),
     }
   }
-  throw new CommandEnd('unavailable', `no host answers at ${addresses.join(', ')}: ${failure}`)
+  const message = `no host answers at ${addresses.join(', ')}: ${failure}`
+  throw new (needsToken ? JoinUnauthorized : CommandEnd)('unavailable', message)
 }
 
 /** Lets a host get replicas, unless it may already; waits for hosts that are starting too. */
-export async function joinPlacement(kv: Pick<Kv, 'admin'>, id: string): Promise<void> {
-  const deadline = performance.now() + JOIN_TIMEOUT_MS
+export async function joinPlacement(
+  kv: Pick<Kv, 'admin'>,
+  { id, clock }: Pick<Host, 'id' | 'clock'>,
+  timeoutMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  const deadline = clock.now() + timeoutMs
+  const options = { timeoutMs: CALL_TIMEOUT_MS, signal }
   for (;;) {
     try {
-      const { hosts } = await kv.admin.placement({ timeoutMs: CALL_TIMEOUT_MS })
-      if (hosts[id] === undefined) await kv.admin.join(id, { timeoutMs: CALL_TIMEOUT_MS })
+      const { hosts } = await kv.admin.placement(options)
+      if (hosts[id] === undefined) await kv.admin.join(id, options)
       return
     } catch (error) {
       const waits = isQuorateError(error) && (error.retryable || error.code === 'TIMEOUT')
-      if (!waits || performance.now() > deadline) throw error
+      if (!waits || signal?.aborted === true || clock.now() > deadline) throw error
     }
+    await new Promise<void>((resolve) => clock.setTimer(RETRY_MS, resolve))
   }
 }
 

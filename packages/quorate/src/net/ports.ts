@@ -1,6 +1,6 @@
 // Checks and chooses TCP ports before anything is opened on them.
 import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
+import type { AddressInfo, Server } from 'node:net'
 import { createServer } from 'node:net'
 import { QuorateError } from '@quorate/core'
 
@@ -11,20 +11,36 @@ import { QuorateError } from '@quorate/core'
  */
 export async function checkPort(port: number, bind: string, remedy: string): Promise<void> {
   const server = createServer()
-  try {
-    await once(server.listen(port, bind), 'listening')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
-    throw new QuorateError('PORT_IN_USE', `port ${port} is in use: ${remedy}`, { cause: error })
-  }
+  await listen(server, port, bind, remedy)
   await new Promise((resolve) => server.close(resolve))
+}
+
+/**
+ * Starts a server, and resolves with its port.
+ *
+ * @throws QuorateError `PORT_IN_USE`, with `remedy`; `INVALID_OPTIONS` if the address cannot be bound
+ */
+export async function listen(
+  server: Server,
+  port: number,
+  bind: string,
+  remedy: string,
+): Promise<number> {
+  try {
+    await once(server.listen({ port, host: bind, exclusive: true }), 'listening')
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException
+    throw code === 'EADDRINUSE'
+      ? new QuorateError('PORT_IN_USE', `port ${port} is in use: ${remedy}`, { cause })
+      : new QuorateError('INVALID_OPTIONS', `cannot listen on port ${port}: ${message}`, { cause })
+  }
+  return (server.address() as AddressInfo).port
 }
 
 /** A port that is free now. */
 export async function freePort(bind: string): Promise<number> {
   const server = createServer()
-  await once(server.listen(0, bind), 'listening')
-  const { port } = server.address() as AddressInfo
+  const port = await listen(server, 0, bind, 'no port is free')
   await new Promise((resolve) => server.close(resolve))
   return port
 }

@@ -35,10 +35,8 @@ export function certificateProblems(tls: Certificates, host: HostName): readonly
   if (!USAGES.every((usage) => usages.includes(usage))) {
     problems.push('tls-cert needs both key usages, serverAuth and clientAuth')
   }
-  const isIssued = certificatesOf(tls.ca).some(({ publicKey }) =>
-    chain.some((certificate) => certificate.verify(publicKey)),
-  )
-  if (!isIssued) problems.push('tls-ca lacks the authority that has issued tls-cert')
+  if (issuersOf(chain, tls.ca).length === 0)
+    problems.push('tls-ca lacks the authority that has issued tls-cert')
   return problems
 }
 
@@ -51,6 +49,24 @@ export function checkReplacement(current: Certificates, next: Certificates, host
   const known = certificateProblems(current, host)
   const added = certificateProblems(next, host).filter((problem) => !known.includes(problem))
   if (added.length > 0) throw new QuorateError('INVALID_OPTIONS', added.join('; '))
+}
+
+/** When the host's certificate chain and its CA expire, in milliseconds since 1970; `Infinity` if there is none. */
+export function expiryOf(tls: Omit<Certificates, 'key'>): Record<'certMs' | 'caMs', number> {
+  const end = ({ validTo }: X509Certificate): number => Date.parse(validTo)
+  const chain = certificatesOf(tls.cert)
+  // During a rotation the file also has an old CA, or an old certificate of the same CA.
+  const issuers = issuersOf(chain, tls.ca)
+  return {
+    certMs: Math.min(...chain.map(end)),
+    caMs: issuers.length === 0 ? Infinity : Math.max(...issuers.map(end)),
+  }
+}
+
+function issuersOf(chain: readonly X509Certificate[], ca: string): readonly X509Certificate[] {
+  return certificatesOf(ca).filter(({ publicKey }) =>
+    chain.some((certificate) => certificate.verify(publicKey)),
+  )
 }
 
 function certificatesOf(text: string): readonly X509Certificate[] {

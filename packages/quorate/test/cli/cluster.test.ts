@@ -7,7 +7,6 @@ import { silentLogger } from '@quorate/core'
 import type { KvStatus, Placement } from '@quorate/kv'
 import { clientAddresses } from '../../src/cli/options/cluster-file.ts'
 import type { HostEntry } from '../../src/membership/host-table.ts'
-import { foundingHost } from '../../src/cli/host/host-settings.ts'
 import { isClusterPlan, isHostEntry, mergeHosts } from '../../src/membership/host-table.ts'
 import { argumentsOf } from '../../src/dev/supervisor/local-cluster.ts'
 import type { MemberOverview } from '../../src/membership/overview-types.ts'
@@ -20,7 +19,7 @@ import { withCluster } from '../../src/cli/host/node.ts'
 import { parseTransaction } from '../../src/json/transaction-json.ts'
 import { exitCodes } from '../../src/process/exit-codes.ts'
 import { httpOrigin, isWildcard, urlHost } from '../../src/net/address.ts'
-import { runHost } from '../../src/host/run-host.ts'
+import { runHost } from '../../src/cli/host/run-host.ts'
 
 describe('addresses', () => {
   it.each([
@@ -126,13 +125,12 @@ describe('how long a shard is idle before it sleeps', () => {
     [[], 10_000],
     [['--hibernate-after', '250'], 250],
     [['--hibernate-after', '0'], 0],
-  ])('is what %j says, for every process and its algorithm', async (args, expected) => {
+  ])('is what %j says, for every process and its algorithm', (args, expected) => {
     const options = { ...parse(...args), storage: 'memory' }
     const host = { id: 'a', peerPort: 7_501, clientPort: 7_401 }
     const handedOn = argumentsOf(host, [host], options)
     expect(handedOn[handedOn.indexOf('--hibernate-after') + 1]).toBe(String(expected))
-    const settings = await foundingHost({ ...options, ...host, peers: {} })
-    expect(settings.hibernateAfterMs).toBe(expected)
+    expect(options.hibernateAfter).toBe(expected)
   })
 
   it.each(['-1', 'soon', '1.5', '86400001'])('is not %j', (text) => {
@@ -150,8 +148,8 @@ describe('how long a shard is idle before it sleeps', () => {
   it.each(['raft', 'paxos'])('reaches %s, which has the last word', async (consensus) => {
     const options = { ...parse('--consensus', consensus), storage: 'memory' }
     const ports = { peerPort: 7_501, clientPort: 7_401 }
-    const settings = await foundingHost({ ...options, ...ports, id: 'a', peers: {} })
-    const started = runHost({ ...settings, hibernateAfterMs: 86_400_001 }, silentLogger)
+    const settings = { ...options, ...ports, id: 'a', peers: {} }
+    const started = runHost({ ...settings, hibernateAfter: 86_400_001 }, silentLogger)
     await expect(started).rejects.toMatchObject({
       code: 'INVALID_OPTIONS',
       message: expect.stringContaining('hibernateAfterMs') as string,

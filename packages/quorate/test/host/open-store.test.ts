@@ -82,9 +82,9 @@ describe('openStore', () => {
     const [one, two] = await freePorts(2)
     const peers = { a: `ws://127.0.0.1:${one}`, b: `ws://127.0.0.1:${two}` }
     for (const [options, why] of [
-      [{ data, shards: 16 }, 'founded with shards: 8'],
-      [{ data, consensus: paxos() }, 'founded with consensus: raft'],
-      [{ data, host: { cluster: 'orders' } }, 'founded with cluster: quorate'],
+      [{ data, shards: 16 }, 'created with shards: 8'],
+      [{ data, consensus: paxos() }, 'created with consensus: raft'],
+      [{ data, host: { cluster: 'orders' } }, 'created with cluster: quorate'],
       [{ data, id: 'a', peers }, "its hosts are a, and peers names b: start b with join: 'ws://"],
       [{ data, rejoin: true }, 'start a single host without it'],
     ] as const)

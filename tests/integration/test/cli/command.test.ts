@@ -278,7 +278,7 @@ describe('bad input', () => {
       '--id',
       'a',
       '--peers',
-      '',
+      'b=ws://127.0.0.1:1,c=ws://127.0.0.1:2',
       '--data',
       cluster.data,
       ...ports,

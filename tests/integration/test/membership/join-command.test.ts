@@ -134,7 +134,7 @@ describe('a host that cannot join', () => {
     expect(await cluster.stop('b')).toBe(0)
     const more = 'a=ws://127.0.0.1:1,x=ws://127.0.0.1:2'
     await expect(cluster.start('b', ['--peers', more])).rejects.toThrow(
-      /ended \(8\).*created with --shards 2 --replicas 1 and the hosts a, b.* with --join/,
+      /ended \(8\).*its hosts are a, b.* --peers names x: start x with --join/,
     )
     await cluster.start('b')
   })

@@ -1,17 +1,16 @@
 // node: one host of a real cluster, in the foreground.
 import type { Command } from 'commander'
 import { Option } from 'commander'
-import { checkId } from '@quorate/core'
-import { DEFAULT_DATA } from '../options/cluster-file.ts'
+import { checkId, isQuorateError } from '@quorate/core'
+import { addToClusterFile, DEFAULT_DATA } from '../options/cluster-file.ts'
 import type { NodeOptions } from '../../config/host-options.ts'
-import { foundingHost, joiningHost, takePart } from './host-settings.ts'
 import { consensusChoices, storageChoices } from '../../host/choices.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { createLogger, logLevels } from '../../output/log.ts'
 import { printResult } from '../../output/report.ts'
 import { isWebSocketUrl } from '../../net/address.ts'
-import type { RunningHost } from '../../host/run-host.ts'
-import { runHost } from '../../host/run-host.ts'
+import type { RunningHost } from './run-host.ts'
+import { runHost } from './run-host.ts'
 import { untilStopped } from '../../process/until-stopped.ts'
 import { SIGN_IN_TTL_MS } from '../../server/auth/sign-in.ts'
 import { integer, withOutput } from '../options/options.ts'
@@ -167,7 +166,14 @@ export function addNode(program: Command): void {
   )
   // For `quorate chaos`, which starts the proxy.
   command.addOption(new Option('--peer-proxy <address>').hideHelp())
-  command.action((options: NodeOptions) => runNode(command, options))
+  command.action((options: NodeOptions) => {
+    if (options.join !== undefined && options.peers !== undefined)
+      throw new CommandEnd(
+        'usage',
+        'with --join the cluster provides the addresses of its hosts: omit --peers',
+      )
+    return runNode(command, options)
+  })
 }
 
 /** Runs a host until it has to stop. */
@@ -187,22 +193,22 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
     process.on('SIGHUP', () => reload())
   const isGiven = (name: string): boolean =>
     !['default', undefined].includes(command.getOptionValueSource(name))
-  const settings =
-    options.join === undefined ? await foundingHost(options) : await joiningHost(options, isGiven)
-  const host = await runHost({ ...settings, peerProxy: options.peerProxy }, logger)
+  // Without a quorum of the shard map, joining takes a minute to fail.
+  const stopping = new AbortController()
+  void stopped.then(() => stopping.abort())
+  let host: RunningHost
+  try {
+    host = await runHost(options, logger, { isGiven, signal: stopping.signal })
+  } catch (error) {
+    if (isQuorateError(error, 'ABORTED')) return
+    throw error
+  }
   reload = () => void host.reload()
   const { clientAddress, dashboard, redis } = host
-  let hasJoined = options.join === undefined
-  try {
-    // Without a quorum of the shard map, joining takes a minute to fail.
-    hasJoined ||= await Promise.race([
-      takePart(host, options).then(() => true),
-      stopped.then(() => false),
-    ])
-  } finally {
-    if (!hasJoined) await closeHost(host)
-  }
-  if (!hasJoined) return
+  if (options.peers === undefined)
+    await addToClusterFile(options.data, { id: options.id, client: clientAddress }).catch(
+      (error: unknown) => logger.warn({ error }, 'commands need --connect to reach this host'),
+    )
   printResult(
     options,
     { id: options.id, clientAddress, dashboard, redis, pid: process.pid },
@@ -210,7 +216,7 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
       `host ${options.id} accepts clients at ${clientAddress}, dashboard ${dashboard}${redis === undefined ? '' : `, Redis clients at ${redis}`}`,
   )
   process.send?.({ type: 'ready', clientAddress, dashboard })
-  const failure = await Promise.race([stopped, host.diskFailed])
+  const failure = await Promise.race([stopped, host.failed])
   const closing = closeHost(host)
   if (failure === undefined) return closing
   // What fails now fails for the same reason.

@@ -21,7 +21,7 @@ import { checkAdmin, refused } from '../auth/access.ts'
 import type { Admission } from './hosts-http.ts'
 import { changeHosts, readObject } from './hosts-http.ts'
 import { HOSTS_PATH } from '../../membership/join.ts'
-import type { Obstacle } from '../monitor/monitor.ts'
+import type { Readiness } from '../monitor/readiness.ts'
 import { endPageSignIn, startPageSignIn } from './page-sign-in.ts'
 import type { SignIn } from '../auth/sign-in.ts'
 import type { ClusterView } from './view.ts'
@@ -44,8 +44,7 @@ export interface HttpContext {
   readonly names: readonly string[]
   /** What probes and monitoring systems get. */
   readonly monitor: {
-    /** Why the host is not ready; empty if it is. */
-    obstacles(): readonly Obstacle[]
+    readiness(): Readiness
     /** Its metrics as text. */
     metrics(): string
   }
@@ -82,7 +81,8 @@ class HttpSide {
     const reads = request.method === 'GET' || request.method === 'HEAD'
     // Probes have no certificates, and learn nothing that was stored.
     if (reads && path === '/livez') return sendJson(response, 200, { alive: true })
-    if (reads && path === '/readyz') return sendReadiness(response, monitor.obstacles())
+    if (reads && path === '/readyz')
+      return sendReadiness(response, monitor.readiness(), query.flag('strict'))
     if (access.callerOf(request) === undefined) throw refused()
     if (reads && path === '/metrics') {
       const isAllowed = !signIn.isNeeded || (await signIn.monitorOf(request)) !== undefined
@@ -165,8 +165,9 @@ function isAddress(name: string): boolean {
   return name === 'localhost' || isIP(name.replace(/^\[(.*)\]$/, '$1')) !== 0
 }
 
-function sendReadiness(response: ServerResponse, reasons: readonly Obstacle[]): void {
-  const ready = reasons.length === 0
+function sendReadiness(response: ServerResponse, readiness: Readiness, isStrict: boolean): void {
+  const { reasons } = readiness
+  const ready = readiness.ready && (!isStrict || reasons.length === 0)
   sendJson(response, ready ? 200 : 503, { ready, reasons })
 }
 

@@ -10,9 +10,12 @@ import { LOG_NAME, TOPICS_PATH } from './names.ts'
 import type { TopicAccessContext } from './topic-access.ts'
 import { TopicAccess } from './topic-access.ts'
 
-export interface TopicsSettings {
-  /** The hosts that keep them. Default: the founding hosts. */
-  readonly hosts?: readonly string[] | undefined
+interface TopicsSettings {
+  readonly id: string
+  readonly storage: string
+  readonly topics?: boolean
+  /** Default: the initial members. */
+  readonly topicHosts?: readonly string[]
 }
 
 /** What topics are served with. */
@@ -33,15 +36,12 @@ export interface TopicsContext extends Omit<TopicAccessContext, 'clock' | 'rando
  *
  * @throws QuorateError `INVALID_OPTIONS`
  */
-export function topicHostsOf(settings: {
-  readonly id: string
-  readonly storage: string
-  readonly plan: { readonly members: readonly string[] }
-  readonly topics?: TopicsSettings | undefined
-}): readonly string[] | undefined {
-  const { id, storage, plan, topics } = settings
-  const hosts = topics && (topics.hosts ?? plan.members)
-  if (hosts?.includes(id) !== true) return undefined
+export function topicHostsOf(
+  settings: TopicsSettings,
+  initialMembers: readonly string[],
+): readonly string[] | undefined {
+  const { id, storage, topics, topicHosts: hosts = initialMembers } = settings
+  if (topics !== true || !hosts.includes(id)) return undefined
   if (storage === 'memory') {
     const message = 'topics are kept on disk: use --storage fs, or omit --topics'
     throw new QuorateError('INVALID_OPTIONS', message)

@@ -11,11 +11,14 @@ import { promisify } from 'node:util'
 import { Command } from 'commander'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { parse, parseAllDocuments } from 'yaml'
-import { foundingHost } from '../../../src/cli/host/host-settings.ts'
+import { translateFlags } from '../../../src/cli/host/translate-flags.ts'
 import type { NodeOptions } from '../../../src/config/host-options.ts'
 import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
 import { resolveSettings } from '../../../src/config/resolve.ts'
-import type { HostSettings } from '../../../src/host/run-host.ts'
+import type { Layout } from '../../../src/host/layout.ts'
+import { layoutOf } from '../../../src/host/layout.ts'
+
+type HostSettings = NodeOptions & Layout
 
 const DEPLOY = new URL('../../../../../deploy/', import.meta.url)
 const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
@@ -36,7 +39,10 @@ async function founded(environment: Record<string, string>): Promise<HostSetting
   const command = withServe(new Command('serve')).exitOverride()
   command.parse([], { from: 'user' })
   await resolveSettings(command, undefined, environment)
-  return foundingHost(servedHost({ ...command.opts<NodeOptions>(), data: directory }))
+  const flags = servedHost({ ...command.opts<NodeOptions>(), data: directory })
+  const options = await translateFlags(flags, () => true)
+  // The names in these files are not dialed.
+  return { ...flags, ...(await layoutOf({ ...options, askToJoin: undefined })) }
 }
 
 /** Checks that hosts make one cluster, in which each is reached where the others look for it. */

@@ -73,7 +73,7 @@ export async function httpRig(
       recoveryFile,
       ttlMs,
     }),
-    monitor: { obstacles: () => [], metrics: () => '' },
+    monitor: { readiness: () => ({ ready: true, reasons: [] }), metrics: () => '' },
     view: nothing,
     directory: { answers: () => false, join: nothing, forget: nothing },
   }) as Server

@@ -11,10 +11,9 @@ import type { Log } from '@quorate/log'
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
 import type { NodeOptions } from '../../../src/config/host-options.ts'
-import { foundingHost } from '../../../src/cli/host/host-settings.ts'
 import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
-import { runHost } from '../../../src/host/run-host.ts'
-import type { RunningHost } from '../../../src/host/run-host.ts'
+import { runHost } from '../../../src/cli/host/run-host.ts'
+import type { RunningHost } from '../../../src/cli/host/run-host.ts'
 import { withTopics } from '../../../src/cli/topics/connect-topics.ts'
 import { TopicAccess } from '../../../src/server/topics/topic-access.ts'
 import type { TopicAccessContext } from '../../../src/server/topics/topic-access.ts'
@@ -42,8 +41,11 @@ async function run(flags: string, signInTtlMs?: number): Promise<void> {
   const command = withServe(new Command('serve')).exitOverride()
   const own = ['--data', data, '--client-port', '0', '--peer-port', '0', '--shards', '1']
   command.parse([...own, ...flags.split(' ')], { from: 'user' })
-  const settings = await foundingHost(servedHost(command.opts<NodeOptions>()))
-  running = host = await runHost({ ...settings, signInTtlMs }, silentLogger)
+  const settings = servedHost(command.opts<NodeOptions>())
+  running = host = await runHost(
+    { ...settings, ...(signInTtlMs !== undefined && { signInTtl: signInTtlMs }) },
+    silentLogger,
+  )
 }
 
 async function client(token?: string): Promise<Log> {

@@ -8,12 +8,11 @@ import { Command } from 'commander'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { noMetrics, silentLogger, systemClock } from '@quorate/core'
 import { fsStorage } from '@quorate/storage-fs'
-import type { NodeOptions } from '../../src/config/host-options.ts'
-import { foundingHost } from '../../src/cli/host/host-settings.ts'
-import { withConnection } from '../../src/cli/options/options.ts'
-import { servedHost, withServe } from '../../src/cli/host/serve.ts'
-import { runHost } from '../../src/host/run-host.ts'
-import type { RunningHost } from '../../src/host/run-host.ts'
+import type { NodeOptions } from '../../../src/config/host-options.ts'
+import { withConnection } from '../../../src/cli/options/options.ts'
+import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
+import { runHost } from '../../../src/cli/host/run-host.ts'
+import type { RunningHost } from '../../../src/cli/host/run-host.ts'
 
 let data: string
 let host: RunningHost | undefined
@@ -34,7 +33,7 @@ async function run(...flags: string[]): Promise<readonly string[]> {
   command.parse([...own, ...flags], { from: 'user' })
   const warnings: string[] = []
   const warn = (_fields: object, message: string): void => void warnings.push(message)
-  const settings = await foundingHost(servedHost(command.opts<NodeOptions>()))
+  const settings = servedHost(command.opts<NodeOptions>())
   host = await runHost(settings, { ...silentLogger, warn })
   return warnings
 }

@@ -1,0 +1,95 @@
+// What a host of the command serves: WebSocket clients, topics, HTTP and the dashboard on one port, Redis on another.
+import { defined } from '@quorate/core'
+import { serveKv } from '@quorate/kv'
+import type { RedisOptions } from '@quorate/resp'
+import { serveRedis } from '@quorate/resp'
+import { webSocketListener } from '@quorate/transport-ws'
+import type { NodeOptions } from '../../config/host-options.ts'
+import type { HostParts } from '../../host/start-host.ts'
+import { isWildcard, urlHost } from '../../net/address.ts'
+import { gracefulClose } from '../../net/close-http.ts'
+import { listen } from '../../net/ports.ts'
+import { accessRule, clientTls } from '../../server/auth/access.ts'
+import { connectionUsers } from '../../server/auth/connections.ts'
+import { SignIn, recoveryFileOf } from '../../server/auth/sign-in.ts'
+import { createClusterView } from '../../server/http/cluster-view.ts'
+import { createHttp } from '../../server/http/http.ts'
+import type { HostMetrics } from '../../server/monitor/metrics.ts'
+import { readinessOf } from '../../server/monitor/readiness.ts'
+import { redisTls } from '../../server/redis/redis.ts'
+import { serveTopics, topicHostsOf } from '../../server/topics/serve-topics.ts'
+import type { Certificates } from '../../tls/credentials.ts'
+
+/** Where a host is reached by clients. */
+export interface ClientAddresses {
+  readonly clientAddress: string
+  readonly dashboard: string
+  readonly redis: string | undefined
+}
+
+interface PortsContext {
+  readonly clientPort: number
+  readonly tls: Certificates | undefined
+  readonly redis: RedisOptions | undefined
+  readonly measured: HostMetrics
+}
+
+/**
+ * Opens the ports; they are closed with the host.
+ *
+ * @throws QuorateError `PORT_IN_USE`, `INVALID_OPTIONS`
+ */
+export async function openClientPorts(
+  parts: HostParts,
+  flags: NodeOptions,
+  { clientPort, tls, redis: forRedis, measured }: PortsContext,
+): Promise<ClientAddresses & { reload(tls: Certificates): void }> {
+  const { host, kv, consensus, open } = parts
+  const { plan } = defined(parts.layout, 'a host of the command has a layout')
+  const directory = defined(parts.directory, 'a host of the command has an address table')
+  const { bind, advertise = bind, clientAuth = 'certificate', data, storage } = flags
+  const { signInTtl: signInTtlMs, connectionsPerAddress: connectionsPerAddressMax } = flags
+  const topicHosts = topicHostsOf(flags, plan.members)
+  const access = accessRule(tls, clientAuth)
+  const view = createClusterView(host, kv, { consensus: plan.consensus, storage })
+  const names = [...(flags.httpNames ?? []), advertise].map((name) => name.toLowerCase())
+  const monitor = {
+    readiness: () => readinessOf(host, kv),
+    metrics: () => measured.text(host, kv, directory),
+  }
+  const recoveryFile = recoveryFileOf(data, host.id)
+  const { cluster } = host
+  const signIn = new SignIn({ access: kv.access, cluster, recoveryFile, ttlMs: signInTtlMs })
+  const http = createHttp(
+    { kv, directory, access, signIn, names, monitor, view },
+    tls && clientTls(tls, clientAuth),
+  )
+  open.push(gracefulClose(http))
+  const remedy = 'stop the program that uses it, or choose another one with --client-port'
+  const port = await listen(http, clientPort, bind, remedy)
+  const users = connectionUsers(signIn, (request) => access.callerOf(request) !== undefined)
+  const { authenticate, callerOf } = users
+  const clients = { server: http, authenticate, connectionsPerAddressMax }
+  const listener = webSocketListener({ ...clients, path: '/client' })
+  const secure = tls === undefined ? '' : 's'
+  const clientAddress = `ws${secure}://${urlHost(advertise)}:${port}/client`
+  // An address of this machine alone would lead clients of others astray.
+  const advertised = isWildcard(advertise) ? undefined : clientAddress
+  open.push(await serveKv({ kv, listener, callerOf, advertise: advertised, signInTtlMs }))
+  if (topicHosts !== undefined) {
+    const log = { host, kv, consensus, members: topicHosts, data, rejoin: flags.rejoin }
+    await serveTopics({ ...log, clients, callerOf, signInTtlMs: signIn.ttlMs }, open)
+  }
+  const byPassword: RedisOptions['signIn'] = (...given) => signIn.byPassword(...given)
+  const redis = forRedis && (await serveRedis(kv, { ...forRedis, signInTtlMs, signIn: byPassword }))
+  if (redis !== undefined) open.push(redis)
+  return {
+    clientAddress,
+    dashboard: `http${secure}://${urlHost(tls === undefined ? bind : advertise)}:${port}`,
+    redis: redis && `redis${secure}://${urlHost(advertise)}:${redis.port}`,
+    reload(next) {
+      if ('setSecureContext' in http) http.setSecureContext(clientTls(next, clientAuth))
+      redis?.reload({ tls: redisTls(next, clientAuth) })
+    },
+  }
+}

@@ -1,0 +1,107 @@
+// Translates the flags of `serve` and `node` into the options of the start path. It decides nothing about the start.
+import { checkId } from '@quorate/core'
+import type { NodeOptions } from '../../config/host-options.ts'
+import type { StartOptions } from '../../host/start-options.ts'
+import { FLAG_WORDING } from '../../host/wording.ts'
+import type { JoinAnswer, JoinRequest } from '../../membership/host-directory.ts'
+import { hostFilePath, readHostFile } from '../../membership/host-table.ts'
+import { askToJoin } from '../../membership/join.ts'
+import { isWildcard, urlHost } from '../../net/address.ts'
+import { checkPort, freePort } from '../../net/ports.ts'
+import { CommandEnd } from '../../process/exit-codes.ts'
+import { readCredentials } from '../../tls/credentials.ts'
+import { authorizationOf } from '../options/authorization.ts'
+import { clientAddresses } from '../options/cluster-file.ts'
+
+const NEVER_MS = Number.MAX_SAFE_INTEGER
+
+type Ports = NonNullable<StartOptions['ports']>
+
+/**
+ * The options of the start path, without the parts.
+ *
+ * @param isGiven - whether the user has set a flag; the default of a flag need not match an existing cluster
+ * @throws CommandEnd `usage` if a flag is missing
+ */
+export async function translateFlags(
+  flags: NodeOptions,
+  isGiven: (name: string) => boolean,
+): Promise<StartOptions & { readonly ports: Ports }> {
+  const { id, data, rejoin, peerProxy, cluster, consensus, shards, replicas } = flags
+  checkId(id, '--id')
+  const ports = await portsOf(flags)
+  const redisSlots = flags.redisSlots || undefined
+  const initial = { cluster, consensus, shards, replicas, redisSlots }
+  return {
+    id,
+    data,
+    rejoin,
+    ports,
+    peers: { [id]: ownAddress(flags, ports.peerPort), ...flags.peers },
+    wording: FLAG_WORDING,
+    initial,
+    expected: Object.fromEntries(Object.entries(initial).filter(([name]) => isGiven(name))),
+    isVolatile: flags.storage === 'memory',
+    isInitialMember: flags.peers !== undefined,
+    askToJoin: flags.join === undefined ? undefined : (request) => ask(flags, request),
+    route: peerProxy === undefined ? undefined : (other) => `${peerProxy}/${id}/${other.id}`,
+    kv: kvOptions(flags),
+  }
+}
+
+function kvOptions(flags: NodeOptions): StartOptions['kv'] {
+  return {
+    history: flags.watchHistory === undefined ? undefined : { bytesMax: flags.watchHistory },
+    managed: {
+      suspectAfterMs: flags.suspectAfter,
+      replaceAfterMs: flags.replaceAfter === 0 ? NEVER_MS : flags.replaceAfter,
+      movesMax: flags.moves,
+      moveBytesPerSecond: flags.moveRate,
+      balanceLeaders: flags.leaderBalance,
+    },
+  }
+}
+
+/** A joining host that names no ports gets free ones, and the same at later starts. */
+async function portsOf(flags: NodeOptions): Promise<Ports> {
+  const { bind, peerPort, clientPort } = flags
+  const table = await readHostFile(hostFilePath(flags.data, flags.id))
+  if (flags.peers !== undefined) {
+    if (peerPort === undefined || clientPort === undefined)
+      throw new CommandEnd('usage', 'a host with --peers needs --peer-port and --client-port')
+    return { peerPort: peerPort || (await freePort(bind)), clientPort }
+  }
+  if (flags.join === undefined)
+    throw new CommandEnd(
+      'usage',
+      'name the other hosts with --peers, or join a cluster with --join',
+    )
+  if (isWildcard(bind) && flags.advertise === undefined)
+    throw new CommandEnd(
+      'usage',
+      'set --advertise to the name or address under which other hosts reach this one',
+    )
+  // The cluster reserves the name at the first request. Later, the lock on the data reports a second process.
+  if (table === undefined) {
+    const remedy = 'stop the program that uses it, or choose another one with'
+    if (peerPort) await checkPort(peerPort, bind, `${remedy} --peer-port`)
+    if (clientPort) await checkPort(clientPort, bind, `${remedy} --client-port`)
+  }
+  return {
+    peerPort: peerPort || table?.peerPort || (await freePort(bind)),
+    clientPort: clientPort || table?.clientPort || (await freePort(bind)),
+  }
+}
+
+/** Empty if only other hosts know it. */
+function ownAddress({ bind, advertise, tlsCert }: NodeOptions, port: number): string {
+  if (advertise === undefined && isWildcard(bind)) return ''
+  return `${tlsCert === undefined ? 'ws' : 'wss'}://${urlHost(advertise ?? bind)}:${port}`
+}
+
+async function ask(flags: NodeOptions, request: JoinRequest): Promise<JoinAnswer> {
+  const { tls } = await readCredentials(flags)
+  const authorization = await authorizationOf({ tokenFile: flags.tokenFile })
+  const addresses = await clientAddresses(flags.join === true ? undefined : flags.join, flags.data)
+  return askToJoin(addresses, request, { ...tls, authorization })
+}

@@ -1,0 +1,127 @@
+// The one way in which a host starts, for `openStore` and for the commands: layout, host, store, address table and
+// client ports, opened in this order and closed in reverse, also if a later one fails to open.
+import type { AbortOptions, Closeable, ConsensusFactory, QuorateError } from '@quorate/core'
+import { closeAll } from '@quorate/core'
+import type { Kv } from '@quorate/kv'
+import { createKv } from '@quorate/kv'
+import type { Host } from '@quorate/runtime'
+import { createHost } from '@quorate/runtime'
+import type { HostDirectory } from '../membership/host-directory.ts'
+import { hostDirectory, placedHosts, setRecordedPeer } from '../membership/host-directory.ts'
+import { presentHosts, writeHostFile } from '../membership/host-table.ts'
+import { joinPlacement } from '../membership/join.ts'
+import { logOutages } from '../server/monitor/outage-log.ts'
+import type { Layout } from './layout.ts'
+import { checkStored, layoutOf, tablePath } from './layout.ts'
+import { planStore } from './plan.ts'
+import type { StartOptions } from './start-options.ts'
+
+const JOIN_TIMEOUT_MS = 60_000
+
+/** The parts of a host that clients are served from. */
+export interface HostParts {
+  readonly host: Host
+  readonly kv: Kv
+  readonly consensus: ConsensusFactory
+  /** `undefined` with a partitioner of the caller. */
+  readonly layout: Layout | undefined
+  /** Admits hosts; `undefined` if none can join. */
+  readonly directory: HostDirectory | undefined
+  /** What is added here is closed with the host, last first. */
+  readonly open: Pick<Closeable, 'close'>[]
+}
+
+/** A running host. */
+export interface StartedHost extends Pick<Closeable, 'close'> {
+  readonly host: Host
+  readonly kv: Kv
+  /** Resolves with the cause once the host has stopped serving permanently. */
+  readonly failed: Promise<QuorateError>
+}
+
+/**
+ * Starts a host. A host that joins for the first time waits until it may get replicas, or `signal` is aborted.
+ *
+ * @param serve - opens the client ports; its result becomes part of the returned object
+ * @throws QuorateError as `openStore` does
+ */
+export async function startHost<Served extends object>(
+  options: StartOptions,
+  serve: (parts: HostParts) => Promise<Served>,
+  { signal }: AbortOptions = {},
+): Promise<StartedHost & Served> {
+  const layout = options.partitioner === undefined ? await layoutOf(options) : undefined
+  const plan = planStore(options, layout)
+  const open: HostParts['open'] = []
+  try {
+    const host = await createHost(plan.host)
+    open.push(host)
+    const failed = failureOf(host)
+    if (layout !== undefined) {
+      checkStored(host, options, layout)
+      setPeers(host, options, layout)
+    }
+    const kv = await createKv({ host, ...plan.kv })
+    open.push(kv)
+    const directory = layout && (await openDirectory(host, kv, options, layout))
+    if (directory !== undefined) open.push(directory)
+    open.push(logOutages(host, directory))
+    const served = await serve({ host, kv, consensus: plan.kv.consensus, layout, directory, open })
+    if (layout?.placing === 'wait') await joinPlacement(kv, host, JOIN_TIMEOUT_MS, signal)
+    if (layout?.placing === 'background') open.push(joinInBackground(host, kv))
+    let closing: Promise<void> | undefined
+    return { ...served, host, kv, failed, close: (how) => (closing ??= closeAll(open, how)) }
+  } catch (error) {
+    // The first failure is the one to report; what closing adds has the same cause.
+    await closeAll(open).catch(() => undefined)
+    throw error
+  }
+}
+
+function failureOf(host: Host): Promise<QuorateError> {
+  return new Promise((resolve) => {
+    host.on('replicaFailed', ({ error }) => {
+      if (error.code === 'STORAGE_FAILED') resolve(error)
+    })
+  })
+}
+
+/** Passes the address table to the transport, unless a factory has made the transport from it. */
+function setPeers(host: Host, { peers, parts }: StartOptions, { hosts }: Layout): void {
+  if (peers === undefined || parts !== undefined) return
+  for (const { id, peer } of presentHosts(hosts)) {
+    if (id === host.id) continue
+    // A wrong address in the options is an error of this start.
+    if (peers[id] === peer) host.setPeer(id, peer)
+    else setRecordedPeer(host, id, peer)
+  }
+}
+
+/** Saves the address table, and keeps it current if the host can have peers. */
+async function openDirectory(
+  host: Host,
+  kv: Kv,
+  options: StartOptions,
+  { plan, hosts }: Layout,
+): Promise<HostDirectory | undefined> {
+  const { peers, route, ports = { peerPort: 0, clientPort: 0 } } = options
+  const file = { plan, hosts, ...ports }
+  const path = tablePath(options)
+  if (peers !== undefined)
+    return hostDirectory({ host, file, path, route, placed: () => placedHosts(kv.admin) })
+  if (path !== undefined) await writeHostFile(path, file)
+  return undefined
+}
+
+function joinInBackground(host: Host, kv: Kv): Pick<Closeable, 'close'> {
+  const stop = new AbortController()
+  const joining = joinPlacement(kv, host, Infinity, stop.signal).catch((error: unknown) => {
+    if (!stop.signal.aborted) host.logger.warn({ error }, 'this host may not get replicas yet')
+  })
+  return {
+    close() {
+      stop.abort()
+      return joining
+    },
+  }
+}

@@ -1,0 +1,45 @@
+// What a host starts with: the options of `openStore`, and what only the command sets.
+import type { ConsensusFactory, HostStorage, Transport } from '@quorate/core'
+import type { JoinAnswer, JoinRequest } from '../membership/host-directory.ts'
+import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from '../membership/host-table.ts'
+import type { StoreOptions } from './options.ts'
+import type { Wording } from './wording.ts'
+
+/** What a storage is made from. */
+export interface StorageChoice {
+  readonly directory: string
+  /** What becomes of entries that the disk has lost: refuse to start, or get them from other hosts. */
+  readonly onDamage: 'halt' | 'repair'
+  /** Whether a second process is kept out. Default `true`. */
+  readonly lock?: boolean | undefined
+}
+
+/** Makes the parts that depend on the layout, which a joining host learns from the cluster. */
+export interface PartFactories {
+  consensus(name: string): ConsensusFactory
+  storage(choice: StorageChoice): HostStorage
+  /** @param peers - the addresses of the other hosts */
+  transport(peers: Readonly<Record<string, string>>): Transport
+}
+
+/** Options of `startHost`. */
+export interface StartOptions extends StoreOptions {
+  /** How errors name options. Default: as `openStore` does. */
+  readonly wording?: Wording | undefined
+  /** The layout of a new cluster. Default: from the options of `openStore`. */
+  readonly initial?: Omit<ClusterPlan, 'members'> | undefined
+  /** What an existing cluster must match. Default: from the options of `openStore`. */
+  readonly expected?: ExpectedPlan | undefined
+  /** Replaces the default parts. */
+  readonly parts?: PartFactories | undefined
+  /** Whether the storage ends with the process although `data` is set. */
+  readonly isVolatile?: boolean | undefined
+  /** Sends the request to join. Default: over HTTP to the addresses in `join`, if that is set. */
+  readonly askToJoin?: ((request: JoinRequest) => Promise<JoinAnswer>) | undefined
+  /** Whether `peers` lists the initial members although the host can ask to join: it must, after it was removed. */
+  readonly isInitialMember?: boolean | undefined
+  /** The address to dial for a host. Default: that of its entry. */
+  readonly route?: ((entry: HostEntry) => string) | undefined
+  /** The ports to record, so that a host that chose free ones gets them again. */
+  readonly ports?: Pick<HostFile, 'peerPort' | 'clientPort'> | undefined
+}

@@ -1,0 +1,75 @@
+// The metrics of a host process, in the format of Prometheus.
+import type { Metrics } from '@quorate/core'
+import type { Kv } from '@quorate/kv'
+import type { Host, PrometheusMetrics } from '@quorate/runtime'
+import { prometheusMetrics } from '@quorate/runtime'
+import type { HostDirectory } from '../../membership/host-directory.ts'
+import type { Certificates } from '../../tls/credentials.ts'
+import { expiryOf } from '../../tls/host-certificate.ts'
+import { isAvailable, peersOf, reachesQuorum } from './availability.ts'
+import { readinessOf } from './readiness.ts'
+
+/** The measurements of a host process. */
+export interface HostMetrics {
+  /** What the host reports to. */
+  readonly metrics: Metrics
+  /** Records when the certificates in use expire. */
+  setCertificates(tls: Certificates | undefined): void
+  text(host: Host, kv: Kv, directory?: Pick<HostDirectory, 'hosts'>): string
+}
+
+/** Makes the measurements of a host, with those of its process. */
+export function hostMetrics(): HostMetrics {
+  const all: PrometheusMetrics = prometheusMetrics()
+  // The store has some gauges under two names; the older ones end like parts of a histogram.
+  const unused = prometheusMetrics()
+  const metrics: Metrics = {
+    counter: (...args) => all.counter(...args),
+    gauge: (name, ...rest) => (name.endsWith('_count') ? unused : all).gauge(name, ...rest),
+    histogram: (...args) => all.histogram(...args),
+  }
+  const quorum = all.gauge(
+    'quorate_groups_without_quorum',
+    'replicas here that do not reach a majority of their voters',
+  )
+  const unavailable = all.gauge(
+    'quorate_groups_unavailable',
+    'replicas here that have no leader or no quorum, or have failed',
+  )
+  const unreachable = all.gauge('quorate_peers_unreachable', 'peers without a connection')
+  const certExpiry = all.gauge(
+    'quorate_tls_cert_expiry_timestamp_seconds',
+    'when the first certificate in tls-cert expires, since 1970; +Inf without TLS',
+  )
+  const caExpiry = all.gauge(
+    'quorate_tls_ca_expiry_timestamp_seconds',
+    'when the CA that issued tls-cert expires, since 1970; +Inf without TLS',
+  )
+  const ready = all.gauge('quorate_ready', '1 where the host is ready, as /readyz reports it')
+  const memory = all.gauge('process_resident_memory_bytes', 'resident memory of the process')
+  const cpu = all.counter('process_cpu_seconds_total', 'processor time of the process')
+  all
+    .gauge('process_start_time_seconds', 'start of the process since 1970')
+    .set(Math.round(Date.now() / 1_000 - process.uptime()))
+  let cpuSeconds = 0
+  return {
+    metrics,
+    setCertificates(tls) {
+      const { certMs, caMs } = expiryOf(tls ?? { cert: '', ca: '' })
+      certExpiry.set(certMs / 1_000)
+      caExpiry.set(caMs / 1_000)
+    },
+    text(host, kv, directory) {
+      const replicas = host.replicas()
+      quorum.set(replicas.filter((replica) => !reachesQuorum(host, replica)).length)
+      unavailable.set(replicas.filter((replica) => !isAvailable(host, replica)).length)
+      unreachable.set(peersOf(host, directory).filter((id) => !host.reachable(id)).length)
+      ready.set(readinessOf(host, kv).ready ? 1 : 0)
+      memory.set(process.memoryUsage.rss())
+      const { user, system } = process.cpuUsage()
+      cpu.add((user + system) / 1e6 - cpuSeconds)
+      cpuSeconds = (user + system) / 1e6
+      return all.text()
+    },
+  }
+}

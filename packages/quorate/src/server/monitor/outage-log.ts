@@ -1,0 +1,81 @@
+// Logs one line when peers or quorums are lost, and one when they are back. Elections and reconnections log nothing.
+import type { Closeable } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
+import type { HostDirectory } from '../../membership/host-directory.ts'
+import { isAvailable, peersOf } from './availability.ts'
+
+const CHECK_MS = 1_000
+/** Checks in a row that confirm a change. */
+const CONFIRM_CHECKS = 4
+/** The same for a peer or group that has never been up: hosts start one after the other. */
+const STARTUP_CHECKS = 15
+const GROUPS_SHOWN = 20
+
+/** Logs the outages that a host sees, until the result is closed. */
+export function logOutages(
+  host: Host,
+  directory?: Pick<HostDirectory, 'hosts'>,
+): Pick<Closeable, 'close'> {
+  const { clock, logger } = host
+  const peers = new Outages()
+  const groups = new Outages()
+  const check = (): void => {
+    if (host.status !== 'open') return
+    const links = peers.update(peersOf(host, directory).map((id) => [id, host.reachable(id)]))
+    for (const peer of links.lost) logger.warn({ peer }, 'peer is unreachable')
+    for (const peer of links.restored) logger.warn({ peer }, 'peer is reachable again')
+    const { lost, restored } = groups.update(
+      host.replicas().map((replica) => [replica.group, isAvailable(host, replica)]),
+    )
+    if (lost.length > 0)
+      logger.error(
+        { count: lost.length, groups: lost.slice(0, GROUPS_SHOWN) },
+        'quorum lost: these groups are unavailable until a majority of their hosts runs with its data',
+      )
+    if (restored.length > 0)
+      logger.warn(
+        { count: restored.length, groups: restored.slice(0, GROUPS_SHOWN) },
+        'quorum restored',
+      )
+    timer = clock.setTimer(CHECK_MS, check)
+  }
+  let timer = clock.setTimer(CHECK_MS, check)
+  return { close: () => Promise.resolve(timer.cancel()) }
+}
+
+interface Subject {
+  readonly name: string
+  /** As last reported. */
+  isUp: boolean
+  /** Further checks that must contradict `isUp` before the change is reported; negative once it is overdue. */
+  checksLeft: number
+}
+
+/** Turns periodic observations into confirmed changes. */
+class Outages {
+  #subjects = new Map<string, Subject>()
+
+  update(
+    observed: readonly (readonly [name: string, isUp: boolean])[],
+  ): Record<'lost' | 'restored', readonly string[]> {
+    const subjects = observed.map(([name, isUp]) => {
+      const subject = this.#subjects.get(name) ?? { name, isUp: true, checksLeft: STARTUP_CHECKS }
+      subject.checksLeft = isUp === subject.isUp ? CONFIRM_CHECKS : subject.checksLeft - 1
+      return subject
+    })
+    this.#subjects = new Map(subjects.map((subject) => [subject.name, subject]))
+    const changing = subjects.filter(({ checksLeft }) => checksLeft < CONFIRM_CHECKS)
+    const confirmed = changing.filter(({ checksLeft }) => checksLeft <= 0)
+    // Groups elect their leaders at different times: wait a little, so that one event is one line.
+    const isOverdue = confirmed.some(({ checksLeft }) => checksLeft <= -CONFIRM_CHECKS)
+    const reported = confirmed.length === changing.length || isOverdue ? confirmed : []
+    for (const subject of reported) {
+      subject.isUp = !subject.isUp
+      subject.checksLeft = CONFIRM_CHECKS
+    }
+    return {
+      lost: reported.filter(({ isUp }) => !isUp).map(({ name }) => name),
+      restored: reported.filter(({ isUp }) => isUp).map(({ name }) => name),
+    }
+  }
+}

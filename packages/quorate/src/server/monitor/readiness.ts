@@ -1,0 +1,62 @@
+// The response of /readyz. A load balancer needs to know whether this host can serve at all; a rolling restart needs
+// the strict check, whether every group on this host is available.
+import { isQuorateError } from '@quorate/core'
+import type { Kv } from '@quorate/kv'
+import type { HealthReason, Host } from '@quorate/runtime'
+import { LOG_NAME } from '../topics/names.ts'
+import { isAvailable, reachesQuorum } from './availability.ts'
+
+/** A full disk still serves reads. */
+const HARMLESS: ReadonlySet<Obstacle['code']> = new Set(['DISK_FULL', 'SPACE_LOW'])
+const REASONS_MAX = 100
+
+/** Why a host cannot serve some or all requests. */
+interface Obstacle {
+  readonly code: HealthReason['code'] | 'NO_QUORUM'
+  /** The shard or the shard map; `undefined` if the whole host is affected. */
+  readonly group?: string | undefined
+  readonly message: string
+}
+
+/** Whether a host should get requests. */
+export interface Readiness {
+  readonly ready: boolean
+  /** What is unavailable, also if the host is ready. The strict check passes only if this is empty. */
+  readonly reasons: readonly Obstacle[]
+}
+
+/** A host is ready if nothing affects it as a whole, and at least one of its groups is available. */
+export function readinessOf(host: Host, kv: Pick<Kv, 'name' | 'access'>): Readiness {
+  const isOfStore = new RegExp(`^${kv.name}-(\\d+|map)$`)
+  const replicas = host.replicas().filter(({ group }) => isOfStore.test(group))
+  const reasons: Obstacle[] = replicas
+    .filter((replica) => !reachesQuorum(host, replica))
+    .map(({ group }) => noQuorum('this host does not reach a majority of its voters', group))
+  reasons.push(...host.health().reasons.filter(matters))
+  if (!knowsUsers(kv)) reasons.unshift(noQuorum('users cannot be checked without the shard map'))
+  // A new or drained host forwards all requests.
+  if (replicas.length === 0 && host.reachablePeers?.().length === 0)
+    reasons.unshift(noQuorum('this host has no replicas and reaches no peer'))
+  const serves = replicas.length === 0 || replicas.some((replica) => isAvailable(host, replica))
+  const ready = serves && reasons.every(({ group }) => group !== undefined)
+  return { ready, reasons: reasons.slice(0, REASONS_MAX) }
+}
+
+function noQuorum(message: string, group?: string): Obstacle {
+  return { code: 'NO_QUORUM', group, message }
+}
+
+/** Topics are turned on host by host: the first one has no quorum for them until the next is restarted. */
+function matters({ code, group = '' }: Obstacle): boolean {
+  return code === 'REPLICA_FAILED' || (!HARMLESS.has(code) && !group.startsWith(`${LOG_NAME}-`))
+}
+
+function knowsUsers({ access }: Pick<Kv, 'access'>): boolean {
+  try {
+    if (access.isOn) access.tokenOf('')
+    return true
+  } catch (error) {
+    if (isQuorateError(error, 'UNAVAILABLE')) return false
+    throw error
+  }
+}
