@@ -66,12 +66,17 @@ export async function layoutOf(options: StartOptions): Promise<Layout> {
 }
 
 function fromThisHost(options: StartOptions, table: HostFile | undefined): Found {
-  if (table !== undefined && options.isVolatile !== true) return fromTable(options, table)
+  if (table !== undefined && isDurable(options, table)) return fromTable(options, table)
   const { peers = { [idOf(options)]: '' } } = options
   const plan = { ...initialOf(options), members: Object.keys(peers).toSorted(compareIds) }
   // A cluster in memory may have ended or not. Hosts that had joined it can tell, if they still run.
   const joined = presentHosts(table?.hosts ?? []).filter(({ stamp }) => stamp > 0)
   return { plan, hosts: withAddresses(joined, peers), exists: false }
+}
+
+/** Whether the address table describes data that should still be there. */
+function isDurable(options: StartOptions, table: HostFile): boolean {
+  return options.isVolatile !== true && table.isVolatile !== true
 }
 
 function fromTable(options: StartOptions, table: HostFile): Found {
@@ -104,7 +109,7 @@ async function fromCluster(
       askAsProgram(options, request, table))
     if (!isInitialMember) return { plan, hosts, exists: true }
     // The host that responds may be waiting for this one, to bootstrap together.
-    const hasRun = table !== undefined && options.isVolatile !== true
+    const hasRun = table !== undefined && isDurable(options, table)
     const isReadmitted = hosts.some((entry) => entry.id === id && entry.stamp > 0)
     return { plan, hosts: withAddresses(hosts, peers), exists: hasRun || isReadmitted }
   } catch (error) {
@@ -214,7 +219,8 @@ function checkNotRemoved(options: StartOptions, table: Pick<HostFile, 'hosts'> |
 /** A host that must get its data from peers, and knows none, would wait forever. */
 function checkRecoverable(options: StartOptions, { hosts, exists }: Found, isEmpty: boolean): void {
   const { wording = PROGRAM_WORDING } = options
-  const isLost = isEmpty && options.isVolatile !== true && existsSync(tablePath(options) ?? '')
+  const isLost =
+    exists && isEmpty && options.isVolatile !== true && existsSync(tablePath(options) ?? '')
   if (isLost && options.rejoin !== true && hosts.length > 1)
     throw refusal(`its data is missing: if it is lost, add ${wording.option('rejoin', true)}`)
   if (presentHosts(hosts).length > 1) return

@@ -105,7 +105,7 @@ async function openDirectory(
   { plan, hosts }: Layout,
 ): Promise<HostDirectory | undefined> {
   const { peers, route, ports = { peerPort: 0, clientPort: 0 } } = options
-  const file = { plan, hosts, ...ports }
+  const file = { plan, hosts, ...ports, isVolatile: options.isVolatile || undefined }
   const path = tablePath(options)
   if (peers !== undefined)
     return hostDirectory({ host, file, path, route, placed: () => placedHosts(kv.admin) })

@@ -137,7 +137,7 @@ class Directory implements HostDirectory {
     const { host, file } = this.#context
     this.#check(request)
     const isNew = request.fresh && !request.rejoin
-    if (isNew && this.#hosts.some((entry) => entry.id === id)) {
+    if (isNew && this.#hosts.some((entry) => entry.id === id && entry.gone !== true)) {
       await this.#checkNeverPlaced(id)
       // The table may have changed meanwhile.
       this.#check(request)
@@ -183,15 +183,15 @@ class Directory implements HostDirectory {
     return this.#context.route?.(entry) ?? entry.peer
   }
 
-  #check({ id, peer, expected }: JoinRequest): void {
+  #check({ id, peer, fresh, expected }: JoinRequest): void {
     const { host, file } = this.#context
     checkExpected(expected, file.plan)
     const known = this.#hosts.find((entry) => entry.id === id)
     if (known === undefined) return
-    if (known.gone === true) {
+    if (known.gone === true && !fresh) {
       throw new QuorateError(
         'CONFLICT',
-        `host ${id} has left the cluster: its name cannot be used again`,
+        `host ${id} has left the cluster: to add it again, start it with an empty data directory`,
       )
     }
     if (id === host.id || (known.peer !== peer && host.reachable(id))) {

@@ -72,6 +72,8 @@ export interface HostFile {
   /** The port for clients, likewise. */
   readonly clientPort: number
   readonly hosts: readonly HostEntry[]
+  /** Whether the host kept its data in memory. */
+  readonly isVolatile?: true | undefined
 }
 
 /** The path of a host's table of hosts. */
@@ -150,10 +152,16 @@ export async function readHostFile(path: string): Promise<HostFile | undefined> 
   }
   if (isEmptied(text)) return undefined
   try {
-    const { plan, peerPort, clientPort, hosts } = JSON.parse(text) as Partial<HostFile>
+    const { plan, peerPort, clientPort, hosts, isVolatile } = JSON.parse(text) as Partial<HostFile>
     const ports = [peerPort, clientPort].every(Number.isSafeInteger)
     if (ports && isClusterPlan(plan) && Array.isArray(hosts) && hosts.every(isHostEntry)) {
-      return { plan, peerPort: Number(peerPort), clientPort: Number(clientPort), hosts }
+      return {
+        plan,
+        peerPort: Number(peerPort),
+        clientPort: Number(clientPort),
+        hosts,
+        ...(isVolatile && { isVolatile }),
+      }
     }
   } catch {
     // Reported below, as for JSON of another form.

@@ -56,7 +56,7 @@ export function prometheusMetrics(options: PrometheusMetricsOptions = {}): Prome
         lines.push(`# TYPE ${name} ${kind}`)
         for (const [labels, one] of series) {
           if (kind === 'histogram') lines.push(...histogramLines(name, labels, one, buckets))
-          else lines.push(`${name}${braced(labels)} ${one.value}`)
+          else lines.push(`${name}${braced(labels)} ${one.value === Infinity ? '+Inf' : one.value}`)
         }
       }
       return `${lines.join('\n')}\n`
