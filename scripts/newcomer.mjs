@@ -35,13 +35,13 @@ function commandsOf(file) {
 
 /** What README.md says to type once `quorate` is installed: the demo, and commands that use it. */
 function firstCommands() {
-  const [block = ''] = commandsOf('README.md')
+  const block = commandsOf('README.md').find((text) => text.startsWith('npm install')) ?? ''
   const [install = '', demo = '', ...others] = block
     .split('\n')
     .map((row) => row.replace(/ +#.*/, ''))
     .filter((row) => row !== '')
   if (!install.startsWith('npm install') || !demo.endsWith('quorate demo') || others.length < 2)
-    throw new Error('README.md does not begin with an installation, the demo and commands for it')
+    throw new Error('README.md has no block with an installation, the demo and commands for it')
   return { demo, others }
 }
 

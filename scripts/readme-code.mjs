@@ -93,9 +93,14 @@ export function documents() {
   const pages = readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter((page) => page.endsWith('.md') && !/^(api|node_modules)\/|\.vitepress/.test(page))
     .map((page) => join('docs', page))
-  return ['README.md', 'ARCHITECTURE.md', 'CONTRIBUTING.md', ...nested, ...pages].filter((file) =>
-    existsSync(join(root, file)),
-  )
+  return [
+    'README.md',
+    'CHANGELOG.md',
+    'ARCHITECTURE.md',
+    'CONTRIBUTING.md',
+    ...nested,
+    ...pages,
+  ].filter((file) => existsSync(join(root, file)))
 }
 
 /**

@@ -25,6 +25,8 @@ it('does what it says', async () => {
   ])
 })
 
-it('names every model', () => {
-  for (const name of modelNames) expect(readme).toMatch(new RegExp(`^\\| \`${name}\` +\\|`, 'm'))
+it('the reference lists every model', () => {
+  const page = new URL('../../../docs/reference/linearizability.md', import.meta.url)
+  const reference = readFileSync(page, 'utf8')
+  for (const name of modelNames) expect(reference).toMatch(new RegExp(`^\\| \`${name}\` +\\|`, 'm'))
 })

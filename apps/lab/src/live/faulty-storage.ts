@@ -12,7 +12,7 @@ import type { Conditions } from './protocol.ts'
 const SLOW_MS = 200
 /** Positions count from the end of this file's header. A lab does not write enough to fill it. */
 const FIRST_SEGMENT = '0000000001.seg'
-/** The header of a segment, and that of a record: the README of `storage-fs` has the format. */
+/** The header of a segment, and that of a record: docs/internals/storage.md has the format. */
 const HEADERS_BYTES = 4_096 + 32
 
 /** Replaces the `write` of each log of a storage. */

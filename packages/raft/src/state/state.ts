@@ -199,7 +199,7 @@ export class RaftState {
   tookOverAt: number | undefined = undefined
   /** Uncommitted entries that it proposed, by batch. */
   readonly uncommitted: Inflight = inflight()
-  /** The last round of heartbeats, and the last that a quorum confirmed. */
+  /** The last round of heartbeats. */
   round = 0
   /** The last round that a quorum confirmed. */
   confirmedRound = 0

@@ -20,9 +20,9 @@ function tableUnder(heading: string): Record<string, number> {
 }
 
 it('has every limit of a store', () => {
-  expect(tableUnder('Of a store')).toEqual(kvLimits)
+  expect(tableUnder('Store limits')).toEqual(kvLimits)
 })
 
 it('has every limit of a host', () => {
-  expect(tableUnder('Of a host')).toEqual(defaultLimits)
+  expect(tableUnder('Host limits')).toEqual(defaultLimits)
 })
