@@ -1,12 +1,18 @@
 // One vitest run over every package; workspace imports resolve to `src`, so tests need no build.
 import { fileURLToPath } from 'node:url'
-import { configDefaults, defineConfig } from 'vitest/config'
+import { defineConfig } from 'vitest/config'
 import { fastExports } from './scripts/fast-exports.mjs'
-import { longTests } from './scripts/long-tests.mjs'
+import { sampleSizes, seedVariables, testFiles } from './scripts/tiers.mjs'
 
 const mutant = process.env.QUORATE_MUTANT
-/** `quick` leaves out the long tests, `long` runs only them; by default all tests run. */
-const suite = process.env.QUORATE_TESTS
+/** `quick`, `long` or `all`, with sweeps at the size of a sample. Without a tier, sweeps have their full size. */
+const tier = process.env.QUORATE_TESTS
+const seed = process.env.SOAK_SEED
+
+const defaults = [
+  ...(tier === undefined ? [] : Object.entries(sampleSizes)),
+  ...(seed === undefined ? [] : seedVariables.map((name) => [name, seed] as const)),
+]
 
 const redisForSuite = fileURLToPath(
   new URL('packages/resp/test/support/connect-redis-server.ts', import.meta.url),
@@ -26,17 +32,9 @@ export default defineConfig({
   },
   ssr: { resolve: { conditions: ['@quorate/source'] } },
   test: {
-    include:
-      suite === 'long'
-        ? longTests
-        : [
-            'packages/*/test/**/*.test.ts',
-            'apps/*/test/**/*.test.ts',
-            'examples/test/*.test.ts',
-            'tests/*/test/**/*.test.ts',
-            'scripts/test/**/*.test.ts',
-          ],
-    exclude: suite === 'quick' ? [...configDefaults.exclude, ...longTests] : configDefaults.exclude,
+    include: testFiles(tier),
+    env: Object.fromEntries(defaults.map(([name, value]) => [name, process.env[name] ?? value])),
+    setupFiles: ['scripts/seed-properties.mjs'],
     // It is published as TypeScript.
     server: { deps: { inline: ['connect-redis'] } },
     // Many tests wait for processes and disks: a core that is held back would idle.

@@ -22,9 +22,11 @@ function complaint(command, args, cwd) {
   return `${result.stdout ?? ''}${result.stderr ?? ''}${result.error?.message ?? ''}`.trim()
 }
 
-/** What `--only publint`, `--only attw` or `--only consumer` asks for; all without it. */
+/** The checks that `--only publint,attw,consumer` names; all without it. */
 const only = process.argv[process.argv.indexOf('--only') + 1]
-const asked = process.argv.includes('--only') ? [only] : ['publint', 'attw', 'consumer']
+const asked = process.argv.includes('--only')
+  ? String(only).split(',')
+  : ['publint', 'attw', 'consumer']
 const tools = asked.filter((tool) => tool !== 'consumer')
 
 /**

@@ -1,17 +1,14 @@
-// `npm test`: installs, builds the command, and runs the tests that end within minutes; `--all` runs the long ones
-// too, and `--long` only those. Other arguments go on to vitest, as in `npm test -- packages/raft`, and
-// then nothing is left out. TEST_REPORT names a file for the results in JSON.
+// `npm test`: installs, builds the command, and runs the quick tests. `--long` runs the others and `--all` both, with a
+// sample of each sweep. Other arguments go to vitest, as in `npm test -- packages/raft`, and then sweeps have their full
+// size. TEST_REPORT names a file for the results in JSON.
 import { spawnSync } from 'node:child_process'
 import { join } from 'node:path'
 import { main, root, setup } from './setup.mjs'
 
 const options = ['--all', '--long']
 const given = process.argv.slice(2).filter((argument) => !options.includes(argument))
-const suite = process.argv.includes('--long')
-  ? 'long'
-  : process.argv.includes('--all') || given.length > 0
-    ? 'all'
-    : 'quick'
+const named = options.find((option) => process.argv.includes(option))?.slice(2)
+const tier = named ?? (given.length > 0 ? undefined : 'quick')
 
 await main(async () => {
   setup()
@@ -26,7 +23,7 @@ await main(async () => {
   const result = spawnSync(process.execPath, [vitest, 'run', ...reporters, ...given], {
     cwd: root,
     stdio: 'inherit',
-    env: { ...process.env, QUORATE_TESTS: suite },
+    env: { ...process.env, QUORATE_TESTS: tier },
   })
   if (result.error !== undefined) throw result.error
   process.exitCode = result.status ?? 1

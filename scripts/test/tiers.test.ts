@@ -1,0 +1,44 @@
+// Every test file belongs to a tier, and what CI only samples runs in full in the soak run.
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, it } from 'vitest'
+import { root } from '../setup.mjs'
+import { commandOf, parseBudget, soakJobs } from '../soak-jobs.mjs'
+import { longTests, mainJobTests, testFiles } from '../tiers.mjs'
+
+it.each([...longTests, ...mainJobTests])('%s exists', (path) => {
+  expect(existsSync(join(root, path))).toBe(true)
+})
+
+it('each test file is either quick or long', () => {
+  expect([...testFiles('quick'), ...testFiles('long')].toSorted()).toEqual(testFiles())
+})
+
+const packagesOf = (tier: string) =>
+  new Set(testFiles(tier).flatMap((file) => /^packages\/[^/]+/.exec(file) ?? []))
+
+it('the quick tier covers every package that has tests', () => {
+  expect(packagesOf('quick')).toEqual(packagesOf('all'))
+})
+
+it.each(['explore-elections', 'explore-duels', 'faults/crash', 'rpc/fuzz', 'store/moves'])(
+  'the soak run includes %s',
+  (name) => {
+    expect(soakJobs(7, [`/${name}.test.ts`]).map(commandOf)).toEqual([
+      expect.stringMatching(/^SOAK_SEED=7 npm test -- \S+$/),
+    ])
+  },
+)
+
+const orderOf = (seed: number) => soakJobs(seed, []).map(({ file }) => file)
+
+it('the soak run takes existing files in the order of its seed', () => {
+  expect(testFiles()).toEqual(expect.arrayContaining(orderOf(1)))
+  expect(orderOf(1)).toEqual(orderOf(1))
+  expect(orderOf(2)).not.toEqual(orderOf(1))
+})
+
+it('a time budget must have a unit', () => {
+  expect(['90s', '20m', '8h'].map(parseBudget)).toEqual([90, 1_200, 28_800])
+  for (const text of ['', '20', '0m', '-1h']) expect(() => parseBudget(text)).toThrow('usage')
+})
