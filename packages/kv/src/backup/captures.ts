@@ -57,7 +57,12 @@ class Captures {
   }
 
   /** A page of a state, which is released with the last page. */
-  page(id: number, from: RawKey, to: RawKey | undefined, bytesMax: number): Uint8Array {
+  async page(
+    id: number,
+    from: RawKey,
+    to: RawKey | undefined,
+    bytesMax: number,
+  ): Promise<Uint8Array> {
     const held = this.#held.get(id)
     if (held === undefined) {
       throw new QuorateError('COMPACTED', 'the state of the shard is no longer held')
@@ -65,7 +70,7 @@ class Captures {
     held.usedMs = this.#clock.now()
     const writer = new ByteWriter(65_536)
     let more = false
-    held.entries.scan(from, to, (key, { value, expiresMs }) => {
+    await held.entries.scan(from, to, (key, { value, expiresMs }) => {
       const ttlMs = expiresMs === 0 ? 0 : expiresMs - held.timeMs
       // It is gone already, but for the command that removes it.
       if (ttlMs < 0 || (ttlMs === 0 && expiresMs > 0)) return true
@@ -146,7 +151,7 @@ export function heldPage(
   machine: ShardMachine | undefined,
   request: CaptureRequest & { readonly op: 'captured' },
   bytesMax: number = PAGE_BYTES,
-): Uint8Array {
+): Promise<Uint8Array> {
   const held = machine && captures.get(machine)
   if (held === undefined)
     throw new QuorateError('COMPACTED', 'the host holds no state of the shard')

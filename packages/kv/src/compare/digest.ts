@@ -37,10 +37,10 @@ export async function answerDigest(
   }
 }
 
-async function digestOf(state: Iterable<Uint8Array>, clock: Clock): Promise<string> {
+async function digestOf(state: AsyncIterable<Uint8Array>, clock: Clock): Promise<string> {
   let digest = 0
   let blocks = 0
-  for (const block of state) {
+  for await (const block of state) {
     digest = murmur3.hash(block, digest)
     if (++blocks % BLOCKS_AT_ONCE > 0) continue
     await new Promise<void>((resolve) => clock.defer(resolve))

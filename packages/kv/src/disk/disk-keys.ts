@@ -1,80 +1,114 @@
-// The keys of a shard on disk: a tree of entries, and one of the times at which they expire.
+// Assembles the keyspace of one generation from its entries, long values and expiry index.
 import type { ByteReader, ByteWriter } from '@quorate/core'
 import type { KeyRange } from '../machine/key-range.ts'
 import { keyspaceOf } from '../machine/keyspace.ts'
 import type { Keyspace } from '../machine/keyspace.ts'
-import { pagedMap } from '../machine/ordered-map.ts'
-import type { PagedMap, SavedTree } from '../machine/ordered-map.ts'
-import type { Stored } from '../machine/stored.ts'
-import type { PageCache } from './page-cache.ts'
-import type { Records } from './records.ts'
-import { NO_VALUES, TreePages, storedValues } from './tree-pages.ts'
+import { DiskEntries } from './disk-entries.ts'
+import { DiskExpiries } from './disk-expiries.ts'
+import type { EntryCache } from './entry-cache.ts'
+import { LongValues } from './long-values.ts'
+import { Batch } from './records.ts'
+import type { Generation, Records } from './records.ts'
+import { SavedHistory } from './saved-history.ts'
+import { Table } from './table.ts'
 
-/** The keys of a shard as its root names them. */
-export interface SavedKeys {
-  readonly entries: SavedTree
-  readonly due: SavedTree
-  readonly bytes: number
-  readonly mortal: number
+/** The disk space of an entry besides its key and value, roughly. */
+const ENTRY_BYTES = 64
+/** A compaction also rewrites neighbouring records, which is not worthwhile for less than this. */
+const RECLAIMED_BYTES_MIN = 4_194_304
+
+const COUNTERS = ['size', 'bytes', 'mortal', 'nextValue', 'peakBytes'] as const
+
+/** What the root says about the keys. */
+export type KeyCounters = Readonly<Record<(typeof COUNTERS)[number], number>>
+
+const NO_KEYS: KeyCounters = { size: 0, bytes: 0, mortal: 0, nextValue: 0, peakBytes: 0 }
+
+/** Reads what {@link DiskKeys.writeCounters} has written. */
+export function readCounters(reader: ByteReader): KeyCounters {
+  return Object.fromEntries(COUNTERS.map((name) => [name, reader.varint()])) as KeyCounters
 }
 
-const NO_TREE: SavedTree = { root: 0, size: 0 }
-const NO_KEYS: SavedKeys = { entries: NO_TREE, due: NO_TREE, bytes: 0, mortal: 0 }
-
-/** The two trees of a shard. */
+/** The keys of one generation. */
 export class DiskKeys {
+  readonly generation: Generation
   readonly keyspace: Keyspace
-  readonly #entryPages: TreePages<Stored>
-  readonly #duePages: TreePages<true>
-  readonly #entries: PagedMap<Stored>
-  readonly #due: PagedMap<true>
+  readonly entries: DiskEntries
+  readonly expiries: DiskExpiries
+  readonly history: SavedHistory
+  readonly #records: Records
+  readonly #cache: EntryCache
+  /** The largest saved size since the last compaction was requested. */
+  #peakBytes: number
+  /** The peaks before the compactions that have not ended. A restart repeats those compactions. */
+  readonly #compacting: number[] = []
 
   constructor(
     records: Records,
-    cache: PageCache,
+    cache: EntryCache,
     range: KeyRange | undefined,
-    saved: SavedKeys = NO_KEYS,
+    generation: Generation = records.newGeneration(),
+    { size, bytes, mortal, nextValue, peakBytes }: KeyCounters = NO_KEYS,
   ) {
-    this.#entryPages = new TreePages(records, storedValues(records), cache)
-    this.#duePages = new TreePages(records, NO_VALUES, cache)
-    try {
-      this.#entries = pagedMap(this.#entryPages, saved.entries)
-      this.#due = pagedMap(this.#duePages, saved.due)
-    } catch (error) {
-      this.close()
-      throw error
-    }
-    this.keyspace = keyspaceOf({ ...saved, entries: this.#entries, due: this.#due }, range)
+    this.#records = records
+    this.#cache = cache
+    this.#peakBytes = peakBytes
+    this.generation = generation
+    const values = new LongValues(records, generation, nextValue)
+    this.entries = new DiskEntries(new Table(records, generation, 'k'), values, cache, size)
+    this.expiries = new DiskExpiries(new Table(records, generation, 't'), range, mortal)
+    this.history = new SavedHistory(records, generation, this.entries)
+    this.keyspace = keyspaceOf({ entries: this.entries, due: this.expiries, bytes, mortal }, range)
   }
 
-  /** The memory of what has changed since the last {@link save}, roughly. */
-  get changedBytes(): number {
-    return this.#entryPages.changedBytes + this.#duePages.changedBytes
+  /** Whether the unwritten changes exceed the shard's share of memory. */
+  get isFull(): boolean {
+    const { table, values } = this.entries
+    const bytes = table.changedBytes + values.changedBytes + this.expiries.table.changedBytes
+    return bytes > this.#cache.changedBytesMax
   }
 
-  /** Adds records for all that has changed. */
-  save(): SavedKeys {
-    this.#entryPages.changedBytes = 0
-    this.#duePages.changedBytes = 0
-    const { bytes, mortal } = this.keyspace
-    return { entries: this.#entries.save(), due: this.#due.save(), bytes, mortal }
+  /**
+   * Whether a third of the data has been deleted. LevelDB compacts only as it is written to, and deletes write almost
+   * nothing. With this share a compaction rewrites at most twice the bytes that it reclaims.
+   */
+  get hasShrunk(): boolean {
+    const live = this.#liveBytes
+    return this.#peakBytes - live >= Math.max(RECLAIMED_BYTES_MIN, live / 2)
   }
 
-  close(): void {
-    this.#entryPages.close()
-    this.#duePages.close()
+  /** Reclaims the disk space of committed deletes in the background. */
+  compact(): void {
+    this.#compacting.push(this.#peakBytes)
+    this.#peakBytes = this.#liveBytes
+    void this.#records.compact().then(() => this.#compacting.shift())
   }
-}
 
-export function writeSavedKeys(writer: ByteWriter, saved: SavedKeys): void {
-  const { entries, due, bytes, mortal } = saved
-  for (const field of [entries.root, entries.size, due.root, due.size, bytes, mortal]) {
-    writer.varint(field)
+  /** Takes the unwritten changes. */
+  save(): Batch {
+    const batch = new Batch()
+    for (const part of [this.entries.table, this.entries.values, this.expiries.table])
+      part.save(batch)
+    this.#peakBytes = Math.max(this.#peakBytes, this.#liveBytes)
+    return batch
   }
-}
 
-export function readSavedKeys(reader: ByteReader): SavedKeys {
-  const entries = { root: reader.varint(), size: reader.varint() }
-  const due = { root: reader.varint(), size: reader.varint() }
-  return { entries, due, bytes: reader.varint(), mortal: reader.varint() }
+  /** Begins to write the changes of a generation that is not committed yet, once the previous write has ended. */
+  async spill(): Promise<void> {
+    await this.#records.writing
+    this.#records.check()
+    this.#records.fill(this.generation, this.save())
+  }
+
+  /** Appends its part of the root. */
+  writeCounters(writer: ByteWriter): void {
+    const { size, bytes, mortal } = this.keyspace
+    const peakBytes = Math.max(this.#peakBytes, this.#compacting[0] ?? 0)
+    const counters = { size, bytes, mortal, nextValue: this.entries.values.nextId, peakBytes }
+    for (const name of COUNTERS) writer.varint(counters[name])
+  }
+
+  get #liveBytes(): number {
+    return this.keyspace.bytes + ENTRY_BYTES * this.keyspace.size
+  }
 }

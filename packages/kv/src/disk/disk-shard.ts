@@ -1,19 +1,31 @@
 // The state machine of a shard whose keys are in a database. It runs the same code as one in memory and has the same
-// snapshots, so the replicas of a shard can be of both kinds.
-import { ByteReader, ByteWriter, isQuorateError } from '@quorate/core'
-import type { Command, DurableStateMachine, LogIndex, MaybePromise } from '@quorate/core'
+// snapshots, so the replicas of a shard can be of both kinds. It loads the ranges that this code is about to scan.
+import { ByteWriter, isQuorateError } from '@quorate/core'
+import type {
+  ByteReader,
+  Command,
+  DurableStateMachine,
+  LogIndex,
+  MaybePromise,
+} from '@quorate/core'
+import { kvLimits } from '../limits.ts'
+import { decodeCommand } from '../machine/command.ts'
+import { rangeOfBytes } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import { keyspace } from '../machine/keyspace.ts'
+import { middleSearch } from '../machine/middle-key.ts'
 import { orderedMap } from '../machine/ordered-map.ts'
+import { beginAnswer, readTimed } from '../machine/query.ts'
+import type { RangeQuery } from '../machine/query.ts'
 import { Machine } from '../machine/shard-machine.ts'
 import type { ShardMachineOptions } from '../machine/shard-machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../machine/snapshot.ts'
-import type { CapturedBlocks } from '../machine/snapshot.ts'
+import type { CapturedBlocks, RestoredState } from '../machine/snapshot.ts'
 import type { Stored } from '../machine/stored.ts'
-import { DiskKeys, readSavedKeys, writeSavedKeys } from './disk-keys.ts'
-import type { PageCache } from './page-cache.ts'
-import type { Records } from './records.ts'
-import { SavedHistory } from './saved-history.ts'
+import { DiskKeys, readCounters } from './disk-keys.ts'
+import type { EntryCache } from './entry-cache.ts'
+import { readPagedState } from './page-format.ts'
+import type { Generation, Records } from './records.ts'
 
 /**
  * The state is committed after this many commands or bytes of them, which bounds what a restart replays, and after as
@@ -25,22 +37,24 @@ const COMMIT_BYTES = 8_388_608
 /** A shard on disk. */
 export class DiskShard extends Machine {
   readonly #records: Records
-  readonly #cache: PageCache
-  readonly #savedHistory: SavedHistory
+  readonly #cache: EntryCache
   #keys: DiskKeys
+  /** The keys that are being opened or restored. */
+  #next: DiskKeys | undefined
   #index: LogIndex = 0
   #commandsSince = 0
   #bytesSince = 0
+  /** Whether the root still names the pages that the state was copied from. */
+  #isMigrating = false
   #snapshot: CapturedBlocks | undefined
   #closed = false
 
-  private constructor(options: ShardMachineOptions, records: Records, cache: PageCache) {
+  private constructor(options: ShardMachineOptions, records: Records, cache: EntryCache) {
     let first: DiskKeys | undefined
     super(options, (range) => (first = new DiskKeys(records, cache, range)).keyspace)
     this.#keys = first as DiskKeys
     this.#records = records
     this.#cache = cache
-    this.#savedHistory = new SavedHistory(records)
     cache.shards++
   }
 
@@ -48,12 +62,13 @@ export class DiskShard extends Machine {
   static async open(
     options: ShardMachineOptions,
     records: Records,
-    cache: PageCache,
+    cache: EntryCache,
   ): Promise<DiskShard> {
-    const saved = records.open()
+    const root = await records.open()
     const shard = new DiskShard(options, records, cache)
     try {
-      if (saved !== undefined) await shard.#load(new ByteReader(saved))
+      if (root?.generation !== undefined) await shard.#load(root.generation, root.state)
+      else if (root !== undefined) await shard.#migrate(root.state)
     } catch (error) {
       await shard.close()
       throw error
@@ -67,21 +82,19 @@ export class DiskShard extends Machine {
       snapshots: 'on-demand',
       appliedIndex: this.#index,
       restoresAtomically: true,
-      apply: (commands) => this.#applyInTurn(commands),
-      query: (query) => {
-        // Pages in the cache could answer, but keys would not expire any more.
-        this.#records.check()
-        return this.query(query)
-      },
+      apply: (commands) => this.#applyInTurn(commands, []),
+      query: (query) => this.#answer(query),
       snapshot: () => this.snapshot(),
       restore: (chunks) => this.restore(chunks),
       flush: (index) => this.#flush(index),
     }
   }
 
-  /** Its replica has started with this state: what was written after it is deleted. */
+  /** Its replica has started with this state: other states are deleted. */
   claim(): void {
     this.#records.claim()
+    // A failure stops the replica.
+    if (this.#isMigrating || this.#keys.hasShrunk) orElse(() => this.#commit(), undefined)
   }
 
   /** Calls `listener` when the database has failed, and at each use from then on. It must not throw. */
@@ -91,15 +104,7 @@ export class DiskShard extends Machine {
     orElse(() => this.#records.check(), undefined)
   }
 
-  // Timers ask these three. After a failed read they answer without the disk, and the next command stops the replica.
-  override get nextExpiryMs(): number {
-    return orElse(() => super.nextExpiryMs, Number.POSITIVE_INFINITY)
-  }
-
-  override dueBy(timeMs: number, max: number): number {
-    return orElse(() => super.dueBy(timeMs, max), 0)
-  }
-
+  /** Timers call this. After a failed read the next command stops the replica. */
   override showsDue(query: Uint8Array, timeMs: number): boolean {
     return orElse(() => super.showsDue(query, timeMs), true)
   }
@@ -112,82 +117,104 @@ export class DiskShard extends Machine {
 
   /** Builds the new state beside the old one, which answers queries until then and survives a crash. */
   override async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const firstId = this.#records.nextId
-    let keys: DiskKeys | undefined
-    const newKeys = (range: KeyRange | undefined): DiskKeys['keyspace'] =>
-      (keys = new DiskKeys(this.#records, this.#cache, range)).keyspace
-    const paced = this.#paced(chunks, firstId, () => keys)
-    try {
-      const state = await decodeSnapshot(paced, newKeys)
-      this.adopt(state)
-    } catch (error) {
-      keys?.close()
-      throw error
-    }
-    this.#keys.close()
-    this.#keys = keys as DiskKeys
-    this.#savedHistory.forget()
-    this.#records.freeBefore(firstId)
+    this.#isMigrating = false
+    this.#switchTo(
+      await decodeSnapshot(this.#paced(chunks), (range) => this.#beginFill(range).keyspace),
+    )
   }
 
   /** Ends its use of the database. */
   close(): Promise<void> {
     if (!this.#closed) this.#cache.shards--
     this.#closed = true
-    this.#keys.close()
+    this.#keys.entries.close()
+    this.#next?.entries.close()
     return this.#records.close()
   }
 
-  async *#paced(
-    chunks: AsyncIterable<Uint8Array>,
-    firstId: number,
-    filled: () => DiskKeys | undefined,
-  ): AsyncGenerator<Uint8Array> {
-    for await (const chunk of chunks) {
-      const keys = filled()
-      if (keys !== undefined && this.#isFull(keys)) {
-        await this.#records.writing
-        this.#records.check()
-        keys.save()
-        // Times of expiry come in any order, so their pages are replaced again and again.
-        this.#records.deleteFreedFrom(firstId)
-        this.#records.spill()
-      }
-      yield chunk
-    }
-  }
-
-  /** Commands wait only if more has to be written while the last write has not ended. */
-  #applyInTurn(commands: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
+  #answer(bytes: Uint8Array): MaybePromise<Uint8Array> {
+    // The cache could answer, but keys would not expire any more.
     this.#records.check()
-    const bytes = Math.max(this.#bytesSince, this.#records.freedBytes)
-    const isDue = this.#commandsSince >= COMMIT_COMMANDS || bytes >= COMMIT_BYTES
-    if (isDue || this.#isFull(this.#keys)) {
-      const { writing } = this.#records
-      if (writing !== undefined) return writing.then(() => this.#applyInTurn(commands))
-      if (isDue) this.#commit()
-      else this.#spill()
-    }
-    const results = this.applyUntil(commands, () => this.#isFull(this.#keys))
-    for (const { index, payload } of commands.slice(0, results.length)) {
-      this.#index = index
-      this.#commandsSince++
-      this.#bytesSince += payload.length
-    }
-    // No other command may follow to free the space.
-    if (results.length === commands.length && this.#records.freedBytes < COMMIT_BYTES)
-      return results
-    const rest = this.#applyInTurn(commands.slice(results.length))
-    return 'then' in rest ? rest.then((more) => results.concat(more)) : results.concat(rest)
+    const query = orElse(() => readTimed(bytes).query, undefined)
+    if (query?.type === 'middle') return this.#answerMiddle()
+    if (query === undefined || !('limit' in query)) return this.query(bytes)
+    const keys = this.#keys
+    const window = { range: rangeOfBytes(query), reverse: query.reverse }
+    return keys.entries
+      .withRange(window, this.#expectedRows(query), () => {
+        this.#records.check()
+        return keys === this.#keys ? this.query(bytes) : undefined
+      })
+      .then((answer) => answer ?? this.#answer(bytes))
   }
 
-  #isFull({ changedBytes }: DiskKeys): boolean {
-    return changedBytes > this.#cache.changedBytesMax
+  /** The entries of a page if all have the mean size, and one more, which shows that the range continues. */
+  #expectedRows({ limit, bytesMax, keysOnly }: RangeQuery): number {
+    const { size, bytes } = this.#keys.keyspace
+    const fitting = keysOnly || size === 0 ? limit : Math.ceil((bytesMax * size) / bytes)
+    return Math.min(limit, fitting, kvLimits.pageEntriesMax) + 1
   }
 
-  #spill(): void {
-    this.#keys.save()
-    this.#records.spill()
+  /** Commands continue during the search. Any key of the range is a valid place to split it. */
+  async #answerMiddle(): Promise<Uint8Array> {
+    const { range, entries } = this.capture()
+    const search = middleSearch(range)
+    try {
+      for (const scan of search.scans) await entries.scan(...scan)
+    } finally {
+      entries.release()
+    }
+    if (range !== this.range) return this.#answerMiddle()
+    const writer = beginAnswer('middle', this.revision)
+    search.write(writer)
+    return writer.finish()
+  }
+
+  /** Applies the commands that have no result yet. They wait only for a range, or while two writes are needed. */
+  #applyInTurn(commands: readonly Command[], results: Uint8Array[]): MaybePromise<Uint8Array[]> {
+    for (;;) {
+      this.#records.check()
+      const isDone = results.length === commands.length
+      const waiting =
+        this.#prepare(isDone) ?? (isDone ? undefined : this.#applySome(commands, results))
+      if (waiting !== undefined) return waiting.then(() => this.#applyInTurn(commands, results))
+      if (isDone) return results
+    }
+  }
+
+  /** Loads and commits what is necessary before the next command, or before a pause. */
+  #prepare(isDone: boolean): Promise<unknown> | undefined {
+    const keys = this.#keys
+    // Listeners learn the exact expiry times.
+    if (keys.expiries.needsLoad) return keys.expiries.load().then(() => this.apply([]))
+    const isLarge =
+      keys.isFull || this.#commandsSince >= COMMIT_COMMANDS || this.#bytesSince >= COMMIT_BYTES
+    const freesSpace = keys.hasShrunk || keys.entries.values.freedBytes >= COMMIT_BYTES
+    if (!freesSpace && (isDone || !isLarge)) return undefined
+    const { writing } = this.#records
+    if (writing === undefined) this.#commit()
+    return writing
+  }
+
+  #applySome(commands: readonly Command[], results: Uint8Array[]): Promise<void> | undefined {
+    const keys = this.#keys
+    const isEnough = (): boolean =>
+      keys.isFull || keys.expiries.needsLoad || this.outgoing !== undefined
+    const apply = (some: readonly Command[]): void => {
+      for (const result of this.applyUntil(some, isEnough)) {
+        const { index, payload } = commands[results.push(result) - 1] as Command
+        this.#index = index
+        this.#commandsSince++
+        this.#bytesSince += payload.length
+      }
+    }
+    const range = this.outgoing
+    if (range === undefined) return void apply(commands.slice(results.length))
+    // Only `forget` scans, and visits one more entry than it deletes.
+    const next = commands[results.length] as Command
+    const command = orElse(() => decodeCommand(next.payload), undefined)
+    if (command?.type !== 'forget') return void apply([next])
+    return keys.entries.withRange({ range }, command.max + 1, () => apply([next]))
   }
 
   async #flush(index: LogIndex): Promise<void> {
@@ -203,27 +230,77 @@ export class DiskShard extends Machine {
   #commit(): void {
     this.#commandsSince = 0
     this.#bytesSince = 0
-    const writer = new ByteWriter(1_024)
-    writer.varint(this.#index)
-    writeSavedKeys(writer, this.#keys.save())
-    this.#savedHistory.write(writer, this.history)
+    this.#isMigrating = false
+    const keys = this.#keys
+    const root = new ByteWriter(1_024)
+    root.varint(this.#index)
     // The rest of the state has the format of a snapshot without entries.
-    const rest = encodeSnapshot({ ...this.state(), entries: orderedMap<Stored>() })
-    for (const block of rest) writer.raw(block)
-    this.#records.commit(writer.view())
+    const rest = [...encodeSnapshot({ ...this.state(), entries: orderedMap<Stored>() })]
+    root.varint(rest.reduce((sum, { length }) => sum + length, 0))
+    for (const block of rest) root.raw(block)
+    const batch = keys.save()
+    keys.writeCounters(root)
+    keys.history.save(this.history, batch, root)
+    this.#records.commit(keys.generation, batch, root.view())
+    if (keys.hasShrunk) keys.compact()
   }
 
-  async #load(reader: ByteReader): Promise<void> {
-    this.#index = reader.varint()
-    const saved = readSavedKeys(reader)
-    const history = this.#savedHistory.read(reader)
-    const rest = await decodeSnapshot([reader.raw(reader.remaining)], (range) =>
-      keyspace([], range),
+  async #load(generation: Generation, root: ByteReader): Promise<void> {
+    this.#index = root.varint()
+    const rest = await decodeRest(root.bytes())
+    const keys = new DiskKeys(
+      this.#records,
+      this.#cache,
+      rest.ownership.owned,
+      generation,
+      readCounters(root),
     )
-    this.#keys.close()
-    this.#keys = new DiskKeys(this.#records, this.#cache, rest.ownership.owned, saved)
-    this.adopt({ ...rest, entries: this.#keys.keyspace, history })
+    this.#next = keys
+    await keys.expiries.load()
+    this.#switchTo({ ...rest, history: keys.history.load(root) })
   }
+
+  /** Copies the pages of release 0.1.0 into a generation. They stay the state that survives a crash until a commit. */
+  async #migrate(root: ByteReader): Promise<void> {
+    const paged = readPagedState(this.#records, root)
+    const rest = await decodeRest(paged.rest)
+    const keys = this.#beginFill(rest.ownership.owned)
+    for (const [key, stored] of paged.entries) {
+      keys.keyspace.place(key, stored)
+      if (keys.isFull) await keys.spill()
+    }
+    this.#switchTo({ ...rest, history: paged.history })
+    this.#index = paged.index
+    this.#isMigrating = true
+  }
+
+  #beginFill(range: KeyRange | undefined): DiskKeys {
+    this.#next = new DiskKeys(this.#records, this.#cache, range)
+    this.#next.entries.isFilling = true
+    return this.#next
+  }
+
+  async *#paced(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      yield chunk
+      if (this.#next?.isFull === true) await this.#next.spill()
+    }
+  }
+
+  /** Replaces the state by one with the keys in `#next`. */
+  #switchTo(state: Omit<RestoredState, 'entries'>): void {
+    const keys = this.#next as DiskKeys
+    keys.entries.isFilling = false
+    this.adopt({ ...state, entries: keys.keyspace })
+    this.#keys.entries.table.isReplaced = true
+    this.#keys.entries.close()
+    this.#keys = keys
+    this.#next = undefined
+  }
+}
+
+function decodeRest(snapshot: Uint8Array): Promise<RestoredState> {
+  return decodeSnapshot([snapshot], (range) => keyspace([], range))
 }
 
 function orElse<T>(read: () => T, fallback: T): T {

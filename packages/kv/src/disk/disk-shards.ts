@@ -4,10 +4,10 @@ import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { ShardMachineOptions } from '../machine/shard-machine.ts'
-import { CheckedDatabase, sealedPut } from './database.ts'
+import { CheckedDatabase, sealedPut } from './checked-database.ts'
 import type { KvDatabase } from './database.ts'
 import { DiskShard } from './disk-shard.ts'
-import { PageCache } from './page-cache.ts'
+import { EntryCache } from './entry-cache.ts'
 import { Records, clearOtherShards, rootPrefix } from './records.ts'
 
 const CACHE_BYTES = 134_217_728
@@ -30,6 +30,8 @@ export interface DiskShardsContext {
     names(token: string): boolean
     /** Makes what is missing of it. */
     make(token: string): Promise<void>
+    /** Removes the record. */
+    remove(token: string): Promise<void>
   }
 }
 
@@ -62,13 +64,14 @@ export async function openDiskShards(
 export class DiskShards {
   readonly #context: DiskShardsContext
   readonly #database: CheckedDatabase
-  readonly #cache: PageCache
+  readonly #cache: EntryCache
   readonly #open = new Map<ShardId, DiskShard>()
+  #token = ''
 
   constructor(context: DiskShardsContext, database: CheckedDatabase, cacheBytes: number) {
     this.#context = context
     this.#database = database
-    this.#cache = new PageCache(cacheBytes)
+    this.#cache = new EntryCache(cacheBytes)
   }
 
   /** Pairs the database with the log, and deletes the states of shards whose log was dropped. */
@@ -105,11 +108,36 @@ export class DiskShards {
       const shard = Number(root.slice(prefix.length))
       if (!mark.isThere || !this.#hasLog(shard)) await this.drop(shard)
     }
-    if (mark.isThere) return this.#clearWithoutLog()
+    if (mark.isThere) {
+      this.#token = token
+      const kept = this.#storedShards()
+      return kept && clearOtherShards(this.#database, name, kept)
+    }
     // The seed may be the same at each start.
     const fresh = String(host.random.fork(`kv/${name}/database/${host.clock.wallNow()}`).uint32())
     await this.#database.write([sealedPut(key, encodeUtf8(`${own}\n${fresh}`))])
     await mark.make(fresh)
+    this.#token = fresh
+  }
+
+  /**
+   * Empties the database and unpairs it from the log. After a crash at any step, the host can start with the database
+   * or repeat this call.
+   *
+   * @param save - makes the logs of these shards independent of the database
+   */
+  async leave(save: (shards: readonly ShardId[]) => Promise<void>): Promise<void> {
+    const { name, mark } = this.#context
+    const shards = this.#storedShards()
+    if (shards === undefined)
+      throw refused(this.#context, 'cannot list its groups: keep the database')
+    await save(shards)
+    await this.closeAll()
+    await this.#database.write(
+      shards.map((shard) => ({ type: 'del', key: `${rootPrefix(name)}${shard}` })),
+    )
+    await mark.remove(this.#token)
+    await clearOtherShards(this.#database, name, [])
   }
 
   /** Opens the state of a shard, before its replica is created. */
@@ -140,13 +168,11 @@ export class DiskShards {
   }
 
   /** The logs say which records stay, not the roots: one damaged key can end a list of the database early. */
-  async #clearWithoutLog(): Promise<void> {
-    const { host, name } = this.#context
-    const kept = host.stored?.().flatMap((group) => {
+  #storedShards(): ShardId[] | undefined {
+    return this.#context.host.stored?.().flatMap((group) => {
       const shard = Number(group.slice(group.lastIndexOf('-') + 1))
       return this.#context.group(shard) === group ? [shard] : []
     })
-    if (kept !== undefined) await clearOtherShards(this.#database, name, kept)
   }
 
   #hasLog(shard: ShardId): boolean {

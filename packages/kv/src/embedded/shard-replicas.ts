@@ -50,6 +50,9 @@ export class ShardReplicas {
         // A crash between the two must not leave a log that has a database and knows no token.
         for (const one of [record(token), record()]) if (!one.isThere) await one.make(map)
       },
+      async remove(token: string) {
+        for (const one of [record(), record(token)]) await one.remove()
+      },
     }
     const group = (shard: ShardId): string => store.group(shard)
     this.#disk = await openDiskShards({ host, name, group, mark }, this.#options)

@@ -1,21 +1,36 @@
 // The keys of one shard with their values, and which of them are due to expire. All changes of one
 // command go in together, or none of them does.
 import { compareBytes } from '@quorate/core'
+import type { MaybePromise } from '@quorate/core'
 import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { Comparison, Op, Relation, TransactionBody } from './command.ts'
 import type { Change } from './change.ts'
 import { TouchOnDisk } from './changes-on-disk.ts'
-import { holds } from './key-range.ts'
+import { expiriesInMemory } from './expiry-index.ts'
+import type { ExpiryIndex } from './expiry-index.ts'
 import type { KeyRange } from './key-range.ts'
-import { orderedMap } from './ordered-map.ts'
-import type { CapturedView, OrderedMap, OrderedView } from './ordered-map.ts'
+import type { OrderedMap, OrderedView, Visit } from './ordered-map.ts'
 import { packedMap } from './packed-map.ts'
 import type { OpResult } from './result.ts'
 import { StoredOnDisk, retainedValue, storedOf, touched, valueLength } from './stored.ts'
 import type { Stored } from './stored.ts'
 
-const TIME_BYTES = 7
+/** The entries of a shard at one position of its log. */
+export interface CapturedEntries {
+  /** How many entries there are. */
+  readonly size: number
+  /** Visits a range in ascending order: synchronously in memory, asynchronously on disk. */
+  scan(from: RawKey, to: RawKey | undefined, visit: Visit<Stored>): MaybePromise<void>
+  /** Lets the database delete what later commands have replaced. */
+  readonly release: () => void
+}
+
+/** The entries of a shard, in memory or on disk. */
+export interface EntryMap extends Omit<OrderedMap<Stored>, 'capture' | 'clear'> {
+  /** The current entries; later changes are not visible in the result. */
+  capture(): CapturedEntries
+}
 
 /** What a transaction gave. */
 export type TransactionOutcome =
@@ -56,14 +71,14 @@ export interface Keyspace {
   /** Sets or removes an entry that is not served; watches do not report it. */
   place(key: RawKey, stored: Stored | undefined): void
   /** The current entries; later changes are not visible in the result. */
-  capture(): CapturedView<Stored>
+  capture(): CapturedEntries
 }
 
 /** What a keyspace is made of. */
 export interface KeyspaceParts extends Pick<Keyspace, 'bytes' | 'mortal'> {
-  readonly entries: OrderedMap<Stored>
-  /** The served keys that expire, each after the time at which it is due, the most significant byte first. */
-  readonly due: OrderedMap<true>
+  readonly entries: EntryMap
+  /** Default: an empty index in memory. */
+  readonly due?: ExpiryIndex
 }
 
 /**
@@ -75,7 +90,7 @@ export function keyspace(
   entries: readonly (readonly [RawKey, Stored])[],
   range: KeyRange | undefined,
 ): Keyspace {
-  const keys = keyspaceOf({ entries: packedMap(), due: orderedMap(), bytes: 0, mortal: 0 }, range)
+  const keys = keyspaceOf({ entries: packedMap(), bytes: 0, mortal: 0 }, range)
   for (const [key, stored] of entries) keys.place(key, stored)
   return keys
 }
@@ -86,28 +101,20 @@ export function keyspaceOf(parts: KeyspaceParts, range: KeyRange | undefined): K
 }
 
 class Space implements Keyspace {
-  readonly entries: OrderedMap<Stored>
-  readonly #due: OrderedMap<true>
+  readonly entries: EntryMap
+  readonly #due: ExpiryIndex
   #bytes: number
   #mortal: number
-  #range: KeyRange | undefined
 
   constructor({ entries, due, bytes, mortal }: KeyspaceParts, range: KeyRange | undefined) {
     this.entries = entries
-    this.#due = due
+    this.#due = due ?? expiriesInMemory(entries, range)
     this.#bytes = bytes
     this.#mortal = mortal
-    this.#range = range
   }
 
   serve(range: KeyRange | undefined): void {
-    this.#range = range
-    this.#due.clear()
-    if (this.#mortal === 0 || range === undefined) return
-    this.entries.scan(range.start, range.end, (key, { expiresMs }) => {
-      if (expiresMs > 0) this.#due.set(dueKey(expiresMs, key), true)
-      return true
-    })
+    this.#due.serve(range, this.#mortal)
   }
 
   place(key: RawKey, stored: Stored | undefined): void {
@@ -127,25 +134,18 @@ class Space implements Keyspace {
   }
 
   get nextExpiryMs(): number {
-    let next = Number.POSITIVE_INFINITY
-    this.#due.scan('', undefined, (due) => {
-      next = dueTime(due)
-      return false
-    })
-    return next
+    return this.#due.nextMs
   }
 
   dueBy(timeMs: number, max: number): number {
-    let count = 0
-    this.#due.scan('', dueKey(timeMs + 1, ''), () => ++count <= max)
-    return Math.min(count, max)
+    return this.#due.countBy(timeMs, max)
   }
 
   get(key: RawKey): Stored | undefined {
     return this.entries.get(key)
   }
 
-  capture(): CapturedView<Stored> {
+  capture(): CapturedEntries {
     return this.entries.capture()
   }
 
@@ -176,9 +176,7 @@ class Space implements Keyspace {
   }
 
   expire(timeMs: number, revision: number, max: number, changes: Change[]): void {
-    const due: RawKey[] = []
-    this.#due.scan('', dueKey(timeMs + 1, ''), (key) => due.push(key.slice(TIME_BYTES)) < max)
-    for (const key of due) this.#commit(key, undefined, revision, changes)
+    for (const key of this.#due.keysBy(timeMs, max)) this.#commit(key, undefined, revision, changes)
   }
 
   #holds(comparison: Comparison): boolean {
@@ -248,14 +246,14 @@ class Space implements Keyspace {
       this.#bytes -= key.length + valueLength(before)
       if (before.expiresMs > 0) {
         this.#mortal--
-        this.#due.delete(dueKey(before.expiresMs, key))
+        this.#due.remove(before.expiresMs, key)
       }
     }
     if (stored !== undefined) {
       this.#bytes += key.length + valueLength(stored)
       if (stored.expiresMs > 0) {
         this.#mortal++
-        if (holds(this.#range, key)) this.#due.set(dueKey(stored.expiresMs, key), true)
+        this.#due.add(stored.expiresMs, key)
       }
     }
     return before
@@ -294,20 +292,4 @@ function digits(value: number): Uint8Array {
   const bytes = new Uint8Array(text.length)
   for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at)
   return bytes
-}
-
-function dueKey(timeMs: number, key: RawKey): string {
-  let head = ''
-  let rest = timeMs
-  for (let at = 0; at < TIME_BYTES; at++) {
-    head = String.fromCharCode(rest % 256) + head
-    rest = Math.floor(rest / 256)
-  }
-  return head + key
-}
-
-function dueTime(due: string): number {
-  let time = 0
-  for (let at = 0; at < TIME_BYTES; at++) time = time * 256 + due.charCodeAt(at)
-  return time
 }

@@ -42,7 +42,7 @@ export class Marks {
   }
 
   /** The state at a revision, which is kept no longer; `undefined`: it was not kept. */
-  take(revision: number): Iterable<Uint8Array> | undefined {
+  take(revision: number): CapturedBlocks | undefined {
     const state = this.#states.get(revision)
     this.#states.delete(revision)
     // The newest, so that later comparisons do not prolong the time of an abandoned one.

@@ -1,57 +1,31 @@
 // An ordered map that can be captured in constant time: a B+tree whose nodes are copied only when
-// they belong to a capture. A snapshot is therefore consistent while commands are applied. Nodes that
-// were written to disk are pages: they never change, and their parents refer to them by number.
+// they belong to a capture. A snapshot is therefore consistent while commands are applied.
 import { assert } from '@quorate/core'
 
 const NODE_MAX = 64
 const MERGE_MAX = 48
 const MERGE_BELOW = 16
 
-/** The number of a page, from 1. */
-export type PageId = number
-
 /** A node with entries. */
-export interface Leaf<V> {
+interface Leaf<V> {
   readonly leaf: true
-  /** The tree that may change it, or its number once it is a page. */
-  owner: object | PageId
+  /** The tree that may change it. */
+  readonly owner: object
   readonly keys: string[]
   readonly values: V[]
 }
 
 /** A node above others. */
-export interface Branch<V> {
+interface Branch<V> {
   readonly leaf: false
-  /** The tree that may change it, or its number once it is a page. */
-  owner: object | PageId
+  /** The tree that may change it. */
+  readonly owner: object
   /** `keys[i]` is the smallest key that can be below `children[i + 1]`. */
   readonly keys: string[]
-  readonly children: (TreeNode<V> | PageId)[]
+  readonly children: TreeNode<V>[]
 }
 
-export type TreeNode<V> = Leaf<V> | Branch<V>
-
-/** Where the nodes of a tree are that are not in memory. */
-export interface Pages<V> {
-  /** Reads a page. */
-  read(id: PageId): TreeNode<V>
-  /** Makes a page of a node whose children are pages. */
-  write(node: TreeNode<V>): PageId
-  /** A page is no longer part of the tree. */
-  free(id: PageId, node: TreeNode<V>): void
-  /** The value of a key has changed; `undefined`: none. */
-  changed(key: string, before: V | undefined, after: V | undefined): void
-  /** Keeps all pages that are part of the tree now, until the result is called. */
-  hold(): () => void
-}
-
-/** A tree on disk. */
-export interface SavedTree {
-  /** Its root; 0 for a new tree. */
-  readonly root: PageId
-  /** How many entries it has. */
-  readonly size: number
-}
+type TreeNode<V> = Leaf<V> | Branch<V>
 
 /** Called by a scan for each entry; `false` ends the scan. */
 export type Visit<V> = (key: string, value: V) => boolean
@@ -70,7 +44,7 @@ export interface OrderedView<V> {
 
 /** A map as it was at one time. */
 export interface CapturedView<V> extends OrderedView<V> {
-  /** Ends its use, so that its pages can be deleted. */
+  /** Ends its use. */
   readonly release: () => void
 }
 
@@ -86,15 +60,9 @@ export interface OrderedMap<V> extends OrderedView<V> {
   clear(): void
 }
 
-/** An {@link OrderedMap} that keeps only its changed nodes in memory. */
-export interface PagedMap<V> extends OrderedMap<V> {
-  /** Makes pages of all changed nodes. */
-  save(): SavedTree
-}
-
 /** Makes an ordered map, from entries in strictly ascending order where some are given. */
 export function orderedMap<V>(entries: Iterable<readonly [string, V]> = []): OrderedMap<V> {
-  const tree = new Tree<V>(emptyLeaf(), 0, NO_PAGES as Pages<V>)
+  const tree = new Tree<V>(emptyLeaf(), 0)
   let last: string | undefined
   for (const [key, value] of entries) {
     assert(last === undefined || last < key, 'entries to load are in ascending order')
@@ -104,24 +72,7 @@ export function orderedMap<V>(entries: Iterable<readonly [string, V]> = []): Ord
   return tree
 }
 
-/** Opens an ordered map on pages. */
-export function pagedMap<V>(pages: Pages<V>, { root, size }: SavedTree): PagedMap<V> {
-  return new Tree(root === 0 ? emptyLeaf() : pages.read(root), size, pages)
-}
-
 const ignore = (): void => {}
-
-function noPage(): never {
-  throw new TypeError('a map in memory has no pages')
-}
-
-const NO_PAGES: Pages<unknown> = {
-  read: noPage,
-  write: noPage,
-  free: noPage,
-  changed: ignore,
-  hold: () => ignore,
-}
 
 function emptyLeaf<V>(): Leaf<V> {
   return { leaf: true, owner: {}, keys: [], values: [] }
@@ -130,12 +81,10 @@ function emptyLeaf<V>(): Leaf<V> {
 class View<V> implements OrderedView<V> {
   protected root: TreeNode<V>
   protected count: number
-  protected readonly pages: Pages<V>
 
-  constructor(root: TreeNode<V>, count: number, pages: Pages<V>) {
+  constructor(root: TreeNode<V>, count: number) {
     this.root = root
     this.count = count
-    this.pages = pages
   }
 
   get size(): number {
@@ -144,60 +93,33 @@ class View<V> implements OrderedView<V> {
 
   get(key: string): V | undefined {
     let node = this.root
-    while (!node.leaf) node = child(this.pages, node, childAt(node, key))
+    while (!node.leaf) node = child(node, childAt(node, key))
     const at = lowerBound(node.keys, key)
     return node.keys[at] === key ? node.values[at] : undefined
   }
 
   scan(from: string, to: string | undefined, visit: Visit<V>): void {
-    ascend(this.pages, this.root, from, to, visit)
+    ascend(this.root, from, to, visit)
   }
 
   scanReverse(from: string, to: string | undefined, visit: Visit<V>): void {
-    descend(this.pages, this.root, from, to, visit)
+    descend(this.root, from, to, visit)
   }
 }
 
-class Tree<V> extends View<V> implements PagedMap<V> {
+class Tree<V> extends View<V> implements OrderedMap<V> {
   #owner: object = {}
   #before: V | undefined
 
   capture(): CapturedView<V> {
     this.#owner = {}
-    const view = new View(this.root, this.count, this.pages)
-    return Object.assign(view, { release: this.pages.hold() })
-  }
-
-  save(): SavedTree {
-    return { root: this.#save(this.root), size: this.count }
-  }
-
-  /** Captures that share a node stay valid: they hold every page that is freed after they were made. */
-  #save(node: TreeNode<V> | PageId): PageId {
-    if (typeof node === 'number') return node
-    if (typeof node.owner === 'number') return node.owner
-    if (!node.leaf) {
-      for (const [at, below] of node.children.entries()) node.children[at] = this.#save(below)
-    }
-    node.owner = this.pages.write(node)
-    return node.owner
+    const view = new View(this.root, this.count)
+    return Object.assign(view, { release: ignore })
   }
 
   clear(): void {
-    this.#discardAll(this.root)
     this.root = emptyLeaf()
     this.count = 0
-  }
-
-  #discardAll(node: TreeNode<V>): void {
-    this.#discard(node)
-    if (node.leaf) {
-      node.keys.forEach((key, at) => this.pages.changed(key, node.values[at], undefined))
-    } else for (const at of node.children.keys()) this.#discardAll(child(this.pages, node, at))
-  }
-
-  #discard(node: TreeNode<V>): void {
-    if (typeof node.owner === 'number') this.pages.free(node.owner, node)
   }
 
   set(key: string, value: V): V | undefined {
@@ -209,7 +131,6 @@ class Tree<V> extends View<V> implements PagedMap<V> {
         ? root
         : { leaf: false, owner: this.#owner, keys: [right.key], children: [root, right.node] }
     if (this.#before === undefined) this.count++
-    this.pages.changed(key, this.#before, value)
     return this.#before
   }
 
@@ -219,19 +140,16 @@ class Tree<V> extends View<V> implements PagedMap<V> {
     let root = this.#own(this.root)
     this.#remove(root, key)
     while (!root.leaf && root.children.length === 1) {
-      this.#discard(root)
-      root = child(this.pages, root, 0)
+      root = child(root, 0)
     }
     this.root = root
     this.count--
-    this.pages.changed(key, this.#before, undefined)
     return this.#before
   }
 
   /** The node itself where no capture can see it, otherwise a copy. */
   #own<N extends TreeNode<V>>(node: N): N {
     if (node.owner === this.#owner) return node
-    this.#discard(node)
     const copy: TreeNode<V> = node.leaf
       ? { leaf: true, owner: this.#owner, keys: [...node.keys], values: [...node.values] }
       : { leaf: false, owner: this.#owner, keys: [...node.keys], children: [...node.children] }
@@ -239,7 +157,7 @@ class Tree<V> extends View<V> implements PagedMap<V> {
   }
 
   #ownChild(branch: Branch<V>, at: number): TreeNode<V> {
-    const owned = this.#own(child(this.pages, branch, at))
+    const owned = this.#own(child(branch, at))
     branch.children[at] = owned
     return owned
   }
@@ -301,7 +219,7 @@ class Tree<V> extends View<V> implements PagedMap<V> {
   #mergeAround(parent: Branch<V>, at: number): void {
     const left = at > 0 ? at - 1 : at
     if (parent.children.length < 2) return
-    const [first, second] = [child(this.pages, parent, left), child(this.pages, parent, left + 1)]
+    const [first, second] = [child(parent, left), child(parent, left + 1)]
     if (weight(first) + weight(second) > MERGE_MAX) return
     const target = this.#ownChild(parent, left)
     if (target.leaf && second.leaf) {
@@ -311,7 +229,6 @@ class Tree<V> extends View<V> implements PagedMap<V> {
       target.keys.push(parent.keys[left] as string, ...second.keys)
       target.children.push(...second.children)
     }
-    this.#discard(second)
     parent.keys.splice(left, 1)
     parent.children.splice(left + 1, 1)
   }
@@ -322,9 +239,8 @@ interface Split<V> {
   readonly node: TreeNode<V>
 }
 
-function child<V>(pages: Pages<V>, branch: Branch<V>, at: number): TreeNode<V> {
-  const below = branch.children[at] as TreeNode<V> | PageId
-  return typeof below === 'number' ? pages.read(below) : below
+function child<V>(branch: Branch<V>, at: number): TreeNode<V> {
+  return branch.children[at] as TreeNode<V>
 }
 
 function weight<V>(node: TreeNode<V>): number {
@@ -350,7 +266,6 @@ function childAt<V>(branch: Branch<V>, key: string): number {
 }
 
 function ascend<V>(
-  pages: Pages<V>,
   node: TreeNode<V>,
   from: string,
   to: string | undefined,
@@ -359,7 +274,7 @@ function ascend<V>(
   if (!node.leaf) {
     for (let at = childAt(node, from); at < node.children.length; at++) {
       if (at > 0 && to !== undefined && (node.keys[at - 1] as string) >= to) return false
-      if (!ascend(pages, child(pages, node, at), from, to, visit)) return false
+      if (!ascend(child(node, at), from, to, visit)) return false
     }
     return true
   }
@@ -372,7 +287,6 @@ function ascend<V>(
 }
 
 function descend<V>(
-  pages: Pages<V>,
   node: TreeNode<V>,
   from: string,
   to: string | undefined,
@@ -381,7 +295,7 @@ function descend<V>(
   if (!node.leaf) {
     const last = to === undefined ? node.children.length - 1 : childAt(node, to)
     for (let at = last; at >= 0; at--) {
-      if (!descend(pages, child(pages, node, at), from, to, visit)) return false
+      if (!descend(child(node, at), from, to, visit)) return false
       if (at > 0 && (node.keys[at - 1] as string) <= from) return false
     }
     return true

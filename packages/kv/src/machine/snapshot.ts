@@ -1,6 +1,6 @@
 // A shard's state as a stream of checksummed blocks, created while commands are applied, and
 // verified completely before it is used.
-import { ByteReader, ByteWriter, QuorateError, crc32c } from '@quorate/core'
+import { ByteReader, ByteWriter, QuorateError, assert, crc32c } from '@quorate/core'
 import { rawKey, rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
@@ -9,11 +9,9 @@ import { ALL_KEYS } from './key-range.ts'
 import type { KeyRange } from './key-range.ts'
 import { isPlain, ownership, readOwnership, writeOwnership } from './ownership.ts'
 import type { OwnershipState } from './ownership.ts'
-import type { Keyspace } from './keyspace.ts'
-import type { CapturedView, OrderedView } from './ordered-map.ts'
+import type { CapturedEntries, Keyspace } from './keyspace.ts'
 import type { HistoryPage } from './packed-history.ts'
 import type { SessionRecord } from './sessions.ts'
-import type { Stored } from './stored.ts'
 
 const MAGIC = 0x31564b51 // "QKV1"
 const BLOCK_TARGET = 65_536
@@ -54,14 +52,14 @@ export interface ShardState<Entries> extends SnapshotHeader {
   readonly history?: Iterable<HistoryPage> | undefined
 }
 
-/** The blocks of a captured state, to be read once. */
-export interface CapturedBlocks extends Iterable<Uint8Array> {
+/** The blocks of a captured state, to be read once. A state on disk must be read asynchronously. */
+export interface CapturedBlocks extends Iterable<Uint8Array>, AsyncIterable<Uint8Array> {
   /** Ends their use; the end of the iteration does so too. */
   readonly release: () => void
 }
 
 /** The blocks of a captured state, which is released once they are read. */
-export function capturedBlocks(state: ShardState<CapturedView<Stored>>): CapturedBlocks {
+export function capturedBlocks(state: ShardState<CapturedEntries>): CapturedBlocks {
   const { release } = state.entries
   return {
     release,
@@ -72,11 +70,33 @@ export function capturedBlocks(state: ShardState<CapturedView<Stored>>): Capture
         release()
       }
     },
+    async *[Symbol.asyncIterator]() {
+      try {
+        for (const step of encodingSteps(state)) {
+          if ('then' in step) await step
+          else yield step
+        }
+      } finally {
+        release()
+      }
+    },
   }
 }
 
-/** The blocks of a state that does not change. */
-export function* encodeSnapshot(state: ShardState<OrderedView<Stored>>): Generator<Uint8Array> {
+type ScannedEntries = Omit<CapturedEntries, 'release'>
+
+/** A block, or a scan that must end before the next step. */
+type EncodingStep = Uint8Array | Promise<void>
+
+/** The blocks of a state in memory that does not change. */
+export function* encodeSnapshot(state: ShardState<ScannedEntries>): Generator<Uint8Array> {
+  for (const step of encodingSteps(state)) {
+    assert(!('then' in step), 'a state on disk is read asynchronously')
+    yield step
+  }
+}
+
+function* encodingSteps(state: ShardState<ScannedEntries>): Generator<EncodingStep> {
   const header = new ByteWriter(64)
   header.uint32(MAGIC)
   for (const field of [state.shard, state.epoch, state.timeMs, state.revision]) header.varint(field)
@@ -97,13 +117,13 @@ export function* encodeSnapshot(state: ShardState<OrderedView<Stored>>): Generat
   yield block(END, end)
 }
 
-function* encodeEntries(entries: OrderedView<Stored>): Generator<Uint8Array> {
+function* encodeEntries(entries: ScannedEntries): Generator<EncodingStep> {
   const writer = new ByteWriter(BLOCK_TARGET)
   let from: RawKey | undefined = ''
   while (from !== undefined) {
     let next: RawKey | undefined
     writer.reset()
-    entries.scan(from, undefined, (key, stored) => {
+    const scanning = entries.scan(from, undefined, (key, stored) => {
       if (writer.length >= BLOCK_TARGET) {
         next = key
         return false
@@ -114,6 +134,7 @@ function* encodeEntries(entries: OrderedView<Stored>): Generator<Uint8Array> {
       writer.bytes(stored.value)
       return true
     })
+    if (scanning !== undefined) yield scanning
     if (writer.length > 0) yield block(ENTRIES, writer)
     from = next
   }

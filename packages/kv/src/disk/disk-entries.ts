@@ -1,0 +1,195 @@
+// The entries of a shard as rows of a table: version, expiry time, and the value or the number of a long value.
+import { ByteReader, ByteWriter, QuorateError, assert } from '@quorate/core'
+import type { RawKey } from '../key.ts'
+import { holds } from '../machine/key-range.ts'
+import type { KeyRange } from '../machine/key-range.ts'
+import type { CapturedEntries, EntryMap } from '../machine/keyspace.ts'
+import type { OrderedView, Visit } from '../machine/ordered-map.ts'
+import { StoredOnDisk, valueLength } from '../machine/stored.ts'
+import type { Stored, ValueRecords } from '../machine/stored.ts'
+import type { CachedEntries, EntryCache } from './entry-cache.ts'
+import type { LongValues } from './long-values.ts'
+import type { Table, TablePage } from './table.ts'
+import { READ_ROWS_MAX, TableWindow } from './table-window.ts'
+import type { WindowOptions } from './table-window.ts'
+
+/** A longer value has a record of its own. Part of the format. */
+const INLINE_BYTES_MAX = 512
+/** The memory of a cached entry besides its key and value, roughly. */
+const CACHED_BYTES = 400
+
+const writer = new ByteWriter(1_024)
+
+/** The entries of a generation. They can be scanned only within {@link DiskEntries.withRange}, or once captured. */
+export class DiskEntries implements EntryMap {
+  size: number
+  /** Set while a restore adds keys, all of which are new: `set` then does not look for a previous entry. */
+  isFilling = false
+  /** Called when an entry is replaced or deleted. */
+  onReplaced: ((key: RawKey, before: Stored) => void) | undefined
+  readonly table: Table
+  readonly values: LongValues
+  readonly #cache: EntryCache
+  readonly #cached: CachedEntries
+  #loaded: { readonly window: TableWindow; isExhausted: boolean } | undefined
+
+  constructor(table: Table, values: LongValues, cache: EntryCache, size: number) {
+    this.table = table
+    this.values = values
+    this.#cache = cache
+    this.#cached = cache.join()
+    this.size = size
+  }
+
+  get(key: RawKey): Stored | undefined {
+    const stored = this.#find(key)
+    if (this.#cached.young.has(key)) return stored
+    const bytes = stored instanceof StoredOnDisk ? 0 : valueLength(stored)
+    this.#cache.add(this.#cached, key, stored ?? null, CACHED_BYTES + key.length + bytes)
+    return stored
+  }
+
+  set(key: RawKey, stored: Stored): Stored | undefined {
+    const before = this.isFilling ? undefined : this.#replace(key, stored)
+    const length = valueLength(stored)
+    writer.reset()
+    writer.varint(stored.version)
+    writer.varint(stored.expiresMs)
+    writer.varint(length)
+    if (length <= INLINE_BYTES_MAX) writer.raw(stored.value)
+    else writer.varint(stored instanceof StoredOnDisk ? stored.id : this.values.add(stored.value))
+    this.table.set(key, writer.view(), before !== undefined)
+    if (before === undefined) this.size++
+    return before
+  }
+
+  delete(key: RawKey): Stored | undefined {
+    const before = this.#replace(key, undefined)
+    if (before === undefined) return undefined
+    this.table.set(key, undefined, true)
+    this.size--
+    return before
+  }
+
+  /**
+   * Loads `count` entries of a range and calls `use`, which may scan that range. If the scan needs more entries, the
+   * result is discarded and `use` is called again with twice as many.
+   */
+  async withRange<T>(options: WindowOptions, count: number, use: () => T): Promise<T> {
+    const window = new TableWindow(this.table, options)
+    try {
+      for (let wanted = count; ; wanted *= 2) {
+        await window.load(wanted)
+        const loaded = (this.#loaded = { window, isExhausted: false })
+        const result = use()
+        this.#loaded = undefined
+        if (!loaded.isExhausted || window.rest === undefined) return result
+      }
+    } finally {
+      window.close()
+    }
+  }
+
+  scan(from: RawKey, to: RawKey | undefined, visit: Visit<Stored>): void {
+    this.#scan('scan', { start: from, end: to }, visit)
+  }
+
+  scanReverse(from: RawKey, to: RawKey | undefined, visit: Visit<Stored>): void {
+    this.#scan('scanReverse', { start: from, end: to }, visit)
+  }
+
+  capture(): CapturedEntries {
+    const { read, snapshot } = this.table.capture()
+    const values = this.values.capture(snapshot)
+    // A scan usually continues in the page where the previous one has stopped.
+    let last: { readonly page: TablePage; readonly range: KeyRange } | undefined
+    let scans = 0
+    let isReleased = false
+    const closeIfUnused = (): void => {
+      if (isReleased && scans === 0) void snapshot.close()
+    }
+    const pageFrom = async (start: RawKey): Promise<TablePage> => {
+      if (last !== undefined && holds(last.range, start)) return last.page
+      const page = await read({ start, end: undefined }, false, READ_ROWS_MAX)
+      last = { page, range: { start, end: page.rest?.start } }
+      return page
+    }
+    return {
+      size: this.size,
+      async scan(from, end, visit) {
+        if (isReleased)
+          throw new QuorateError('COMPACTED', 'the state of the shard is no longer held')
+        scans++
+        try {
+          for (let start = from; end === undefined || start < end;) {
+            const { rows, rest } = await pageFrom(start)
+            if (!visitRows(rows, 'scan', { start, end }, values, visit) || rest === undefined)
+              return
+            start = rest.start
+          }
+        } finally {
+          scans--
+          closeIfUnused()
+        }
+      },
+      release() {
+        isReleased = true
+        closeIfUnused()
+      },
+    }
+  }
+
+  /** Frees its part of the cache. */
+  close(): void {
+    this.#cache.leave(this.#cached)
+  }
+
+  #scan(direction: Direction, range: KeyRange, visit: Visit<Stored>): void {
+    const loaded = this.#loaded
+    assert(loaded !== undefined, 'a range on disk is loaded before it is scanned')
+    loaded.isExhausted = visitRows(loaded.window.rows, direction, range, this.values, visit)
+  }
+
+  #find(key: RawKey): Stored | undefined {
+    const { young, old } = this.#cached
+    const cached = young.has(key) ? young.get(key) : old.get(key)
+    if (cached !== undefined) return cached ?? undefined
+    const row = this.table.get(key)
+    return row && decode(row, this.values)
+  }
+
+  #replace(key: RawKey, after: Stored | undefined): Stored | undefined {
+    const before = this.#find(key)
+    this.#cached.young.delete(key)
+    this.#cached.old.delete(key)
+    if (before !== undefined) this.onReplaced?.(key, before)
+    // A new TTL keeps the record of the value.
+    if (before instanceof StoredOnDisk && !(after instanceof StoredOnDisk)) {
+      this.values.free(before.id, before.length)
+    }
+    return before
+  }
+}
+
+type Direction = 'scan' | 'scanReverse'
+
+/** Returns whether `visit` wants more entries. */
+function visitRows(
+  rows: OrderedView<Uint8Array>,
+  direction: Direction,
+  { start, end }: KeyRange,
+  values: ValueRecords,
+  visit: Visit<Stored>,
+): boolean {
+  let wantsMore = true
+  rows[direction](start, end, (key, row) => (wantsMore = visit(key, decode(row, values))))
+  return wantsMore
+}
+
+function decode(row: Uint8Array, values: ValueRecords): Stored {
+  const reader = new ByteReader(row)
+  const [version, expiresMs, length] = [reader.varint(), reader.varint(), reader.varint()]
+  return length <= INLINE_BYTES_MAX
+    ? { value: reader.raw(length), version, expiresMs }
+    : new StoredOnDisk(values, reader.varint(), length, version, expiresMs)
+}

@@ -1,0 +1,53 @@
+// The memory that all shards of a store share: recently read entries, and changes that are not written yet.
+import type { RawKey } from '../key.ts'
+import type { Stored } from '../machine/stored.ts'
+
+/** The cached entries of one shard; `null`: the key is absent. */
+export interface CachedEntries {
+  /** Used since the last turn of the cache. */
+  young: Map<RawKey, Stored | null>
+  /** Used before it; the next turn drops them. */
+  old: Map<RawKey, Stored | null>
+}
+
+/** Keeps entries in two generations, which needs no work for an entry that is read repeatedly. */
+export class EntryCache {
+  /** How many shards share it. */
+  shards = 0
+  readonly #bytesMax: number
+  readonly #members = new Set<CachedEntries>()
+  #youngBytes = 0
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax
+  }
+
+  /** The changes of one shard are written at this size. As much again may be in flight. */
+  get changedBytesMax(): number {
+    return this.#bytesMax / 4 / Math.max(1, this.shards)
+  }
+
+  /** Registers a shard. */
+  join(): CachedEntries {
+    const entries: CachedEntries = { young: new Map(), old: new Map() }
+    this.#members.add(entries)
+    return entries
+  }
+
+  /** Drops the entries of a shard, and accepts no more. */
+  leave(entries: CachedEntries): void {
+    this.#members.delete(entries)
+    entries.young.clear()
+    entries.old.clear()
+  }
+
+  /** Keeps an entry that takes so many bytes of memory. */
+  add(entries: CachedEntries, key: RawKey, stored: Stored | null, bytes: number): void {
+    if (!this.#members.has(entries)) return
+    entries.young.set(key, stored)
+    this.#youngBytes += bytes
+    if (this.#youngBytes <= this.#bytesMax / 4) return
+    this.#youngBytes = 0
+    for (const member of this.#members) [member.old, member.young] = [member.young, new Map()]
+  }
+}

@@ -1,0 +1,67 @@
+// Keys as printable ASCII, in ascending or descending order. Database keys are strings, and `getSync` of
+// classic-level 3.0 can truncate a key at a multi-byte character.
+import type { RawKey } from '../key.ts'
+import type { KeyRange } from '../machine/key-range.ts'
+
+/** Encoded keys consist of the characters 0x22 to 0x7d. Subtraction from this sum reverses their order. */
+const MIRROR_SUM = 0x22 + 0x7d
+const UNSAFE = /[^#-|]/g
+const ESCAPED = /["}](..)/g
+
+/** An order in which keys are stored. */
+export interface KeyOrder {
+  /** The database key of a key. */
+  encode(key: RawKey): string
+  /** The inverse of `encode`. */
+  decode(encoded: string): RawKey
+  /** The database keys of a range. */
+  bounds(range: KeyRange): readonly [gte: string, lt: string]
+}
+
+/** Keys under a prefix, in ascending order. */
+export function ascending(prefix: string): KeyOrder {
+  const encode = (key: RawKey): string => prefix + escaped(key)
+  return {
+    encode,
+    decode: (encoded) => unescaped(encoded.slice(prefix.length)),
+    bounds: ({ start, end }) => [encode(start), end === undefined ? `${prefix}~` : encode(end)],
+  }
+}
+
+/** Keys under a prefix, in descending order. */
+export function descending(prefix: string): KeyOrder {
+  // The terminator puts a key after all keys that begin with it.
+  const encode = (key: RawKey): string => `${prefix}${mirrored(escaped(key))}~`
+  return {
+    encode,
+    decode: (encoded) => unescaped(mirrored(encoded.slice(prefix.length, -1))),
+    bounds: ({ start, end }) => [
+      end === undefined ? prefix : `${encode(end)}~`,
+      `${encode(start)}~`,
+    ],
+  }
+}
+
+/** A number as a short string that sorts like the number, and after every hexadecimal digit. */
+export function sortable(number: number): string {
+  const digits = number.toString(36)
+  return (15 + digits.length).toString(36) + digits
+}
+
+function escaped(key: RawKey): string {
+  return key.replace(UNSAFE, escapeByte)
+}
+
+function escapeByte(byte: string): string {
+  return (byte < '#' ? '"' : '}') + byte.charCodeAt(0).toString(16).padStart(2, '0')
+}
+
+function unescaped(text: string): RawKey {
+  return text.replace(ESCAPED, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)))
+}
+
+function mirrored(text: string): string {
+  const codes: number[] = []
+  for (let at = 0; at < text.length; at++) codes.push(MIRROR_SUM - text.charCodeAt(at))
+  return String.fromCharCode.apply(null, codes)
+}

@@ -1,0 +1,61 @@
+// Reads a shard in the format of release 0.1.0, B+tree pages in numbered records, for its migration.
+import { ByteReader } from '@quorate/core'
+import type { LogIndex } from '@quorate/core'
+import { rawKey } from '../key.ts'
+import type { RawKey } from '../key.ts'
+import type { HistoryPage } from '../machine/packed-history.ts'
+import type { Stored } from '../machine/stored.ts'
+import type { Records } from './records.ts'
+
+/** A longer value has a record of its own. */
+const INLINE_BYTES_MAX = 64
+
+/** A shard in the page format. */
+export interface PagedState {
+  /** The last log entry that it contains. */
+  readonly index: LogIndex
+  /** Its entries in ascending order, read as they are iterated. */
+  readonly entries: Iterable<readonly [RawKey, Stored]>
+  readonly history: readonly HistoryPage[]
+  /** Everything else, as a snapshot without entries. */
+  readonly rest: Uint8Array
+}
+
+/** Reads a root after its format byte. */
+export function readPagedState(records: Records, root: ByteReader): PagedState {
+  const read = (id: number): Uint8Array =>
+    records.read(records.prefix + id.toString(16).padStart(12, '0'))
+  const skip = (fields: number): void => {
+    for (let left = fields; left > 0; left--) root.varint()
+  }
+  // The next record number, the end of a replaced state, and the lists of freed records.
+  skip(2)
+  skip(root.count(1))
+  const index = root.varint()
+  const entries = entriesOf(read(root.varint()), read)
+  // Counters and the expiry tree follow from the entries.
+  skip(5)
+  const history = Array.from({ length: root.count(4) }, () => {
+    const [after, last, changes] = [root.varint(), root.varint(), root.varint()]
+    return { after, last, changes, bytes: read(root.varint()), oldBytes: 0 }
+  })
+  return { index, entries, history, rest: root.raw(root.remaining) }
+}
+
+function* entriesOf(
+  bytes: Uint8Array,
+  read: (id: number) => Uint8Array,
+): Generator<readonly [RawKey, Stored]> {
+  const page = new ByteReader(bytes)
+  const isLeaf = page.uint8() === 1
+  const keys = Array.from({ length: page.count(1) }, () => rawKey(page.bytes()))
+  if (!isLeaf) {
+    for (let child = 0; child <= keys.length; child++) yield* entriesOf(read(page.varint()), read)
+    return
+  }
+  for (const key of keys) {
+    const [version, expiresMs, length] = [page.varint(), page.varint(), page.varint()]
+    const value = length <= INLINE_BYTES_MAX ? page.raw(length) : read(page.varint())
+    yield [key, { value, version, expiresMs }]
+  }
+}
