@@ -1,7 +1,7 @@
 // States of shards for backups: each is kept as it was at one position of the log, while the shard
 // continues. Nothing is copied; only overwritten values are kept.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
-import type { Clock } from '@quorate/core'
+import type { Clock, MaybePromise } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { kvLimits } from '../limits.ts'
 import { prefixEnd, rawKey, rawKeyBytes } from '../key.ts'
@@ -57,12 +57,12 @@ class Captures {
   }
 
   /** A page of a state, which is released with the last page. */
-  async page(
+  page(
     id: number,
     from: RawKey,
     to: RawKey | undefined,
     bytesMax: number,
-  ): Promise<Uint8Array> {
+  ): MaybePromise<Uint8Array> {
     const held = this.#held.get(id)
     if (held === undefined) {
       throw new QuorateError('COMPACTED', 'the state of the shard is no longer held')
@@ -70,7 +70,7 @@ class Captures {
     held.usedMs = this.#clock.now()
     const writer = new ByteWriter(65_536)
     let more = false
-    await held.entries.scan(from, to, (key, { value, expiresMs }) => {
+    const scanning = held.entries.scan(from, to, (key, { value, expiresMs }) => {
       const ttlMs = expiresMs === 0 ? 0 : expiresMs - held.timeMs
       // It is gone already, but for the command that removes it.
       if (ttlMs < 0 || (ttlMs === 0 && expiresMs > 0)) return true
@@ -81,9 +81,12 @@ class Captures {
       writeEntry(writer, { key: rawKeyBytes(key), value, ttlMs })
       return true
     })
-    writer.uint8(more ? 1 : 0)
-    if (!more) this.#release(id)
-    return writer.finish()
+    const finish = (): Uint8Array => {
+      writer.uint8(more ? 1 : 0)
+      if (!more) this.#release(id)
+      return writer.finish()
+    }
+    return scanning === undefined ? finish() : scanning.then(finish)
   }
 
   #dropIdle(): void {
@@ -151,7 +154,7 @@ export function heldPage(
   machine: ShardMachine | undefined,
   request: CaptureRequest & { readonly op: 'captured' },
   bytesMax: number = PAGE_BYTES,
-): Promise<Uint8Array> {
+): MaybePromise<Uint8Array> {
   const held = machine && captures.get(machine)
   if (held === undefined)
     throw new QuorateError('COMPACTED', 'the host holds no state of the shard')

@@ -270,7 +270,7 @@ class Shard {
   }
 
   page(capture: number, range: { start: string; end?: string } = { start: '' }): Uint8Array {
-    return heldPage(this.log.machine, { op: 'captured', shard: 0, capture, range })
+    return heldPage(this.log.machine, { op: 'captured', shard: 0, capture, range }) as Uint8Array
   }
 
   async backup(options: RestoreOptions = {}): Promise<Uint8Array[]> {

@@ -1,9 +1,11 @@
 // A shard on disk takes bounded memory for its writes, and gives the space of replaced records back.
 import { createRandom } from '@quorate/core'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { encodeCommand } from '../../src/machine/command.ts'
 import type { Op } from '../../src/machine/command.ts'
 import { Twins, received } from '../support/disk-shard.ts'
+import { eventually } from '../support/eventually.ts'
+import { FakeDatabase } from '../support/fake-database.ts'
 import { put, remove } from '../support/machine.ts'
 
 const keyOf = (number: number): string => `key ${String(number).padStart(6, '0')}`
@@ -23,16 +25,12 @@ function batchesOf({ database }: Twins): number[] {
   return sizes
 }
 
-test('commands that are applied together do not change more pages than fit into memory', async () => {
-  const twins = await Twins.open({ cacheBytes: 400_000 })
-  for (let first = 0; first < 20_000; first += 4_000) {
-    await twins.run(each(4_000, (at) => put(keyOf(first + at), 'v')))
-  }
-  await twins.flush()
+test('commands that are applied together buffer no more changes than fit into memory', async () => {
+  const twins = await Twins.open({ cacheBytes: 14_000 })
   const sizes = batchesOf(twins)
   const { log } = twins
   const results: Uint8Array[] = []
-  // Each changes another page, and a dozen pages fit.
+  // About ten changes fit.
   const commands = Array.from({ length: 300 }, (_, at) => {
     const payload = log.command(1, 100 + at, [put(keyOf(at * 64), 'w')])
     results.push(log.raw(payload))
@@ -43,38 +41,58 @@ test('commands that are applied together do not change more pages than fit into 
   await twins.shard.close()
   expect(Math.max(...sizes)).toBeLessThan(30)
   await twins.crash()
-  twins.expectEqual()
+  await twins.expectEqual()
 })
 
-test('a restore of keys with lifetimes deletes the pages that it replaces as it goes', async () => {
+test('a restore writes bounded batches, and keys expire in order beyond those loaded into memory', async () => {
   const twins = await Twins.open({ cacheBytes: 400_000 })
   const random = createRandom(1)
-  const value = 'v'.repeat(64)
-  for (let first = 0; first < 20_000; first += 4_000) {
-    const ops = each(4_000, (at) => put(keyOf(first + at), value, 1e6 + random.below(1e6)))
-    twins.log.run(1, first + 1, ops)
-  }
+  await twins.run(each(4_000, (at) => put(keyOf(at), 'v'.repeat(200), 1 + random.below(1_000))))
+  const sizes = batchesOf(twins)
   await twins.durable.restore(received(twins.log.machine.snapshot()))
-  const during = twins.records().length
   await twins.flush()
-  expect(during).toBeLessThan(twins.records().length * 1.5)
-  await twins.crash()
-  twins.expectEqual()
+  expect(Math.max(...sizes)).toBeLessThan(1_500)
+  for (let tick = 1; tick <= 16; tick++) {
+    const timeMs = twins.log.timeMs + 1_000 + tick
+    expect(twins.shard.dueBy(timeMs, 257)).toBe(twins.log.machine.dueBy(timeMs, 257))
+    await twins.apply(encodeCommand({ type: 'tick', shard: 0, epoch: 1, timeMs }))
+    if (tick === 6) await twins.crash()
+    if (tick % 5 === 0) await twins.expectEqual()
+  }
+  expect(twins.shard.info().keys).toBe(0)
 })
 
-test('records that a capture has held are deleted in batches of a bounded size', async () => {
-  const twins = await Twins.open({ cacheBytes: 1e9, history: { bytesMax: 0 } })
-  const ops = each(4_000, (at) => put(keyOf(at), 'v'.repeat(65)))
-  const { entries } = twins.shard.capture()
-  for (let round = 0; round < 11; round++) {
-    await twins.run(ops)
+test.each([2_000, 20_000])(
+  'a 64-byte put among %d keys gives the database less than 300 bytes',
+  async (keys) => {
+    const twins = await Twins.open({ cacheBytes: 400_000 })
+    const value = 'v'.repeat(54)
+    for (let first = 0; first < keys; first += 2_000)
+      await twins.run(each(2_000, (at) => put(keyOf(first + at), value)))
     await twins.flush()
-  }
+    const random = createRandom(1)
+    twins.database.writtenBytes = 0
+    for (let count = 0; count < 1_000; count++)
+      await twins.run([put(keyOf(random.below(keys)), value)])
+    await twins.flush()
+    expect(twins.database.writtenBytes / 1_000).toBeLessThan(300)
+  },
+)
+
+test('deletes request a compaction after the last capture is released, and again after a crash', async () => {
+  const twins = await Twins.open({ cacheBytes: 1e9, history: { bytesMax: 0 } })
+  const compactRange = vi.spyOn(FakeDatabase.prototype, 'compactRange')
+  onTestFinished(() => compactRange.mockRestore())
+  for (let at = 0; at < 5; at++) await twins.run([put(keyOf(at), 'v'.repeat(1_000_000))])
+  await twins.flush()
+  const { entries } = twins.shard.capture()
+  await twins.run(each(5, (at) => remove(keyOf(at))))
+  await twins.flush()
+  expect(compactRange).not.toHaveBeenCalled()
   entries.release()
-  const sizes = batchesOf(twins)
-  for (let round = 0; round < 3; round++) await twins.flush()
-  expect(Math.max(...sizes)).toBeLessThan(25_000)
-  expect(twins.records().length).toBeLessThan(4_100)
+  await eventually(() => compactRange.mock.calls.length === 1)
+  await twins.crash()
+  await eventually(() => compactRange.mock.calls.length === 2)
 })
 
 test('the last command before a pause gives the space of long values back', async () => {
@@ -85,7 +103,7 @@ test('the last command before a pause gives the space of long values back', asyn
   await Promise.resolve().then(() => twins.shard.close())
   expect(twins.records().length).toBeLessThan(5)
   await twins.crash()
-  twins.expectEqual()
+  await twins.expectEqual()
 })
 
 test('commands that change no key add no records after a restart', async () => {

@@ -1,7 +1,7 @@
 // A shard on disk against one in memory, under random commands, slow writes, crashes, captures and restores.
 // KV_DISK_SEED repeats one run.
 import { deepStrictEqual, rejects } from 'node:assert'
-import { createRandom } from '@quorate/core'
+import { crc32c, createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { encodeCommand } from '../../src/machine/command.ts'
@@ -23,7 +23,7 @@ const NO_BYTES = new Uint8Array(0)
 class Run {
   readonly #random: Random
   readonly #twins: Twins
-  /** Enough for three levels of nodes in some runs. */
+  /** More than one read of a range returns, in some runs. */
   readonly #keys: number
   #held: { readonly blocks: CapturedBlocks; readonly digest: number }[] = []
   #handover = 0
@@ -43,10 +43,10 @@ class Run {
     if (dice < 50) await twins.run(this.#ops())
     else if (dice < 55) await this.#removeRun()
     else if (dice < 62) await this.#pass(this.#random.below(400))
-    else if (dice < 74) this.#ask()
+    else if (dice < 74) await this.#ask()
     else if (dice < 82) await twins.flush()
-    else if (dice < 87) this.#hold()
-    else if (dice < 91) this.#readHeld(1)
+    else if (dice < 87) await this.#hold()
+    else if (dice < 91) await this.#readHeld(1)
     else if (dice < 95) await this.#crash()
     else if (dice < 98) await this.#restore()
     else await this.#giveAndTake()
@@ -55,8 +55,8 @@ class Run {
   /** Removes all keys. */
   async end(): Promise<void> {
     const twins = this.#twins
-    this.#readHeld(Infinity)
-    twins.expectEqual()
+    await this.#readHeld(Infinity)
+    await twins.expectEqual()
     for (let first = 0; first < this.#keys; first += 1_000) {
       await twins.run(Array.from({ length: 1_000 }, (_, at) => remove(keyOf(first + at))))
     }
@@ -67,7 +67,7 @@ class Run {
     const random = this.#random
     return Array.from({ length: 1 + random.below(this.#keys / 30) }, () => {
       const key = keyOf(random.below(this.#keys))
-      const value = `${random.uint32()}`.padEnd([0, 64, 65, 200][random.below(4)] ?? 0, '.')
+      const value = `${random.uint32()}`.padEnd([0, 257, 512, 513][random.below(4)] ?? 0, '.')
       const ttlMs = random.below(3) === 0 ? 1 + random.below(5_000) : 0
       const others = [remove(key), read(key), touch(key, ttlMs), rewrite(key, value)]
       return others[random.below(10)] ?? put(key, value, ttlMs)
@@ -85,40 +85,54 @@ class Run {
     await this.#command({ type: 'tick' })
   }
 
-  #ask(): void {
+  async #ask(): Promise<void> {
     const random = this.#random
     const start = bytes(keyOf(random.below(this.#keys)))
     const flags = { reverse: random.below(2) === 0, keysOnly: random.below(2) === 0 }
     const range = { ...EVERYTHING, start, ...flags, limit: 200 }
-    const { shard, log } = this.#twins
+    const { durable, log } = this.#twins
     for (const query of [
       encodeQuery({ type: 'lasting', ...range }),
       encodeQuery({ type: 'sent', ...range }),
       encodeQuery({ type: 'get', keys: [start] }),
       encodeQuery({ type: 'middle' }),
     ]) {
-      deepStrictEqual(shard.query(query).join(), log.machine.query(query).join())
+      deepStrictEqual((await durable.query(query)).join(), log.machine.query(query).join())
     }
   }
 
   /** As a comparison of replicas does. */
-  #hold(): void {
+  async #hold(): Promise<void> {
     const { shard, log } = this.#twins
     const { entries } = shard.capture()
     const blocks = capturedBlocks({ ...HEADER, entries })
     const expected = encodeSnapshot({ ...HEADER, entries: log.machine.capture().entries })
-    this.#held.push({ blocks, digest: digest(expected) })
+    this.#held.push({ blocks, digest: await digest(expected) })
   }
 
-  #readHeld(count: number): void {
+  async #readHeld(count: number): Promise<void> {
     for (const held of this.#held.splice(0, count))
-      deepStrictEqual(digest(held.blocks), held.digest)
+      deepStrictEqual(await digest(held.blocks), held.digest)
   }
 
   async #crash(): Promise<void> {
     this.#held = []
     await this.#twins.crash()
-    this.#twins.expectEqual()
+    await this.#twins.expectEqual()
+    const { shard, log } = this.#twins
+    const after = Math.max(shard.history.compacted, log.machine.history.compacted)
+    const [saved, expected] = [shard, log.machine].map(({ history }) => {
+      const all: unknown[] = []
+      history.read(
+        after,
+        (changes) =>
+          all.push(
+            changes.map(({ revision, key, value }) => [revision, key, value && crc32c(value)]),
+          ) > 0,
+      )
+      return all
+    })
+    deepStrictEqual(saved, expected)
   }
 
   /** It may end by a crash, before or after the last block. */
@@ -131,7 +145,7 @@ class Run {
     else await restored
     if (ending <= 1) return this.#crash()
     await twins.flush()
-    twins.expectEqual()
+    await twins.expectEqual()
   }
 
   /** The upper keys go to another shard, and one of them comes back. */
@@ -178,11 +192,10 @@ function keyOf(number: number): string {
 
 test.each(SEEDS)('a shard on disk does what one in memory does, KV_DISK_SEED=%i', async (seed) => {
   const twins = await Twins.open({ cacheBytes: [0, 200_000, 50_000_000][seed % 3] ?? 0 })
-  const run = new Run(createRandom(seed), twins, seed % 2 === 0 ? 12_000 : 960)
+  const run = new Run(createRandom(seed), twins, seed % 2 === 0 ? 3_600 : 960)
   for (let step = 0; step < STEPS; step++) await run.step()
   await run.end()
-  // Only the roots of the two trees and the history are left in the database.
-  const pages = [...twins.shard.history.capture()].length
   expect(twins.shard.info().keys).toBe(0)
-  expect(twins.records()).toHaveLength(2 + pages)
+  // Only the history and two batch markers are left in the database.
+  expect(twins.records().filter((key) => !/^kv\/0\/\w+\/h/.test(key))).toHaveLength(2)
 })

@@ -1,11 +1,12 @@
 // The layers below a shard on disk: the options and errors of the database, its records, and the memory that shards share.
 import { createRandom, systemClock } from '@quorate/core'
 import { describe, expect, test, vi } from 'vitest'
-import { CheckedDatabase } from '../../src/disk/database.ts'
+import { CheckedDatabase } from '../../src/disk/checked-database.ts'
 import { openDiskShards } from '../../src/disk/disk-shards.ts'
 import type { DiskShards, DiskShardsOptions } from '../../src/disk/disk-shards.ts'
-import { PageCache } from '../../src/disk/page-cache.ts'
-import { Records } from '../../src/disk/records.ts'
+import { EntryCache } from '../../src/disk/entry-cache.ts'
+import { Batch, Records } from '../../src/disk/records.ts'
+import type { Generation } from '../../src/disk/records.ts'
 import { encodeQuery } from '../../src/machine/query.ts'
 import { Twins, received } from '../support/disk-shard.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
@@ -52,204 +53,119 @@ describe('the database', () => {
   })
 })
 
-describe('records', () => {
+describe('generations', () => {
   async function opened(database = new FakeDatabase(), shard = 0, store = 'kv') {
     const records = new Records(new CheckedDatabase(database), store, shard)
-    const state = records.open()
+    const root = await records.open()
     records.claim()
     await records.writing
     return {
       records,
       database,
-      state: state?.[0],
-      add: (): number => records.add(Uint8Array.of(records.nextId)),
-      /** Commits, and returns the records in the database that `add` has made. */
-      async commit(mark = 0): Promise<number[]> {
-        records.commit(Uint8Array.of(mark))
+      state: root?.state.uint8(),
+      /** Writes a new generation without a root. */
+      async fill(): Promise<void> {
+        records.fill(records.newGeneration(), new Batch())
         await records.writing
-        return idsIn(database)
+      },
+      /** Commits a new generation. */
+      async commit(state = 0): Promise<Generation> {
+        const generation = records.newGeneration()
+        records.commit(generation, new Batch(), Uint8Array.of(state))
+        await records.writing
+        return generation
       },
     }
   }
 
   function idsIn(database: FakeDatabase): number[] {
-    const all = database.under('kv/0/').map((key) => database.values.get(key) as Uint8Array)
-    return all.filter(({ length }) => length === 5).map((sealed) => sealed[4] as number)
+    const names = new Set(database.under('kv/0/').map((key) => key.split('/')[2] as string))
+    return [...names].map((name) => Number.parseInt(name.slice(1), 36))
   }
 
-  test('count after a crash only if a commit has followed them', async () => {
-    const { records, database, add, commit } = await opened()
-    add()
+  test('survive a crash only if they were committed', async () => {
+    const { database, fill, commit } = await opened()
     await commit(7)
-    records.free(1)
-    add()
-    records.spill()
-    expect(records.read(2)).toEqual(Uint8Array.of(2))
-    await records.writing
+    await fill()
     expect(idsIn(database)).toEqual([1, 2])
     const next = await opened(database.afterCrash())
-    expect([next.state, idsIn(next.database), next.add()]).toEqual([7, [1], 3])
+    expect([next.state, idsIn(next.database), (await next.commit()).id]).toEqual([7, [1], 3])
   })
 
-  // LevelDB does not verify keys and filters: with a wrong bit in one it finds what the key held earlier, if anything.
-  test.each(['crash', 'drop'])('are never taken for those from before a %s', async (event) => {
-    const { records, database, add, commit } = await opened()
-    add()
-    records.spill()
-    await records.writing
-    const earlier = database.afterCrash()
-    if (event === 'drop') await commit().then(() => records.destroy())
-    const next = await opened(database)
-    const id = next.records.add(bytes('new'))
-    await next.commit()
-    vi.spyOn(database, 'getSync').mockImplementation((key) => earlier.getSync(key))
-    expect(() => next.records.read(id)).toThrow(/is missing/)
-  })
-
-  test('go on after the root of a database that has no next number', async () => {
-    const { database, add, commit } = await opened()
-    add()
+  test('continue after the root if the next number is missing', async () => {
+    const { database, commit } = await opened()
     await commit()
     database.values.delete('kv/next/0')
-    expect((await opened(database)).add()).toBe(2)
+    expect((await opened(database)).records.newGeneration().id).toBe(2)
   })
 
   test.each(['crash', 'drop'])(
-    'go on with unused numbers after a %s if the next number is damaged',
+    'get unused numbers after a %s if the next number is damaged',
     async (event) => {
-      const { records, database, add, commit } = await opened()
-      add()
+      const { records, database, fill, commit } = await opened()
       await commit(7)
-      const last = add()
-      records.spill()
-      await records.writing
+      await fill()
       if (event === 'drop') await records.destroy()
       database.values.get('kv/next/0')![0]! ^= 1
       const next = await opened(database)
       expect(next.state).toBe(event === 'drop' ? undefined : 7)
-      const id = next.records.add(bytes('new'))
-      expect(id).toBeGreaterThan(last)
-      await next.commit()
+      const { id } = await next.commit(8)
+      expect(id).toBeGreaterThan(2)
       const later = await opened(database)
-      expect([later.records.read(id), later.add()]).toEqual([bytes('new'), id + 1])
+      expect([later.state, later.records.newGeneration().id]).toEqual([8, id + 1])
     },
   )
 
   test('that are written before the replica has started stay', async () => {
     const database = new FakeDatabase()
     const records = new Records(new CheckedDatabase(database), 'kv', 0)
-    records.open()
-    records.add(Uint8Array.of(1))
-    records.spill()
+    await records.open()
+    records.fill(records.newGeneration(), new Batch())
     records.claim()
     await records.writing
     expect(idsIn(database)).toEqual([1])
   })
 
-  test('are kept for each capture that began before they were freed, and no longer', async () => {
-    const { records, add, commit } = await opened()
-    const [first, second] = [add(), add()]
-    const releaseOlder = records.hold()
-    records.free(first)
-    expect(await commit()).toEqual([1, 2])
-    const releaseNewer = records.hold()
-    records.free(second)
-    expect(await commit()).toEqual([1, 2])
-    releaseOlder()
-    expect(await commit()).toEqual([2])
-    releaseNewer()
-    expect(await commit()).toEqual([])
-  })
-
-  test.each(['freed', 'replaced'])('that were %s and held go after a restart', async (how) => {
-    const { records, database, add, commit } = await opened()
-    add()
-    records.hold()
-    if (how === 'freed') records.free(1)
-    else records.freeBefore(2)
-    add()
-    expect(await commit()).toEqual([1, 2])
-    const next = await opened(database.afterCrash())
-    await next.commit()
-    expect(next.database.under('kv/0/')).toEqual(['kv/0/000000000002'])
-  })
-
-  test('of a replaced state go after a loss of power that has undone their deletion', async () => {
-    const { records, database, add, commit } = await opened()
-    add()
+  test('that are replaced stay until their snapshots are closed, or until a restart', async () => {
+    const { records, database, commit } = await opened()
+    const snapshot = records.snapshot(await commit())
     await commit()
-    const clear = vi.spyOn(database, 'clear').mockResolvedValue()
-    records.freeBefore(add())
-    await commit()
-    await commit()
-    expect(clear).toHaveBeenCalledOnce()
-    const next = await opened(database.afterCrash())
-    expect(await next.commit()).toEqual([2])
+    expect(idsIn(database)).toEqual([1, 2])
+    expect(idsIn((await opened(database.afterCrash())).database)).toEqual([2])
+    await snapshot.close()
+    await settled()
+    expect(idsIn(database)).toEqual([2])
   })
 
   test.each(['crash', 'drop'])(
-    'from before a %s go, although a loss of power undoes each clear until the next commit',
+    'from before a %s are not reused, and go although a power loss has undone each clear',
     async (event) => {
-      const { records, database, add, commit } = await opened()
+      const { records, database, fill, commit } = await opened()
+      vi.spyOn(database, 'clear').mockResolvedValue()
       await commit()
-      // More than one batch deletes.
-      for (let count = 0; count < 20_000; count++) add()
-      if (event === 'drop') await commit()
-      else records.spill()
-      await records.writing
-      const synced = database.afterCrash()
-      const batch = database.batch.bind(database)
-      vi.spyOn(database, 'batch').mockImplementation(async (writes) => {
-        await batch(writes)
-        await synced.batch(writes)
-      })
+      await fill()
       if (event === 'drop') await records.destroy()
       await (await opened(database)).commit()
-      expect(await (await opened(synced)).commit()).toHaveLength(0)
+      expect(idsIn(database)).toEqual([1, 2, 3])
+      expect(idsIn((await opened(database.afterCrash())).database)).toEqual([3])
     },
   )
 
-  // A crash during a restore leaves one for each long value of a shard that may be larger than memory.
-  test('without a commit are listed a part at a time', async () => {
-    const { records, database, add } = await opened()
-    for (let count = 0; count < 20_000; count++) add()
-    records.spill()
-    await records.writing
-    const lengths: number[] = []
-    const keys = database.keys.bind(database)
-    vi.spyOn(database, 'keys').mockImplementation((range) => ({
-      async all() {
-        const listed = await keys(range).all()
-        lengths.push(listed.length)
-        return listed
-      },
-    }))
-    expect(await (await opened(database)).commit()).toEqual([])
-    expect(Math.max(...lengths)).toBeLessThan(20_000)
-  })
-
   test('without a commit go also if they cannot be listed', async () => {
-    const { records, database, add, commit } = await opened()
-    await commit()
-    add()
-    records.spill()
-    await records.writing
+    const { database, fill } = await opened()
+    await fill()
     vi.spyOn(database, 'keys').mockReturnValue({ all: () => Promise.reject(new Error('damaged')) })
-    const next = await opened(database)
-    next.add()
-    expect(await next.commit()).toEqual([2])
+    await opened(database)
+    expect(idsIn(database)).toEqual([])
   })
 
   test('of other shards and stores stay when a shard is opened or destroyed', async () => {
     const database = new FakeDatabase()
-    for (const other of [await opened(database, 10), await opened(database, 1, 'kv2')]) {
-      other.add()
+    for (const other of [await opened(database, 10), await opened(database, 1, 'kv2')])
       await other.commit()
-    }
     const before = new Map(database.values)
-    const { records, add, commit } = await opened(database, 1)
+    const { records, commit } = await opened(database, 1)
     expect(database.under('kv/root/')).toEqual(['kv/root/1', 'kv/root/10'])
-    add()
     await commit()
     await records.destroy()
     database.values.delete('kv/next/1')
@@ -257,47 +173,46 @@ describe('records', () => {
   })
 
   test('report a failed write at once, and fail each later read with it', async () => {
-    const { records, database, add, commit } = await opened()
+    const { records, database, commit } = await opened()
     records.onFailure = vi.fn<() => void>()
     database.beforeWrite = () => Promise.reject(new Error('EIO'))
-    add()
     await commit()
     expect(records.onFailure).toHaveBeenCalledOnce()
-    expect(() => records.read(1)).toThrow(expect.objectContaining({ code: 'STORAGE_FAILED' }))
+    expect(() => records.read('key')).toThrow(expect.objectContaining({ code: 'STORAGE_FAILED' }))
   })
 
   test('are closed after the current write, without a later one or a report', async () => {
-    const { records, database, add } = await opened()
+    const { records, database, fill } = await opened()
     const onFailure = vi.fn<() => void>()
     records.onFailure = onFailure
     let finish = (): void => {}
     const finished = new Promise<void>((resolve) => (finish = resolve))
     database.beforeWrite = () => finished
     for (let round = 0; round < 2; round++) {
-      add()
-      records.spill()
+      void fill()
       await settled()
     }
     const closed = records.close().then(() => idsIn(database))
     await settled()
     finish()
     expect(await closed).toEqual([1])
-    expect(() => records.read(1)).toThrow(expect.objectContaining({ code: 'CLOSED' }))
+    expect(() => records.read('key')).toThrow(expect.objectContaining({ code: 'CLOSED' }))
     expect(onFailure).not.toHaveBeenCalled()
   })
 })
 
-test('the cache keeps two quarters of its bytes of pages, and none of a tree that has left', () => {
-  const cache = new PageCache(400)
-  const [a, b] = [cache.join<string>(), cache.join<string>()]
-  const kept = (): number[] => [a, b].flatMap(({ old, young }) => [...old.keys(), ...young.keys()])
-  cache.add(a, 1, 'page', 101)
-  cache.add(b, 2, 'page', 100)
+test('the cache keeps two quarters of its bytes of entries, and none of a shard that has left', () => {
+  const cache = new EntryCache(400)
+  const [a, b] = [cache.join(), cache.join()]
+  const kept = (): number[] =>
+    [a, b].flatMap(({ old, young }) => [...old.keys(), ...young.keys()].map(Number))
+  cache.add(a, '1', null, 101)
+  cache.add(b, '2', null, 100)
   expect(kept()).toEqual([1, 2])
-  cache.add(b, 3, 'page', 1)
+  cache.add(b, '3', null, 1)
   expect(kept()).toEqual([2, 3])
   cache.leave(b)
-  cache.add(b, 4, 'page', 1)
+  cache.add(b, '4', null, 1)
   expect(kept()).toEqual([])
 })
 
@@ -316,6 +231,7 @@ describe('the shards of a store', () => {
       hasToken: logs.size > 0,
       names: (token: string) => logs.has(`token ${token}`),
       make: async (token: string) => void logs.add(`token ${token}`),
+      remove: async (token: string) => void logs.delete(`token ${token}`),
     }
     const context = { host, name: 'kv', group: (shard: number) => `kv-${shard}`, mark }
     return (await openDiskShards(context, options)) as DiskShards
@@ -416,6 +332,7 @@ describe('the shards of a store', () => {
   test('a start goes on if the records of other shards cannot be deleted', async () => {
     const [database, logs] = [new FakeDatabase(), new Set<string>()]
     await (await filled(await started({ database }, logs), 100)).flush(2)
+    database.values.set('kv/1/g1/kstale', bytes('v'))
     const damage = Object.assign(new Error('a damaged block'), { code: 'LEVEL_CORRUPTION' })
     vi.spyOn(database, 'clear').mockRejectedValue(damage)
     const shard = await (await started({ database }, logs.add('kv-0'))).open({ shard: 0 })
@@ -446,16 +363,14 @@ describe('a shard', () => {
     expect(commits).toEqual([0, 1, 1])
   })
 
-  test('keeps values of up to 64 bytes in their page, and does not copy a longer one', async () => {
+  test('keeps values of up to 512 bytes in their entry, and does not copy a longer one', async () => {
     const twins = await Twins.open({ cacheBytes: 1e9, history: { bytesMax: 0 } })
-    await twins.run([put('short', 'v'.repeat(64)), put('long', 'v'.repeat(65))])
+    await twins.run([put('short', 'v'.repeat(512)), put('long', 'v'.repeat(513))])
     await twins.flush()
-    const values = (): string[] =>
-      twins.records().filter((key) => [68, 69].includes(twins.database.values.get(key)!.length))
-    const before = values()
+    const before = twins.values()
     await twins.run([touch('long', 1_000), put('other', 'v')])
     await twins.flush()
-    expect([before.length, values()]).toEqual([1, before])
+    expect([before.length, twins.values()]).toEqual([1, before])
   })
 
   test('answers from the old state during a restore, and after one that fails', async () => {

@@ -1,12 +1,12 @@
 // A shard on disk: what it reads, when it waits, what a restart keeps, and what damage does.
 import { encodeUtf8 } from '@quorate/core'
-import { describe, expect, test } from 'vitest'
-import { sealedPut } from '../../src/disk/database.ts'
+import { describe, expect, test, vi } from 'vitest'
+import { sealedPut } from '../../src/disk/checked-database.ts'
 import type { Change } from '../../src/machine/change.ts'
 import type { Op } from '../../src/machine/command.ts'
-import { encodeQuery } from '../../src/machine/query.ts'
+import { encodeQuery, timedQuery } from '../../src/machine/query.ts'
 import type { ShardMachine } from '../../src/machine/shard-machine.ts'
-import { Twins, received } from '../support/disk-shard.ts'
+import { Twins, digest, received } from '../support/disk-shard.ts'
 import { EVERYTHING, bytes, put, remove, touch } from '../support/machine.ts'
 
 const LONG = 'x'.repeat(10_000)
@@ -32,12 +32,52 @@ function changesOf(machine: ShardMachine, after: number): Change[] {
 }
 
 describe('reads', () => {
+  test.each([false, true])(
+    'a scan shows commands applied while it reads the disk, reverse: %s',
+    async (reverse) => {
+      const twins = await filled()
+      const query = encodeQuery({ type: 'range', ...EVERYTHING, reverse, keysOnly: true, limit: 3 })
+      const answer = twins.durable.query(query)
+      await twins.run([
+        remove('key 0'),
+        remove('key 1'),
+        remove('key 99'),
+        put('a', 'v'),
+        put('z', 'v'),
+      ])
+      expect(await answer).toEqual(twins.log.machine.query(query))
+    },
+  )
+
+  test('a scan continues beyond more expired keys than its limit', async () => {
+    const twins = await filled()
+    await twins.run([put('z', 'v')])
+    const query = timedQuery(encodeQuery({ type: 'range', ...EVERYTHING, limit: 1 }), 1e15)
+    expect(await twins.durable.query(query)).toEqual(twins.log.machine.query(query))
+  })
+
+  test('a scan that a restore overtakes answers from the restored state', async () => {
+    const twins = await filled()
+    let resume = (): void => {}
+    const resumed = new Promise<void>((resolve) => (resume = resolve))
+    vi.spyOn(twins.database, 'keys').mockImplementationOnce((range) => ({
+      all: () => resumed.then(() => twins.database.keys(range).all()),
+    }))
+    const query = encodeQuery({ type: 'range', ...EVERYTHING, keysOnly: true })
+    const answer = twins.durable.query(query)
+    twins.log.run(1, 2, [put('new', 'v')])
+    await twins.durable.restore(received(twins.log.machine.snapshot()))
+    await twins.flush()
+    resume()
+    expect(await answer).toEqual(twins.log.machine.query(query))
+  })
+
   test('a scan of keys and the search for the middle read no value', async () => {
-    const { shard, database } = await filled()
+    const { durable, database } = await filled()
     for (const type of ['range', 'sent'] as const) {
-      shard.query(encodeQuery({ type, ...EVERYTHING, keysOnly: true }))
+      await durable.query(encodeQuery({ type, ...EVERYTHING, keysOnly: true }))
     }
-    shard.query(encodeQuery({ type: 'middle' }))
+    await durable.query(encodeQuery({ type: 'middle' }))
     expect(database.readBytes).toBeLessThan(LONG.length * 2)
   })
 
@@ -52,17 +92,20 @@ describe('reads', () => {
       twins.log.machine.history.compacted,
     )
     expect(twins.shard.history.bare).toBe(twins.log.machine.history.bare)
-    twins.expectEqual()
+    await twins.expectEqual()
   })
 
-  test('a page in the cache is read once, and one that the cache has dropped is read again', async () => {
-    const get = encodeQuery({ type: 'get', keys: [bytes('absent')] })
+  test('an entry in the cache is read once, and one that the cache has dropped is read again', async () => {
+    const get = encodeQuery({ type: 'get', keys: [bytes('short')] })
     const readAgain = async (cacheBytes: number): Promise<number> => {
-      const { shard, database } = await filled({ cacheBytes })
-      shard.query(get)
-      shard.query(encodeQuery({ type: 'range', ...EVERYTHING, start: bytes('key 8') }))
+      const twins = await filled({ cacheBytes })
+      await twins.run([put('short', 'v')])
+      await twins.flush()
+      const { durable, database } = twins
+      await durable.query(get)
+      await durable.query(encodeQuery({ type: 'get', keys: [bytes('key 8')] }))
       database.readBytes = 0
-      shard.query(get)
+      await durable.query(get)
       return database.readBytes
     }
     expect(await readAgain(1_000_000)).toBe(0)
@@ -71,6 +114,19 @@ describe('reads', () => {
 })
 
 describe('history', () => {
+  test('stores each long value once, also after its key is overwritten', async () => {
+    const twins = await filled()
+    const storedValues = (): number =>
+      [...twins.database.values.values()].reduce((sum, { length }) => sum + length, 0) / LONG.length
+    expect(storedValues()).toBeLessThan(101)
+    await twins.run(each(50, (key) => put(key, 'y'.repeat(LONG.length))))
+    await twins.flush()
+    expect(storedValues()).toBeLessThan(151)
+    await twins.crash()
+    const letters = changesOf(twins.shard, 0).map(({ value }) => value?.at(-1) ?? 0)
+    expect(String.fromCharCode(...letters)).toBe('x'.repeat(100) + 'y'.repeat(50))
+  })
+
   test('it has values whose records are deleted', async () => {
     const twins = await filled()
     const after = twins.shard.revision
@@ -85,7 +141,7 @@ describe('history', () => {
     ])
   })
 
-  test('it outlives a restart, and each of its pages is written once', async () => {
+  test('it outlives a restart, and each of its records is written once', async () => {
     const twins = await Twins.open()
     for (let round = 0; round < 30; round++) await twins.run(each(10, (key) => put(key, LONG)))
     await twins.flush()
@@ -96,7 +152,7 @@ describe('history', () => {
       changesOf(machine, 0).map(({ revision, key, value }) => [revision, key, value?.length])
     expect(twins.shard.history.compacted).toBe(0)
     expect(keysOf(twins.shard)).toEqual(keysOf(twins.log.machine))
-    // The empty page of changes since the restart.
+    // The marker of the batch since the restart.
     expect(twins.records().filter((key) => !before.has(key))).toHaveLength(1)
   })
 
@@ -132,7 +188,7 @@ describe('writes', () => {
     await twins.shard.close()
     await twins.crash()
     expect(twins.durable.appliedIndex).toBeGreaterThanOrEqual(commands - 1)
-    twins.expectEqual()
+    await twins.expectEqual()
   })
 
   test('commands go on during a write, and wait once the next one is due', async () => {
@@ -145,7 +201,7 @@ describe('writes', () => {
     const payload = twins.log.command(1, 100, [put('c', LONG)])
     const waiting = twins.durable.apply([{ index: twins.log.payloads.length + 1, payload }])
     expect(waiting).toBeInstanceOf(Promise)
-    twins.expectEqual()
+    await twins.expectEqual()
     finish()
     await waiting
     expect(twins.shard.info().keys).toBe(103)
@@ -178,7 +234,7 @@ describe('writes', () => {
     await applied
     expect(() => twins.durable.apply([])).toThrow(/EIO/)
     await twins.crash()
-    twins.expectEqual()
+    await twins.expectEqual()
   })
 })
 
@@ -200,7 +256,7 @@ describe('damage', () => {
 
   test.each(Object.keys(ways))('%s is found in every record, and stops the shard', async (way) => {
     const twins = await Twins.open()
-    await twins.run(each(70, (key) => put(key, key.length < 6 ? LONG : 'short', 1_000)))
+    await twins.run(each(14, (key) => put(key, key.length < 6 ? LONG : 'short', 1_000)))
     await twins.flush()
     const sound = twins.database
     const records = twins.records()
@@ -213,7 +269,7 @@ describe('damage', () => {
         // Timers call these, and nothing would catch an error.
         expect([shard.nextExpiryMs, shard.dueBy(1e9, 100)]).toHaveLength(2)
         await Promise.resolve()
-          .then(() => [...shard.snapshot()])
+          .then(() => digest(shard.snapshot()))
           .catch(() => {})
         await durable.apply([])
       }
@@ -221,10 +277,43 @@ describe('damage', () => {
     }
   })
 
+  // LevelDB does not verify keys and filters: with a wrong bit in one it finds what the key held earlier, if anything.
+  test.each(['updated', 'deleted', 'created'])(
+    'a get refuses the earlier record of a key that was %s',
+    async (key) => {
+      const twins = await Twins.open()
+      await twins.run([put('updated', 'old'), put('deleted', 'old')])
+      await twins.flush()
+      const [earlier, current] = [twins.database.afterCrash(), twins.database.values]
+      await twins.run([put('updated', 'new'), remove('deleted'), put('created', 'new')])
+      await twins.flush()
+      vi.spyOn(twins.database, 'getSync').mockImplementation((name) =>
+        name.endsWith(key) ? earlier.getSync(name) : current.get(name),
+      )
+      const get = encodeQuery({ type: 'get', keys: [bytes(key)] })
+      expect(() => twins.durable.query(get)).toThrow(
+        expect.objectContaining({ code: 'STORAGE_CORRUPT' }),
+      )
+    },
+  )
+
+  test.each([0, 1, 2])(
+    'a start refuses a database that has skipped batch %d of four',
+    async (skipped) => {
+      const twins = await Twins.open({ history: { bytesMax: 0 } })
+      for (let batch = 0; batch < 4; batch++) {
+        await twins.run([put(`key ${batch}`, 'v')])
+        if (batch === skipped) vi.spyOn(twins.database, 'batch').mockResolvedValueOnce()
+        await twins.flush()
+      }
+      await expect(twins.crash()).rejects.toMatchObject({ code: 'STORAGE_CORRUPT' })
+    },
+  )
+
   test('the format of a later release is refused, and nothing is deleted', async () => {
     const twins = await filled()
     const records = twins.records()
-    await twins.database.batch([sealedPut('kv/root/0', Uint8Array.of(2))])
+    await twins.database.batch([sealedPut('kv/root/0', Uint8Array.of(3))])
     await expect(twins.crash()).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
     expect(twins.records()).toEqual(records)
   })

@@ -7,7 +7,7 @@ import type { TestCluster } from '../support/cluster.ts'
 import { Twins } from '../support/disk-shard.ts'
 import { eventually } from '../support/eventually.ts'
 import { FakeDatabase } from '../support/fake-database.ts'
-import { bytes, put } from '../support/machine.ts'
+import { bytes, put, remove } from '../support/machine.ts'
 
 const patient = { timeoutMs: 120_000 }
 
@@ -58,7 +58,9 @@ test('a replica that finds damage while it replays its log counts as failed, and
     shards: 1,
     spare: ['d'],
     kv: { snapshots: { everyEntries: 2 }, managed },
-    kvOf: (id) => (id === 'c' ? { database } : {}),
+    kvOf: (id) =>
+      // The saved history would refer to the value, and the start would read it.
+      id === 'c' ? { database, history: { changesMax: 5 } } : {},
   })
   onTestFinished(() => cluster.close())
   const kv = cluster.kv('a')
@@ -119,23 +121,17 @@ test('an idle replica stops after a write that has failed while it replayed its 
 
 test('a shard that cannot find its expired keys shows none of them', async () => {
   const twins = await Twins.open({ cacheBytes: 1e9 })
-  await twins.run([put('lock', 'mine', 1)])
-  await twins.run(Array.from({ length: 100 }, (_, at) => put(`z ${at}`, 'v', 1_000)))
+  await twins.run(Array.from({ length: 1_100 }, (_, at) => put(`key ${at}`, 'v', 1)))
+  await twins.run([put('lock', 'mine', 2)])
   await twins.flush()
-  const sound = twins.database
+  await twins.crash()
+  const { shard, durable } = twins
   const get = encodeQuery({ type: 'get', keys: [bytes('lock')] })
-  let blind = 0
-  for (const key of twins.records()) {
-    twins.database = sound.afterCrash()
-    await twins.crash()
-    const { shard, durable } = twins
-    // From now on its page is in the cache.
-    shard.query(get)
-    twins.database.values.delete(key)
-    if (shard.nextExpiryMs !== Infinity) continue
-    blind++
-    expect([shard.dueBy(1e9, 9), shard.showsDue(get, 1e9)]).toEqual([0, true])
-    expect(() => durable.query(get)).toThrow(/is missing/)
-  }
-  expect(blind).toBe(1)
+  // From now on its entry is in the cache.
+  await durable.query(get)
+  twins.database.values.delete(twins.records().find((key) => /\/t.+lock$/.test(key)) as string)
+  const removed = twins.run(Array.from({ length: 1_100 }, (_, at) => remove(`key ${at}`)))
+  await expect(removed).rejects.toThrow(/is missing/)
+  expect(shard.showsDue(get, 1e9)).toBe(true)
+  expect(() => durable.query(get)).toThrow(/is missing/)
 })

@@ -2,9 +2,9 @@
 import { deepStrictEqual } from 'node:assert'
 import { crc32c } from '@quorate/core'
 import type { DurableStateMachine } from '@quorate/core'
-import { CheckedDatabase } from '../../src/disk/database.ts'
+import { CheckedDatabase } from '../../src/disk/checked-database.ts'
 import { DiskShard } from '../../src/disk/disk-shard.ts'
-import { PageCache } from '../../src/disk/page-cache.ts'
+import { EntryCache } from '../../src/disk/entry-cache.ts'
 import { Records } from '../../src/disk/records.ts'
 import type { Op } from '../../src/machine/command.ts'
 import type { HistoryLimits } from '../../src/machine/history.ts'
@@ -44,7 +44,7 @@ export class Twins {
     const { cacheBytes = 0, history } = this.#options
     this.database = this.database.afterCrash()
     const records = new Records(new CheckedDatabase(this.database), 'kv', 0)
-    this.shard = await DiskShard.open({ shard: 0, history }, records, new PageCache(cacheBytes))
+    this.shard = await DiskShard.open({ shard: 0, history }, records, new EntryCache(cacheBytes))
     this.shard.claim()
     await records.writing
     this.durable = this.shard.durable()
@@ -69,22 +69,29 @@ export class Twins {
     await this.durable.flush(this.log.payloads.length)
   }
 
-  /** The numbered records in the database. */
+  /** The shard's records in the database. */
   records(): readonly string[] {
     return this.database.under('kv/0/')
   }
 
-  expectEqual(): void {
+  /** The records of long values. */
+  values(): readonly string[] {
+    return this.records().filter((key) => /^kv\/0\/\w+\/v/.test(key))
+  }
+
+  async expectEqual(): Promise<void> {
     deepStrictEqual(this.shard.info(), this.log.machine.info())
     deepStrictEqual(this.shard.nextExpiryMs, this.log.machine.nextExpiryMs)
-    deepStrictEqual(digest(this.shard.snapshot()), digest(this.log.machine.snapshot()))
+    deepStrictEqual(await digest(this.shard.snapshot()), await digest(this.log.machine.snapshot()))
   }
 }
 
-/** The checksum of a snapshot that is read at once. Each block ends with its own, which would cancel it out. */
-export function digest(blocks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>): number {
+/** The checksum of a snapshot. Each block ends with its own, which would cancel it out. */
+export async function digest(
+  blocks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>,
+): Promise<number> {
   let crc = 0
-  for (const block of blocks as Iterable<Uint8Array>) crc = crc32c(block, crc, 0, block.length - 4)
+  for await (const block of blocks) crc = crc32c(block, crc, 0, block.length - 4)
   return crc
 }
 

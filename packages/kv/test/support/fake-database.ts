@@ -5,6 +5,8 @@ export class FakeDatabase implements KvDatabase {
   readonly values: Map<string, Uint8Array>
   /** Bytes of all values that were read. */
   readBytes = 0
+  /** Bytes of the keys and values of all batches. */
+  writtenBytes = 0
   /** Awaited before each write. */
   beforeWrite: () => Promise<void> = () => Promise.resolve()
 
@@ -30,6 +32,7 @@ export class FakeDatabase implements KvDatabase {
   async batch(writes: KvDatabaseWrite[]): Promise<void> {
     await this.beforeWrite()
     for (const write of writes) {
+      this.writtenBytes += write.key.length + (write.type === 'put' ? write.value.length : 0)
       if (write.type === 'put') this.values.set(write.key, write.value.slice())
       else this.values.delete(write.key)
     }
@@ -38,6 +41,10 @@ export class FakeDatabase implements KvDatabase {
   async clear(range: KvDatabaseRange): Promise<void> {
     await this.beforeWrite()
     for (const key of this.#keys(range)) this.values.delete(key)
+  }
+
+  compactRange(): Promise<void> {
+    return Promise.resolve()
   }
 
   keys(range: KvDatabaseRange): { all(): Promise<string[]> } {
