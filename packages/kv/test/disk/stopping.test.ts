@@ -99,11 +99,11 @@ test('an idle replica stops after a write that has failed while it replayed its 
   const database = new FakeDatabase()
   const cluster = await testCluster({
     shards: 1,
-    kvOf: (id) => (id === 'c' ? { database, databaseCacheBytes: 0 } : {}),
+    kvOf: (id) => (id === 'c' ? { database } : {}),
   })
   onTestFinished(() => cluster.close())
   const kv = cluster.kv('a')
-  // The second one begins the write of the first, and no command follows.
+  // In the replay the second one begins the write of the first, and no command follows.
   await kv.put('first', 'v', patient)
   const { version } = await kv.put('second', 'v', patient)
   await storeOf(cluster.kv('c')).replica(0)?.reached(version, patient.timeoutMs)
@@ -114,7 +114,7 @@ test('an idle replica stops after a write that has failed while it replayed its 
   const batch = vi.spyOn(database, 'batch').mockImplementation(() => {
     throw new Error('EIO')
   })
-  const restarted = await cluster.start('c')
+  const restarted = await cluster.start('c', { databaseCacheBytes: 0 })
   expect(batch).toHaveBeenCalledOnce()
   await eventually(() => storeOf(restarted.kv).hasFailed(0))
 })
