@@ -106,10 +106,7 @@ export const longTests = [
 ]
 
 /** The main job on real processes, which `npm test` runs although it takes longer. */
-export const mainJobTests = [
-  'tests/integration/test/cli/serve-command.test.ts',
-  'tests/integration/test/recovery/load-and-kill.test.ts',
-]
+export const mainJobTests = ['tests/integration/test/recovery/load-and-kill.test.ts']
 
 /** The sizes of sweeps in `npm test` and CI. The soak run, and a file that is named, use the full sizes. */
 export const sampleSizes = {

@@ -37,7 +37,9 @@ function parse(file: SourceFile): ts.SourceFile {
 /** Every node of a tree, parents first. */
 function nodes(root: ts.Node, found: ts.Node[] = []): ts.Node[] {
   found.push(root)
-  for (const child of root.getChildren()) nodes(child, found)
+  // `getChildren` also returns documentation comments, but scans every token again.
+  found.push(...((root as { jsDoc?: ts.JSDoc[] }).jsDoc ?? []))
+  ts.forEachChild(root, (child) => void nodes(child, found))
   return found
 }
 
