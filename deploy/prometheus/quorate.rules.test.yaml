@@ -49,3 +49,51 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations:
               summary: One of a hundred syncs of a takes 910ms
+  - interval: 15s
+    input_series:
+      - series: quorate_groups_unavailable{instance="a"}
+        values: 0x8 3x40
+      - series: quorate_ready{instance="a"}
+        values: 1x8 0x40
+      - series: quorate_peers_unreachable{instance="a"}
+        values: 0x8 3x40
+      - series: quorate_tls_cert_expiry_timestamp_seconds{instance="a"}
+        values: +Inf 1209720x48
+      - series: quorate_tls_ca_expiry_timestamp_seconds{instance="a"}
+        values: +Inf 2592120x48
+    alert_rule_test:
+      - { eval_time: 2m, alertname: QuorateGroupsUnavailable }
+      - eval_time: 6m
+        alertname: QuorateGroupsUnavailable
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: 3 groups of a have no leader or have failed
+      - { eval_time: 2m, alertname: QuorateNotReady }
+      - eval_time: 6m
+        alertname: QuorateNotReady
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: Host a cannot serve; its /readyz has the reasons
+      - { eval_time: 2m, alertname: QuoratePeerUnreachable }
+      - eval_time: 6m
+        alertname: QuoratePeerUnreachable
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: Host a cannot reach 3 peers
+      - { eval_time: 2m, alertname: QuorateCertificateExpires }
+      - eval_time: 6m
+        alertname: QuorateCertificateExpires
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: The certificate of a expires within 14 days
+      - { eval_time: 2m, alertname: QuorateCaExpires }
+      - eval_time: 6m
+        alertname: QuorateCaExpires
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations:
+              summary: The CA of a expires within 30 days

@@ -17,6 +17,41 @@ groups:
         annotations:
           summary: '{{ $value }} shards of {{ $labels.instance }} have no quorum: they are unavailable'
 
+      - alert: QuorateGroupsUnavailable
+        expr: quorate_groups_unavailable > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} groups of {{ $labels.instance }} have no leader or have failed'
+
+      - alert: QuorateNotReady
+        expr: quorate_ready == 0
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: 'Host {{ $labels.instance }} cannot serve; its /readyz has the reasons'
+
+      - alert: QuoratePeerUnreachable
+        expr: quorate_peers_unreachable > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: 'Host {{ $labels.instance }} cannot reach {{ $value }} peers'
+
+      - alert: QuorateCertificateExpires
+        expr: quorate_tls_cert_expiry_timestamp_seconds - time() < 14 * 86400
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The certificate of {{ $labels.instance }} expires within 14 days'
+
+      - alert: QuorateCaExpires
+        expr: quorate_tls_ca_expiry_timestamp_seconds - time() < 30 * 86400
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The CA of {{ $labels.instance }} expires within 30 days'
+
       - alert: QuorateUnderReplicated
         expr: kv_shards_under_replicated > 0
         for: 15m

@@ -1,6 +1,7 @@
 // Mistakes and procedures of an operator that must not lose blocks.
 import { PassThrough } from 'node:stream'
 import { describe, expect, it } from 'vitest'
+import { leaveObjections } from '@quorate/runtime'
 import { content, sha256 } from './support/content.ts'
 import { startWorld } from './support/world.ts'
 
@@ -82,4 +83,13 @@ describe('an owner whose disk hangs', () => {
     expect(requests).toBe(1)
     expect(world.files(['b'])).toEqual(before)
   })
+})
+
+it('a stopped blob host may leave the cluster only after removeHost', async () => {
+  using world = await startWorld({ hosts: ['a', 'b'], metadata: ['a'], blobs: { replicas: 1 } })
+  world.crash('b')
+  const objections = (): Promise<string[]> => world.run(leaveObjections(world.hostOf('a'), 'b'))
+  expect(await objections()).toEqual([expect.stringContaining("removeHost('b')")])
+  await world.run(world.on('a').removeHost('b'))
+  expect(await objections()).toEqual([])
 })

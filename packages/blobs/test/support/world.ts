@@ -68,6 +68,10 @@ export class World {
     await this.start(...this.ids)
   }
 
+  hostOf(id: string): Host {
+    return defined(this.#parts.get(id), id).host
+  }
+
   async open(id: string, own: Overrides = {}): Promise<Blobs> {
     const { host, kv } = defined(this.#parts.get(id), id)
     const before = async (step: string): Promise<void> => {

@@ -31,6 +31,8 @@ export interface Layout {
   readonly exists: boolean
   /** Whether the host adds itself to the shard map, and whether its start waits for that. */
   readonly placing: 'wait' | 'background' | 'no'
+  /** As recorded in the address table. */
+  readonly topicHosts?: HostFile['topicHosts']
 }
 
 type Found = Omit<Layout, 'placing'>
@@ -59,10 +61,11 @@ export async function layoutOf(options: StartOptions): Promise<Layout> {
       : fromThisHost(options, table)
   checkNotRemoved(options, found)
   checkRecoverable(options, found, isEmpty)
-  if (canAsk && !isInitialMember)
-    return { ...found, placing: isEmpty || table === undefined ? 'wait' : 'background' }
+  const mustWait = canAsk && !isInitialMember && (isEmpty || table === undefined)
   // An initial member on a new disk may have been removed from the shard map.
-  return { ...found, placing: (isEmpty || canAsk) && found.hosts.length > 1 ? 'background' : 'no' }
+  const mayBeAbsent = (isEmpty || canAsk) && found.hosts.length > 1
+  const otherwise = mayBeAbsent ? 'background' : 'no'
+  return { ...found, placing: mustWait ? 'wait' : otherwise, topicHosts: table?.topicHosts }
 }
 
 function fromThisHost(options: StartOptions, table: HostFile | undefined): Found {

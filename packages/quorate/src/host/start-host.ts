@@ -102,13 +102,21 @@ async function openDirectory(
   host: Host,
   kv: Kv,
   options: StartOptions,
-  { plan, hosts }: Layout,
+  { plan, hosts, topicHosts }: Layout,
 ): Promise<HostDirectory | undefined> {
   const { peers, route, ports = { peerPort: 0, clientPort: 0 } } = options
-  const file = { plan, hosts, ...ports, isVolatile: options.isVolatile || undefined }
+  const file = { plan, hosts, topicHosts, ...ports, isVolatile: options.isVolatile || undefined }
   const path = tablePath(options)
+  const hasTopics = options.hasTopics?.(plan)
   if (peers !== undefined)
-    return hostDirectory({ host, file, path, route, placed: () => placedHosts(kv.admin) })
+    return hostDirectory({
+      host,
+      file,
+      path,
+      route,
+      hasTopics,
+      placed: () => placedHosts(kv.admin),
+    })
   if (path !== undefined) await writeHostFile(path, file)
   return undefined
 }

@@ -4,6 +4,7 @@ import type { NodeId, Timer } from '@quorate/core'
 import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { KvAdmin } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
+import { guardLeave } from '@quorate/runtime'
 import type { ClusterPlan, ExpectedPlan, HostEntry, HostFile } from './host-table.ts'
 import { checkExpected, isHostEntry, mergeHosts, writeHostFile } from './host-table.ts'
 
@@ -44,6 +45,8 @@ export interface DirectoryContext {
   readonly path: string | undefined
   /** The address to dial for a host. Default: that of its entry. */
   readonly route?: ((entry: HostEntry) => string) | undefined
+  /** Whether this host serves topics. */
+  readonly hasTopics?: boolean | undefined
   /** The hosts in the placement. */
   placed(): Promise<readonly NodeId[]>
 }
@@ -104,6 +107,8 @@ class Directory implements HostDirectory {
   #lane: Promise<void> = Promise.resolve()
   /** Hosts that have this very table. */
   readonly #agreed = new Set<NodeId>()
+  readonly #topicHosts: Set<NodeId>
+  readonly #stopGuarding: () => void
   #retry: Timer | undefined
   #closed = false
 
@@ -111,9 +116,11 @@ class Directory implements HostDirectory {
     this.#context = context
     this.#hosts = context.file.hosts
     const { host } = context
+    this.#topicHosts = new Set(context.file.topicHosts)
+    this.#stopGuarding = guardLeave(host, (id) => Promise.resolve(this.#leaveObjection(id)))
     host.serve(SERVICE, (request, { from }) => {
-      this.#merge(readTable(request), from)
-      return encodeTable(this.#hosts)
+      this.#receive(readTable(request), from)
+      return this.#encode(this.#hosts)
     })
     host.on('peer', ({ peer, state }) => {
       this.#agreed.delete(peer)
@@ -167,7 +174,7 @@ class Directory implements HostDirectory {
     const left = { id, peer: '', stamp: Math.max(Date.now(), known.stamp + 1), gone: true }
     // It is notified first, while it can be reached.
     const { host } = this.#context
-    const news = encodeTable(mergeHosts(this.#hosts, [left]).hosts)
+    const news = this.#encode(mergeHosts(this.#hosts, [left]).hosts)
     await host.call(id, SERVICE, news, { timeoutMs: TIMEOUT_MS }).catch(() => {})
     this.#merge([left])
     await this.#lane
@@ -175,6 +182,7 @@ class Directory implements HostDirectory {
 
   async close(): Promise<void> {
     this.#closed = true
+    this.#stopGuarding()
     this.#retry?.cancel()
     await this.#lane
   }
@@ -212,6 +220,29 @@ class Directory implements HostDirectory {
         `host ${id} belongs to the cluster, but its data is missing: if it is lost for good, add --rejoin`,
       )
     }
+  }
+
+  /** A topic host that runs knows the topics, and objects by itself. */
+  #leaveObjection(id: NodeId): string | undefined {
+    if (!this.#topicHosts.has(id) || this.#context.hasTopics === true) return undefined
+    if ([...this.#topicHosts].some((other) => this.answers(other))) return undefined
+    return `it may hold topics, and no topic host is running; start ${id} and retry. If its disk is lost, start it once with an empty data directory, --join and without --topics`
+  }
+
+  #encode(hosts: readonly HostEntry[]): Uint8Array {
+    const { host, hasTopics: topics } = this.#context
+    const table = hosts.map((entry) => (entry.id === host.id ? { ...entry, topics } : entry))
+    return encodeUtf8(JSON.stringify(table))
+  }
+
+  #receive(table: readonly HostEntry[], from: NodeId): void {
+    const hasTopics = table.some(({ id, topics }) => id === from && topics === true)
+    if (hasTopics !== this.#topicHosts.has(from)) {
+      if (hasTopics) this.#topicHosts.add(from)
+      else this.#topicHosts.delete(from)
+      this.#later(() => this.#save())
+    }
+    this.#merge(table, from)
   }
 
   /** Merges news, and sends them to hosts that may not have them. */
@@ -259,15 +290,16 @@ class Directory implements HostDirectory {
   async #exchange(peer: NodeId): Promise<void> {
     const { host } = this.#context
     const options = { timeoutMs: TIMEOUT_MS }
-    const answer = await host.call(peer, SERVICE, encodeTable(this.#hosts), options)
+    const answer = await host.call(peer, SERVICE, this.#encode(this.#hosts), options)
     const table = readTable(answer)
-    this.#merge(table, peer)
+    this.#receive(table, peer)
     if (mergeHosts(table, this.#hosts).changed.length === 0) this.#agreed.add(peer)
   }
 
   async #save(): Promise<void> {
     const { file, path } = this.#context
-    if (path !== undefined) await writeHostFile(path, { ...file, hosts: this.#hosts })
+    if (path !== undefined)
+      await writeHostFile(path, { ...file, hosts: this.#hosts, topicHosts: [...this.#topicHosts] })
   }
 
   #later(job: () => Promise<void>): void {
@@ -276,10 +308,6 @@ class Directory implements HostDirectory {
       this.#context.host.logger.warn({ error }, 'the table of hosts could not be saved')
     })
   }
-}
-
-function encodeTable(hosts: readonly HostEntry[]): Uint8Array {
-  return encodeUtf8(JSON.stringify(hosts))
 }
 
 function readTable(bytes: Uint8Array): readonly HostEntry[] {

@@ -16,6 +16,8 @@ export interface HostEntry {
   readonly stamp: number
   /** Whether it has left for good. */
   readonly gone?: boolean | undefined
+  /** Whether it serves topics. Valid only in the sender's own entry of an exchanged table. */
+  readonly topics?: boolean | undefined
 }
 
 /** The data that a host needs to join, besides its own options. */
@@ -72,6 +74,8 @@ export interface HostFile {
   /** The port for clients, likewise. */
   readonly clientPort: number
   readonly hosts: readonly HostEntry[]
+  /** The peers that served topics at the last contact. */
+  readonly topicHosts?: readonly string[] | undefined
   /** Whether the host kept its data in memory. */
   readonly isVolatile?: true | undefined
 }
@@ -152,7 +156,9 @@ export async function readHostFile(path: string): Promise<HostFile | undefined> 
   }
   if (isEmptied(text)) return undefined
   try {
-    const { plan, peerPort, clientPort, hosts, isVolatile } = JSON.parse(text) as Partial<HostFile>
+    const { plan, peerPort, clientPort, hosts, isVolatile, topicHosts } = JSON.parse(
+      text,
+    ) as Partial<HostFile>
     const ports = [peerPort, clientPort].every(Number.isSafeInteger)
     if (ports && isClusterPlan(plan) && Array.isArray(hosts) && hosts.every(isHostEntry)) {
       return {
@@ -161,6 +167,7 @@ export async function readHostFile(path: string): Promise<HostFile | undefined> 
         clientPort: Number(clientPort),
         hosts,
         ...(isVolatile && { isVolatile }),
+        ...(Array.isArray(topicHosts) && { topicHosts }),
       }
     }
   } catch {

@@ -1,7 +1,8 @@
-// The defaults of a store with a database.
+// The defaults of a store.
+import { silentLogger } from '@quorate/core'
 import type { KvOptions } from '@quorate/kv'
 import { hashRing } from '@quorate/ring'
-import { expect, it } from 'vitest'
+import { expect, it, onTestFinished, vi } from 'vitest'
 import { planStore } from '../../src/host/plan.ts'
 
 const common = { data: 'unused', partitioner: hashRing({ members: ['a'], shards: 1, replicas: 1 }) }
@@ -22,4 +23,28 @@ it('bounds the log of a store with a database, except where the caller does', ()
     inflightBytesMax: 2_097_152,
   })
   expect(kv.snapshots).toEqual({ everyBytes: 16_777_216, keepEntries: 7 })
+})
+
+it.each([
+  ['grown from one host to two', ['a'], false, true],
+  ['shrunk from two hosts to one', ['a', 'b'], true, false],
+])('repair of a damaged log follows the current hosts: %s', (_, members, gone, repairs) => {
+  const plan = { cluster: 'c', consensus: 'raft', shards: 1, replicas: 3, members }
+  const hosts = [
+    { id: 'a', peer: '', stamp: 0 },
+    { id: 'b', peer: '', stamp: 1, gone },
+  ]
+  const { host } = planStore({ data: 'unused' }, { plan, hosts, exists: true, placing: 'no' })
+  expect(host.storage.supports.faultyRanges).toBe(repairs)
+})
+
+it('prints only errors, and nothing if the caller passes a logger', () => {
+  const print = vi.spyOn(console, 'error').mockReturnValue()
+  onTestFinished(() => print.mockRestore())
+  for (const host of [undefined, { logger: silentLogger }]) {
+    const { logger } = planStore({ ...common, host }, undefined).host
+    logger?.warn({}, 'slow')
+    logger?.error({ group: 'kv-0' }, 'failed')
+  }
+  expect(print.mock.calls).toEqual([[expect.any(String), 'a', 'failed', { group: 'kv-0' }]])
 })

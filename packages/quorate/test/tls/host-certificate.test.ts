@@ -2,7 +2,7 @@
 import { execFileSync, spawnSync } from 'node:child_process'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { Certificates } from '../../src/tls/credentials.ts'
-import { certificateProblems, checkReplacement } from '../../src/tls/host-certificate.ts'
+import { certificateProblems, checkReplacement, expiryOf } from '../../src/tls/host-certificate.ts'
 
 const HOST = { cluster: 'orders', id: 'a' }
 const OWN = 'URI:quorate://orders/a'
@@ -11,8 +11,8 @@ const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'
 const present = spawnSync('openssl', ['version']).status === 0
 
 /** A certificate for one day that is its own authority. */
-function issued(names: string, usages = 'serverAuth,clientAuth'): Certificates {
-  const request = 'req -x509 -newkey ed25519 -nodes -days 1 -subj /CN=host -keyout -'
+function issued(names: string, usages = 'serverAuth,clientAuth', days = 1): Certificates {
+  const request = `req -x509 -newkey ed25519 -nodes -days ${days} -subj /CN=host -keyout -`
   const args = `${request} -addext subjectAltName=${names} -addext extendedKeyUsage=${usages}`
   const cert = execFileSync('openssl', args.split(' '), { encoding: 'utf8', stdio: 'pipe' })
   return { cert, key: cert, ca: cert }
@@ -49,4 +49,13 @@ it('needs its authority, complete, among any others', () => {
 it('may name its host by DNS, and keep a problem that the current one has', () => {
   expect(certificateProblems(issued('DNS:a'), HOST)).toEqual([])
   expect(() => checkReplacement(issued('DNS:shop'), issued('DNS:shop'), HOST)).not.toThrow()
+})
+
+it('expiryOf reports the earliest end in the chain, and ignores unrelated CAs', () => {
+  const [own, short] = [issued(OWN, undefined, 30), issued(OWN)]
+  const days = (cert: string, ca: string): number[] =>
+    Object.values(expiryOf({ cert, ca })).map((ms) => Math.round((ms - Date.now()) / DAY_MS))
+  expect(days(own.cert, short.ca + own.ca)).toEqual([30, 30])
+  expect(days(own.cert + short.cert, own.ca)).toEqual([1, 30])
+  expect(days('', '')).toEqual([Infinity, Infinity])
 })

@@ -9,6 +9,7 @@ import { askToJoin } from '../../membership/join.ts'
 import { isWildcard, urlHost } from '../../net/address.ts'
 import { checkPort, freePort } from '../../net/ports.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
+import { topicHostsOf } from '../../server/topics/serve-topics.ts'
 import { readCredentials } from '../../tls/credentials.ts'
 import { authorizationOf } from '../options/authorization.ts'
 import { clientAddresses } from '../options/cluster-file.ts'
@@ -45,6 +46,7 @@ export async function translateFlags(
     isInitialMember: flags.peers !== undefined,
     askToJoin: flags.join === undefined ? undefined : (request) => ask(flags, request),
     route: peerProxy === undefined ? undefined : (other) => `${peerProxy}/${id}/${other.id}`,
+    hasTopics: ({ members }) => topicHostsOf(flags, members) !== undefined,
     kv: kvOptions(flags),
   }
 }

@@ -1,0 +1,81 @@
+// What probes, metrics and the log report during an outage, with hosts of the start path on a manual clock.
+import { expect, it, onTestFinished } from 'vitest'
+import { createRandom, defined, silentLogger } from '@quorate/core'
+import { hashRing } from '@quorate/ring'
+import { memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
+import { manualClock } from '../../../../runtime/test/support/manual-clock.ts'
+import type { Store } from '../../../src/index.ts'
+import { openStore } from '../../../src/index.ts'
+import { hostMetrics } from '../../../src/server/monitor/metrics.ts'
+import { readinessOf } from '../../../src/server/monitor/readiness.ts'
+
+/** Starts a cluster, which is observed at host a. */
+async function cluster(members: string[], shards: number) {
+  const clock = manualClock()
+  const network = memoryNetwork({ clock })
+  const stores = new Map<string, Store>()
+  const lines: string[] = []
+  const log = ({ peer = '' }: { peer?: string }, message: string): void => {
+    if (/^(peer is|quorum)/.test(message)) lines.push(`${message.split(':')[0]} ${peer}`.trim())
+  }
+  const run = async <T>(task: Promise<T>): Promise<T> => {
+    const ended = task.then(() => true)
+    while (!(await Promise.race([ended, clock.settle()]))) await clock.advance(50)
+    return task
+  }
+  let starts = 0
+  const start = async (id: string, rejoin = false): Promise<void> => {
+    const previous = stores.get(id)
+    if (previous !== undefined) await run(previous.close())
+    const logger = id === 'a' ? { ...silentLogger, warn: log, error: log } : silentLogger
+    const parts = { storage: memoryStorage(), transport: network.transport() }
+    const partitioner = hashRing({ members, shards, replicas: 3 })
+    const host = { clock, logger, random: createRandom(++starts), drainTimeoutMs: 0 }
+    stores.set(id, await run(openStore({ id, ...parts, partitioner, host, rejoin })))
+  }
+  onTestFinished(async () => {
+    await run(Promise.all([...stores.values()].map((store) => store.close())))
+  })
+  for (const id of members) await start(id)
+  await clock.advance(6_000)
+  const { host, kv } = defined(stores.get('a'), 'host a')
+  const readiness = () => readinessOf(host, kv)
+  return { clock, network, lines, start, readiness, metrics: () => hostMetrics().text(host, kv) }
+}
+
+it('with two of five hosts lost, a survivor stays ready and logs each event once', async () => {
+  const { clock, network, lines, readiness, metrics } = await cluster(['a', 'b', 'c', 'd', 'e'], 8)
+  expect([readiness(), lines]).toEqual([{ ready: true, reasons: [] }, []])
+  for (const id of ['d', 'e']) network.cut(id)
+  await clock.advance(12_000)
+  expect(readiness().ready).toBe(true)
+  expect(readiness().reasons.map(({ code }) => code)).toContain('NO_QUORUM')
+  expect(metrics()).toContain('\nquorate_peers_unreachable 2\n')
+  expect(lines.splice(0).toSorted()).toEqual([
+    'peer is unreachable d',
+    'peer is unreachable e',
+    'quorum lost',
+  ])
+  network.heal()
+  await clock.advance(12_000)
+  expect(readiness()).toEqual({ ready: true, reasons: [] })
+  expect(lines.toSorted()).toEqual([
+    'peer is reachable again d',
+    'peer is reachable again e',
+    'quorum restored',
+  ])
+})
+
+it('two lost disks of three are reported although every host is reachable', async () => {
+  const { clock, network, lines, start, readiness, metrics } = await cluster(['a', 'b', 'c'], 1)
+  for (const id of ['b', 'c']) network.cut(id)
+  await clock.advance(3_000)
+  for (const id of ['b', 'c']) await start(id, true)
+  network.heal()
+  await clock.advance(12_000)
+  expect(readiness().ready).toBe(false)
+  expect(metrics()).toContain('\nquorate_groups_without_quorum 0\n')
+  expect(metrics()).toContain('\nquorate_groups_unavailable 2\n')
+  expect(lines.filter((line) => line.startsWith('quorum'))).toEqual(['quorum lost'])
+})
