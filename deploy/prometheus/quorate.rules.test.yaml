@@ -2,6 +2,18 @@
 rule_files: [quorate.rules.yaml]
 evaluation_interval: 15s
 tests:
+  - interval: 1m
+    input_series:
+      - series: kv_moves_stuck{instance="a"}
+        values: 2x8 0x4
+    alert_rule_test:
+      - { eval_time: 4m, alertname: QuorateMoveStuck }
+      - eval_time: 6m
+        alertname: QuorateMoveStuck
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: '2 moves are stuck: the log of a has the cause' }
+      - { eval_time: 10m, alertname: QuorateMoveStuck }
   - interval: 15s
     input_series:
       - series: up{job="quorate", instance="a"}

@@ -59,6 +59,13 @@ groups:
         annotations:
           summary: '{{ $value }} shards of {{ $labels.instance }} miss a replica'
 
+      - alert: QuorateMoveStuck
+        expr: kv_moves_stuck > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $value }} moves are stuck: the log of {{ $labels.instance }} has the cause'
+
       - alert: QuorateReplicasDiffer
         expr: increase(kv_replicas_differing_total[2h]) > 0
         labels: { severity: critical }

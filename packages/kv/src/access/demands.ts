@@ -82,6 +82,7 @@ export const ADMINISTRATION: Readonly<
   features: 'user',
   change: 'admin',
   outcome: 'admin',
+  'set-replicas': 'admin',
   transfer: 'admin',
   capture: 'admin',
   captured: 'admin',
@@ -95,6 +96,7 @@ export const ADMINISTRATION: Readonly<
   prepare: 'hosts',
   'prepare-map': 'hosts',
   failed: 'hosts',
+  'leave-objections': 'hosts',
   mark: 'hosts',
   digest: 'hosts',
   refill: 'hosts',
@@ -189,6 +191,16 @@ export function demandOfAdmin(request: AdminRequest): Demand {
     case 'hosts':
       return { operation: op, needs: [], ofHosts: true }
     case 'admin': {
+      if (op === 'set-replicas') {
+        const subject = String(request.replicas)
+        return {
+          operation: 'placement-replicas',
+          needs: ALL,
+          isNoted: true,
+          subject,
+          isChange: true,
+        }
+      }
       const isNoted = ['change', 'transfer', 'capture', 'compare'].includes(op)
       const subject =
         op === 'change' ? subjectOf(request.command) : 'shard' in request ? `${request.shard}` : ''

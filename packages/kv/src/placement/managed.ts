@@ -31,7 +31,8 @@ const MAP_HOSTS = 5
 export interface ManagedOptions extends MoverOptions {
   /**
    * The first hosts of the group that holds the map, an odd number. Default: the first five of the partitioner's hosts in
-   * order of name, or three, or one, as many as there are; only this default grows to three and five as hosts join.
+   * order of name, or three, or one, as many as there are; only this default grows to three and five as hosts join. The
+   * group also grows to the factor of `setReplicas`, and shrinks when a drained host has no replacement.
    *
    * A host that the partitioner does not name is replaced like a drained one. Where other hosts have to leave the map too,
    * it is instead added to the store as a cordoned host, if it is reached. If several of them have failed before that,

@@ -30,6 +30,8 @@ export type AdminRequest =
       /** Only from the leader to itself: the order is for a host of the map that no other order has listed meanwhile. */
       readonly ifUnlisted?: boolean | undefined
     }
+  /** Not a `change`: a leader of release 0.1.0 would propose that unread, and only newer followers would apply it. */
+  | { readonly op: 'set-replicas'; readonly replicas: number; readonly operation: string }
   | { readonly op: 'outcome'; readonly operation: string }
   /** To a shard's leader. */
   | { readonly op: 'group' | 'asked'; readonly shard: ShardId }
@@ -50,6 +52,8 @@ export type AdminRequest =
   | { readonly op: 'features' }
   /** To any host: which of its replicas have stopped for good; see {@link FailedReplicas}. */
   | { readonly op: 'failed' }
+  /** To any host: the reasons why its other services, such as topics, still need `host`. */
+  | { readonly op: 'leave-objections'; readonly host: NodeId }
 
 /** The state of a shard's group, from its leader. */
 export interface GroupView {
@@ -115,6 +119,8 @@ export function decodeAdmin(bytes: Uint8Array): AdminRequest {
       typeof command === 'object' &&
       command !== null &&
       (operation === undefined || isId(operation))) ||
+    (op === 'set-replicas' && whole(value['replicas']) && isId(operation)) ||
+    (op === 'leave-objections' && isId(value['host'])) ||
     (op === 'outcome' && isId(operation)) ||
     ((op === 'group' || op === 'asked' || op === 'prepare') && whole(shard)) ||
     (op === 'membership' && whole(shard) && ids(voters) && ids(learners) && whole(version)) ||

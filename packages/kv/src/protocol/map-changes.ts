@@ -18,6 +18,8 @@ export type ShardMapChange =
     }
   | { readonly type: 'complete' | 'cancel'; readonly shard: ShardId; readonly move: number }
   | { readonly type: 'pause'; readonly paused: boolean }
+  /** Sets the replication factor. Needs the feature `resizing`. */
+  | { readonly type: 'replicas'; readonly replicas: number }
   | RangeChange
   | MapChange
   | UsersCommand
@@ -45,6 +47,8 @@ export type MapChange =
       readonly reason: string
       readonly dead?: NodeId | undefined
     }
+  /** Plans to remove voters without replacing them. Needs the feature `resizing`. */
+  | { readonly type: 'map-shrink'; readonly to: readonly NodeId[]; readonly reason: string }
   | { readonly type: 'map-complete' | 'map-cancel'; readonly move: number }
 
 /** New records of users; only leaders of releases that know it propose it. */

@@ -53,8 +53,10 @@ export interface ShardHandover extends RangeJson {
 export interface ShardMap {
   /** Grows with each change. */
   readonly version: number
-  /** How many replicas each shard should have. */
+  /** The replication factor that the store was bootstrapped with. */
   readonly replicas?: number | undefined
+  /** The replication factor that `setReplicas` has set. It overrides `replicas` and the options of all hosts. */
+  readonly replicationFactor?: number | undefined
   /** The shards, by number. */
   readonly shards: readonly ShardPlacement[]
   /** The hosts, in order of name. */
@@ -77,7 +79,7 @@ export interface MapGroup {
   readonly move?: MapMove | undefined
 }
 
-/** A replacement of a host that holds the map. */
+/** A change of the hosts that hold the map. */
 export interface MapMove {
   /** Names it: the index of the entry that planned it. */
   readonly id: number

@@ -1,8 +1,13 @@
 // What a store does about its placement, from the moment that other hosts can ask for it.
 import { QuorateError } from '@quorate/core'
+import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** Answers for the placement of a store on this host. */
 export interface Administration {
+  /** This host's version of the shard map, in a managed store. */
+  readonly placement?: ShardMap | undefined
+  /** Whether this host has a working replica of the map that is a voter. */
+  readonly votesInMap?: boolean | undefined
   answer(payload: Uint8Array, timeoutMs: number): Promise<Uint8Array>
   /** The routes seem to be outdated. */
   refresh(): void
@@ -17,6 +22,14 @@ export class StartingAdministration implements Administration {
 
   constructor(host: string) {
     this.#host = host
+  }
+
+  get placement(): ShardMap | undefined {
+    return this.#started?.placement
+  }
+
+  get votesInMap(): boolean {
+    return this.#started?.votesInMap === true
   }
 
   /** Leaves everything to `administration` from now on. */

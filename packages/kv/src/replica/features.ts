@@ -14,6 +14,7 @@ import type { Suspicion } from './suspicion.ts'
  *
  * - `outdated-yields`: a `yield` that names an older epoch is refused when it is applied;
  * - `lifetimes`: transactions can change and keep the lifetime of a key;
+ * - `resizing`: the replication factor can change, and the map's group can shrink;
  * - `histories`: snapshots can have the history for watches;
  * - `long-values`: values can exceed `kvLimits.valueBytesMax`;
  * - `abandoned-splits`: a split can be abandoned.
@@ -21,6 +22,7 @@ import type { Suspicion } from './suspicion.ts'
 export type Feature =
   | 'outdated-yields'
   | 'lifetimes'
+  | 'resizing'
   | 'histories'
   | 'long-values'
   | 'abandoned-splits'
@@ -29,6 +31,7 @@ export type Feature =
 const FEATURES: readonly Feature[] = [
   'outdated-yields',
   'lifetimes',
+  'resizing',
   'histories',
   'long-values',
   'abandoned-splits',

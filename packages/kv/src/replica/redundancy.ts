@@ -11,7 +11,7 @@ export interface RedundancyContext {
   readonly host: Host
   readonly store: string
   /** How many replicas each shard should have. */
-  readonly replicas: number
+  replicas(): number
   /** This host's replicas. */
   held(): Iterable<Replica>
 }
@@ -27,7 +27,7 @@ export function watchRedundancy(context: RedundancyContext): Unsubscribe {
   )
   const look = (): void => {
     let short = 0
-    for (const replica of held()) if (answering(host, replica) < replicas) short++
+    for (const replica of held()) if (answering(host, replica) < replicas()) short++
     gauge.set(short)
   }
   let timer: Timer

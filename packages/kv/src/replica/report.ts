@@ -4,7 +4,7 @@ import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { rangeJson } from '../machine/key-range.ts'
 import type { Route } from '../routing/routes.ts'
-import type { HostStatus, KvStatus, ShardReplicaStatus, ShardStatus } from '../kv.ts'
+import type { HostStatus, KvStatus, MapStatus, ShardReplicaStatus, ShardStatus } from '../kv.ts'
 import type { ShardReplica } from './shard-replica.ts'
 
 /** The state of one replica in its host's report. */
@@ -36,6 +36,8 @@ export interface HostReport {
   /** Where other clients connect to it, by what they are of. */
   readonly services?: Readonly<Record<string, string>> | undefined
   readonly replicas: readonly ReplicaReport[]
+  /** Whether it has a working replica of the map that is a voter; absent from release 0.1.0. */
+  readonly votesInMap?: boolean | undefined
   /** How far its clock is ahead of the median of all hosts, in milliseconds, if known. */
   readonly clockOffsetMs?: number | undefined
 }
@@ -83,6 +85,8 @@ export interface StatusParts {
   readonly reports: readonly HostReport[]
   /** How many replicas each shard should have. */
   readonly replicas: number
+  /** The voters of the map's group, in a managed store. */
+  readonly mapVoters?: readonly NodeId[] | undefined
   /** The shards, and the hosts that should hold them. */
   readonly shards: readonly Route[]
   /** Whether shards are sorted ranges of keys. */
@@ -119,7 +123,27 @@ export function statusOf(parts: StatusParts): KvStatus {
       ...(report?.clockOffsetMs === undefined ? {} : { clockOffsetMs: report.clockOffsetMs }),
     }
   })
-  return { name, cluster, mapVersion, hosts, shards }
+  const map = mapStatus(parts)
+  let failuresTolerated = map === undefined ? hosts.length : spareVotes(map)
+  for (const { shard, voters } of shards) {
+    // A replica on a replaced disk knows no voters until it has received the log.
+    const voting = (byShard.get(shard) ?? []).filter((own) => own.voters.includes(own.host))
+    const available = voters.filter((id) => voting.some(({ host }) => host === id))
+    failuresTolerated = Math.min(failuresTolerated, spareVotes({ voters, available }))
+  }
+  const redundancy = { replicationFactor: parts.replicas, ...(map && { map }), failuresTolerated }
+  return { name, cluster, mapVersion, hosts, shards, ...redundancy }
+}
+
+function mapStatus({ mapVoters: voters, reports }: StatusParts): MapStatus | undefined {
+  const votes = (id: NodeId): boolean =>
+    reports.some(({ host, votesInMap }) => host === id && votesInMap !== false)
+  return voters && { voters, available: voters.filter(votes) }
+}
+
+/** The available voters beyond a majority; -1 without a majority. */
+function spareVotes({ voters, available }: MapStatus): number {
+  return Math.max(-1, available.length - Math.floor(voters.length / 2) - 1)
 }
 
 function shardStatus(

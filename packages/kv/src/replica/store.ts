@@ -160,7 +160,7 @@ export class Store {
       },
     })
     const hosts = (): readonly NodeId[] => this.#hosts
-    const { replicas } = partitioner
+    const replicas = (): number => this.#replicationFactor
     const held = (): readonly Replica[] => this.replicas()
     // This comes first, since it fails if the name is in use: nothing else has started by then.
     this.#cleanup.push(host.serve(this.service, (request, { from }) => this.#serve(request, from)))
@@ -191,6 +191,10 @@ export class Store {
   /** The name of the service by which other hosts reach this one's replicas. */
   get service(): string {
     return `kv-${this.name}`
+  }
+
+  get #replicationFactor(): number {
+    return this.#administration.placement?.replicationFactor ?? this.partitioner.replicas
   }
 
   /** The name of a shard's group. */
@@ -331,14 +335,16 @@ export class Store {
     const clockOffsetMs = this.#time.deviationMs
     const address = this.#addresses.get(this.host.id)
     const services = this.services.size === 0 ? undefined : Object.fromEntries(this.services)
-    return { host: this.host.id, address, services, replicas, clockOffsetMs }
+    const { votesInMap } = this.#administration
+    return { host: this.host.id, votesInMap, address, services, replicas, clockOffsetMs }
   }
 
   /** The status of the whole store, from all hosts that answer. */
   async status(options: CallOptions = {}): Promise<KvStatus> {
     const timeoutMs = Math.min(options.timeoutMs ?? REPORT_TIMEOUT_MS, REPORT_TIMEOUT_MS)
+    const mapVoters = this.#administration.placement?.map?.hosts
     const reports = await Promise.all(
-      this.#hosts.map(async (host) => {
+      [...new Set([...this.#hosts, ...(mapVoters ?? [])])].map(async (host) => {
         if (host === this.host.id) return this.report()
         const reply = await this.ask(host, { kind: 'report', timeoutMs })
         return reply.ok ? decodeReport(reply.body) : undefined
@@ -351,7 +357,8 @@ export class Store {
       hosts: this.#hosts,
       suspects: this.suspects(),
       reports: reports.filter((report) => report !== undefined),
-      replicas: this.partitioner.replicas,
+      replicas: this.#replicationFactor,
+      mapVoters,
       shards: this.routes.all,
       ranged: this.routes.ranged,
       group: (shard) => this.group(shard),

@@ -50,6 +50,8 @@ describe('the status of reports', () => {
     const found = status([b, a, report('d', 1, { requests: undefined })])
     const host = { reachable: true, suspect: false, replicas: 1 }
     expect(found).toEqual({
+replicationFactor: 3,
+failuresTolerated: 0,
       name: 'kv',
       cluster: 'x',
       mapVersion: 7,
@@ -172,7 +174,12 @@ test('shards with too few voters that answer are counted within half a second', 
     return { id: 'a', consensus } as unknown as Replica
   }
   const held = [shard('leader', 'abc', true), shard('follower', 'abc', false)]
-  const stop = watchRedundancy({ host: peers.host, store: 's', replicas: 3, held: () => held })
+  const stop = watchRedundancy({
+    host: peers.host,
+    store: 's',
+    replicas: () => 3,
+    held: () => held,
+  })
   const after = (ms: number): number[] => {
     peers.clock.advance(ms)
     return peers.gauge('kv_shards_under_replicated')

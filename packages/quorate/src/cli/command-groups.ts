@@ -105,6 +105,11 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     heading: LOOK_AFTER,
+    names: ['replicas'],
+    load: () => import('./cluster/replicas.ts').then(({ addReplicas }) => addReplicas),
+  },
+  {
+    heading: LOOK_AFTER,
     names: ['user', 'token'],
     load: () => import('./users/users.ts').then(({ addUsers }) => addUsers),
   },

@@ -42,6 +42,10 @@ export interface ClusterOverview {
   readonly moves: readonly MoveOverview[]
   /** Whether nothing is planned by itself. */
   readonly paused: boolean
+  /** The voters of the shard map, if they are known. */
+  readonly mapHosts?: readonly string[] | undefined
+  /** The voters that the shard map is moving to. */
+  readonly mapMove?: { readonly to: readonly string[]; readonly reason: string } | undefined
   /** Why the map could not be read; moves and states are unknown then. */
   readonly mapError?: string | undefined
 }

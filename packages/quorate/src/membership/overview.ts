@@ -39,6 +39,8 @@ export function overviewOf(
     leaderless: shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard),
     moves,
     paused: placement?.paused ?? false,
+    mapHosts: placement?.map?.hosts ?? status.map?.voters,
+    mapMove: placement?.map?.move,
     mapError,
   }
 }
@@ -60,9 +62,15 @@ function stateOf(id: string, placement: ShardMap | undefined): MemberOverview['s
   return state === 'draining' && replicasLeft(placement, id) === 0 ? 'drained' : state
 }
 
-/** How many shards a host has or is about to get. */
+/** How many replicas a host has or is about to get, including that of the shard map. */
 export function replicasLeft(placement: ShardMap | undefined, host: string): number {
-  return shardsLeft(placement, host).length
+  return shardsLeft(placement, host).length + Number(holdsMap(placement, host))
+}
+
+/** Whether a host has or is about to get a replica of the shard map. */
+export function holdsMap(placement: ShardMap | undefined, host: string): boolean {
+  const { hosts = [], move } = placement?.map ?? {}
+  return hosts.includes(host) || move?.to.includes(host) === true
 }
 
 /** The shards that a host has or is about to get. */

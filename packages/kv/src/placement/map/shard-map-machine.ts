@@ -59,6 +59,7 @@ export function changed(
   if (command.type === 'users') return 'users are no part of the placement'
   if (command.type === 'pause') return { ...placement, version, paused: command.paused }
   if (command.type === 'host') return withHost({ ...placement, version }, command)
+  if (command.type === 'replicas') return withReplicas({ ...placement, version }, command.replicas)
   if (isMapChange(command)) return mapChanged(placement, command, index)
   if (isRangeChange(command)) return rangeChanged(placement, command, index)
   const { shard } = command
@@ -86,6 +87,12 @@ export function changed(
   const gone = [...(held.left ?? []), ...held.voters.filter((id) => !move.to.includes(id))]
   const left = gone.length === 0 ? {} : { left: [...new Set(gone)].sort(compareIds) }
   return put({ ...inNextEpoch(rest), voters: move.to, ...left })
+}
+
+function withReplicas(placement: ShardMap, replicas: number): ShardMap | string {
+  const { length } = Object.values(placement.hosts).filter((state) => state !== 'draining')
+  if (replicas <= length) return { ...placement, replicationFactor: replicas }
+  return `replication factor ${replicas} exceeds the number of hosts in service (${length}); add hosts first`
 }
 
 function withHost(
@@ -283,7 +290,10 @@ function readChange(bytes: Uint8Array): OrderedChange | undefined {
     case 'complete':
     case 'cancel':
       return isShard(value.shard) && Number.isSafeInteger(value.move) ? value : undefined
+    case 'replicas':
+      return Number.isSafeInteger(value.replicas) && value.replicas >= 1 ? value : undefined
     case 'map-plan':
+    case 'map-shrink':
       return ids(value.to) ? value : undefined
     case 'map-complete':
     case 'map-cancel':

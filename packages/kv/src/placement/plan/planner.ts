@@ -2,9 +2,9 @@
 // priority over draining, and draining over balancing; a balanced placement does not change.
 import { compareIds } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
-import { isBusy } from '../map/range-changes.ts'
 import type { ShardMap, ShardPlacement } from '../../protocol/shard-map.ts'
-import { overlap, spread } from './zones.ts'
+import { isBusy } from '../map/range-changes.ts'
+import { overlap, spread, spreadByRank } from './zones.ts'
 import type { HostZones } from './zones.ts'
 
 /** A move that should be made. */
@@ -39,7 +39,7 @@ export interface PlanOptions {
   readonly isUnreached?: ((id: NodeId, shard: ShardId) => boolean) | undefined
   /** The zones that the replicas of a shard are spread over. Default none. */
   readonly zones?: HostZones | undefined
-  /** How many replicas each shard should have. */
+  /** How many replicas each shard should have, unless the map has a `replicationFactor`. */
   readonly replicas: number
   /** Most concurrent moves to or from one host. */
   readonly movesPerHostMax: number
@@ -79,9 +79,12 @@ export function lackMajority(voters: readonly NodeId[], isLost: (id: NodeId) => 
 
 /** The next moves, the most urgent first; current moves count as done. */
 export function planMoves(placement: ShardMap, options: PlanOptions): readonly PlannedMove[] {
-  const plan = new Plan(placement, options)
+  const replicas = placement.replicationFactor ?? options.replicas
+  const plan = new Plan(placement, { ...options, replicas })
   const { dead, failed = new Map<ShardId, ReadonlySet<NodeId>>() } = options
-  if (isTrusted(placement, options)) plan.replace((id) => dead.has(id), 'dead')
+  // First, since it copies nothing and removes lost and draining hosts too. Options alone never remove a replica.
+  if (placement.replicationFactor !== undefined) plan.shrink()
+  plan.replace((id) => dead.has(id), 'dead')
   plan.replace((id, shard) => failed.get(shard)?.has(id) === true, 'failed')
   if (plan.moves.length === 0) {
     plan.replace(
@@ -93,21 +96,10 @@ export function planMoves(placement: ShardMap, options: PlanOptions): readonly P
   const isWhole = placement.shards.every(
     ({ voters }, shard) => !voters.some((id) => failed.get(shard)?.has(id)),
   )
-  if (plan.moves.length === 0 && dead.size === 0 && isWhole) plan.balance()
+  if (plan.moves.length > 0) return plan.moves
+  plan.grow()
+  if (dead.size === 0 && isWhole) plan.balance()
   return plan.moves
-}
-
-/**
- * Whether unreachable hosts may be replaced. More than a third of the hosts rarely fail at once:
- * the observing host is probably cut off itself.
- */
-export function isTrusted(
-  { hosts }: ShardMap,
-  { dead, suspects }: Pick<PlanOptions, 'dead' | 'suspects'>,
-): boolean {
-  const away = new Set([...dead, ...(suspects ?? [])])
-  const ids = Object.keys(hosts)
-  return ids.filter((id) => away.has(id)).length * 3 <= ids.length
 }
 
 /**
@@ -175,17 +167,37 @@ class Plan {
     }
   }
 
-  /** Balances hosts until the most and the least loaded one differ by at most one replica, as far as zones allow. */
-  balance(): void {
+  /** Removes the replicas beyond the replication factor: first on hosts that are down, then draining, then most loaded. */
+  shrink(): void {
+    const { replicas, zones, skipped } = this.#options
+    for (const [shard, held] of this.#placement.shards.entries()) {
+      if (held.voters.length <= replicas || isBusy(held) || skipped?.has(shard)) continue
+      const isDown = (id: NodeId): boolean => this.#isDown(id, shard)
+      const rankOf = (id: NodeId): number =>
+        isDown(id) ? 2 : Number(this.#placement.hosts[id] === 'draining')
+      const byLoad = held.voters.toSorted((a, b) => this.#loadOf(a) - this.#loadOf(b))
+      const to = spreadByRank(zones, byLoad, replicas, rankOf)
+      if (!lackMajority(to, isDown))
+        this.#add(shard, held, to, 'it has too many replicas', 'balance')
+    }
+  }
+
+  /** Adds replicas up to the replication factor. */
+  grow(): void {
     for (const [shard, held] of this.#placement.shards.entries()) {
       if (isBusy(held) || held.voters.length === 0) continue
-      if (held.voters.length >= this.#options.replicas) continue
+      if (held.voters.length >= this.#options.replicas || !this.#haveMajority(held.voters, shard))
+        continue
       const others = this.#candidatesFor(shard, held.voters)
       const size = grownTo(this.#options.replicas, held.voters.length + others.length)
       if (held.voters.length >= size) continue
       const added = spread(this.#options.zones, held.voters, others, size - held.voters.length)
       this.#add(shard, held, [...held.voters, ...added], 'it has too few replicas', 'balance')
     }
+  }
+
+  /** Balances hosts until the most and the least loaded one differ by at most one replica, as far as zones allow. */
+  balance(): void {
     this.#separate()
     const movable = this.#movable()
     for (;;) {
@@ -290,8 +302,12 @@ class Plan {
   }
 
   #haveMajority(voters: readonly NodeId[], shard: ShardId): boolean {
-    const { dead, failed } = this.#options
-    return !lackMajority(voters, (id) => dead.has(id) || failed?.get(shard)?.has(id) === true)
+    return !lackMajority(voters, (id) => this.#isDown(id, shard))
+  }
+
+  #isDown(id: NodeId, shard: ShardId): boolean {
+    const { dead, suspects, failed } = this.#options
+    return [dead, suspects, failed?.get(shard)].some((down) => down?.has(id))
   }
 
   /**

@@ -68,6 +68,21 @@ export function spread(
   return chosen
 }
 
+/** Like {@link spread} for a new group, but takes a candidate only after all those of a lower rank. */
+export function spreadByRank(
+  zones: HostZones | undefined,
+  candidates: readonly NodeId[],
+  count: number,
+  rankOf: (id: NodeId) => number,
+): readonly NodeId[] {
+  const chosen: NodeId[] = []
+  for (const rank of [...new Set(candidates.map(rankOf))].sort((a, b) => a - b)) {
+    const equals = candidates.filter((id) => rankOf(id) === rank)
+    chosen.push(...spread(zones, chosen, equals, count - chosen.length))
+  }
+  return chosen
+}
+
 function pathOf(zone: unknown): readonly string[] | undefined {
   const path: readonly unknown[] = Array.isArray(zone) ? zone : [zone]
   const names = path.filter((name): name is string => typeof name === 'string' && name !== '')

@@ -1,14 +1,19 @@
-// Replaces hosts of the map's group, on its leader: the new host joins as a learner, catches up,
-// replaces the old one, and the map records it.
+// Changes the hosts of the map's group, on its leader: new hosts catch up as learners, the voters
+// change, and the map records it.
 import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { THE_MAP } from '../../protocol/admin.ts'
-import type { Reconciler } from '../reconcile/reconciler.ts'
-import { planMap } from '../map/map-group.ts'
-import { hasPromoted, targetOf } from './move-target.ts'
-import type { MapMove, ShardMap } from '../../protocol/shard-map.ts'
 import type { ShardMapChange } from '../../protocol/map-changes.ts'
-import type { Successors } from './successors.ts'
+import type { MapMove, ShardMap } from '../../protocol/shard-map.ts'
+import { withMapHosts } from '../map/map-group.ts'
+import { planMap, planMapShrink } from '../plan/map-planner.ts'
+import type { MapPlanOptions } from '../plan/map-planner.ts'
+import { lackMajority } from '../plan/planner.ts'
 import type { HostZones } from '../plan/zones.ts'
+import type { Reconciler } from '../reconcile/reconciler.ts'
+import { hasPromoted, targetOf } from './move-target.ts'
+import { UNCOMMITTED, catchingUp } from './stuck-moves.ts'
+import type { Obstacle } from './stuck-moves.ts'
+import type { Successors } from './successors.ts'
 
 const STEP_TIMEOUT_MS = 5_000
 
@@ -22,6 +27,8 @@ export interface MapRebalancerContext {
   readonly lagEntriesMax: number
   /** How many hosts should hold the map. */
   readonly asked: number
+  /** The replication factor: the group does not shrink below it. */
+  readonly replicas: number
   /** Reachable hosts whose replica of the map has stopped permanently. */
   readonly stopped: ReadonlySet<NodeId> | undefined
   /** Hosts where a replica has failed since they started. */
@@ -47,16 +54,37 @@ export async function rebalanceMap(
   placement: ShardMap,
   dead: ReadonlySet<NodeId>,
   suspects: ReadonlySet<NodeId>,
-): Promise<void> {
+): Promise<Obstacle | void> {
   const { map, paused } = placement
   if (map?.move !== undefined) return step(context, map.hosts, map.move, dead)
   const { asked, stopped, unsound, full, zones } = context
   const away = { dead, suspects, stopped, unsound, full }
   if (!paused && (await cordonUnlisted(context, placement, dead))) return
   const planned = paused ? undefined : planMap(placement, { ...away, asked, zones })
-  if (planned === undefined) return removeStrays(context)
+  if (planned === undefined) {
+    await removeStrays(context)
+    return paused ? undefined : shrink(context, placement, { ...away, zones })
+  }
   if (planned.to.some((id) => placement.hosts[id] === undefined)) return
   await context.change({ type: 'map-plan', ...planned })
+}
+
+/** Removes draining hosts that no other host can replace. */
+async function shrink(
+  { reconciler, replicas, change }: MapRebalancerContext,
+  placement: ShardMap,
+  options: MapPlanOptions,
+): Promise<Obstacle | void> {
+  const planned = planMapShrink(placement, { ...options, replicas })
+  if (planned === undefined) return
+  // A lost host that is being removed cannot be upgraded or asked, and must not block its own removal.
+  const isGivenUp = (id: NodeId): boolean =>
+    placement.hosts[id] === 'draining' && options.dead.has(id)
+  const hosts = withMapHosts(placement).filter((id) => !isGivenUp(id))
+  if (await reconciler.allHave('resizing', hosts)) return change({ type: 'map-shrink', ...planned })
+  return {
+    cause: 'not all hosts have confirmed that they can shrink the map: start or upgrade them',
+  }
 }
 
 /**
@@ -98,11 +126,11 @@ async function step(
   named: readonly NodeId[],
   planned: MapMove,
   dead: ReadonlySet<NodeId>,
-): Promise<void> {
+): Promise<Obstacle | void> {
   const { replica, reconciler, change, lagEntriesMax, reachable, successors, signal } = context
   const { membership, peers, commitIndex, epoch } = replica.consensus()
   const { voters, learners, outgoing, version } = membership
-  if (outgoing.length > 0) return
+  if (outgoing.length > 0) return UNCOMMITTED
   const within = { timeoutMs: STEP_TIMEOUT_MS, signal }
   const options = { ...within, expectedVersion: version }
   const isLost = (id: NodeId): boolean => dead.has(id) || context.stopped?.has(id) === true
@@ -111,7 +139,10 @@ async function step(
   const missing = move.to.filter((id) => !voters.includes(id))
   const back = move.dead !== undefined && voters.includes(move.dead) && reachable(move.dead)
   const isCancelled = context.cancelled.get(THE_MAP) === move.id
-  if (missing.length > 0 && !hasPromoted(moving) && (isCancelled || back || missing.some(isLost))) {
+  const isOpen = (missing.length > 0 || voters.length > move.to.length) && !hasPromoted(moving)
+  const isDown = (id: NodeId): boolean => isLost(id) || !reachable(id)
+  const hasCause = missing.length > 0 ? back || missing.some(isLost) : lackMajority(move.to, isDown)
+  if (isOpen && (isCancelled || hasCause)) {
     const kept = learners.filter((id) => !missing.includes(id))
     if (kept.length < learners.length) {
       await replica.changeMembership({ voters, learners: kept }, options)
@@ -131,7 +162,8 @@ async function step(
     const matched = peers.find((peer) => peer.id === id)?.matchIndex ?? 0
     return matched === 0 ? Number.POSITIVE_INFINITY : commitIndex - matched
   }
-  if (missing.some((id) => behind(id) > lagEntriesMax)) return
+  const lagging = missing.find((id) => behind(id) > lagEntriesMax)
+  if (lagging !== undefined) return catchingUp(lagging)
   if (!move.to.includes(replica.id)) {
     // If the leader itself is replaced, it first transfers leadership, and the next leader
     // continues; if no other host can lead, it is removed anyway.

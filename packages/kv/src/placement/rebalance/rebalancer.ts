@@ -1,6 +1,6 @@
 // Plans and carries out moves, on the leader of the map's group. Each check depends only on the
 // current state, so the next leader can continue from any point.
-import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type {
   CallOptions,
   Counter,
@@ -26,18 +26,21 @@ import { lackMajority, nextMoves, planLeaders } from '../plan/planner.ts'
 import type { HostZones } from '../plan/zones.ts'
 import { mayFence } from '../ranges/ownership-checks.ts'
 import type { RangeOptions } from '../ranges/range-planner.ts'
-import { StalledSplits, forgetGiven, hasYielded, transferRange } from '../ranges/range-transfer.ts'
+import { StalledSplits } from '../ranges/range-transfer.ts'
+import type { RangeTransferContext } from '../ranges/range-transfer.ts'
 import { Ranges } from '../ranges/ranges.ts'
+import { RangeTransfers } from '../ranges/transfer-scheduler.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
 import { Failures, UnreachedHosts } from './failures.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
 import { rateLimiter } from './rate-limiter.ts'
 import type { RateLimiter } from './rate-limiter.ts'
+import { StuckMoves, UNCOMMITTED, catchingUp, idleDrains, obstacleOf } from './stuck-moves.ts'
+import type { Obstacle } from './stuck-moves.ts'
 import { Successors } from './successors.ts'
 
 const STEP_TIMEOUT_MS = 5_000
-const RANGE_TRANSFERS_MAX = 2
 const REPLACE_AFTER_MS = 300_000
 
 /** Options of the rebalancer, which moves replicas between hosts. */
@@ -46,8 +49,7 @@ export interface MoverOptions {
   readonly intervalMs?: number | undefined
   /**
    * A host that was not reached for this many milliseconds is suspect: status and metrics report
-   * it, it gets no new replicas, and while more than a third of the hosts are suspect none is
-   * replaced. Default 500.
+   * it, and it gets no new replicas. Default 500.
    */
   readonly suspectAfterMs?: number | undefined
   /**
@@ -82,7 +84,7 @@ export interface RebalancerContext {
   readonly reconciler: Reconciler
   /** This host's replica of the map's group. */
   readonly map: { readonly replica: Replica; readonly machine: ShardMapMachine }
-  /** How many replicas each shard should have. */
+  /** How many replicas each shard should have, unless the map has a `replicationFactor`. */
   readonly replicas: number
   /** How many hosts should hold the map. */
   readonly mapHostsAsked: number
@@ -111,24 +113,15 @@ export class Rebalancer {
   #asked = 0
   #closed = false
   readonly #stop = new AbortController()
-  /** Current range transfers, by the source shard; they take longer than a check. */
-  readonly #rangeTransfers = new Map<ShardId, Promise<void>>()
-  /** Those of them that count towards the limit. */
-  readonly #counted = new Set<ShardId>()
-  /** Source shards that are being asked whether they have yielded; a check does not wait for that. */
-  readonly #probed = new Set<ShardId>()
-  /** How often the range transfer of a source shard has failed since its last one ended. */
-  readonly #transferFailures = new Map<ShardId, number>()
-  /** The last range transfer of each source shard that was reported to exceed a limit. */
-  readonly #tooLarge = new Map<ShardId, number | undefined>()
+  readonly #transfers: RangeTransfers
+  readonly #stuck: StuckMoves
+  /** What has kept moves from advancing in the current check. */
+  readonly #obstacles = new Map<string, Obstacle>()
   /**
    * The last move of each group, also of {@link THE_MAP}, whose cancellation was proposed. The map answers reads while that
    * waits in its log, as on a full disk, so the move goes no further: its new host would drop what it has copied.
    */
   readonly #cancelled = new Map<ShardId, number>()
-  /** The shard at which the search for the next range transfer begins. */
-  #nextTransfer = 0
-
   constructor(context: RebalancerContext) {
     this.#context = context
     const { metrics } = context.store.host
@@ -149,6 +142,8 @@ export class Rebalancer {
     this.#stalled = new StalledSplits(store.host.clock, replaceAfterMs)
     this.#unreached = new UnreachedHosts(store.host.clock, replaceAfterMs)
     this.#successors = new Successors(store.host.clock, (id) => this.#reachable(id))
+    this.#transfers = new RangeTransfers(this.#transferContext(), store.host.logger)
+    this.#stuck = new StuckMoves(store)
     this.#schedule()
   }
 
@@ -158,7 +153,9 @@ export class Rebalancer {
     this.#stop.abort()
     this.#timer?.cancel()
     await this.#looking
-    await Promise.all(this.#rangeTransfers.values())
+    await this.#transfers.idle()
+    this.#stuck.reset()
+    this.#moving.set(0)
   }
 
   #schedule(): void {
@@ -182,7 +179,10 @@ export class Rebalancer {
     }
     this.#leading = leads
     // Only the one that leads counts: what it counted before is no longer so.
-    if (!leads) return this.#moving.set(0)
+    if (!leads) {
+      this.#stuck.reset()
+      return this.#moving.set(0)
+    }
     const isKnown = await this.#attempt(async () => {
       await map.replica.readBarrier('quorum', this.#options())
     })
@@ -194,13 +194,14 @@ export class Rebalancer {
     const now = (): ShardMap => map.machine.placement
     const dead = this.#dead(now())
     this.#measure(now())
-    this.#transferRanges(now())
+    this.#transfers.resume(now())
     await this.#rebalanceMap(now(), dead)
     await this.#carryOut(now(), dead)
     const hosts = Object.keys(now().hosts).filter((id) => this.#reachable(id))
     await this.#attempt(() => this.#failures.look(hosts, now().shards.length))
     // One shard or host that can never be as planned must not keep the others from it.
     await this.#attempt(() => this.#plan(now(), dead))
+    this.#reportStuck(now())
     await this.#lookAtGroups(now())
     await this.#attempt(() => this.#spreadLeaders(now()))
     await this.#attempt(async () => {
@@ -242,8 +243,10 @@ export class Rebalancer {
       placement.shards.map(async ({ move, voters }, shard) => {
         if (move === undefined) return
         try {
-          await this.#step(shard, voters, move, dead)
+          const obstacle = await this.#step(shard, voters, move, dead)
+          if (obstacle) this.#obstacles.set(`shard ${shard}`, obstacle)
         } catch (error) {
+          this.#obstacles.set(`shard ${shard}`, obstacleOf(error))
           this.#context.store.host.logger.debug({ shard, error }, 'a move waits')
         }
       }),
@@ -253,12 +256,14 @@ export class Rebalancer {
   async #rebalanceMap(placement: ShardMap, dead: ReadonlySet<NodeId>): Promise<void> {
     const { reconciler, map, options, store } = this.#context
     try {
-      await rebalanceMap(
+      const obstacle = await rebalanceMap(
         {
           reconciler,
           replica: map.replica,
           lagEntriesMax: options.lagEntriesMax ?? 64,
-          asked: this.#context.mapHostsAsked,
+          // The map tolerates as many failures as the shards.
+          asked: Math.max(this.#context.mapHostsAsked, placement.replicationFactor ?? 0),
+          replicas: placement.replicationFactor ?? this.#context.replicas,
           stopped: this.#failed().get(THE_MAP),
           unsound: this.#failures.unsound,
           full: this.#failures.full,
@@ -273,15 +278,33 @@ export class Rebalancer {
         dead,
         store.suspects(),
       )
+      if (obstacle) this.#obstacles.set('shard map', obstacle)
     } catch (error) {
+      this.#obstacles.set('shard map', obstacleOf(error))
       store.host.logger.debug({ error }, 'the membership of the shard map could not be changed yet')
     }
   }
 
-  /** Continues range transfers that are not running here. */
-  #transferRanges({ shards }: ShardMap): void {
+  /** Adds the obstacles of range transfers and drains to those of this check, and reports them. */
+  #reportStuck(placement: ShardMap): void {
+    const obstacles = this.#obstacles
+    for (const [shard, { handover }] of placement.shards.entries()) {
+      const error = handover && this.#transfers.lastError(shard)
+      if (error !== undefined)
+        obstacles.set(`shard ${shard}`, { ...obstacleOf(error), isCopying: true })
+    }
+    for (const id of obstacles.size === 0 ? idleDrains(placement) : []) {
+      const cause =
+        'no host can take over its replicas: add a host, or lower the replication factor'
+      obstacles.set(`drain of host ${id}`, { cause })
+    }
+    this.#stuck.update(obstacles)
+    obstacles.clear()
+  }
+
+  #transferContext(): RangeTransferContext {
     const { store, reconciler } = this.#context
-    const context = {
+    return {
       router: store.router,
       timeMs: () => store.timeMs(),
       isTimeAgreed: () => store.isTimeAgreed(),
@@ -306,56 +329,6 @@ export class Rebalancer {
       isStopped: () => this.#closed,
       signal: this.#stop.signal,
     }
-    const start = (shard: ShardId, held: ShardPlacement): void => {
-      const { handover, forgetting } = held
-      const receiver = shards[handover?.to ?? shard] as ShardPlacement
-      const failures = this.#transferFailures.get(shard) ?? 0
-      const run =
-        forgetting === undefined
-          ? transferRange(context, shard, held, receiver, failures)
-          : forgetGiven(context, shard, forgetting)
-      const ended = run
-        .then(() => void this.#transferFailures.delete(shard))
-        .catch((error: unknown) => {
-          this.#transferFailures.set(shard, failures + 1)
-          store.host.logger.debug({ shard, error }, 'a range transfer waits')
-          if (!isQuorateError(error, 'LIMIT_EXCEEDED') || error.retryable) return
-          if (this.#tooLarge.get(shard) === handover?.id) return
-          this.#tooLarge.set(shard, handover?.id)
-          const message = 'a split or merge waits for a limit: raise commandBytesMax on all hosts'
-          store.host.logger.warn({ shard, error }, message)
-        })
-        .finally(() => {
-          this.#rangeTransfers.delete(shard)
-          this.#counted.delete(shard)
-        })
-      this.#rangeTransfers.set(shard, ended)
-    }
-    // In turn: transfers that wait for a quorum must not take all room from the others.
-    const first = this.#nextTransfer
-    const continueTransfer = (at: number): void => {
-      const shard = (first + at) % shards.length
-      const held = shards[shard] as ShardPlacement
-      const { handover, forgetting } = held
-      if (this.#rangeTransfers.has(shard) || (handover ?? forgetting) === undefined) return
-      if (this.#counted.size < RANGE_TRANSFERS_MAX) {
-        this.#counted.add(shard)
-        this.#nextTransfer = shard + 1
-        start(shard, held)
-      } else if (handover !== undefined && !this.#probed.has(shard)) {
-        this.#probed.add(shard)
-        hasYielded(context, shard, handover)
-          .finally(() => this.#probed.delete(shard))
-          .then((isUnserved) => {
-            // No shard serves its keys, so it does not wait for room: the others may be copied slowly.
-            if (isUnserved && !this.#closed && !this.#rangeTransfers.has(shard)) start(shard, held)
-          })
-          .catch((error: unknown) =>
-            store.host.logger.debug({ shard, error }, 'a probe has failed'),
-          )
-      }
-    }
-    for (const at of shards.keys()) continueTransfer(at)
   }
 
   /**
@@ -367,12 +340,13 @@ export class Rebalancer {
     named: readonly NodeId[],
     planned: ShardMove,
     dead: ReadonlySet<NodeId>,
-  ): Promise<void> {
+  ): Promise<Obstacle | void> {
     const { reconciler, options, map, store } = this.#context
     const { epoch } = map.replica.consensus()
     const group = await this.#group(shard)
     const { membership, behind } = group
-    if (!group.settled || !(await this.#isStill(shard, planned))) return
+    if (!group.settled) return UNCOMMITTED
+    if (!(await this.#isStill(shard, planned))) return
     this.#checkLeads(epoch)
     const { voters, learners, version } = membership
     const failed = this.#failed().get(shard)
@@ -399,7 +373,14 @@ export class Rebalancer {
       return
     }
     const lagMax = options.lagEntriesMax ?? 64
-    if (missing.some((id) => (behind[id] ?? Number.POSITIVE_INFINITY) > lagMax)) return
+    const lagging = missing.find((id) => (behind[id] ?? Number.POSITIVE_INFINITY) > lagMax)
+    const isCutOff = (id: NodeId): boolean =>
+      id !== group.leader && group.reached?.includes(id) === false
+    if (lagging !== undefined) {
+      return isCutOff(lagging)
+        ? { cause: `leader ${group.leader} cannot reach host ${lagging}` }
+        : catchingUp(lagging)
+    }
     if (!move.to.includes(group.leader)) {
       // The leader goes first, so that no write waits for an election; where none of those that stay
       // should lead, it leaves all the same.
@@ -462,7 +443,8 @@ export class Rebalancer {
     const { voters, learners, version } = group.membership
     const back = move.dead !== undefined && voters.includes(move.dead) && this.#reachable(move.dead)
     const missing = move.to.filter((id) => !voters.includes(id))
-    const isBlocked = voters.length > move.to.length && lackMajority(move.to, isLost)
+    const isDown = (id: NodeId): boolean => isLost(id) || !this.#reachable(id)
+    const isBlocked = voters.length > move.to.length && lackMajority(move.to, isDown)
     const hasCause = missing.length > 0 ? back || missing.some(isLost) : isBlocked
     // Another leader of the map may have changed the voters since a cancellation that was lost.
     const isOpen = missing.length > 0 || voters.length > move.to.length

@@ -1,13 +1,16 @@
 // Answers the administrative requests that operators and the leader of the shard map send to this host.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, decodeUtf8 } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
+import { leaveObjections } from '@quorate/runtime'
 import { finishesWithin, pause } from '../../pause.ts'
-import { THE_MAP, decodeAdmin, encodeAnswerJson } from '../../protocol/admin.ts'
+import { THE_MAP, decodeAdmin, encodeAdmin, encodeAnswerJson } from '../../protocol/admin.ts'
 import type { AdminRequest, FailedReplicas } from '../../protocol/admin.ts'
 import type { ShardMapChange } from '../../protocol/map-changes.ts'
 import type { ShardMap } from '../../protocol/shard-map.ts'
 import type { Store } from '../../replica/store.ts'
 import { isUserRequest } from '../../users/requests.ts'
+import { withMapHosts } from '../map/map-group.ts'
+import { encodeChange } from '../map/shard-map-machine.ts'
 import { proposeOrder } from '../ranges/ownership-checks.ts'
 import type { ReconcilerContext } from './context.ts'
 import { answerForGroup } from './group-requests.ts'
@@ -61,10 +64,15 @@ export class AdminHandler {
         // The checks for a new command may fail by now.
         const known = request.operation && this.#context.map()?.machine.outcome(request.operation)
         if (known) return encodeAnswerJson(known)
+        await this.#checkChange(request.command, timeoutMs)
         const propose = (leftMs: number, command: ShardMapChange): Promise<Uint8Array> =>
           proposeOrder(store, mapReplica.require(), { ...request, command }, leftMs)
         return users.admit(request.command, timeoutMs, propose, request.ifUnlisted)
       }
+      case 'set-replicas':
+        return this.#setReplicas(request.replicas, request.operation, timeoutMs)
+      case 'leave-objections':
+        return encodeAnswerJson(await leaveObjections(store.host, request.host))
       case 'outcome': {
         const { replica, machine } = mapReplica.require()
         await replica.readBarrier('quorum', { timeoutMs })
@@ -92,6 +100,39 @@ export class AdminHandler {
     }
   }
 
+  async #checkChange(command: ShardMapChange, timeoutMs: number): Promise<void> {
+    if (command.type === 'replicas' || command.type === 'map-shrink') {
+      throw new QuorateError(
+        'MALFORMED',
+        `only the leader of the shard map proposes "${command.type}"`,
+      )
+    }
+    if (command.type !== 'host' || command.state !== 'gone') return
+    const { store } = this.#context
+    const { hosts } = this.#parts.mapReplica.require().machine.placement
+    const reachable = Object.keys(hosts).filter((id) => store.host.reachable(id))
+    const answers = reachable.map((id) => askObjections(store, id, command.id, timeoutMs / 2))
+    const objections = [...new Set((await Promise.all(answers)).flat())]
+    if (objections.length === 0) return
+    throw new QuorateError('CONFLICT', `cannot remove host ${command.id}: ${objections.join('; ')}`)
+  }
+
+  async #setReplicas(replicas: number, operation: string, timeoutMs: number): Promise<Uint8Array> {
+    const { host, features } = this.#context.store
+    const { replica, machine } = this.#parts.mapReplica.require()
+    await replica.readBarrier('quorum', { timeoutMs })
+    const known = machine.outcome(operation)
+    if (known !== undefined) return encodeAnswerJson(known)
+    // A move adds a learner before it removes a voter.
+    if (replicas >= host.limits.membersMax) {
+      const message = `the replication factor must be below limits.membersMax (${host.limits.membersMax}), got ${replicas}`
+      throw new QuorateError('INVALID_ARGUMENT', message)
+    }
+    const refusal = await features.refusal('resizing', withMapHosts(machine.placement), timeoutMs)
+    if (refusal !== undefined) throw refusal
+    return replica.propose(encodeChange({ type: 'replicas', replicas }, operation), { timeoutMs })
+  }
+
   #failed(): FailedReplicas {
     const { follower, replicas, mapReplica } = this.#parts
     const shards = [...replicas.failed(), ...(mapReplica.hasFailed ? [THE_MAP] : [])]
@@ -102,6 +143,26 @@ export class AdminHandler {
       follower.placement,
     )
   }
+}
+
+/** The reasons why the services of `asked` still need `host`. */
+async function askObjections(
+  store: Store,
+  asked: NodeId,
+  host: NodeId,
+  timeoutMs: number,
+): Promise<readonly string[]> {
+  const payload = encodeAdmin({ op: 'leave-objections', host })
+  const reply = await store.ask(asked, { kind: 'admin', timeoutMs, payload })
+  if (reply.ok) return JSON.parse(decodeUtf8(reply.body)) as readonly string[]
+  const { code, message } = reply.error
+  // An earlier release, a store that has not started and a closed store can never answer.
+  const isClosed = code === 'UNAVAILABLE' && reply.mapVersion === 0
+  if (code === 'MALFORMED' || code === 'NOT_LEADER' || isClosed) return []
+  throw new QuorateError(
+    'UNAVAILABLE',
+    `host ${asked} has not confirmed that ${host} may leave: ${message}`,
+  )
 }
 
 /** Adds to the report of a host whether its disk is full. Its new replicas then count as failed: they may never catch up. */

@@ -67,6 +67,11 @@ export class Reconciler implements Administration {
     return this.follower.placement
   }
 
+  get votesInMap(): boolean {
+    const replica = this.#context.map()?.replica
+    return replica?.status === 'open' && replica.consensus().membership.voters.includes(replica.id)
+  }
+
   /** Starts the replicas that the known map has here, and follows it from now on. */
   async start(): Promise<void> {
     if (this.#context.map() === undefined) {

@@ -2,7 +2,7 @@
 // before another is there, and is silent where nothing is wrong.
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { planMap } from '../../../src/placement/map/map-group.ts'
+import { planMap } from '../../../src/placement/plan/map-planner.ts'
 import { planLeaders, planMoves } from '../../../src/placement/plan/planner.ts'
 import { changed, hostTable } from '../../../src/placement/map/shard-map-machine.ts'
 import type { HostState, ShardMap } from '../../../src/protocol/shard-map.ts'
@@ -139,9 +139,10 @@ describe('the planner', () => {
     expect(planMoves(placement, { ...options, failed })).toEqual(plan)
   })
 
-  test('repairs nothing when more than a third have failed', () => {
+  test('repairs shards when two of five hosts have failed', () => {
     const placement = placed(12, names(5))
-    expect(planMoves(placement, { ...options, dead: new Set(['h1', 'h2']) })).toEqual([])
+    const plan = planMoves(placement, { ...options, dead: new Set(['h1', 'h2']) })
+    expect(new Set(plan.map((move) => move.class))).toEqual(new Set(['repair']))
   })
 
   test('does not balance while anything is dead, nor drain while it repairs', () => {
@@ -256,7 +257,7 @@ describe('the number of replicas', () => {
     expect(grown(1, 3, 3, ['h1'])).toEqual(['h0'])
   })
 
-  test('is not mended while more than a third of the hosts are suspect', () => {
+  test('is repaired however many hosts are suspect', () => {
     const placement = placed(6, names(6))
     const plan = (suspects: readonly string[]): number =>
       planMoves(placement, {
@@ -267,7 +268,7 @@ describe('the number of replicas', () => {
       }).filter((move) => move.class === 'repair').length
     expect(plan(['h0'])).toBeGreaterThan(0)
     expect(plan(['h0', 'h1'])).toBeGreaterThan(0)
-    expect(plan(['h0', 'h1', 'h2'])).toBe(0)
+    expect(plan(['h0', 'h1', 'h2'])).toBeGreaterThan(0)
     // A host that is not in the map does not count.
     expect(plan(['h0', 'x', 'y', 'z'])).toBeGreaterThan(0)
   })
@@ -314,8 +315,8 @@ describe('the hosts of the map', () => {
     expect(planMap(start, { dead: new Set(['h4']) })).toBeUndefined()
   })
 
-  test('stay while more than a third seem dead, or no host can take over', () => {
-    expect(planMap(start, { dead: new Set(['h0', 'h1']) })).toBeUndefined()
+  test('stay only if no host can take over', () => {
+    expect(planMap(start, { dead: new Set(['h0', 'h3']) })?.to).toEqual(['h1', 'h2', 'h4'])
     const three: ShardMap = { ...placed(4, names(3)), map }
     expect(planMap(three, { dead: new Set(['h0']) })).toBeUndefined()
     expect(planMap(withState(start, 'h0', 'cordoned'), { dead: new Set() })).toBeUndefined()

@@ -467,11 +467,14 @@ describe('a host that is not reached', () => {
     expect(await world.check(2_000)).toContain('0: plan abd')
   })
 
-  test('is not replaced while more than a third of the hosts are suspect', async () => {
+  test('is replaced while two of five hosts are suspect', async () => {
     const world = new World({ replaceAfterMs: 1_000 }, { hosts: 'abcde' })
     world.away.add('c')
     world.suspects.add('c').add('e')
-    expect([await world.check(), await world.check()]).toEqual([[], []])
+    expect([await world.check(), await world.check()]).toEqual([
+      [],
+      ['map: map-plan abd', '0: plan abd'],
+    ])
   })
 })
 
@@ -605,4 +608,41 @@ describe('a move of the map', () => {
   ])('to %d hosts is planned by %j', async (mapHostsAsked, steps) => {
     expect(await new World({}, { hosts: 'abcde', mapHostsAsked }).check()).toEqual(steps)
   })
+})
+
+describe('kv_moves_stuck', () => {
+  async function stuckAfter(world: World, ms: number): Promise<number | undefined> {
+    await world.check(ms)
+    return world.metrics['kv_moves_stuck']
+  }
+
+  test('counts a copy after ten minutes, until it has caught up', async () => {
+    const world = new World({}).order(PAUSE).move('abd')
+    await world.check()
+    await world.check()
+    expect([await stuckAfter(world, 599_000), await stuckAfter(world, 1_000)]).toEqual([0, 1])
+    world.group.behind['d'] = 0
+    expect(await stuckAfter(world, 1_000)).toBe(0)
+  })
+
+  test('counts a drain without a destination after a minute, on the leader only', async () => {
+    const world = new World({}, { hosts: 'abc' }).order({
+      type: 'host',
+      id: 'c',
+      state: 'draining',
+    })
+    await world.check()
+    expect([await stuckAfter(world, 59_000), await stuckAfter(world, 1_000)]).toEqual([0, 1])
+    world.map.leader = 'b'
+    expect(await stuckAfter(world, 1_000)).toBe(0)
+  })
+})
+
+test('a group does not shrink to a host that has just become unreachable', async () => {
+  const world = new World({})
+    .order(PAUSE)
+    .move('b')
+    .order({ type: 'map-shrink', to: ['b'], reason: '' })
+  world.away.add('b')
+  expect(await world.check()).toEqual(['map: map-cancel', '0: members abc+', '0: cancel'])
 })

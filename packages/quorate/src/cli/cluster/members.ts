@@ -1,15 +1,16 @@
 // members and drain: which hosts there are, and how they come into service and out of it.
 import type { Command } from 'commander'
-import type { KvClient } from '@quorate/kv'
+import type { KvClient, KvStatus } from '@quorate/kv'
 import { shardList } from '../../membership/availability.ts'
 import { clientAddresses, removeFromClusterFile } from '../options/cluster-file.ts'
 import { answers, tellOfLeaving } from '../../membership/join.ts'
 import type { ClusterOverview } from '../../membership/overview-types.ts'
-import { readOverview, shardsLeft } from '../../membership/overview.ts'
+import { holdsMap, readOverview, shardsLeft } from '../../membership/overview.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { counted, printResult, table } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { credentialsOf, refuseUnknown, withClient, withConnection } from '../options/options.ts'
+import { redundancyLines } from './status.ts'
 import type { Pending, WaitOptions } from './wait.ts'
 import { blockedMoves, untilMoved, withWait } from './wait.ts'
 
@@ -50,13 +51,13 @@ export function addMembers(program: Command): void {
 }
 
 async function list(options: ClientOptions): Promise<void> {
-  const { overview } = await withConnection(options, (client) =>
+  const { overview, status } = await withConnection(options, (client) =>
     readOverview(client, options.timeout),
   )
-  printResult(options, overview, () => textOf(overview))
+  printResult(options, overview, () => textOf(overview, status))
 }
 
-function textOf(overview: ClusterOverview): string {
+function textOf(overview: ClusterOverview, status: KvStatus): string {
   const { hosts, underReplicated, leaderless, moves, paused, mapError } = overview
   const rows = hosts.map(({ id, state, reachable, suspect, shards, leads, address }) => [
     id,
@@ -76,9 +77,11 @@ function textOf(overview: ClusterOverview): string {
     underReplicated.length === 0
       ? 'every shard has all of its replicas'
       : `under-replicated: ${shardList(underReplicated)}`,
+    ...redundancyLines(status),
   ]
   if (leaderless.length > 0) lines.push(`without a leader: ${shardList(leaderless)}`)
   if (moves.length > 0) lines.push(`being moved: ${shardList(moves.map(({ shard }) => shard))}`)
+  if (overview.mapMove) lines.push(`the shard map is moving to ${overview.mapMove.to.join(', ')}`)
   if (paused) lines.push('automatic moves are paused: "plan resume" resumes them')
   if (mapError !== undefined) lines.push(`the map cannot be read (${mapError})`)
   return lines.join('\n')
@@ -152,7 +155,7 @@ async function drain(host: string, options: WaitOptions): Promise<void> {
     if (stuck.length > 0) {
       throw new CommandEnd(
         'conflict',
-        `no other host can take over ${shardList(stuck)}: start one with "quorate node --id NAME --join"`,
+        `no other host can take over ${shardList(stuck)}: start one with "quorate node --id NAME --join", or lower the replication factor with "quorate replicas N"`,
       )
     }
     await client.admin.drain(host, { timeoutMs: options.timeout })
@@ -160,16 +163,22 @@ async function drain(host: string, options: WaitOptions): Promise<void> {
   })
 }
 
-/** The shards of a host for which there is no other host that could get replicas. */
+/** The shards that need a replacement for a host's replica, and have no host for it. */
 async function stuckShards(
   client: KvClient,
   host: string,
   options: ClientOptions,
 ): Promise<readonly number[]> {
-  const { hosts, shards } = await client.admin.placement({ timeoutMs: options.timeout })
+  const {
+    hosts,
+    shards,
+    replicationFactor = Infinity,
+  } = await client.admin.placement({ timeoutMs: options.timeout })
+  const stays = (id: string): boolean => id !== host && hosts[id] !== 'draining'
   const active = Object.keys(hosts).filter((id) => id !== host && hosts[id] === 'active')
   return [...shards.entries()]
     .filter(([, { voters }]) => voters.includes(host))
+    .filter(([, { voters }]) => voters.filter(stays).length < replicationFactor)
     .filter(([, { voters }]) => active.every((id) => voters.includes(id)))
     .map(([shard]) => shard)
 }
@@ -177,16 +186,18 @@ async function stuckShards(
 /** Prints the remaining replicas of a draining host, and waits for the end with `--wait`. */
 async function tellOfDrain(client: KvClient, host: string, options: WaitOptions): Promise<void> {
   const pending = async (): Promise<Pending> => {
-    const shards = shardsLeft(await client.admin.placement({ timeoutMs: options.timeout }), host)
-    return { shards, text: `${host} is being drained, ${counted(shards.length, 'replica')} left` }
+    const placement = await client.admin.placement({ timeoutMs: options.timeout })
+    const [shards, map] = [shardsLeft(placement, host), holdsMap(placement, host)]
+    const left = `${counted(shards.length, 'replica')} left${map ? ', and the shard map' : ''}`
+    return { shards, map, text: `${host} is being drained, ${left}` }
   }
   if (options.wait === true) await untilMoved(client, options, pending)
-  const { shards, text } = await pending()
+  const { shards, map, text } = await pending()
   const blocked = await blockedMoves(client, shards)
-  const state = shards.length === 0 ? 'drained' : 'draining'
+  const state = shards.length === 0 && map !== true ? 'drained' : 'draining'
   printResult(options, { host, state, replicas: shards.length, blocked }, () => {
     if (state === 'drained')
-      return `${host} has no replicas left: "members leave ${host}" removes it`
+      return `${host} has no replicas left: run "members leave ${host}" before you stop it`
     return blocked === undefined ? `${text}: "members" shows the progress` : `${text}; ${blocked}`
   })
 }

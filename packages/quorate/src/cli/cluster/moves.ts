@@ -124,9 +124,9 @@ async function show(options: ClientOptions): Promise<void> {
       client.admin.plan({ timeoutMs: options.timeout }),
     ]),
   )
-  const { moves, paused, hosts } = overview
+  const { moves, mapMove, paused, hosts } = overview
   const silent = hosts.filter(({ reachable }) => !reachable).map(({ id }) => id)
-  printResult(options, { paused, moves, planned, silent }, () => {
+  printResult(options, { paused, moves, mapMove, planned, silent }, () => {
     const lines: string[] = []
     if (moves.length > 0) {
       const rows = moves.map(({ shard, from, to, reason }) => [
@@ -139,7 +139,8 @@ async function show(options: ClientOptions): Promise<void> {
     if (planned.length > 0) {
       lines.push('next', table(planned.map(planRow)), '')
     }
-    if (moves.length + planned.length === 0) lines.push('no moves')
+    if (mapMove) lines.push(`shard map to ${mapMove.to.join(' ')}: ${mapMove.reason}`)
+    else if (moves.length + planned.length === 0) lines.push('no moves')
     if (silent.length > 0) {
       lines.push(`${silent.join(', ')} cannot be reached: replaced once --replace-after has passed`)
     }

@@ -46,6 +46,25 @@ function clockOf({ clockOffsetMs = 0 }: KvStatus['hosts'][number]): string {
   return `clock ${seconds} s ${clockOffsetMs > 0 ? 'ahead' : 'behind'}`
 }
 
+/** The hosts of the shard map and the fault tolerance; hosts of release 0.1.0 report neither. */
+export function redundancyLines({
+  map,
+  replicationFactor,
+  failuresTolerated,
+}: KvStatus): readonly string[] {
+  if (failuresTolerated === undefined) return []
+  const voters = map?.voters.map((id) => (map.available.includes(id) ? id : `${id} (unavailable)`))
+  const tolerance =
+    failuresTolerated < 0
+      ? 'none, a quorum is already lost'
+      : counted(failuresTolerated, 'host failure')
+  return [
+    ...(voters === undefined ? [] : [`shard map: ${voters.join(', ')}`]),
+    `replication factor: ${replicationFactor}`,
+    `fault tolerance: ${tolerance}`,
+  ]
+}
+
 /** The status as tables of hosts and shards. */
 export function statusText(status: KvStatus): string {
   const hosts = status.hosts.map((host) => [
@@ -81,6 +100,7 @@ export function statusText(status: KvStatus): string {
     table(hosts),
     '',
     missing,
+    ...redundancyLines(status),
     '',
     table([['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied'], ...shards]),
   ].join('\n')

@@ -23,6 +23,8 @@ export interface WaitOptions extends ClientOptions {
 export interface Pending {
   /** Their shards; empty once all are complete. */
   readonly shards: readonly number[]
+  /** Whether a move of the shard map is pending too. */
+  readonly map?: boolean
   readonly text: string
 }
 
@@ -61,7 +63,11 @@ export async function untilMoved(
 ): Promise<void> {
   const progress = createProgress(json !== true)
   try {
-    for (let left = await pending(); left.shards.length > 0; left = await pending()) {
+    for (
+      let left = await pending();
+      left.shards.length > 0 || left.map === true;
+      left = await pending()
+    ) {
       const blocked = await blockedMoves(client, left.shards)
       const text = blocked === undefined ? left.text : `${left.text}; ${blocked}`
       if (performance.now() >= deadline) {

@@ -32,7 +32,8 @@ export interface SimKvOptions extends Omit<SimClusterOptions, 'program' | 'promi
   readonly members: readonly NodeId[]
   /** Hosts that may join. */
   readonly spares: readonly NodeId[]
-  readonly mapHosts: readonly NodeId[]
+  /** Absent: the default, which follows the number of hosts. */
+  readonly mapHosts?: readonly NodeId[] | undefined
   readonly shards: number
   readonly replicas: number
   readonly snapshots: { readonly everyEntries: number; readonly keepEntries: number }
