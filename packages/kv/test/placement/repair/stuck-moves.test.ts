@@ -46,8 +46,8 @@ test('a voter is removed without a replacement only where a majority of the othe
     ...placed({ epoch: 1, voters }),
     hosts: hostTable(voters.map((id) => [id, id === 'b' ? 'draining' : 'active'] as const)),
   })
-  // With a suspect besides it, the failed host is not replaced.
+  // Neither the suspect nor the failed host counts towards that majority.
   const lowered = { ...options, suspects: new Set(['a']), replicas: 2 }
   expect(nextMoves(shrunk(['a', 'b', 'e']), lowered)).toEqual([])
-  expect(nextMoves(shrunk(['a', 'b', 'c', 'e']), lowered)).toMatchObject([{ to: ['a', 'c', 'e'] }])
+  expect(nextMoves(shrunk(['a', 'b', 'c', 'e']), lowered)).toMatchObject([{ to: ['a', 'b', 'c'] }])
 })
