@@ -1,0 +1,59 @@
+// Scaling in and out again through the CLI, with a host name that is used twice, as in a StatefulSet.
+import { rename } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
+import { processCluster } from '../support/processes.ts'
+
+test(
+  'a cluster shrinks below three hosts, and a new disk takes the name of the removed host',
+  { timeout: 180_000 },
+  async () => {
+    const cluster = await processCluster({
+      ids: ['a', 'b'],
+      consensus: 'raft',
+      shards: 2,
+      options: ['--replicas', '1'],
+    })
+    onTestFinished(() => cluster.remove())
+    const run = async (...args: string[]): Promise<string> => {
+      const result = await cluster.run(...args)
+      expect(result.code, result.err).toBe(0)
+      return result.out
+    }
+    const moveDisk = async (from: string, to: string): Promise<void> => {
+      for (const suffix of ['', '.hosts.json']) {
+        await rename(join(cluster.data, from + suffix), join(cluster.data, to + suffix))
+      }
+    }
+    const grow = async (): Promise<void> => {
+      await cluster.join('c')
+      expect(await run('replicas', '3', '--wait')).toBe('replication factor: 3\n')
+      const healthy = 'shard map: a, b, c\nreplication factor: 3\nfault tolerance: 1 host failure\n'
+      await eventually(
+        () => run('status'),
+        (text) => text.includes(healthy),
+        500,
+      )
+    }
+    await Promise.all(['a', 'b'].map((id) => cluster.start(id)))
+    await run('put', 'key', 'kept')
+    await grow()
+
+    // The host is down, so its disk never records the removal.
+    await cluster.stop('c')
+    expect(await run('members')).toMatch(
+      /a, b, c \(unavailable\)\n.*\nfault tolerance: 0 host failures/,
+    )
+    expect((await cluster.run('drain', 'c')).err).toContain('lower the replication factor')
+    await run('replicas', '1', '--wait')
+    // Only its replica of the shard map is left.
+    await run('drain', 'c', '--wait')
+    await run('members', 'leave', 'c')
+    await expect(cluster.join('c')).rejects.toThrow(/host c has left the cluster/)
+
+    await moveDisk('c', 'old')
+    await grow()
+    expect(await run('get', 'key')).toContain('kept')
+  },
+)
