@@ -1,4 +1,4 @@
-// `npm run release`: everything up to the push to the registry: versions and changelogs from the changesets,
+// `npm run release`: everything up to the push to the registry: versions and the changelog from the changesets,
 // the address of the repository, the build, the packed files and their checks. With `--dry-run` it happens in a
 // copy of the last commit, and nothing stays.
 import { spawnSync } from 'node:child_process'
@@ -6,6 +6,7 @@ import { mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
+import { withRelease } from './changelog.mjs'
 import { tarballOf } from './pack.mjs'
 import { addressesOf } from './repository.mjs'
 import { main, root, setup } from './setup.mjs'
@@ -24,6 +25,16 @@ function run(folder, command, ...args) {
   console.log(`$ ${command} ${args.join(' ')}`)
   const { status, error } = spawnSync(command, args, { cwd: folder, stdio: 'inherit' })
   if (status !== 0) throw error ?? new Error(`${command} ${args.join(' ')} failed`)
+}
+
+/**
+ * Changes a text file.
+ * @param {string} file relative to the root
+ * @param {(text: string) => string} change
+ */
+function editText(file, change) {
+  const path = join(root, file)
+  writeFileSync(path, change(readFileSync(path, 'utf8')))
 }
 
 /**
@@ -56,7 +67,11 @@ function repositoryAddress(given) {
 
 /** @param {string} address */
 function prepare(address) {
-  run(root, 'npx', '--no-install', 'changeset', 'version')
+  // Read first: `changeset version` deletes them.
+  const changesets = readdirSync(join(root, '.changeset'))
+    .filter((file) => file.endsWith('.md') && file !== 'README.md')
+    .map((file) => readFileSync(join(root, '.changeset', file), 'utf8'))
+  if (changesets.length > 0) run(root, 'npx', '--no-install', 'changeset', 'version')
   const folders = readdirSync(join(root, 'packages'))
   const manifests = folders.map((folder) =>
     edit(`packages/${folder}/package.json`, (manifest) =>
@@ -70,11 +85,15 @@ function prepare(address) {
     lock.version = version
     lock.packages[''].version = version
   })
+  editText('CHANGELOG.md', (text) => withRelease(text, version, changesets))
+  editText('packages/quorate/src/cli.ts', (text) =>
+    text.replace(/\.version\('.*'\)/, `.version('${version}')`),
+  )
   run(root, 'npx', '--no-install', 'oxfmt', 'package.json', 'packages/*/package.json')
   run(root, 'npx', '--no-install', 'vitest', 'run', 'scripts/test', '--reporter=dot')
   run(root, 'npm', 'run', '--silent', 'pack')
   run(root, 'npm', 'run', '--silent', 'pack-check')
-  console.log(`\nWould be published with \`npm publish FILE\`, from ${join(root, 'packed')}:`)
+  console.log(`\nWould be published with \`npm publish ./FILE\`, from ${join(root, 'packed')}:`)
   for (const { name } of manifests) {
     const file = tarballOf(name)
     const { size } = statSync(join(root, 'packed', file))

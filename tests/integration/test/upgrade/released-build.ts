@@ -11,17 +11,25 @@ import { promisify } from 'node:util'
 import type { Plugin } from 'esbuild'
 import { build } from 'esbuild'
 
+/** The commit of version 0.1.0. */
+export const V0_1_0 = '3c9153111383b80b94d58b0f994d9b95392e1cd5'
 /** The commits that count as released, the oldest first. */
 export const RELEASED_COMMITS = [
   'a98b7fd4dbb20f1ca77a3f28c8e579413b2b3355',
   '7ee736471f99db6fe855dd928efbd443f5a2cba5',
+  V0_1_0,
 ] as const
 /** Where releases have their command. */
 const COMMANDS = ['packages/quorate/src/cli.ts', 'apps/playground/src/cli.ts']
+const LIBRARY = `
+export { openStore } from './packages/quorate/src/index.ts'
+export { paxos } from '@quorate/paxos'
+export { createBlobs } from '@quorate/blobs'
+`
 
 const run = promisify(execFile)
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
-const cache = fileURLToPath(new URL('../node_modules/.cache/released/', import.meta.url))
+const cache = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url))
 
 /** Whether this copy of the repository has the released commits; a shallow clone may not. */
 export async function hasRelease(): Promise<boolean> {
@@ -37,6 +45,8 @@ export interface Release {
   readonly cli: string
   /** A module with `connect` of its `kv` and `webSocketDialer` of its `transport-ws`. */
   readonly client: string
+  /** A module with `openStore`, `paxos` and `createBlobs`; empty before 0.1.0. */
+  readonly library: string
 }
 
 /** Builds a release, once for each text of this file. */
@@ -44,7 +54,11 @@ export async function buildRelease(commit: string): Promise<Release> {
   const recipe = readFileSync(fileURLToPath(import.meta.url))
   const key = createHash('sha256').update(recipe).update(commit).digest('hex').slice(0, 12)
   const folder = join(cache, key)
-  const release = { cli: join(folder, 'cli.js'), client: join(folder, 'client.js') }
+  const release = {
+    cli: join(folder, 'cli.js'),
+    client: join(folder, 'client.js'),
+    library: join(folder, 'library.js'),
+  }
   if (existsSync(folder)) return release
   await mkdir(cache, { recursive: true })
   const sources = await mkdtemp(join(cache, 'sources-'))
@@ -57,12 +71,14 @@ export async function buildRelease(commit: string): Promise<Release> {
       client,
       "export { connect } from '@quorate/kv'\nexport { webSocketDialer } from '@quorate/transport-ws'\n",
     )
+    const library = join(sources, 'library.ts')
+    await writeFile(library, existsSync(join(sources, 'packages/blobs')) ? LIBRARY : '')
     const unfinished = join(sources, 'built')
     const cli = COMMANDS.map((path) => join(sources, path)).find((path) =>
       existsSync(path),
     ) as string
     await build({
-      entryPoints: { cli, client },
+      entryPoints: { cli, client, library },
       outdir: unfinished,
       bundle: true,
       platform: 'node',

@@ -5,7 +5,7 @@ import type { KvClient } from '@quorate/kv'
 import type { ProcessCluster } from '../support/processes.ts'
 import { CLI, processCluster } from '../support/processes.ts'
 import type { Release } from './released-build.ts'
-import { buildRelease, hasRelease, RELEASED_COMMITS } from './released-build.ts'
+import { buildRelease, hasRelease, RELEASED_COMMITS, V0_1_0 } from './released-build.ts'
 
 const IDS = ['a', 'b', 'c']
 /** Requests of each client that have to be answered in every mix of versions. */
@@ -125,6 +125,8 @@ describe.skipIf(!released)('a cluster that is upgraded host by host', () => {
     ['raft', FIRST],
     ['paxos', FIRST],
     ['raft', SECOND],
+    ['raft', V0_1_0],
+    ['paxos', V0_1_0],
   ])(
     'answers every request of clients of both versions (%s, from %s)',
     async (consensus, commit) => {
