@@ -19,7 +19,7 @@ const layers = {
     'create-kv.ts',
     'client embedded engine',
     'placement',
-    'locks compare',
+    'locks compare identity',
     'operations replica',
     'access backup',
     'routing',

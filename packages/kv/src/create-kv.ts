@@ -20,9 +20,20 @@ import type { KvAccess, KvCaller } from './access/access.ts'
 import { storeFor } from './embedded/caller-store.ts'
 import type { KvUserStore, UserStoreContext } from './embedded/caller-store.ts'
 import { answerForGroup } from './placement/reconcile/group-requests.ts'
-import { HostMark } from './placement/host-mark.ts'
-import { initialShardMap } from './placement/map/initial-map.ts'
-import { MANAGED, RANGES, managedPlacement } from './placement/managed.ts'
+import { startFixedPlacement } from './embedded/fixed-placement.ts'
+import { HostIdentity } from './identity/host-identity.ts'
+import type { KvIdentity } from './identity/host-identity.ts'
+import { layoutOf } from './identity/layout.ts'
+import { hostZones } from './placement/plan/zones.ts'
+import type { HostZones } from './placement/plan/zones.ts'
+import type { Route } from './routing/routes.ts'
+import {
+  MANAGED,
+  RANGES,
+  initialMapHosts,
+  managedPlacement,
+  mayLackMap,
+} from './placement/managed.ts'
 import type { ManagedOptions, ManagedPlacement } from './placement/managed.ts'
 import type { KvBackups } from './backup/backup.ts'
 import { comparePeriodically } from './compare/periodic.ts'
@@ -71,11 +82,15 @@ export interface KvOptions {
   readonly managed?: ManagedOptions | undefined
   /**
    * Declares that this host has lost its data: its replicas do not vote until a leader has
-   * readmitted them. Without it an empty host would vote as if it had promised nothing, and
-   * acknowledged writes can be lost. If the host was opened with it the store needs it too, or is
-   * refused (`INVALID_OPTIONS`). Default `false`.
+   * readmitted them. An empty host finds this out from its peers, so the option is rarely needed. If the host was
+   * opened with it the store needs it too, or is refused (`INVALID_OPTIONS`). Default `false`.
    */
   readonly rejoin?: boolean | undefined
+  /**
+   * Whether an empty host may create a new cluster. Set it to `false` once the cluster exists: an empty host then waits
+   * for a host with data, even if it is the only initial member or most initial members are empty. Default `true`.
+   */
+  readonly bootstrap?: boolean | undefined
   /**
    * How often this host compares the replicas of the shards that it leads, in milliseconds, and restores those
    * that differ; see {@link KvAdmin.compareReplicas}. A shard without writes since then is left out. Default
@@ -98,6 +113,8 @@ export interface KvOptions {
 export interface Kv extends KvStore, KvLocks, KvBackups, KvLifetime, EventSource<KvEvents> {
   /** Hosts, moves and leaders, for operators. */
   readonly admin: KvAdmin
+  /** How this host has started, and its cluster and disk ids. */
+  readonly identity: KvIdentity
   /** Its users, as this host knows them. */
   readonly access: KvAccess
   /** The store with the rights of a user; `undefined`: a client that has not signed in. */
@@ -126,6 +143,7 @@ const OPTIONS: OptionNames<KvOptions> = {
   history: true,
   managed: true,
   rejoin: true,
+  bootstrap: true,
   compareEveryMs: true,
   database: true,
   databaseCacheBytes: true,
@@ -154,11 +172,13 @@ export function storeOf(kv: object): Store {
 
 /**
  * Starts this host's part of a store and recovers it. Resolves when its replicas run; requests may
- * still have to wait for a leader.
+ * still have to wait for a leader. On an empty disk it also resolves if the peers that it must ask are not
+ * running yet: see {@link KvIdentity.decided}.
  *
  * @throws QuorateError `INVALID_OPTIONS` for a partitioner without hosts, a bad name or an unknown
- * option, for more than twice the `replicas` that a store without `managed` was founded with,
- * or where the database is not the one of the host's log, `CONFLICT` if the host has a store of that name, and the errors of `Host.createReplica`
+ * option, for a layout that contradicts stored data or peers,
+ * or where the database is not the one of the host's log, `CLUSTER_MISMATCH` for a disk of another cluster or a
+ * replaced disk, `CONFLICT` if the host has a store of that name, and the errors of `Host.createReplica`
  */
 export async function createKv(options: KvOptions): Promise<Kv> {
   checkNames(options)
@@ -174,29 +194,30 @@ export async function createKv(options: KvOptions): Promise<Kv> {
   // Any map of a managed store replaces the routes from the options.
   const version = options.managed && Math.min(1, partitioner.version)
   let managed: ManagedPlacement | undefined
-  const store = new Store({
+  const mapHosts = options.managed ? initialMapHosts(options.managed, partitioner) : []
+  const zones = options.managed && hostZones(partitioner, options.managed.zones)
+  const layout = layoutOf(options.consensus.name, partitioner, mapHosts)
+  const store: Store = new Store({
     host,
     name,
     partitioner,
     version,
     suspectAfterMs,
     unlistedHosts: () => managed?.unlistedHosts() ?? [],
+    rejects: (peer) => identity.rejects(peer),
     administration,
   })
+  const identity = new HostIdentity({
+    store,
+    options: layout,
+    hosts: () => [...new Set([...store.hosts, ...(managed?.unlistedHosts() ?? mapHosts)])],
+    rejoin: options.rejoin === true,
+    mayBootstrap: options.bootstrap !== false,
+    mayLackMap: mayLackMap(store, options.consensus, mapHosts),
+  })
   const shards = new ShardReplicas(store, options)
-  try {
-    await shards.open()
-    if (options.managed === undefined) {
-      await startAll(store, options, shards.startReplica)
-    } else managed = await managedPlacement(store, options, options.managed, starting, shards)
-  } catch (error) {
-    const replicas = [...store.replicas(), ...store.stopped()]
-    store.close()
-    await Promise.allSettled(replicas.map((replica) => replica.close()))
-    await shards.close()
-    throw error
-  }
-  const kv = new EmbeddedKv(store, shards, managed, {
+  const parts = { store, shards, identity, mapHosts, zones, managed: () => managed }
+  const kv = new EmbeddedKv(parts, {
     router: store.router,
     origin: { cluster: host.cluster, store: name },
     status: (callOptions) => store.status(callOptions),
@@ -204,6 +225,32 @@ export async function createKv(options: KvOptions): Promise<Kv> {
     valueBytesMax: valueBytesMaxOf(store.commandBytesMax),
     newName: operationNames(host.clock, host.random.fork(`kv/${name}/locks`)),
   })
+  try {
+    await identity.open()
+    await shards.open()
+    await identity.start(async () => {
+      if (options.managed === undefined)
+        await startFixedPlacement(store, identity, shards.startReplica)
+      else
+        managed = await managedPlacement(
+          store,
+          options,
+          options.managed,
+          starting,
+          shards,
+          identity,
+        )
+    })
+  } catch (error) {
+    // The caller needs the cause of the failed start, not its consequences.
+    await kv.close().catch(() => {})
+    throw error
+  }
+  identity.refused
+    .then((error) => kv.stopServing(error))
+    .catch((error: unknown) =>
+      host.logger.debug({ error }, 'a refused store did not close cleanly'),
+    )
   stores.set(kv, store)
   if (compareEveryMs !== Infinity) store.onClose(comparePeriodically(store, compareEveryMs))
   return kv
@@ -215,55 +262,6 @@ function placedOnce(store: Store): Administration {
     answer: (payload, timeoutMs) => answerForGroup(store, decodeAdmin(payload), timeoutMs),
     refresh() {},
     beforeMap: () => Promise.resolve(),
-  }
-}
-
-/**
- * Starts every replica that the partitioner places on this host. One that has lost its data founds none, nor does
- * the next start, which may not know of the loss: this one may end before each replica has stored it.
- */
-async function startAll(
-  store: Store,
-  { consensus, rejoin = false }: Pick<KvOptions, 'consensus' | 'rejoin'>,
-  start: (shard: ShardId, members: readonly NodeId[] | undefined) => Promise<void>,
-): Promise<void> {
-  const { host, partitioner } = store
-  const mine = [...shardsOf(partitioner).entries()].filter(([, { owners }]) =>
-    owners.includes(host.id),
-  )
-  const mark = new HostMark(store, consensus, 'bare')
-  const stored = new Set(host.stored?.())
-  const isWhole = mine.every(([shard]) => stored.has(store.group(shard)))
-  if (rejoin && !isWhole && !mark.isThere) await mark.make(initialShardMap(partitioner, []))
-  const hasLost = rejoin || mark.isThere
-  const startEach = async (areStored: boolean): Promise<void> => {
-    const started = await Promise.allSettled(
-      mine
-        .filter(([shard]) => stored.has(store.group(shard)) === areStored)
-        .map(([shard, { owners }]) => start(shard, hasLost ? undefined : owners)),
-    )
-    const failed = started.find((outcome) => outcome.status === 'rejected')
-    if (failed !== undefined) throw failed.reason
-  }
-  await startEach(true)
-  // After a loss or a repair, this host founds no group that others have.
-  if (!isWhole && !hasLost && host.mayLackGroups !== true) checkOwners(store)
-  await startEach(false)
-  // Where the disk has no room for that, the next start does it.
-  if (isWhole && mark.isThere) await mark.remove().catch(() => undefined)
-}
-
-/** Refuses a partitioner whose new owners of a shard would be a majority: they would found it again, without its keys. */
-function checkOwners(store: Store): void {
-  for (const [shard, { owners }] of shardsOf(store.partitioner).entries()) {
-    const membership = store.replica(shard)?.replica.consensus().membership
-    // Only the first members are from the partitioner: the recovery from a lost majority leaves one voter.
-    const voters = membership?.version === 1 ? membership.voters.length : 0
-    if (voters === 0 || voters * 2 >= owners.length) continue
-    const message =
-      `the partitioner places shard ${shard} on ${owners.length} hosts, but it is stored on ${voters}: ` +
-      'a store that is not managed keeps the replicas that it was founded with'
-    throw new QuorateError('INVALID_OPTIONS', message)
   }
 }
 
@@ -317,25 +315,47 @@ function checkOptions(name: string, partitioner: Partitioner): void {
   }
 }
 
+interface EmbeddedParts {
+  readonly store: Store
+  readonly shards: ShardReplicas
+  readonly identity: HostIdentity
+  /** The initial voters of the shard map; none if the store is not managed. */
+  readonly mapHosts: readonly NodeId[]
+  readonly zones: HostZones | undefined
+  /** Absent until the host has decided how to start. */
+  readonly managed: () => ManagedPlacement | undefined
+}
+
+/** The route to the map for calls that begin before the host has started. */
+function earlyMapRoute({ managed, mapHosts }: EmbeddedParts): Route {
+  return {
+    shard: -1,
+    epoch: 0,
+    leader: undefined,
+    get members() {
+      return managed()?.mapRoute.members ?? mapHosts
+    },
+  }
+}
+
 class EmbeddedKv extends LockingOperations implements Kv {
   readonly name: string
   readonly host: NodeId
   readonly admin: KvAdmin
   readonly access: KvAccess
+  readonly identity: HostIdentity
   readonly #store: Store
   readonly #shards: ShardReplicas
-  readonly #managed: ManagedPlacement | undefined
+  readonly #managed: EmbeddedParts['managed']
   readonly #forUsers: UserStoreContext
+  #stopping: Promise<void> | undefined
   #closing: Promise<void> | undefined
   #lifecycle: Lifecycle = 'open'
 
-  constructor(
-    store: Store,
-    shards: ShardReplicas,
-    managed: ManagedPlacement | undefined,
-    context: LockingContext,
-  ) {
+  constructor(parts: EmbeddedParts, context: LockingContext) {
     super(context)
+    const { store, shards, managed } = parts
+    this.identity = parts.identity
     this.#store = store
     this.#shards = shards
     this.#managed = managed
@@ -347,10 +367,13 @@ class EmbeddedKv extends LockingOperations implements Kv {
         store.host.random.fork(`kv/${store.name}/orders`),
       ),
       replicas: () => store.partitioner.replicas,
-      zones: managed?.zones,
-      readMap: managed?.readMap,
+      zones: parts.zones,
+      get readMap() {
+        return managed()?.readMap
+      },
       mapRoute() {
-        if (managed !== undefined) return Promise.resolve(managed.mapRoute)
+        if (parts.mapHosts.length > 0)
+          return Promise.resolve(managed()?.mapRoute ?? earlyMapRoute(parts))
         const message = 'the placement of this store is not managed: see the option "managed"'
         return Promise.reject(new QuorateError('NOT_SUPPORTED', message))
       },
@@ -391,21 +414,31 @@ class EmbeddedKv extends LockingOperations implements Kv {
   }
 
   close(options?: AbortOptions): Promise<void> {
-    this.#closing ??= this.#close(options)
+    this.#stopping ??= this.#close(options)
+    this.#closing ??= this.#stopping.finally(() => this.identity.close())
     return this.#closing
+  }
+
+  /** Closes all but the identity, which keeps reporting the reason in the host's health. */
+  stopServing(error: QuorateError): Promise<void> {
+    this.#store.host.logger.error({ store: this.name, code: error.code }, error.message)
+    this.#store.router.close(error)
+    this.#stopping ??= this.#close()
+    return this.#stopping
   }
 
   async #close(options?: AbortOptions): Promise<void> {
     this.#lifecycle = 'closing'
     this.#store.router.close()
-    await this.#managed?.stop()
+    await this.identity.stop()
+    await this.#managed()?.stop()
     const replicas = this.#store.replicas()
     this.#store.close()
     const closed = await Promise.allSettled([
       ...replicas.map((replica) => replica.close(options)),
       // Their errors are known. Open logs would keep the host from starting the store again.
       ...this.#store.stopped().map((replica) => replica.close(options).catch(() => {})),
-      this.#managed?.close(options),
+      this.#managed()?.close(options),
     ])
     await this.#shards.close()
     this.#lifecycle = 'closed'

@@ -121,6 +121,10 @@ export class MemoryTransport implements Transport {
     else this.#removed.delete(peer)
     // A connected peer is not being refused, and its storage is noted only when it connects.
     if (address === undefined || !this.#links.has(peer)) this.#known.delete(peer)
+    this.reconnect()
+  }
+
+  reconnect(): void {
     if (this.#status === 'open') this.#board.review(this)
   }
 

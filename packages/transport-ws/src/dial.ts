@@ -19,6 +19,7 @@ export function addressLimit(isPatient: boolean): { autoSelectFamilyAttemptTimeo
 /** What a dial needs. */
 export interface DialOptions {
   readonly url: string
+  readonly headers?: Record<string, string>
   readonly clock: Clock
   /** Time until it must be open, from when its address is known. */
   readonly timeoutMs: number
@@ -67,6 +68,7 @@ export function dial(options: DialOptions): WebSocket {
       })
     },
     ...addressLimit(options.isPatient === true),
+    headers: options.headers,
     perMessageDeflate: false,
     followRedirects: false,
     maxPayload: options.payloadBytesMax,

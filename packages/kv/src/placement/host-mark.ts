@@ -1,6 +1,5 @@
-// A durable record of what a host must not forget about itself: that it has left the map's group, or
-// has lost its data, as it would found groups again otherwise; or that it has to check its clients. It is
-// stored as a group with one member, since only groups are durable.
+// Facts that release 0.1.0 must still find after a rollback, and that therefore are not in the host record. Each is
+// stored as a group with one member.
 import { crc32c, decodeUtf8, encodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
 import type { Store } from '../replica/store.ts'
@@ -9,7 +8,7 @@ import type { ShardMap } from '../protocol/shard-map.ts'
 const TIMEOUT_MS = 10_000
 const READ_TIMEOUT_MS = 3_000
 
-type MarkKind = 'left' | 'lost' | 'bare' | 'users' | 'disk' | 'whole' | `w${number}`
+type MarkKind = 'left' | 'users' | 'disk'
 
 /** What a host knew when it made the record. */
 export interface Known {
@@ -19,10 +18,8 @@ export interface Known {
 }
 
 /**
- * A record of one host; `left`: it has left the map's group, `lost`: it has lost its data, `bare`: the same where
- * its shards stay where the partitioner has placed them, `users`: the store has users, `disk`: its keys are in a
- * database, `whole`: it has had all of its shards since it last lost its data, `w` and a number: the same when
- * the store had so many shards.
+ * A marker of one host. `left`: it has left the map's group. `users`: the store has users. `disk`: its keys are in a
+ * database.
  */
 export class HostMark {
   readonly #store: Store
@@ -36,23 +33,6 @@ export class HostMark {
     this.#consensus = consensus.alone ?? consensus
     this.#kind = kind
     this.#token = token
-  }
-
-  /** The record that the host has had all of its shards when the store had this many. */
-  static wholeOf(store: Store, consensus: ConsensusFactory, shards: number): HostMark {
-    return new HostMark(store, consensus, `w${shards}`)
-  }
-
-  /**
-   * The numbers of shards of which there is such a record. They are in its name, so that they can be read on a disk
-   * without room, where no group opens.
-   */
-  static wholeCounts({ name, host }: Store): readonly number[] {
-    const own = new RegExp(`^${name}-w(\\d+)-${checksumOf(host.id)}$`)
-    return (host.stored?.() ?? []).flatMap((group) => {
-      const digits = own.exec(group)?.[1]
-      return digits === undefined ? [] : [Number(digits)]
-    })
   }
 
   /** Whether there is the record. */

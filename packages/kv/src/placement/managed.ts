@@ -1,8 +1,16 @@
 // Composes a managed placement on a host: the replica of the map's group where this host has one,
 // what follows the map, and what changes it.
 import { QuorateError, isId, membersOf } from '@quorate/core'
-import type { AbortOptions, CallOptions, ConsensusFactory, NodeId, Replica } from '@quorate/core'
+import type {
+  AbortOptions,
+  CallOptions,
+  ConsensusFactory,
+  NodeId,
+  Partitioner,
+  Replica,
+} from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
+import type { HostIdentity } from '../identity/host-identity.ts'
 import type { OptionNames } from '../options.ts'
 import type { Route } from '../routing/routes.ts'
 import type { StartingAdministration } from '../replica/administration.ts'
@@ -23,7 +31,6 @@ import type { ShardMap } from '../protocol/shard-map.ts'
 import { decodeShardMap, shardMapMachine } from './map/shard-map-machine.ts'
 import type { ShardMapMachine } from './map/shard-map-machine.ts'
 import { hostZones } from './plan/zones.ts'
-import type { HostZones } from './plan/zones.ts'
 
 const MAP_HOSTS = 5
 
@@ -76,8 +83,6 @@ export interface ManagedPlacement {
   readonly mapRoute: Route
   /** Reads the map for a caller; this host routes by it, or by a newer one, from then on. */
   readonly readMap: (ask: AskLeader, options: CallOptions) => Promise<ShardMap>
-  /** The zones that this host plans moves with. */
-  readonly zones: HostZones
   /** The hosts that hold only the map. */
   unlistedHosts(): readonly NodeId[]
   /** Stops looking after the placement. */
@@ -101,35 +106,25 @@ export async function managedPlacement(
   options: ManagedOptions,
   administration: StartingAdministration,
   shards: Pick<ReconcilerContext, 'startReplica' | 'reopenReplica' | 'dropReplica'>,
+  identity: HostIdentity,
 ): Promise<ManagedPlacement> {
   const { host, partitioner } = store
   const zones = hostZones(partitioner, options.zones)
   const mapHostsAsked = options.mapHosts?.length ?? MAP_HOSTS
-  const mapHosts = hostsOfMap(options.mapHosts, hostsOf(partitioner))
+  const mapHosts = initialMapHosts(options, partitioner)
   const initial = initialShardMap(partitioner, mapHosts)
   const group = `${store.name}-map`
   const left = new HostMark(store, consensus, 'left')
-  const lost = new HostMark(store, consensus, 'lost')
   const usersMark = new HostMark(store, consensus, 'users')
-  const whole = new HostMark(store, consensus, 'whole')
-  // A host that has had all of its shards was only started like this once more: it has to found those that it has not
-  // begun. Some data proves nothing: its first start after the loss may have been without this option.
-  if (rejoin === true && !lost.isThere && !whole.isThere) await lost.make(initial)
-  const hasLost = lost.isThere
-  // A host that has had all of its shards has had the map too, where it is to found that: a repair of its disk has
-  // dropped it.
-  const hasLostMap = whole.isThere && !host.stores(group)
+  const { record } = identity
   const isFounder = mapHosts.includes(host.id)
   const hasLeft = left.isThere
   let held: HeldMap | undefined
-  // A host that has lost its votes in the map's group does not vote there until it is readmitted,
-  // nor does one that has left it.
-  const founds = isFounder && !hasLeft && !hasLost && !hasLostMap
-  // A repair may have dropped the records too. The host then founds no group that has other first members.
+  // A host that has had all of its shards has had the map too: if the map is missing, so are its votes.
+  const mayHaveVoted =
+    record.state === 'joining' || (record.heldShards !== undefined && !host.stores(group))
+  const founds = isFounder && !hasLeft && !mayHaveVoted
   const isRepaired = host.mayLackGroups === true
-  const beganAlone = isFounder && mapHosts.length === 1 && !hasLeft
-  const rejoins = hasLost || rejoin === true
-  if (isRepaired && beganAlone && !rejoins && !host.stores(group)) throw mapDropped(store)
   // Without that record it asks its peers for the hosts of the map.
   const known = (hasLeft ? await left.known() : undefined) ?? { map: mapHosts, hosts: [] }
   if (host.stores(group) || (isFounder && !hasLeft)) {
@@ -138,9 +133,10 @@ export async function managedPlacement(
   // A log without entries is not enough: this host may have learned the map from others, and have dropped
   // replicas since.
   const state = held?.replica.consensus()
-  const isNew = isFounder && !hasLeft && !hasLostMap && !isRepaired
+  const isNew =
+    founds && !isRepaired && (record.layout ?? partitioner).replicas === partitioner.replicas
   // After a loss only a quorum knows the map, and whether clients have to sign in.
-  const isFresh = isNew && !hasLost && state?.lastIndex === 0 && state.epoch === 0
+  const isFresh = isNew && state?.lastIndex === 0 && state.epoch === 0
   const isShared = state !== undefined && membersOf(state.membership).some((id) => id !== host.id)
   const intervalMs = options.intervalMs ?? 1_000
   const reconciler = new Reconciler({
@@ -152,7 +148,7 @@ export async function managedPlacement(
     isFresh,
     // A repair may have dropped this host's map, or have set it back to before a shard moved away. Other hosts know better.
     waitsForMap: isRepaired && (state?.lastIndex === 0 || isShared),
-    loss: new Loss({ store, consensus, lost, whole }),
+    loss: new Loss(store, identity),
     intervalMs,
     startReplica: shards.startReplica,
     reopenReplica: shards.reopenReplica,
@@ -180,7 +176,6 @@ export async function managedPlacement(
       if (isNewer) reconciler.follower.install(decodeShardMap(encodeAnswerJson(map)))
       return map
     },
-    zones,
     unlistedHosts: () => unlistedMapHosts(reconciler.placement),
     async stop() {
       await held?.rebalancer?.close()
@@ -257,18 +252,23 @@ function warnOfFullGroups({ host, name }: Store, voters: number): void {
   host.logger.warn({ store: name, replicas: voters, membersMax }, message)
 }
 
-/** Nothing on the disk says whether a store that began on one host has got others, which would have the map. */
-function mapDropped({ name, host }: Store): QuorateError {
-  const message =
-    `a repair may have dropped the shard map of store "${name}" on host ${host.id}: if the store has other hosts, start ` +
-    'this one with rejoin; if not, delete the file "repaired" in its data directory, and it serves the shards that its options name'
-  return new QuorateError('STORAGE_CORRUPT', message)
+/** Whether a repair may have dropped a map that began on this host alone. Other hosts may have joined since. */
+export function mayLackMap(
+  store: Store,
+  consensus: ConsensusFactory,
+  mapHosts: readonly NodeId[],
+): boolean {
+  const { host, name } = store
+  if (host.mayLackGroups !== true || mapHosts.join() !== host.id) return false
+  return !host.stores(`${name}-map`) && !new HostMark(store, consensus, 'left').isThere
 }
 
-function hostsOfMap(
-  given: readonly NodeId[] | undefined,
-  hosts: readonly NodeId[],
+/** The initial voters of the shard map. */
+export function initialMapHosts(
+  { mapHosts: given }: ManagedOptions,
+  partitioner: Partitioner,
 ): readonly NodeId[] {
+  const hosts = hostsOf(partitioner)
   const most = Math.min(MAP_HOSTS, hosts.length)
   const chosen = given ?? hosts.slice(0, most % 2 === 0 ? most - 1 : most)
   if (chosen.length > 0 && chosen.every(isId)) return chosen

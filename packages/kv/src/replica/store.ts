@@ -68,6 +68,8 @@ export interface StoreContext {
   readonly suspectAfterMs?: number | undefined
   /** The hosts that hold only the map now. Their features are learned like those of the others. */
   readonly unlistedHosts: () => readonly NodeId[]
+  /** Whether a peer's data belongs to another cluster, or to a retired disk. */
+  readonly rejects?: ((peer: NodeId) => boolean) | undefined
   /** Makes what answers for its placement; called before the store can be reached. */
   readonly administration: (store: Store) => Administration
 }
@@ -103,6 +105,7 @@ export class Store {
   readonly #addresses = new Map<NodeId, string>()
   #hosts: readonly NodeId[]
   readonly #administration: Administration
+  readonly #rejects: StoreContext['rejects']
   readonly #time: ClusterTime
   readonly #suspicion: Suspicion
   readonly #guard: HostGuard
@@ -114,6 +117,7 @@ export class Store {
     const { host, name, partitioner, version, suspectAfterMs, administration } = context
     this.host = host
     this.name = name
+    this.#rejects = context.rejects
     this.partitioner = partitioner
     this.fingerprint = fingerprint(partitioner)
     this.commandBytesMax = host.limits.commandBytesMax - COMMAND_OVERHEAD_BYTES
@@ -195,6 +199,11 @@ export class Store {
 
   get #replicationFactor(): number {
     return this.#administration.placement?.replicationFactor ?? this.partitioner.replicas
+  }
+
+  /** The current hosts of the store. */
+  get hosts(): readonly NodeId[] {
+    return this.#hosts
   }
 
   /** The name of a shard's group. */
@@ -465,7 +474,10 @@ export class Store {
     scratch.reset()
     scratch.uint32(this.fingerprint)
     writeRequest(scratch, request)
-    this.host.call(to, this.service, scratch.finish(), { timeoutMs }).then(
+    const response = this.#rejects?.(to)
+      ? Promise.reject(foreignHost(to))
+      : this.host.call(to, this.service, scratch.finish(), { timeoutMs })
+    response.then(
       (bytes) => {
         let reply: KvReply
         try {
@@ -489,6 +501,7 @@ export class Store {
         resolve(scratch.finish())
       }
       try {
+        if (this.#rejects?.(from)) throw foreignHost(from)
         const reader = new ByteReader(bytes)
         this.checkFingerprint(reader.uint32())
         this.callers.add(from)
@@ -553,6 +566,10 @@ export class Store {
       }),
     )
   }
+}
+
+function foreignHost(host: NodeId): QuorateError {
+  return new QuorateError('UNAVAILABLE', `the disk of host ${host} does not belong to this cluster`)
 }
 
 /** A shard as a partitioner has it. */

@@ -1,9 +1,14 @@
-// The records that a host keeps about its own data.
+// The record that a host keeps about its own data.
+import type { HostIdentity } from '../../src/identity/host-identity.ts'
 import type { TestCluster } from './cluster.ts'
 import { eventually } from './eventually.ts'
 
-/** Waits until a host has recorded that it has had all of its shards: `whole`, and `w2` where there are two of them. */
-export async function recorded(cluster: TestCluster, id: string, record: string): Promise<void> {
-  const stored = (): readonly string[] => cluster.hosts.get(id)?.host.stored?.() ?? []
-  await eventually(() => stored().some((group) => group.startsWith(`kv-${record}-`)))
+/** Waits until a host has durably recorded that it has all of its shards: `whole`, or `w2` after a split into two. */
+export async function recorded(
+  cluster: TestCluster,
+  id: string,
+  record: 'whole' | 'w2',
+): Promise<void> {
+  const identity = cluster.kv(id).identity as HostIdentity
+  await eventually(() => (identity.published.heldShards ?? -1) >= (record === 'w2' ? 2 : 0))
 }

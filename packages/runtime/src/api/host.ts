@@ -23,6 +23,7 @@ import type {
   Transport,
   Unsubscribe,
 } from '@quorate/core'
+import type { GroupGuard, GuardHandle } from './guard.ts'
 
 /** What a host is made of. */
 export interface HostOptions {
@@ -39,7 +40,7 @@ export interface HostOptions {
    * Its votes and acknowledgements are lost, so its replicas are created without `members`, and
    * wait until a leader readmits them; `members` are refused, since an old group cannot be
    * distinguished from a new one. To create a new group here, open the host without this option
-   * once its replicas have caught up. Default `false`.
+   * once its replicas have caught up. Stores detect a lost disk without it. Default `false`.
    */
   readonly rejoin?: boolean | undefined
   /** Limits to replace. Default: `defaultLimits`. */
@@ -123,7 +124,8 @@ export interface HostEvents {
 /** Why a host is not well. */
 export interface HealthReason {
   /**
-   * The problem. `NOT_OPEN`: the host is opening, closing or closed. `REPLICA_FAILED`: a replica
+   * The problem. `NOT_OPEN`: the host is opening, closing or closed, or a store waits for peers or was refused.
+   * `REPLICA_FAILED`: a replica
    * has stopped for good. `DISK_FULL`: writes are refused. `SPACE_LOW`: the disk is nearly full.
    * `NO_LEADER`: a group has no known leader. `DRAINING`: the host is being drained.
    */
@@ -198,6 +200,8 @@ export interface Host extends Closeable, EventSource<HostEvents> {
   stored?(): readonly GroupId[]
   /** Whether a repair of its storage may have dropped groups: one that it does not store may then have been here. */
   readonly mayLackGroups?: boolean | undefined
+  /** Lets a service keep a host record and choose which peers reach its groups. `createKv` calls it. */
+  guard?(guard: GroupGuard): GuardHandle
   /** Its health, for a readiness probe; checks every replica. */
   health(): HostHealth
   /**

@@ -22,8 +22,6 @@ import {
   createEmitter,
   createRandom,
   isQuorateError,
-  membersOf,
-  membershipOf,
   noMetrics,
   noTracer,
   offAbort,
@@ -46,6 +44,8 @@ import { answerForward, FORWARD_SERVICE } from '../replica/forwarding.ts'
 import type { Readiness } from '../replica/successor.ts'
 import { answerLeaderless, LEADERLESS_SERVICE } from '../snapshot/leaderless.ts'
 import { answerReadiness, SUCCESSOR_SERVICE } from '../replica/successor.ts'
+import type { GroupGuard, GuardHandle } from '../api/guard.ts'
+import { Guards } from './guards.ts'
 import { healthOf } from './health.ts'
 import type {
   CallHandler,
@@ -130,6 +130,7 @@ class RunningHost implements Host {
   readonly #meters: Meters
   readonly #outbox: Outbox
   readonly #calls: Calls
+  readonly #guards: Guards
   readonly #ticker: Ticker
   readonly #snapshots: SnapshotServer
   readonly #context: ReplicaContext
@@ -172,6 +173,7 @@ class RunningHost implements Host {
       this.#outbox,
       start.fork('calls'),
     )
+    this.#guards = new Guards(options, start.fork(`disk/${id}`))
     this.#ticker = createTicker(clock, TICK_GRID_MS, this.#meters.stallSeconds)
     const served = new ServedChunks(clock, limits)
     this.#snapshots = createSnapshotServer(
@@ -227,9 +229,11 @@ class RunningHost implements Host {
   }
 
   async open(): Promise<void> {
-    const { storage, transport } = this.#options
+    const { storage, transport, rejoin } = this.#options
+    const guards = this.#guards
     const { clock, logger, metrics, limits, cluster } = this
     await storage.open({ cluster, host: this.id, clock, logger, metrics })
+    guards.storageOpened()
     this.#calls.serve(
       SNAPSHOT_SERVICE,
       (request, { from }) => this.#snapshots.answer(from, request),
@@ -253,7 +257,10 @@ class RunningHost implements Host {
         host: this.id,
         wireVersion: FRAME_VERSION,
         ...storage.identity?.(),
-        rejoin: this.#options.rejoin,
+        get rejoin() {
+          return guards.coversAll || rejoin
+        },
+        sharedWith: (peer) => guards.sharedWith(peer),
         clock,
         random: this.random.fork('transport'),
         limits,
@@ -264,6 +271,7 @@ class RunningHost implements Host {
         // Handled in the next turn with all other input; frames and peer events keep their order.
         onFrame: (from, frame) => this.clock.defer(() => this.#onFrame(from, frame)),
         onPeer: (peer, state) => this.clock.defer(() => this.#onPeer(peer, state)),
+        onUnknownPeer: (peer, stores) => this.clock.defer(() => guards.onUnknownPeer(peer, stores)),
       },
     )
     if (this.#status === 'opening') this.#status = 'open'
@@ -283,15 +291,17 @@ class RunningHost implements Host {
     if (this.#replicas.has(group) || this.#busy.has(group)) {
       throw new Failure('CONFLICT', `host ${this.id} already has a replica of group "${group}"`)
     }
-    const members = this.#mayHaveLost(options) ? undefined : options.members
+    const members = this.#guards.enter(options)
     const opened = this.#occupy(group, () => this.#openReplica(group, { ...options, members }))
     return this.#options.rejoin && options.isNew !== true ? rejoined(await opened) : opened
   }
 
-  /** Whether other members may rely on votes that a repair of the storage has dropped with their group. */
-  #mayHaveLost({ group, members, isNew }: ReplicaOptions): boolean {
-    if (!this.mayLackGroups || !members || isNew || this.stores(group)) return false
-    return membersOf(membershipOf(members)).some((id) => id !== this.id)
+  guard(guard: GroupGuard): GuardHandle {
+    return this.#guards.add(guard, (peer) => {
+      for (const replica of this.#replicas.values()) {
+        if (guard.owns(replica.group)) replica.peer(peer, 'reachable')
+      }
+    })
   }
 
   replica(group: GroupId): HostedReplica | undefined {
@@ -324,7 +334,9 @@ class RunningHost implements Host {
 
   /** A closed replica makes room for another one of its group. */
   #forget(replica: HostedReplica): void {
-    if (this.#replicas.get(replica.group) === replica) this.#replicas.delete(replica.group)
+    if (this.#replicas.get(replica.group) !== replica) return
+    this.#replicas.delete(replica.group)
+    this.#guards.leave(replica.group)
   }
 
   reachable(peer: NodeId): boolean {
@@ -359,7 +371,13 @@ class RunningHost implements Host {
   health(): HostHealth {
     const { spaceLow } = this.#options.storage
     const draining = this.#draining !== undefined
-    return healthOf(this.#status, draining, spaceLow, this.#replicas.values())
+    return healthOf(
+      this.#status,
+      draining,
+      spaceLow,
+      this.#replicas.values(),
+      this.#guards.obstacles(),
+    )
   }
 
   drain({ signal }: AbortOptions = {}): Promise<void> {
@@ -508,6 +526,7 @@ class RunningHost implements Host {
     if (record.type !== 'message') return this.#calls.receive(from, record)
     const replica = this.#replicas.get(record.group)
     if (replica === undefined || replica.tag !== record.tag) return this.#meters.strays.add()
+    if (!this.#guards.admits(record.group, from)) return this.#meters.strays.add()
     let message: unknown
     try {
       const body = new ByteReader(record.body)

@@ -11,6 +11,7 @@ export function healthOf(
   draining: boolean,
   spaceLow: boolean,
   replicas: Iterable<HostedReplica>,
+  obstacles: readonly string[],
 ): HostHealth {
   if (status !== 'open') {
     return { status: 'failed', reasons: [{ code: 'NOT_OPEN', message: `the host is ${status}` }] }
@@ -20,6 +21,7 @@ export function healthOf(
   const add = (reason: HealthReason): void => {
     if (reasons.length < REASONS_MAX) reasons.push(reason)
   }
+  for (const message of obstacles) add({ code: 'NOT_OPEN', message })
   if (draining) add({ code: 'DRAINING', message: 'the host is about to leave' })
   if (spaceLow) add({ code: 'SPACE_LOW', message: 'the disk is nearly full' })
   for (const replica of replicas) {

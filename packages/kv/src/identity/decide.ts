@@ -1,0 +1,248 @@
+// Decides how a host starts, and whether it may keep running. Pure: all evidence is passed in (ADR 53).
+import type { ErrorCode, NodeId } from '@quorate/core'
+import { bootstrapConflict, layoutConflict } from './layout.ts'
+import { diskOf, isEstablished, isSolitary } from './record.ts'
+import type { Hello, HostRecord } from './record.ts'
+
+/** Everything that the decision depends on. */
+export interface StartFacts {
+  readonly own: Hello
+  /** The connected peers that have sent their record. */
+  readonly peers: readonly Hello[]
+  /** Connected peers that run release 0.1.0, which has no record, and whether they have data. */
+  readonly legacy: readonly { readonly host: NodeId; readonly hasData: boolean }[]
+  /** A host that sent no record, but has data of a cluster in which this host took part. */
+  readonly claimedBy?: NodeId | undefined
+  /** The option `rejoin`. */
+  readonly rejoin: boolean
+  /** The option `bootstrap`. */
+  readonly mayBootstrap: boolean
+  /** Whether running peers have had time to connect and respond. */
+  readonly hasWaited: boolean
+  /** Whether a repair may have dropped a shard map that began on this host alone. */
+  readonly mayLackMap: boolean
+}
+
+/** A host must not serve. `isFinal`: not after a restart either, when the evidence may be out of reach. */
+export interface Refusal {
+  readonly action: 'refuse'
+  readonly code: ErrorCode
+  readonly reason: string
+  readonly isFinal?: boolean
+}
+
+/** A host starts its replicas. */
+export type Start =
+  | { readonly action: 'bootstrap'; readonly cluster: readonly string[] }
+  | { readonly action: 'join' | 'resume' | 'rejoin' }
+
+/** What a host does next. */
+export type Decision = Start | Refusal | { readonly action: 'wait'; readonly reason: string }
+
+/** How a peer relates to this host. Only `accepted` peers exchange knowledge and consensus messages. */
+export type Relation = 'accepted' | 'unrelated' | 'other-cluster' | 'retired' | 'other-layout'
+
+const EMPTY_IT = 'move its data directory away and start it again'
+const MAP_DROPPED =
+  'a repair may have dropped the shard map: if the store has other hosts, start this one with rejoin; if not, delete ' +
+  'the file "repaired" in its data directory, and it serves the shards that its options name'
+
+/** Decides between bootstrap, join, resume, rejoin, refuse and wait. Called again whenever the facts change. */
+export function decideStart(facts: StartFacts): Decision {
+  const refusal = refusalByRecord(facts) ?? refusalByPeers(facts)
+  if (refusal !== undefined) return refusal
+  const { state, heldShards } = facts.own.record
+  if (state === 'new') return decideEmpty(facts)
+  // A host that has had all of its shards has lost nothing: the option was left in its configuration.
+  return { action: facts.rejoin && heldShards === undefined ? 'rejoin' : 'resume' }
+}
+
+/** Classifies a peer. */
+export function relationOf(own: Hello, peer: Hello): Relation {
+  const [ours, theirs] = [own.record.cluster, peer.record.cluster]
+  if (!overlap(ours, theirs)) {
+    if (!overlap(namedBy(own), namedBy(peer))) return 'unrelated'
+    if (ours.length > 0 && theirs.length > 0) return 'other-cluster'
+    if (isSecondStore(own, peer) || isSecondStore(peer, own)) return 'other-cluster'
+  }
+  if (peer.record.state === 'foreign' || isReplaced(peer, own.record)) return 'retired'
+  return (conflictWith(own, peer) ?? conflictWith(peer, own)) ? 'other-layout' : 'accepted'
+}
+
+function refusalByRecord({ own, rejoin, mayLackMap }: StartFacts): Refusal | undefined {
+  const { state, layout, reason = EMPTY_IT } = own.record
+  if (state === 'foreign') return refuse('CLUSTER_MISMATCH', reason)
+  if (state === 'recovering') {
+    return refuse('STORAGE_CORRUPT', 'a recovery was interrupted: run "quorate recover" again')
+  }
+  const conflict = layout && layoutConflict(own.options, layout, 'its stored data')
+  if (conflict !== undefined) {
+    const isAlgorithm = layout?.consensus !== own.options.consensus
+    return refuse(isAlgorithm ? 'STORAGE_ALGORITHM_MISMATCH' : 'INVALID_OPTIONS', conflict)
+  }
+  const isAmbiguous = mayLackMap && !rejoin && state !== 'joining'
+  return isAmbiguous ? refuse('STORAGE_CORRUPT', MAP_DROPPED) : undefined
+}
+
+function refusalByPeers(facts: StartFacts): Refusal | undefined {
+  const { own } = facts
+  const foreign = peersThatAre('other-cluster', facts)
+  const claimant = facts.claimedBy ?? foreign.find((peer) => isSecondStore(own, peer))?.host
+  if (claimant !== undefined && isSolitary(own.record)) {
+    return refuseFinally(
+      `it created a new store on an empty disk, but host ${claimant} knows it as a member of an existing cluster: ${EMPTY_IT} ` +
+        'with --join ADDRESS (createKv: with bootstrap: false and its peers); to keep the new store instead, run "quorate recover"',
+    )
+  }
+  const witness = peersThatAre('accepted', facts).find(({ record }) => isReplaced(own, record))
+  if (witness !== undefined) {
+    return refuseFinally(
+      `host ${witness.host} reports that its disk ${own.record.disk} was replaced, or that the cluster was recovered without it: ${EMPTY_IT}`,
+    )
+  }
+  // The minority stops, so that one stray host cannot stop a cluster.
+  const known = new Set([own.host, ...own.hosts, ...own.record.disks.map(({ host }) => host)])
+  const others = foreign.filter(({ host }) => known.has(host))
+  if (others.length * 2 > known.size) {
+    const names = others.map(({ host }) => host).join(', ')
+    return refuse(
+      'CLUSTER_MISMATCH',
+      `its data belongs to cluster ${own.record.cluster[0]}, but hosts ${names} belong to cluster ${others[0]?.record.cluster[0]}: ` +
+        `check its data directory and peer addresses; to join them, ${EMPTY_IT}; to keep its data instead, stop them and run "quorate recover"`,
+    )
+  }
+  const differing = peersThatAre('other-layout', facts).filter((peer) => conflictWith(own, peer))
+  const isOutvoted = differing.length * 2 > own.options.members.length
+  const judge = differing.find(({ record }) => isOutvoted || isEstablished(record))
+  return judge && refuse('INVALID_OPTIONS', conflictWith(own, judge) as string)
+}
+
+/** An empty disk may vote from the start only if no earlier disk of its host can have voted. */
+function decideEmpty(facts: StartFacts): Decision {
+  const { host, record, options } = facts.own
+  if (facts.rejoin) return { action: 'rejoin' }
+  const peers = peersThatAre('accepted', facts)
+  const established = peers.filter((peer) => isEstablished(peer.record))
+  const counted = established.find((peer) => peer.record.cluster.includes(record.disk))
+  if (counted !== undefined) return { action: 'bootstrap', cluster: counted.record.cluster }
+  const [latest] = established.toSorted((a, b) => b.mapVersion - a.mapVersion)
+  if (latest !== undefined && peers.some((peer) => knowsOtherDisk(peer, facts.own))) {
+    return { action: 'rejoin' }
+  }
+  if (!options.members.includes(host)) {
+    const isFound = latest !== undefined || facts.legacy.length > 0
+    return isFound ? { action: 'join' } : wait('a host of the cluster that it is to join')
+  }
+  if (facts.legacy.some(({ hasData }) => hasData)) return { action: 'rejoin' }
+  return latest === undefined ? decideNewCluster(facts, peers) : decideLate(facts, peers, latest)
+}
+
+function decideNewCluster(facts: StartFacts, peers: readonly Hello[]): Decision {
+  const { own, legacy, hasWaited } = facts
+  const { members } = own.options
+  if (!facts.mayBootstrap)
+    return wait('a host of the existing cluster, since bootstrap is disabled')
+  const empty = peers.filter(
+    ({ host, record }) =>
+      members.includes(host) && record.state === 'new' && diskOf(record, own.host) !== undefined,
+  )
+  const absent = (present: readonly Hello[]): readonly NodeId[] =>
+    members.filter((id) => ![own, ...present, ...legacy].some(({ host }) => host === id))
+  // Earlier disks do not matter if every member is empty. Otherwise an absent member may hold what they wrote.
+  const isUnanimous = absent(empty).length === 0
+  const isFirstDisk = (one: Hello): boolean =>
+    ![own, ...peers].some((other) => knowsOtherDisk(other, one))
+  const counted = isUnanimous ? empty : empty.filter(isFirstDisk)
+  const isMajority = absent(counted).length * 2 < members.length
+  if (isUnanimous || (hasWaited && isMajority && isFirstDisk(own))) {
+    const cluster = [own, ...counted].map(({ record }) => record.disk).sort()
+    // If the majority includes 0.1.0 hosts, lists might not overlap: the cluster gets its id after their upgrade.
+    return { action: 'bootstrap', cluster: cluster.length * 2 > members.length ? cluster : [] }
+  }
+  const conflicts = facts.peers.flatMap((peer) => conflictWith(own, peer) ?? [])
+  return wait([`initial members ${absent(empty).join(', ')}`, ...conflicts.slice(0, 1)].join('; '))
+}
+
+/**
+ * The cluster exists and no peer knows an earlier disk. One peer may simply never have met that disk, so a majority of
+ * the other hosts must record this one: that majority overlaps the hosts that recorded any earlier disk.
+ */
+function decideLate({ own }: StartFacts, peers: readonly Hello[], latest: Hello): Decision {
+  if (!isAwaited(own, latest)) return { action: 'join' }
+  const others = latest.hosts.filter((id) => id !== own.host)
+  const missing = others.filter(
+    (id) => !peers.some(({ host, record }) => host === id && diskOf(record, own.host)),
+  )
+  if (missing.length * 2 < others.length) {
+    return { action: 'bootstrap', cluster: latest.record.cluster }
+  }
+  return wait(
+    `hosts ${missing.join(', ')} to confirm that it never had data; with rejoin it starts without them, and without a vote`,
+  )
+}
+
+/** Why the options of `one` do not fit what `other` knows. A stored layout has been checked against them already. */
+function conflictWith(one: Hello, other: Hello): string | undefined {
+  const owner = `host ${other.host}`
+  const { layout } = other.record
+  if (one.record.layout !== undefined) return undefined
+  if (one.record.state !== 'new') return layout && layoutConflict(one.options, layout, owner)
+  const bootstraps = isAwaited(one, other) && one.options.members.includes(one.host)
+  if (!isEstablished(other.record)) {
+    const isPartner = other.record.state === 'new' && one.options.members.includes(other.host)
+    return isPartner ? bootstrapConflict(one.options, other.options, owner) : undefined
+  }
+  const known = layout ?? other.options
+  if (!bootstraps || knowsOtherDisk(other, one)) return layoutConflict(one.options, known, owner)
+  // All hosts of a managed store may have been given another `replicas` since. The shard map then names the first voters.
+  const { replicas, placement } = other.options
+  const isUpdated = replicas !== known.replicas && replicas === one.options.replicas
+  return bootstrapConflict(
+    one.options,
+    isUpdated ? { ...known, replicas, placement } : known,
+    owner,
+  )
+}
+
+/** Whether `other` counts the host of `one` as an initial member that is still in the store. */
+function isAwaited({ host }: Hello, other: Hello): boolean {
+  return (other.record.layout ?? other.options).members.includes(host) && other.hosts.includes(host)
+}
+
+function knowsOtherDisk(witness: Hello, { host, record }: Hello): boolean {
+  return (diskOf(witness.record, host)?.disk ?? record.disk) !== record.disk
+}
+
+function isSecondStore(one: Hello, witness: Hello): boolean {
+  return isSolitary(one.record) && isEstablished(witness.record) && knowsOtherDisk(witness, one)
+}
+
+function isReplaced({ host, record }: Hello, witness: HostRecord): boolean {
+  const known = diskOf(witness, host)
+  if (known === undefined || record.generation === undefined) return false
+  return known.generation > record.generation && known.disk !== record.disk
+}
+
+function peersThatAre(relation: Relation, { own, peers }: StartFacts): readonly Hello[] {
+  return peers.filter((peer) => relationOf(own, peer) === relation)
+}
+
+function namedBy({ hosts, options }: Hello): readonly NodeId[] {
+  return [...hosts, ...options.members]
+}
+
+function overlap(a: readonly string[], b: readonly string[]): boolean {
+  return a.some((item) => b.includes(item))
+}
+
+function wait(what: string): Decision {
+  return { action: 'wait', reason: `its disk is empty, and it is waiting for ${what}` }
+}
+
+function refuse(code: ErrorCode, reason: string): Refusal {
+  return { action: 'refuse', code, reason }
+}
+
+function refuseFinally(reason: string): Refusal {
+  return { ...refuse('CLUSTER_MISMATCH', reason), isFinal: true }
+}

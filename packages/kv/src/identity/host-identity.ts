@@ -1,0 +1,444 @@
+// Gathers the facts for `decideStart`, carries out its decisions, and keeps the host record current while the store runs.
+import { QuorateError, isQuorateError } from '@quorate/core'
+import type { NodeId, Timer } from '@quorate/core'
+import type { GuardHandle } from '@quorate/runtime'
+import type { Store } from '../replica/store.ts'
+import { decideStart, relationOf } from './decide.ts'
+import type { Refusal, Start, StartFacts } from './decide.ts'
+import { Exchange } from './exchange.ts'
+import type { Contact } from './exchange.ts'
+import type { Layout } from './layout.ts'
+import { migratedRecord } from './migrate.ts'
+import { RecordWriter } from './record-writer.ts'
+import {
+  decodeRecord,
+  diskOf,
+  isEstablished,
+  isSolitary,
+  withDisks,
+  withPeer,
+  withUnknownDisks,
+} from './record.ts'
+import type { Hello, HostRecord, KvDiskState } from './record.ts'
+
+/** How long an empty host waits for all initial members before a majority is enough. */
+const GRACE_MS = 2_000
+/** An ordinary first start must not log a warning. */
+const WARN_AFTER_MS = 5_000
+const TICK_MS = 250
+
+/** How a host has started: it created its groups, was added, had its data, or replaces a lost disk. */
+export type KvStart = 'bootstrap' | 'join' | 'resume' | 'rejoin'
+
+/** A summary of the host record. */
+export interface KvIdentityStatus {
+  /** Generated at bootstrap, or once all hosts of a 0.1.0 cluster are upgraded; `undefined` until known. */
+  readonly clusterId: string | undefined
+  /** Generated when the disk is first used. */
+  readonly diskId: string
+  /** The state of the disk. */
+  readonly state: KvDiskState
+  /** Whether an earlier disk of this host may have voted. */
+  readonly replacesDisk: boolean
+}
+
+/** The identity of a host in its cluster. */
+export interface KvIdentity {
+  /**
+   * Resolves once the host has started its replicas. A host with an empty disk first needs responses from its peers, which
+   * can arrive after `createKv` has resolved. Rejects if the start is refused or the store is closed first.
+   */
+  readonly decided: Promise<KvStart>
+  /** Resolves with cause and remedy if the store closes itself, for example because its data belongs to another cluster. */
+  readonly refused: Promise<QuorateError>
+  /** A summary of the host record. */
+  status(): KvIdentityStatus
+}
+
+/** What an identity works with. */
+export interface IdentityContext extends Pick<
+  StartFacts,
+  'rejoin' | 'mayBootstrap' | 'mayLackMap'
+> {
+  readonly store: Store
+  readonly options: Layout
+  /** The current hosts of the store. */
+  hosts(): readonly NodeId[]
+}
+
+/** The identity of one store on one host. */
+export class HostIdentity implements KvIdentity {
+  readonly #decided = deferred<KvStart>()
+  readonly #refused = deferred<QuorateError>()
+  /** Resolves when the decision depends on hosts that are not running. */
+  readonly #stalled = deferred<void>()
+  readonly decided: Promise<KvStart> = this.#decided.promise
+  readonly refused: Promise<QuorateError> = this.#refused.promise
+  readonly #context: IdentityContext
+  readonly #groups: RegExp
+  readonly #handle: GuardHandle | undefined
+  readonly #exchange: Exchange
+  readonly #loaded: Promise<void>
+  #writer!: RecordWriter
+  /** The record as loaded or migrated; peers see it until the first write. */
+  #initial!: HostRecord
+  #startReplicas: (() => Promise<void>) | undefined
+  #starting: Promise<void> | undefined
+  #sinceMs = 0
+  #timer: Timer | undefined
+  #obstacle: string | undefined
+  #claimedBy: NodeId | undefined
+  #hasWarned = false
+  /** Whether the host has had all of its replicas since this start. */
+  #isComplete = false
+  #isRefused = false
+  #isStopped = false
+
+  constructor(context: IdentityContext) {
+    const { store } = context
+    this.#context = context
+    this.#groups = new RegExp(`^${store.name}-(\\d+|map)$`)
+    this.#exchange = new Exchange({
+      store,
+      hello: () => this.#loaded.then(() => this.#hello(this.published)),
+      needsReports: () => this.record.state === 'new' || isSolitary(this.record),
+      onChange: () => this.#evaluate(),
+    })
+    this.#handle = store.host.guard?.({
+      name: store.name,
+      owns: (group) => this.#groups.test(group),
+      admits: (peer) => this.#admits(peer),
+      remembers: (peer) =>
+        this.#starting !== undefined && isEstablished(this.record) && !!diskOf(this.record, peer),
+      onUnknownPeer: (peer) => {
+        this.#claimedBy = peer
+        this.#evaluate()
+      },
+      obstacle: () => this.#obstacle,
+    })
+    this.#loaded = this.#load()
+  }
+
+  get record(): HostRecord {
+    return this.#writer.latest
+  }
+
+  status(): KvIdentityStatus {
+    const { cluster, disk, state, replacesDisk = false } = this.published
+    return { clusterId: cluster[0], diskId: disk, state, replacesDisk }
+  }
+
+  /** Loads the record, and throws if the record alone is a reason to refuse the start. */
+  async open(): Promise<void> {
+    await this.#loaded
+    const decision = decideStart({ ...this.#facts(), peers: [] })
+    if (decision.action === 'refuse') throw this.#errorOf(decision)
+  }
+
+  /** Calls `startReplicas` once that is safe. Resolves after that call, or as soon as it has to wait for other hosts. */
+  start(startReplicas: () => Promise<void>): Promise<unknown> {
+    this.#startReplicas = startReplicas
+    this.#sinceMs = this.#context.store.host.clock.now()
+    this.#exchange.broadcast()
+    this.#evaluate()
+    return Promise.race([this.decided, this.#stalled.promise])
+  }
+
+  /**
+   * Records that this host has all of its replicas.
+   *
+   * @param confirmsLayout - whether the replicas show that the options describe this store
+   */
+  complete(confirmsLayout: boolean, heldShards?: number): Promise<void> {
+    if (this.#isStopped) return Promise.resolve()
+    const layout = this.record.layout ?? (confirmsLayout ? this.#context.options : undefined)
+    this.#writer.latest = { ...this.record, state: 'member', layout, heldShards }
+    this.#isComplete = true
+    this.#schedule()
+    return this.#writer.flush()
+  }
+
+  /** Whether requests must be neither sent to a peer nor accepted from it. */
+  rejects(peer: NodeId): boolean {
+    return this.#isRefused || this.#exchange.contacts.get(peer)?.isRejected === true
+  }
+
+  /** Makes no more decisions, and waits for replicas that are starting. */
+  async stop(): Promise<void> {
+    this.#isStopped = true
+    this.#timer?.cancel()
+    this.#decided.reject(new QuorateError('CLOSED', 'the store is closed'))
+    await this.#starting
+  }
+
+  /** Releases the record, after {@link stop} and after the replicas are closed. */
+  async close(): Promise<void> {
+    this.#exchange.close()
+    this.#handle?.close()
+    if (this.#context.store.host.status === 'open') await this.#writer?.idle()
+  }
+
+  /** Peers rely on what they are told, so they see only what survives a crash. */
+  get published(): HostRecord {
+    return this.#writer.durable ?? this.#initial
+  }
+
+  get #waitedMs(): number {
+    return this.#context.store.host.clock.now() - this.#sinceMs
+  }
+
+  async #load(): Promise<void> {
+    const { store, options, rejoin } = this.#context
+    const { host, name } = store
+    const handle = this.#handle
+    const bytes = await handle?.read()
+    const stored = bytes && decodeRecord(bytes)
+    const disk = stored?.disk ?? handle?.diskId ?? host.id
+    // A host without `guard` keeps no record, so its disk is never known to be new.
+    const isRepaired = host.mayLackGroups === true || handle === undefined
+    const contents = { name, diskId: disk, groups: host.stored?.() ?? [], isRepaired }
+    // A repair or a rollback can leave data beside a record that says `new`.
+    const migrated = (stored?.state ?? 'new') === 'new' ? migratedRecord(contents) : undefined
+    const empty: HostRecord = { state: 'new', disk, cluster: [], disks: [] }
+    const latest = migrated
+      ? withUnknownDisks(migrated, [host.id, ...options.members])
+      : (stored ?? empty)
+    this.#initial = latest
+    this.#writer = new RecordWriter(
+      { latest, durable: migrated ? undefined : stored },
+      async (record) => handle?.write(record),
+      () => this.#exchange.broadcast(),
+    )
+    if (latest.state !== 'new') return
+    if (handle?.rejoin === true && !rejoin && options.members.includes(host.id)) {
+      const message = `host ${host.id} was created with rejoin, so its store must be too (createKv: with rejoin)`
+      throw new QuorateError('INVALID_OPTIONS', message)
+    }
+    await this.#writer.flush()
+  }
+
+  #hello(record: HostRecord): Hello {
+    const { store, options, hosts } = this.#context
+    return {
+      host: store.host.id,
+      record,
+      options,
+      hosts: hosts(),
+      mapVersion: store.routes.version,
+    }
+  }
+
+  #facts(): StartFacts {
+    const { rejoin, mayBootstrap, mayLackMap } = this.#context
+    const contacts = [...this.#exchange.contacts]
+    return {
+      own: this.#hello(this.record),
+      peers: contacts.flatMap(([, { hello }]) => hello ?? []),
+      legacy: contacts.flatMap(([host, { legacy }]) =>
+        legacy?.hasData === undefined ? [] : { host, hasData: legacy.hasData },
+      ),
+      claimedBy: this.#claimedBy ?? contacts.find(([, { legacy }]) => legacy?.sharesData)?.[0],
+      rejoin,
+      mayBootstrap,
+      hasWaited: this.#waitedMs >= GRACE_MS,
+      mayLackMap: mayLackMap && this.#starting === undefined,
+    }
+  }
+
+  #evaluate(): void {
+    if (this.#startReplicas === undefined || this.#isStopped) return
+    const decision = decideStart(this.#facts())
+    if (decision.action === 'refuse') return this.#refuse(decision)
+    this.#meetPeers()
+    if (this.#starting === undefined) {
+      const contacts = [...this.#exchange.contacts.values()]
+      const isPatient = this.record.state === 'new' && this.#waitedMs < GRACE_MS
+      // A connected peer that has not responded yet may know better.
+      const isEarly = isPatient && contacts.some(({ hasResponded }) => !hasResponded)
+      if (decision.action === 'wait') {
+        this.#wait(decision.reason)
+        const isBusy = isEarly || (isPatient && contacts.some((one) => this.#isRecording(one)))
+        if (!isBusy) this.#stalled.resolve()
+      } else if (!isEarly) {
+        this.#starting = this.#begin(decision).catch((error: unknown) => this.#fail(error))
+      }
+    }
+    this.#save()
+  }
+
+  /** Whether a peer is about to confirm that it has recorded this disk. */
+  #isRecording({ hello }: Contact): boolean {
+    const own = this.#hello(this.record)
+    return !!hello && relationOf(own, hello) === 'accepted' && !diskOf(hello.record, own.host)
+  }
+
+  /** Learns from the accepted peers, and admits them. */
+  #meetPeers(): void {
+    const { host, name } = this.#context.store
+    for (const [peer, contact] of this.#exchange.contacts) {
+      const { hello, legacy, isAdmitted, isRejected } = contact
+      const relation = hello && relationOf(this.#hello(this.record), hello)
+      const isAccepted = hello !== undefined && relation === 'accepted'
+      if (isAccepted) this.#writer.latest = withPeer(this.record, hello)
+      if (legacy) this.#writer.latest = withUnknownDisks(this.record, [peer])
+      contact.isAdmitted = legacy !== undefined || (isAccepted && hello.record.state !== 'new')
+      contact.isRejected = relation === 'other-cluster' || relation === 'retired'
+      if (contact.isAdmitted && !isAdmitted) this.#handle?.admitted(peer)
+      if (contact.isRejected && !isRejected) {
+        const fields = { store: name, peer, relation, peerDisk: hello?.record.disk }
+        host.logger.warn(fields, 'ignoring a peer whose disk does not belong to this cluster')
+      }
+    }
+  }
+
+  #admits(peer: NodeId): boolean {
+    if (this.#exchange.contacts.get(peer)?.isAdmitted === true) return true
+    // Its hello may have been lost, and a 0.1.0 host sends none.
+    if (!this.#isStopped) this.#exchange.retry(peer)
+    return false
+  }
+
+  #wait(reason: string): void {
+    const { host, name } = this.#context.store
+    this.#obstacle = `store "${name}" has not started on host ${host.id}: ${reason}`
+    if (this.#hasWarned || this.#waitedMs < WARN_AFTER_MS) return
+    this.#hasWarned = true
+    host.logger.warn({ store: name }, this.#obstacle)
+  }
+
+  async #begin(start: Start): Promise<void> {
+    const { host, name } = this.#context.store
+    const wasEmpty = this.record.state === 'new'
+    if (start.action === 'rejoin') this.#reportLoss()
+    this.#recordStart(start)
+    // A host with data must start on a full disk too.
+    if (wasEmpty || start.action === 'rejoin') await this.#writer.flush()
+    await this.#startReplicas?.()
+    if (this.#isStopped) return
+    this.#obstacle = undefined
+    const fields = { store: name, start: start.action, ...this.status() }
+    if (wasEmpty && start.action === 'rejoin' && !this.#context.rejoin) {
+      host.logger.warn(
+        fields,
+        'this host has lost its data: it rejoins, and votes once it has caught up',
+      )
+    } else host.logger.debug(fields, 'the store has started')
+    this.#decided.resolve(start.action)
+  }
+
+  #reportLoss(): void {
+    const [group] = this.#handle?.reportLoss() ?? []
+    if (group === undefined || this.#context.rejoin) return
+    const reason = `it has lost its data, but group "${group}" was already created with members: empty its data directory and start it with rejoin`
+    throw this.#errorOf({ code: 'INVALID_OPTIONS', reason })
+  }
+
+  #recordStart(start: Start): void {
+    const { store, options } = this.#context
+    const change = (fields: Partial<HostRecord>): void => {
+      this.#writer.latest = { ...this.record, ...fields }
+    }
+    if (start.action === 'bootstrap') change({ state: 'bootstrapping', cluster: start.cluster })
+    else if (start.action !== 'resume') change({ state: 'joining' })
+    if (start.action === 'rejoin') change({ replacesDisk: true })
+    this.#meetPeers()
+    if (start.action === 'bootstrap') {
+      const own = { host: store.host.id, disk: this.record.disk, generation: 0 }
+      change({
+        ...withDisks(this.record, [own]),
+        generation: 0,
+        layout: this.record.layout ?? options,
+      })
+    }
+    if (options.managed && this.record.layout?.managed === false) change({ layout: options })
+  }
+
+  #refuse(refusal: Refusal): void {
+    if (refusal.isFinal === true) {
+      this.#writer.latest = { ...this.record, state: 'foreign', reason: refusal.reason }
+      this.#save()
+    }
+    this.#fail(this.#errorOf(refusal))
+  }
+
+  #fail(cause: unknown): void {
+    if (this.#isStopped) return
+    const error = isQuorateError(cause)
+      ? cause
+      : new QuorateError('UNAVAILABLE', `the store failed to start: ${String(cause)}`, { cause })
+    this.#isStopped = true
+    this.#isRefused = true
+    this.#obstacle = error.message
+    this.#exchange.contacts.clear()
+    this.#decided.reject(cause)
+    this.#refused.resolve(error)
+  }
+
+  #errorOf({ code, reason }: Pick<Refusal, 'code' | 'reason'>): QuorateError {
+    const { host, name } = this.#context.store
+    return new QuorateError(code, `host ${host.id} cannot serve store "${name}": ${reason}`)
+  }
+
+  #save(): void {
+    this.#writer.flush().catch((error: unknown) => {
+      this.#context.store.host.logger.debug({ error }, 'the host record is not written yet')
+    })
+    this.#schedule()
+  }
+
+  /** The timer runs only while the record is unfinished. */
+  #schedule(): void {
+    const { host } = this.#context.store
+    const { generation, cluster } = this.record
+    const isSettled = generation !== undefined && cluster.length > 0 && !this.#writer.isDirty
+    if (isSettled || this.#isStopped || this.#timer !== undefined) return
+    this.#timer = host.clock.setTimer(TICK_MS, () => {
+      this.#timer = undefined
+      if (host.status !== 'open' || this.#isStopped) return
+      if (this.#starting === undefined) this.#exchange.broadcast()
+      if (this.#hasCaughtUp()) this.#settle()
+      this.#evaluate()
+    })
+  }
+
+  #hasCaughtUp(): boolean {
+    if (!this.#isComplete) return false
+    const own = this.#context.store.host.replicas().filter(({ group }) => this.#groups.test(group))
+    const states = own.map((replica) => replica.consensus())
+    return own.length > 0 && states.every(({ leader, commitIndex }) => leader && commitIndex > 0)
+  }
+
+  /**
+   * Retires the earlier disks of this host. Until it has caught up, one of them may hold the only copy of a shard, as after
+   * a failed mount. Also gives a migrated cluster its id, once every host has a record.
+   */
+  #settle(): void {
+    const { host, record, hosts } = this.#hello(this.record)
+    if (record.generation === undefined) {
+      const generation = (diskOf(record, host)?.generation ?? 0) + 1
+      const own = { host, disk: record.disk, generation }
+      this.#writer.latest = { ...withDisks(record, [own]), generation }
+    }
+    const disks = hosts.map((id) => {
+      const { hello, isAdmitted } = this.#exchange.contacts.get(id) ?? {}
+      return id === host ? record.disk : isAdmitted && hello?.record.disk
+    })
+    if (record.cluster.length === 0 && disks.every((disk) => typeof disk === 'string')) {
+      this.#writer.latest = { ...this.record, cluster: disks.toSorted() }
+    }
+  }
+}
+
+interface Deferred<T> {
+  readonly promise: Promise<T>
+  resolve(value: T): void
+  reject(error: unknown): void
+}
+
+/** A promise that nobody has to await. */
+function deferred<T>(): Deferred<T> {
+  let settle!: Omit<Deferred<T>, 'promise'>
+  const promise = new Promise<T>((resolve, reject) => (settle = { resolve, reject }))
+  promise.catch(() => {})
+  return { promise, ...settle }
+}

@@ -1,0 +1,139 @@
+// The host record: what a host durably knows about its own disk, its cluster and the disks of its peers (ADR 53).
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { NodeId } from '@quorate/core'
+import type { Layout } from './layout.ts'
+
+/**
+ * The state of a host's disk. `new`: empty, and waiting for peers. `bootstrapping`: creates its initial groups.
+ * `joining`: must not create a group that may exist. `member`: has had all of its replicas. `foreign`: the cluster has
+ * rejected the disk. `recovering`: an offline recovery has not finished.
+ */
+export type KvDiskState = 'new' | 'bootstrapping' | 'joining' | 'member' | 'foreign' | 'recovering'
+
+/** What is known about the disk of a host. */
+export interface KnownDisk {
+  readonly host: NodeId
+  /** {@link SOME_DISK} if the id is unknown, or if several disks were seen in this generation. */
+  readonly disk: string
+  /** Increases when a replacement has caught up. Disks of earlier generations are refused. */
+  readonly generation: number
+}
+
+/** Matches no disk id. */
+export const SOME_DISK = ''
+
+/** The record of one store on one host. */
+export interface HostRecord {
+  readonly state: KvDiskState
+  readonly disk: string
+  /** The generation of this disk; absent until a joining disk has caught up. */
+  readonly generation?: number | undefined
+  /** Whether an earlier disk of this host may have voted. */
+  readonly replacesDisk?: boolean | undefined
+  /**
+   * The ids of the disks that bootstrapped the cluster, sorted; empty while unknown. Each bootstrapping host lists a
+   * majority, so the lists of one cluster overlap without an election. The first id serves as the cluster id.
+   */
+  readonly cluster: readonly string[]
+  /** The initial layout; absent until data or a peer has confirmed it. */
+  readonly layout?: Layout | undefined
+  /** Every host that was ever seen, directly or through peers. */
+  readonly disks: readonly KnownDisk[]
+  /** Managed stores: the number of shards when this host last had all of its replicas; 0: the initial shards. */
+  readonly heldShards?: number | undefined
+  /** In state `foreign`: the cause and the remedy. */
+  readonly reason?: string | undefined
+}
+
+/** What hosts tell each other on every connection, and when their record changes. */
+export interface Hello {
+  readonly host: NodeId
+  readonly record: HostRecord
+  /** The layout of its current options. */
+  readonly options: Layout
+  /** The current hosts of the store, as of `mapVersion`. */
+  readonly hosts: readonly NodeId[]
+  readonly mapVersion: number
+}
+
+/** What a record knows about the disk of a host. */
+export function diskOf({ disks }: HostRecord, host: NodeId): KnownDisk | undefined {
+  return disks.find((known) => known.host === host)
+}
+
+/** Adds knowledge of disks. The result does not depend on the order of calls, so gossip converges. */
+export function withDisks(record: HostRecord, seen: readonly KnownDisk[]): HostRecord {
+  const disks = new Map(record.disks.map((known) => [known.host, known]))
+  for (const next of seen) {
+    const known = disks.get(next.host)
+    if (known === undefined || next.generation > known.generation) disks.set(next.host, next)
+    else if (next.generation === known.generation && next.disk !== known.disk) {
+      disks.set(next.host, { ...known, disk: SOME_DISK })
+    }
+  }
+  return { ...record, disks: [...disks.values()] }
+}
+
+/** Notes that hosts may have voted with disks whose ids are unknown. */
+export function withUnknownDisks(record: HostRecord, hosts: readonly NodeId[]): HostRecord {
+  return withDisks(
+    record,
+    hosts.map((host) => ({ host, disk: SOME_DISK, generation: 0 })),
+  )
+}
+
+/** Adds what an accepted peer knows. A new disk belongs to no cluster yet, so only its id is exchanged. */
+export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
+  const met = withDisks(own, [{ host, disk: record.disk, generation: 0 }])
+  if (own.state === 'new' || record.state === 'new') return met
+  const cluster = [...new Set([...own.cluster, ...record.cluster])].sort()
+  return { ...withDisks(met, record.disks), cluster, layout: own.layout ?? record.layout }
+}
+
+/** Whether a record proves that the cluster exists. A host can be told to join before that. */
+export function isEstablished({ state, cluster }: HostRecord): boolean {
+  return cluster.length > 0 || state === 'bootstrapping' || state === 'member'
+}
+
+/** Whether a host bootstrapped alone and has never met another host. It may be a wiped first host. */
+export function isSolitary({ cluster, disk, disks, generation }: HostRecord): boolean {
+  return generation === 0 && cluster[0] === disk && disks.length === 1 && disks[0]?.disk === disk
+}
+
+/** Records and hellos are JSON, so that later releases can add fields. */
+export function encodeIdentity(value: HostRecord | Hello): Uint8Array {
+  return encodeUtf8(JSON.stringify(value))
+}
+
+/** @throws QuorateError `STORAGE_CORRUPT` */
+export function decodeRecord(bytes: Uint8Array): HostRecord {
+  const record = parse<HostRecord>(bytes)
+  if (isRecord(record)) return record
+  const message = 'the host record is unreadable: empty the data directory, and the host rejoins'
+  throw new QuorateError('STORAGE_CORRUPT', message)
+}
+
+/** @throws QuorateError `MALFORMED` */
+export function decodeHello(bytes: Uint8Array, from: NodeId): Hello {
+  const hello = parse<Hello>(bytes)
+  const hasLists = [hello?.hosts, hello?.options?.members].every(Array.isArray)
+  if (hello?.host === from && hasLists && isRecord(hello.record)) return hello as Hello
+  throw new QuorateError('MALFORMED', `host ${from} sent a malformed host record`)
+}
+
+function isRecord(record: Partial<HostRecord> | undefined): record is HostRecord {
+  return (
+    typeof record?.disk === 'string' &&
+    [record.cluster, record.disks].every(Array.isArray) &&
+    (record.layout === undefined || Array.isArray(record.layout?.members)) &&
+    record.disks?.every((known) => Number.isSafeInteger(known?.generation)) === true
+  )
+}
+
+function parse<T>(bytes: Uint8Array): Partial<T> | undefined {
+  try {
+    return JSON.parse(decodeUtf8(bytes)) as Partial<T>
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,39 @@
+// The contract between a host and a service, such as a store, that verifies the identity of its peers.
+import type { GroupId, NodeId } from '@quorate/core'
+
+/** Protects the groups of one service from peers whose data belongs elsewhere. */
+export interface GroupGuard {
+  /** The name of the service; the same on every host. */
+  readonly name: string
+  /** Whether a group belongs to the service. */
+  owns(group: GroupId): boolean
+  /** Whether a peer's consensus messages reach those groups. Called for every message. */
+  admits(peer: NodeId): boolean
+  /** Whether this host has data of a cluster in which the peer has taken part. */
+  remembers(peer: NodeId): boolean
+  /** An authenticated host that is not a peer remembers this host. Its connection was refused. */
+  onUnknownPeer(peer: NodeId): void
+  /** Why the service does not serve, for `Host.health`; `undefined` if it does. */
+  obstacle(): string | undefined
+}
+
+/** What a host provides to a {@link GroupGuard}. */
+export interface GuardHandle {
+  /** The id of the host's storage, or a random id if the storage has none. */
+  readonly diskId: string
+  /** Whether the host was created with `rejoin`. */
+  readonly rejoin: boolean
+  /** Reads the service's host record. */
+  read(): Promise<Uint8Array | undefined>
+  /** Replaces the record; durable when it resolves. Calls must not overlap. */
+  write(record: Uint8Array): Promise<void>
+  /** Tells the service's replicas that a peer is now admitted, so that they resend. */
+  admitted(peer: NodeId): void
+  /**
+   * Reports that this disk replaces a lost disk. If the storage was empty at this start, groups without a guard
+   * ignore their `members` from now on, and join. Returns those that have been bootstrapped already.
+   */
+  reportLoss(): readonly GroupId[]
+  /** Removes the guard. */
+  close(): void
+}

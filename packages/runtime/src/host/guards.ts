@@ -1,0 +1,93 @@
+// The guards of a host, and the protection that remains for groups without a guard.
+import { membersOf, membershipOf } from '@quorate/core'
+import type { GroupId, NodeId, Random } from '@quorate/core'
+import type { GroupGuard, GuardHandle } from '../api/guard.ts'
+import type { HostOptions, ReplicaOptions } from '../api/host.ts'
+import { readHostRecord, writeHostRecord } from './record-storage.ts'
+
+/** The guards of one host. */
+export class Guards {
+  readonly #options: HostOptions
+  readonly #random: Random
+  readonly #guards = new Set<GroupGuard>()
+  readonly #byGroup = new Map<GroupId, GroupGuard>()
+  /** Shared groups without a guard that were given members: on a new disk they would vote at once. */
+  readonly #unguarded = new Set<GroupId>()
+  #wasEmpty = false
+  #hasLostDisk = false
+
+  /** @param random - different at each start of the host */
+  constructor(options: HostOptions, random: Random) {
+    this.#options = options
+    this.#random = random
+  }
+
+  /** Whether peers can accept this host with any disk, because no replica votes unchecked. */
+  get coversAll(): boolean {
+    return this.#guards.size > 0 && this.#unguarded.size === 0
+  }
+
+  storageOpened(): void {
+    this.#wasEmpty = this.#options.storage.groups().length === 0
+  }
+
+  add(guard: GroupGuard, admitted: (peer: NodeId) => void): GuardHandle {
+    const { storage, transport, rejoin = false } = this.#options
+    const word = (): string => this.#random.uint32().toString(16).padStart(8, '0')
+    this.#guards.add(guard)
+    transport.reconnect?.()
+    return {
+      diskId: storage.identity?.()?.store ?? word() + word(),
+      rejoin,
+      read: () => readHostRecord(storage, guard.name),
+      write: (record) => writeHostRecord(storage, guard.name, record),
+      admitted,
+      reportLoss: () => {
+        this.#hasLostDisk = this.#wasEmpty
+        return this.#wasEmpty ? [...this.#unguarded] : []
+      },
+      close: () => void this.#guards.delete(guard),
+    }
+  }
+
+  /**
+   * Registers a replica that is being opened, and returns the members to bootstrap it with: none if other members
+   * may rely on votes that were lost with a disk or in a repair.
+   */
+  enter({ group, members, isNew }: ReplicaOptions): ReplicaOptions['members'] {
+    const { id, storage } = this.#options
+    const guard = [...this.#guards].find((each) => each.owns(group))
+    if (guard === undefined) this.#byGroup.delete(group)
+    else this.#byGroup.set(group, guard)
+    if (!members || isNew) return members
+    if (membersOf(membershipOf(members)).every((member) => member === id)) return members
+    if (guard === undefined && this.#hasLostDisk) return undefined
+    if (storage.mayLackGroups && !storage.groups().some((each) => each.id === group))
+      return undefined
+    if (guard === undefined) this.#unguarded.add(group)
+    return members
+  }
+
+  /** The replica of a group has closed. */
+  leave(group: GroupId): void {
+    this.#byGroup.delete(group)
+    this.#unguarded.delete(group)
+  }
+
+  admits(group: GroupId, peer: NodeId): boolean {
+    return this.#byGroup.get(group)?.admits(peer) ?? true
+  }
+
+  /** The services that remember a peer. */
+  sharedWith(peer: NodeId): readonly string[] {
+    return [...this.#guards].filter((guard) => guard.remembers(peer)).map(({ name }) => name)
+  }
+
+  onUnknownPeer(peer: NodeId, services: readonly string[]): void {
+    for (const guard of this.#guards) if (services.includes(guard.name)) guard.onUnknownPeer(peer)
+  }
+
+  obstacles(): readonly string[] {
+    return [...this.#guards].flatMap((guard) => guard.obstacle() ?? [])
+  }
+}
