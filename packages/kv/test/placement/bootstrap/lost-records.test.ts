@@ -29,7 +29,7 @@ test.each([false, true])(
     await cluster.kill('c')
     await cluster.kv('a').put('z', 'new', patient)
     for (const id of ['a', 'b']) await cluster.kill(id)
-    await cluster.repair('b', /^kv-(1$|w2-)/)
+    await cluster.repair('b', /^kv-(1$|host$)/)
     await cluster.start('c')
     const { kv } = await cluster.start('b', { rejoin })
     await eventually(() => cluster.hosts.get('b')?.host.replica('kv-1'))
@@ -55,7 +55,7 @@ test('a host that has lost the map does not found a shard that has moved away', 
   await cluster.kv(first).admin.move(0, first, others[0] as string, patient)
   await eventually(() => cluster.hosts.get(first)?.host.stores('kv-0') === false)
   for (const id of members) await cluster.kill(id)
-  await cluster.repair(first, /^kv-(map$|whole-)/)
+  await cluster.repair(first, /^kv-(map$|host$)/)
   const { kv } = await cluster.start(first)
   await expect(kv.get('k', { timeoutMs: 1_000 })).rejects.toMatchObject({ code: 'TIMEOUT' })
   for (const id of others) await cluster.start(id)
@@ -81,7 +81,7 @@ async function grown(options: ClusterOptions = {}): Promise<TestCluster> {
 test('a host does not found a shard again that it began alone and that others have by now', async () => {
   const events: string[] = []
   await using cluster = await grown({ onReplica: (id, event) => events.push(`${id} ${event}`) })
-  await cluster.repair('a', /^kv-(0$|whole-)/)
+  await cluster.repair('a', /^kv-(0$|host$)/)
   events.length = 0
   await cluster.start('a')
   // The voters would not show it: a replica that joins gets a snapshot from the time when a was the only one.
@@ -121,7 +121,7 @@ test('the only host of a store founds a shard that it has lost, as no other has 
   await using cluster = await testCluster({ hosts: ['a'], shards: 1, replicas: 1, kv })
   await cluster.kv('a').put('k', 'old', patient)
   await cluster.kill('a')
-  await cluster.repair('a', /^kv-(0$|whole-)/)
+  await cluster.repair('a', /^kv-(0$|host$)/)
   await cluster.start('a')
   await cluster.kv('a').put('k', 'new', patient)
   expect((await cluster.kv('a').get('k', patient))?.text()).toBe('new')

@@ -4,6 +4,7 @@ import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { testCluster } from '../../support/cluster.ts'
 import { eventually } from '../../support/eventually.ts'
+import { recorded } from '../../support/recorded.ts'
 
 const members = ['a', 'b', 'c']
 const partitioner = rangeTable({ members, splits: [], replicas: 3 })
@@ -19,12 +20,7 @@ test('hosts that restart with "rejoin" and all of their data found the shards th
   })
   try {
     await cluster.kv('a').put('z', 'v')
-    const isWhole = (id: string): boolean =>
-      cluster.hosts
-        .get(id)
-        ?.host.stored?.()
-        .some((group) => group.startsWith('kv-whole-')) === true
-    await eventually(() => isWhole('b') && isWhole('c'))
+    for (const id of ['b', 'c']) await recorded(cluster, id, 'whole')
     await cluster.kv('a').admin.split('m')
     await eventually(() => cluster.kv('a').replica(1) !== undefined)
     for (const id of ['b', 'c']) await cluster.kill(id)
