@@ -48,13 +48,15 @@ export class Exchange {
   readonly contacts: Map<NodeId, Contact> = new Map()
   readonly #context: ExchangeContext
   readonly #service: string
-  readonly #cleanup: Unsubscribe[]
+  readonly #cleanup: Unsubscribe[] = []
 
   /** Must be called in the turn that creates the store: a store without this service is taken for release 0.1.0. */
   constructor(context: ExchangeContext) {
     const { host, name } = context.store
     this.#context = context
     this.#service = `kvhost-${name}`
+    // A custom host without `guard` keeps no record, and appears to its peers as release 0.1.0.
+    if (host.guard === undefined) return
     this.#cleanup = [
       host.serve(this.#service, async (request, { from }) => {
         this.#update(this.#contact(from), { hello: decodeHello(request, from) })
@@ -100,6 +102,7 @@ export class Exchange {
   }
 
   #greet(peer: NodeId): void {
+    if (this.#cleanup.length === 0) return
     const { clock, logger } = this.#context.store.host
     const contact = this.#contact(peer)
     contact.retryAtMs = clock.now() + contact.retryMs

@@ -26,6 +26,8 @@ const GRACE_MS = 2_000
 /** An ordinary first start must not log a warning. */
 const WARN_AFTER_MS = 5_000
 const TICK_MS = 250
+/** An existing connection is reported after one turn of the transport and one of the host. */
+const CONNECT_TURNS = 3
 
 /** How a host has started: it created its groups, was added, had its data, or replaces a lost disk. */
 export type KvStart = 'bootstrap' | 'join' | 'resume' | 'rejoin'
@@ -136,12 +138,16 @@ export class HostIdentity implements KvIdentity {
   }
 
   /** Calls `startReplicas` once that is safe. Resolves after that call, or as soon as it has to wait for other hosts. */
-  start(startReplicas: () => Promise<void>): Promise<unknown> {
+  async start(startReplicas: () => Promise<void>): Promise<void> {
+    const { clock } = this.#context.store.host
+    for (let turn = 0; turn < CONNECT_TURNS && this.record.state === 'new'; turn++) {
+      await new Promise<void>((resolve) => void clock.defer(resolve))
+    }
     this.#startReplicas = startReplicas
-    this.#sinceMs = this.#context.store.host.clock.now()
+    this.#sinceMs = clock.now()
     this.#exchange.broadcast()
     this.#evaluate()
-    return Promise.race([this.decided, this.#stalled.promise])
+    await Promise.race([this.decided, this.#stalled.promise])
   }
 
   /**
@@ -394,7 +400,7 @@ export class HostIdentity implements KvIdentity {
     if (isSettled || this.#isStopped || this.#timer !== undefined) return
     this.#timer = host.clock.setTimer(TICK_MS, () => {
       this.#timer = undefined
-      if (host.status !== 'open' || this.#isStopped) return
+      if (host.status !== 'open' || this.#isStopped) return this.#stalled.resolve()
       if (this.#starting === undefined) this.#exchange.broadcast()
       if (this.#hasCaughtUp()) this.#settle()
       this.#evaluate()

@@ -384,9 +384,11 @@ describe('a store', () => {
     await hosts.run(kv.put('k', 'v'))
     expect([kv.replica(0), (await hosts.run(kv.status())).hosts.length]).toEqual([undefined, 2])
     await hosts.run(kv.close())
-    const wrong = await hosts.store(other, {
-      partitioner: hashRing({ members: [owner], shards: 2, replicas: 1 }),
-    })
+    const twoShards = { partitioner: hashRing({ members: [owner], shards: 2, replicas: 1 }) }
+    await expect(hosts.store(other, twoShards)).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
+    // Without a host record, each request is refused instead.
+    Object.assign(await hosts.host(other), { guard: undefined })
+    const wrong = await hosts.store(other, twoShards)
     await expect(hosts.run(wrong.get('k'))).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
   })
 
@@ -463,7 +465,10 @@ describe('a store', () => {
     async ({ bytesMax, ids, saves }) => {
       // Host b never says that it can read them.
       const hosts = new StillHosts(...ids)
-      const kv = await hosts.store('a', bytesMax === undefined ? {} : { history: { bytesMax } })
+      const kv = await hosts.store('a', {
+        rejoin: ids.length > 1,
+        history: bytesMax === undefined ? undefined : { bytesMax },
+      })
       await pass(hosts.clock, 500, 250)
       const blocks = storeOf(kv).replica(0)?.machine.snapshot() as Iterable<Uint8Array>
       // One without keys and sessions has a header and an end.

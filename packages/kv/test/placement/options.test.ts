@@ -8,7 +8,7 @@ import { rangeFromJson } from '../../src/machine/key-range.ts'
 import { ownership } from '../../src/machine/ownership.ts'
 import { Failures } from '../../src/placement/rebalance/failures.ts'
 import { Loss } from '../../src/placement/loss.ts'
-import type { LossContext } from '../../src/placement/loss.ts'
+import type { HostRecord } from '../../src/identity/record.ts'
 import type { RangeOptions } from '../../src/placement/ranges/range-planner.ts'
 import { Ranges } from '../../src/placement/ranges/ranges.ts'
 import { rateLimiter } from '../../src/placement/rebalance/rate-limiter.ts'
@@ -61,7 +61,7 @@ describe('the hosts of the map', () => {
   ])('of a store on %s with mapHosts %j are %s', async (members, mapHosts, expected) => {
     const partitioner = hashRing({ members: members.split(''), shards: 1, replicas: 1 })
     await using cluster = await testCluster({
-      hosts: ['a'],
+      hosts: members.split(''),
       kv: { partitioner, managed: { mapHosts } },
     })
     const map = cluster.hosts.get('a')?.host.replica('kv-map')
@@ -193,21 +193,13 @@ describe('ranges', () => {
 
 describe('a host that may have had a shard', () => {
   function lossOf(records: string, stored: readonly number[], mayLackGroups = false) {
-    const mark = (name: string) => {
-      const own = {
-        isThere: records.includes(name),
-        make: async () => void (own.isThere = true),
-        remove: async () => void (own.isThere = false),
-      }
-      return own
-    }
+    const state = { lost: 'joining', whole: 'member' }[records] ?? 'bootstrapping'
+    const record = { state, heldShards: records === 'whole' ? 0 : undefined } as HostRecord
+    const complete = async (_: boolean, heldShards?: number): Promise<void> =>
+      void Object.assign(record, { state: 'member', heldShards })
     const host = { id: 'a', mayLackGroups, stores: (shard: number) => stored.includes(shard) }
-    const context = {
-      store: { name: 'kv', host, group: Number },
-      lost: mark('lost'),
-      whole: mark('whole'),
-    }
-    return { ...context, loss: new Loss(context as unknown as LossContext) }
+    const store = { host, group: Number, routes: { ranged: true } } as unknown as Store
+    return { record, loss: new Loss(store, { record, complete }) }
   }
   /** Shard 2 is on this host alone, and a split has made shard 3. */
   const map = placed({}, {}, { voters: ['a'] }, { founders: ['a', 'b'] })
@@ -227,16 +219,11 @@ describe('a host that may have had a shard', () => {
   })
 
   test('keeps the record of its loss until it has all of its shards', async () => {
-    const { loss, lost, whole } = lossOf('lost', [0])
-    expect([await loss.hasEnded([0, 1], map), lost.isThere, whole.isThere]).toEqual([
-      false,
+    const { loss, record } = lossOf('lost', [0])
+    expect([await loss.hasEnded([0, 1], map), record]).toEqual([false, { state: 'joining' }])
+    expect([await loss.hasEnded([0], map), record]).toEqual([
       true,
-      false,
-    ])
-    expect([await loss.hasEnded([0], map), lost.isThere, whole.isThere]).toEqual([
-      true,
-      false,
-      true,
+      { state: 'member', heldShards: 0 },
     ])
     expect([loss.hasGrown(placed({})), loss.hasGrown(map)]).toEqual([false, true])
   })

@@ -10,16 +10,7 @@ const partitioner = rangeTable({ members, splits: [], replicas: 3 })
 const managed = { intervalMs: 20, balanceLeaders: false, ranges: false } as const
 
 test('a host whose first start after a loss was without "rejoin" has no vote in the shards that it had', async () => {
-  let isHeld = false
-  let held = 0
-  const cluster = await testCluster({
-    kv: { partitioner, managed },
-    onReplica(host, event) {
-      if (!isHeld || host !== 'b' || !event.endsWith(' kv-1')) return
-      held++
-      throw new Error('the host stops first')
-    },
-  })
+  const cluster = await testCluster({ kv: { partitioner, managed } })
   try {
     await cluster.kv('a').admin.split('m')
     const isServed = async (): Promise<boolean> => {
@@ -33,12 +24,10 @@ test('a host whose first start after a loss was without "rejoin" has no vote in 
     await cluster.kv('a').put('z', 'v', { timeoutMs: 20_000 })
     for (const id of ['a', 'b']) await cluster.kill(id)
     cluster.replaceDisk('b')
-    isHeld = true
     await cluster.start('c')
     await cluster.start('b')
-    await eventually(() => held >= 3)
+    expect(await cluster.kv('b').identity.decided).toBe('rejoin')
     await cluster.kill('b')
-    isHeld = false
     const { kv } = await cluster.start('b', { rejoin: true })
     await expect(kv.get('z', { timeoutMs: 1_500 })).rejects.toMatchObject({ code: 'TIMEOUT' })
     await cluster.start('a')

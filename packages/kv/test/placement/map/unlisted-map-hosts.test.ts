@@ -147,7 +147,7 @@ test('a split is abandoned only once such a host is known to have that command',
   const managed = { mapHosts: [...members, 'x'], intervalMs: 200, replaceAfterMs: 1_000 }
   const { admin } = await still.store('a', { partitioner, managed })
   await still.store('b', { partitioner, managed })
-  await pass(still.clock, 1_000, 25)
+  await pass(still.clock, 3_000, 25)
   for (const host of still.hosts.values()) {
     host.createReplica = () => Promise.reject(new Error('the disk is full'))
   }

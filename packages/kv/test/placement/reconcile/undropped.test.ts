@@ -42,10 +42,16 @@ test('a shard that was not dropped before its host ended gives its space back to
     shards: 1,
     spare: ['d'],
     kv: { managed: { intervalMs: 30, balanceLeaders: false } },
+    fault(host, operation) {
+      if (host !== 'a' || operation.type !== 'write' || operation.group !== 'kv-host')
+        return undefined
+      return new TextDecoder().decode(operation.batch.hardState).includes('heldShards')
+        ? 'NO_SPACE'
+        : undefined
+    },
     onReplica(host, event) {
-      const isDrop = event === 'drop kv-0' && isRefused
-      if (host !== 'a' || (!isDrop && !event.startsWith('found kv-whole-'))) return
-      if (isDrop) refused++
+      if (host !== 'a' || event !== 'drop kv-0' || !isRefused) return
+      refused++
       throw new QuorateError('NO_SPACE', 'the disk is full')
     },
   })

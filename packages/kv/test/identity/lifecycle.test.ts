@@ -1,0 +1,240 @@
+// Hosts that start late, lose their disks or get wrong options: each start works or is refused, and no write is lost.
+import { noMetrics, silentLogger } from '@quorate/core'
+import type { HostStorage } from '@quorate/core'
+import { raft } from '@quorate/raft'
+import type { Host } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
+import type { MemoryDisk } from '@quorate/storage-memory'
+import { describe, expect, test } from 'vitest'
+import { beginRecovery, retireHosts, shardMachine } from '../../src/index.ts'
+import type { KvOptions } from '../../src/index.ts'
+import { Fleet, placed } from '../support/fleet.ts'
+
+async function running(ids: string, options: Partial<KvOptions>, legacy = ''): Promise<Fleet> {
+  const fleet = new Fleet(options)
+  for (const id of legacy) fleet.legacy.add(id)
+  await fleet.start(ids)
+  await fleet.write(ids.charAt(0), 'old')
+  return fleet
+}
+
+/** Starts a host and resolves with its refusal, whether that comes during `createKv` or later. */
+function refusal(fleet: Fleet, id: string, own?: Partial<KvOptions>): Promise<string> {
+  return fleet
+    .start(id, own)
+    .then(() => fleet.run(fleet.kv(id).identity.refused))
+    .then(String, String)
+}
+
+function clusterIds(fleet: Fleet, ids: string): unknown[] {
+  return [...new Set(ids.split('').map((id) => fleet.kv(id).identity.status().clusterId))]
+}
+
+describe.each([
+  ['an unmanaged store', {}],
+  ['a managed store', { managed: {} }],
+])('%s', (_, options) => {
+  test('five hosts created one after another share one cluster id and log nothing', async () => {
+    const fleet = await running('abcde', { ...options, ...placed('abcde', 1, 8) })
+    expect(await fleet.read('e')).toBe('old')
+    expect(clusterIds(fleet, 'abcde')).toEqual([expect.any(String)])
+    expect(fleet.lines).toEqual([])
+  })
+
+  test('a late initial member creates the shards that only it holds', async () => {
+    const fleet = new Fleet({ ...options, ...placed('abc', 1, 8) })
+    await fleet.start('ab')
+    await fleet.pass(4_000)
+    await fleet.start('c')
+    await fleet.write('a', 'v')
+    expect([await fleet.decided('c'), await fleet.read('c')]).toEqual(['bootstrap', 'v'])
+  })
+
+  test('every disk can be replaced in turn with unchanged options', async () => {
+    const fleet = await running('abc', options)
+    const before = clusterIds(fleet, 'abc')
+    for (const id of 'abca') {
+      await fleet.wipe(id)
+      await fleet.start(id)
+      expect(await fleet.decided(id)).toBe('rejoin')
+      await fleet.pass(3_000)
+    }
+    expect(await fleet.read('a')).toBe('old')
+    expect(clusterIds(fleet, 'abc')).toEqual(before)
+    expect(fleet.lines.join()).toMatch(/b: this host has lost its data/)
+  })
+
+  test('an empty disk and a lagging host do not outvote acknowledged writes', async () => {
+    const fleet = await running('abc', options)
+    await fleet.stop('c')
+    await fleet.write('a', 'new')
+    await fleet.stop('a')
+    await fleet.wipe('b')
+    await fleet.start('bc')
+    expect(await fleet.read('c')).toBe('TIMEOUT')
+    await fleet.start('a')
+    expect(await fleet.read('c')).toBe('new')
+  })
+
+  test('an empty disk waits beside a host that never met its predecessor', async () => {
+    const fleet = await running('ac', options)
+    await fleet.stop('c')
+    await fleet.start('b', { rejoin: true })
+    await fleet.pass(500)
+    await fleet.stop('a')
+    await fleet.wipe('b')
+    await fleet.start('cb')
+    await fleet.pass(6_000)
+    expect(fleet.hosts.get('b')?.stored?.()).toEqual(['kv-host'])
+    expect(fleet.hosts.get('b')?.health().reasons[0]?.message).toMatch(/waiting for hosts a /)
+    expect(fleet.lines.filter((line) => line.includes('waiting'))).toHaveLength(1)
+    await fleet.start('a')
+    expect([await fleet.decided('b'), await fleet.read('b')]).toEqual(['rejoin', 'old'])
+  })
+
+  test('an initial member with other replicas is refused, and starts once corrected', async () => {
+    const fleet = await running('bc', options)
+    expect(await refusal(fleet, 'a', placed('abc', 1))).toMatch(
+      /replicas 1, but host . has replicas 3/,
+    )
+    await fleet.stop('a')
+    await fleet.start('a')
+    expect([await fleet.decided('a'), await fleet.read('a')]).toEqual(['bootstrap', 'old'])
+  })
+
+  test('a replaced disk is refused when it returns', async () => {
+    const fleet = await running('abc', options)
+    const first = fleet.disks.get('b') as MemoryDisk
+    await fleet.wipe('b')
+    await fleet.start('b')
+    await fleet.pass(4_000)
+    await fleet.stop('abc')
+    fleet.disks.set('b', first)
+    await fleet.start('ac')
+    expect(await refusal(fleet, 'b')).toMatch(/was replaced/)
+    expect(await fleet.read('a')).toBe('old')
+  })
+
+  test('disks that failed to mount are accepted again if their replacements could not catch up', async () => {
+    const fleet = await running('abc', options)
+    const mounted = new Map(fleet.disks)
+    await fleet.wipe('bc')
+    await fleet.pass(1_000)
+    await fleet.start('bc')
+    expect(await fleet.read('b')).toBe('TIMEOUT')
+    await fleet.stop('bc')
+    for (const [id, disk] of mounted) fleet.disks.set(id, disk)
+    await fleet.start('bc')
+    expect(await fleet.read('b')).toBe('old')
+  })
+
+  test('a host of another cluster stops serving, and neither side loses data', async () => {
+    const fleet = await running('abc', options)
+    const first = fleet.disks.get('b') as MemoryDisk
+    await fleet.stop('a')
+    await fleet.wipe('bc')
+    await fleet.start('bc')
+    await fleet.write('b', 'second')
+    await fleet.stop('c')
+    await fleet.start('a')
+    expect([await fleet.read('a'), await fleet.read('b')]).toEqual(['TIMEOUT', 'TIMEOUT'])
+    await fleet.start('c')
+    const { message } = await fleet.run(fleet.kv('a').identity.refused)
+    expect(message).toMatch(/belongs to cluster a1, but hosts b, c belong to cluster b4/)
+    expect([await fleet.read('a'), await fleet.read('b')]).toEqual(['CLUSTER_MISMATCH', 'second'])
+    expect(fleet.lines).toContain(`a: ${message}`)
+    await fleet.stop('abc')
+    fleet.disks.set('b', first)
+    await fleet.start('ab')
+    expect(await fleet.read('a')).toBe('old')
+  })
+
+  test('hosts without a record upgrade one at a time, also on an empty disk, and get a cluster id', async () => {
+    const fleet = await running('abc', options, 'abc')
+    for (const id of 'abc') {
+      await (id === 'a' ? fleet.wipe(id) : fleet.stop(id))
+      fleet.legacy.delete(id)
+      await fleet.start(id)
+      expect(await fleet.decided(id)).toBe(id === 'a' ? 'rejoin' : 'resume')
+      await fleet.pass(3_000)
+      expect(await fleet.read(id)).toBe('old')
+    }
+    expect(clusterIds(fleet, 'abc')).toEqual([expect.any(String)])
+  })
+})
+
+test.each(['', 'abc'])(
+  'added members hide no keys of an unmanaged store (without a record: "%s")',
+  async (legacy) => {
+    const fleet = await running('abc', placed('abc', 3, 16), legacy)
+    await fleet.stop('abc')
+    fleet.legacy.clear()
+    await fleet.start('de', placed('abcde', 3, 16))
+    for (const id of 'abc')
+      expect(await refusal(fleet, id, placed('abcde', 3, 16))).toMatch(/a, ?b, ?c:/)
+    expect(await fleet.read('d')).toBe('TIMEOUT')
+    await fleet.start('abc')
+    expect(await fleet.read('a')).toBe('old')
+  },
+)
+
+test('hosts that are added to the members of a managed store join it', async () => {
+  const fleet = await running('abc', { managed: {} })
+  await fleet.start('de', placed('abcde'))
+  expect([await fleet.decided('d'), await fleet.read('d')]).toEqual(['join', 'old'])
+})
+
+test('the wiped first host of a grown cluster stops at first contact, and stays stopped until it is emptied', async () => {
+  const fleet = await running('a', { ...placed('a'), managed: { intervalMs: 100 } })
+  await fleet.start('bc')
+  for (const id of 'bc') await fleet.run(fleet.kv('a').admin.join(id))
+  await fleet.pass(5_000)
+  await fleet.wipe('a')
+  fleet.network.cut('a')
+  await fleet.start('a')
+  fleet.network.heal()
+  expect(String(await fleet.run(fleet.kv('a').identity.refused))).toMatch(/--join/)
+  expect(await fleet.read('a')).toBe('CLUSTER_MISMATCH')
+  await fleet.stop('a')
+  fleet.network.cut('a')
+  await expect(fleet.start('a')).rejects.toMatchObject({ code: 'CLUSTER_MISMATCH' })
+  await fleet.wipe('a')
+  await fleet.start('a', { bootstrap: false })
+  expect(await fleet.read('a')).toBe('TIMEOUT')
+  fleet.network.heal()
+  expect([await fleet.decided('a'), await fleet.read('a')]).toEqual(['rejoin', 'old'])
+})
+
+test('other groups of a host that has rejoined ignore their members', async () => {
+  const fleet = await running('abc', {})
+  await fleet.wipe('b')
+  await fleet.start('b')
+  await fleet.decided('b')
+  const group = { group: 'own', consensus: raft(), stateMachine: shardMachine({ shard: 0 }) }
+  const host = fleet.hosts.get('b') as Host
+  const replica = await fleet.run(host.createReplica({ ...group, members: { voters: ['a', 'b'] } }))
+  expect(replica.consensus().membership.voters).toEqual([])
+})
+
+test('an unfinished recovery refuses the start, and a finished one stops the retired disks', async () => {
+  const fleet = await running('abc', {})
+  await fleet.stop('abc')
+  const offline = async (edit: (storage: HostStorage) => Promise<void>): Promise<void> => {
+    const storage = memoryStorage({ disk: fleet.disks.get('a') })
+    const { clock } = fleet
+    await storage.open({
+      cluster: 'quorate',
+      host: 'a',
+      clock,
+      logger: silentLogger,
+      metrics: noMetrics,
+    })
+    await fleet.run(edit(storage).then(() => storage.close()))
+  }
+  await offline(beginRecovery)
+  expect(await refusal(fleet, 'a')).toMatch(/recovery was interrupted/)
+  await offline((storage) => retireHosts(storage, { hosts: ['b', 'c'] }))
+  await fleet.start('a')
+  for (const id of 'bc') expect(await refusal(fleet, id)).toMatch(/recovered without it/)
+  expect(fleet.kv('a').lifecycle).toBe('open')
+})

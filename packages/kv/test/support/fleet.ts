@@ -1,0 +1,116 @@
+// Hosts on simulated time that can be stopped, wiped and restarted with unchanged options.
+import { createRandom, silentLogger } from '@quorate/core'
+import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
+import { createHost } from '@quorate/runtime'
+import type { Host } from '@quorate/runtime'
+import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
+import type { MemoryDisk } from '@quorate/storage-memory'
+import { createKv } from '../../src/index.ts'
+import type { Kv, KvOptions } from '../../src/index.ts'
+import { pass } from './outcome.ts'
+import { StillHosts } from './still-hosts.ts'
+
+const KEYS = Array.from({ length: 12 }, (_, at) => `key/${at}`)
+
+/** The option `partitioner` for hosts that are named by one letter each. */
+export function placed(members: string, replicas = 3, shards = 2): Pick<KvOptions, 'partitioner'> {
+  return { partitioner: hashRing({ members: members.split(''), replicas, shards }) }
+}
+
+/** Hosts that are named by one letter each. */
+export class Fleet extends StillHosts {
+  readonly disks = new Map<string, MemoryDisk>()
+  /** Hosts that start without a host record, like release 0.1.0. */
+  readonly legacy = new Set<string>()
+  /** Warnings and errors of all hosts. */
+  readonly lines: string[] = []
+  readonly #stores = new Map<string, Kv>()
+  readonly #diskIds = new Map<MemoryDisk, string>()
+  readonly #options: Partial<KvOptions>
+  #starts = 0
+
+  constructor(options: Partial<KvOptions>) {
+    super()
+    this.#options = options
+  }
+
+  kv(id: string): Kv {
+    return this.#stores.get(id) as Kv
+  }
+
+  /** Starts hosts one after another. */
+  async start(ids: string, own: Partial<KvOptions> = {}): Promise<void> {
+    const consensus = raft({ electionTimeoutMs: 300, heartbeatIntervalMs: 100 })
+    for (const id of ids) {
+      const host = await this.#open(id)
+      const options = { host, consensus, ...placed('abc'), ...this.#options, ...own }
+      try {
+        this.#stores.set(id, await this.run(createKv(options)))
+      } catch (error) {
+        await this.stop(id)
+        throw error
+      }
+    }
+  }
+
+  async stop(ids: string): Promise<void> {
+    for (const id of ids) {
+      const closed = [this.hosts.get(id)?.close(), this.#stores.get(id)?.close()]
+      await this.run(Promise.allSettled(closed.map((each) => Promise.resolve(each))))
+    }
+  }
+
+  async wipe(ids: string): Promise<void> {
+    await this.stop(ids)
+    for (const id of ids) this.disks.delete(id)
+  }
+
+  pass(ms: number): Promise<void> {
+    return pass(this.clock, ms, 25)
+  }
+
+  decided(id: string): Promise<string> {
+    return this.run(this.kv(id).identity.decided)
+  }
+
+  async write(id: string, value: string): Promise<void> {
+    await this.run(Promise.all(KEYS.map((key) => this.kv(id).put(key, value))))
+  }
+
+  /** The distinct outcomes of reading every key: values, `absent` or error codes. */
+  async read(id: string): Promise<string> {
+    const reads = KEYS.map((key) =>
+      this.kv(id)
+        .get(key, { timeoutMs: 4_000 })
+        .then(
+          (entry) => entry?.text() ?? 'absent',
+          (error: { code: string }) => error.code,
+        ),
+    )
+    return [...new Set(await this.run(Promise.all(reads)))].join()
+  }
+
+  async #open(id: string): Promise<Host> {
+    const epoch = ++this.#starts
+    const disk = this.disks.get(id) ?? memoryDisk()
+    const store = this.#diskIds.get(disk) ?? `${id}${epoch}`
+    this.disks.set(id, disk)
+    this.#diskIds.set(disk, store)
+    const log = (_: unknown, message: string): void => void this.lines.push(`${id}: ${message}`)
+    const host = await this.run(
+      createHost({
+        id,
+        clock: this.clock,
+        random: createRandom(epoch),
+        // With an identity, as on files, the transport checks disks too.
+        storage: Object.assign(memoryStorage({ disk }), { identity: () => ({ store, epoch }) }),
+        transport: this.network.transport(),
+        logger: { ...silentLogger, warn: log, error: log },
+        drainTimeoutMs: 0,
+      }),
+    )
+    this.hosts.set(id, this.legacy.has(id) ? Object.assign(host, { guard: undefined }) : host)
+    return host
+  }
+}
