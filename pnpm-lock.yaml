@@ -720,6 +720,10 @@ importers:
       csv-parse:
         specifier: 'catalog:'
         version: 7.0.3
+    optionalDependencies:
+      classic-level:
+        specifier: 'catalog:'
+        version: 3.0.0
 
   packages/raft:
     dependencies:

@@ -37,7 +37,7 @@ function entryPoints(parts) {
  * @param {Record<string, string>} parts
  */
 async function writeModules(entries, parts) {
-  const { dependencies, peerDependencies } = manifestOf(home)
+  const { dependencies, optionalDependencies, peerDependencies } = manifestOf(home)
   /** @type {import('esbuild').BuildOptions} */
   const common = {
     bundle: true,
@@ -57,7 +57,7 @@ async function writeModules(entries, parts) {
       splitting: true,
       platform: 'node',
       target: 'node20.19',
-      external: Object.keys({ ...dependencies, ...peerDependencies }),
+      external: Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies }),
       chunkNames: 'chunk-[hash]',
     }),
     build({

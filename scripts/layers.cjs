@@ -40,7 +40,7 @@ const layers = {
     'server/http server/redis',
     'server/monitor server/auth',
     'server/topics membership json',
-    'tls net process',
+    'tls net process state',
   ],
 }
 

@@ -31,6 +31,7 @@ export const longTests = [
   'packages/kv/test/disk/bounds.test.ts',
   'packages/kv/test/disk/model.test.ts',
   'packages/kv/test/disk/store.test.ts',
+  'packages/quorate/test/state/open-store.test.ts',
   'packages/kv/test/embedded/faults.test.ts',
   'packages/kv/test/locks/semaphore.test.ts',
   'packages/kv/test/machine/snapshot.test.ts',

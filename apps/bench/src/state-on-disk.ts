@@ -3,17 +3,15 @@
 //
 //   bench state-on-disk [--megabytes 1000] [--value-bytes 32000] [--seconds 4] [--rounds 3] [--dir DIRECTORY]
 import { createCipheriv } from 'node:crypto'
-import { mkdtemp, rm } from 'node:fs/promises'
+import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { parseArgs } from 'node:util'
-import { connect } from '@quorate/kv'
-import type { KvClient } from '@quorate/kv'
-import { webSocketDialer } from '@quorate/transport-ws'
 import { closedLoop } from './durable-puts/load.ts'
 import { median, record, round } from './record.ts'
-import { addresses, isLimited, members, runHost, startHost } from './state-on-disk/hosts.ts'
-import type { HostProcess, HostSetup } from './state-on-disk/hosts.ts'
+import { patient, withCluster } from './state-on-disk/cluster.ts'
+import type { Cluster } from './state-on-disk/cluster.ts'
+import { isLimited, members, runHost } from './state-on-disk/hosts.ts'
+import type { HostSetup } from './state-on-disk/hosts.ts'
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
@@ -28,35 +26,6 @@ const { values, positionals } = parseArgs({
 const VALUE_BYTES = Number(values['value-bytes'])
 const KEYS = Math.ceil((Number(values.megabytes) * 1e6) / VALUE_BYTES)
 const CLIENTS = 64
-const patient = { timeoutMs: 600_000 }
-
-interface Cluster {
-  readonly kv: KvClient
-  readonly hosts: Map<string, HostProcess>
-  start(id: string, rejoin?: boolean): Promise<void>
-  directoryOf(id: string): string
-}
-
-async function withCluster<T>(
-  state: HostSetup['state'],
-  job: (cluster: Cluster) => Promise<T>,
-): Promise<T> {
-  const root = await mkdtemp(join(values.dir, 'quorate-bench-'))
-  const hosts = new Map<string, HostProcess>()
-  const directoryOf = (id: string): string => join(root, id)
-  const start = async (id: string, rejoin = false): Promise<void> => {
-    hosts.set(id, await startHost({ id, directory: directoryOf(id), state, rejoin }))
-  }
-  try {
-    await Promise.all(members.map((id) => start(id)))
-    await using kv = await connect({ addresses, dialer: webSocketDialer(), ...patient })
-    await Promise.all([...hosts.values()].map((host) => host.caughtUp()))
-    return await job({ kv, hosts, start, directoryOf })
-  } finally {
-    await Promise.all([...hosts.values()].map((host) => host.kill()))
-    await rm(root, { recursive: true, force: true })
-  }
-}
 
 interface Speed {
   readonly state: string
@@ -67,7 +36,7 @@ interface Speed {
 }
 
 async function speeds(state: HostSetup['state']): Promise<Speed[]> {
-  return withCluster(state, async ({ kv }) => {
+  return withCluster({ state, directory: values.dir }, async ({ kv }) => {
     const load = { clients: CLIENTS, seconds: Number(values.seconds), valueBytes: 256, label: 'a' }
     const keys = new Set<string>()
     const puts = await closedLoop(
@@ -150,7 +119,7 @@ if (positionals[0] === 'host') await runHost(JSON.parse(positionals[1] as string
 else {
   const speed = await compareSpeeds()
   console.table(speed)
-  const steps = await withCluster('disk', largeState)
+  const steps = await withCluster({ state: 'disk', directory: values.dir }, largeState)
   console.table(steps)
   record('state-on-disk', { speed, keys: KEYS, valueBytes: VALUE_BYTES, isLimited, steps })
 }

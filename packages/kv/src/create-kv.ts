@@ -107,6 +107,11 @@ export interface KvOptions {
    * bytes. Default 134,217,728 (128 MiB).
    */
   readonly databaseCacheBytes?: number | undefined
+  /**
+   * Moves the keys from `database` back into memory at the start. Once the store has opened, the database is no longer
+   * needed. Refused if the keys exceed the quota. Default `false`.
+   */
+  readonly leaveDatabase?: boolean | undefined
 }
 
 /** A store, as it is embedded in a host. */
@@ -147,6 +152,7 @@ const OPTIONS: OptionNames<KvOptions> = {
   compareEveryMs: true,
   database: true,
   databaseCacheBytes: true,
+  leaveDatabase: true,
 }
 const SNAPSHOTS: OptionNames<SnapshotPolicy> = {
   everyBytes: true,

@@ -1,16 +1,9 @@
-// Three hosts of a store with the guide's settings for little memory, in memory or in LevelDB, each a process that runs the suite's own bundle.
+// Three hosts of a store, in memory or on disk, each a process that runs the suite's own bundle.
 import { spawn, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { createKv, serveKv } from '@quorate/kv'
-import { raft } from '@quorate/raft'
-import { hashRing } from '@quorate/ring'
-import { createHost } from '@quorate/runtime'
-import { fsStorage } from '@quorate/storage-fs'
-import { webSocketListener, webSockets } from '@quorate/transport-ws'
-import { ClassicLevel } from 'classic-level'
+import { openStore } from 'quorate'
 
 export const members: readonly string[] = ['a', 'b', 'c']
 const SHARDS = 16
@@ -21,13 +14,6 @@ const MEMORY_BYTES_MAX = 1_000_000_000
 /** Whether the system can enforce that. */
 export const isLimited: boolean = spawnSync('prlimit', ['--version']).status === 0
 
-const limits = {
-  logWindowBytesMax: 2_097_152,
-  applyBytesMax: 2_097_152,
-  inflightBytesMax: 2_097_152,
-}
-const snapshots = { everyBytes: 16_777_216, keepEntries: 250 }
-
 const address = (port: number): string => `ws://127.0.0.1:${port}`
 export const addresses: readonly string[] = members.map((_, at) => address(CLIENT_PORT + at))
 
@@ -36,41 +22,36 @@ export interface HostSetup {
   readonly id: string
   readonly directory: string
   readonly state: 'memory' | 'disk'
+  readonly cacheBytes?: number | undefined
   readonly rejoin?: boolean
 }
 
 /** Runs a host. It answers each message with its peak memory in MB, once all its replicas are up to date voters. */
-export async function runHost({ id, directory, state, rejoin }: HostSetup): Promise<void> {
+export async function runHost({
+  id,
+  directory,
+  state,
+  cacheBytes,
+  rejoin,
+}: HostSetup): Promise<void> {
   let peakBytes = 0
   setInterval(() => (peakBytes = Math.max(peakBytes, allocatedBytes())), 100)
   const place = members.indexOf(id)
   const peers = members.map((peer, at) => [peer, address(PEER_PORT + at)] as const)
-  const transport = webSockets({
-    listen: { host: '127.0.0.1', port: PEER_PORT + place },
-    peers: Object.fromEntries(peers.filter(([peer]) => peer !== id)),
-  })
-  const host = await createHost({
+  const { host } = await openStore({
     id,
-    limits,
-    storage: fsStorage(join(directory, 'log')),
-    transport,
+    data: directory,
+    peers: Object.fromEntries(peers),
+    clients: CLIENT_PORT + place,
+    shards: SHARDS,
+    state,
     rejoin,
+    kv: { databaseCacheBytes: cacheBytes },
   })
-  // A replica can fail while the store starts.
   host.on('replicaFailed', ({ error }) => {
     console.error(error)
     process.exit(1)
   })
-  const kv = await createKv({
-    host,
-    consensus: raft(),
-    snapshots,
-    partitioner: hashRing({ members: [...members], shards: SHARDS, replicas: 3 }),
-    database: state === 'disk' ? new ClassicLevel(join(directory, 'state')) : undefined,
-    rejoin,
-  })
-  const listener = webSocketListener({ host: '127.0.0.1', port: CLIENT_PORT + place })
-  await serveKv({ kv, listener, advertise: address(CLIENT_PORT + place) })
   process.on('disconnect', () => process.exit())
   process.send?.(0)
   for (;;) {
@@ -79,7 +60,8 @@ export async function runHost({ id, directory, state, rejoin }: HostSetup): Prom
       const reads = await Promise.allSettled(
         host.replicas().map((one) => one.readBarrier('quorum')),
       )
-      const hasRead = reads.filter(({ status }) => status === 'fulfilled').length === SHARDS
+      // The shards and their map.
+      const hasRead = reads.filter(({ status }) => status === 'fulfilled').length > SHARDS
       if (hasRead && host.health().status === 'ok') break
       await setTimeout(50)
     }

@@ -1,5 +1,6 @@
 // Assembles the keyspace of one generation from its entries, long values and expiry index.
 import type { ByteReader, ByteWriter } from '@quorate/core'
+import { dataBytes } from '../machine/growth.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import { keyspaceOf } from '../machine/keyspace.ts'
 import type { Keyspace } from '../machine/keyspace.ts'
@@ -12,8 +13,6 @@ import type { Generation, Records } from './records.ts'
 import { SavedHistory } from './saved-history.ts'
 import { Table } from './table.ts'
 
-/** The disk space of an entry besides its key and value, roughly. */
-const ENTRY_BYTES = 64
 /** A compaction also rewrites neighbouring records, which is not worthwhile for less than this. */
 const RECLAIMED_BYTES_MIN = 4_194_304
 
@@ -109,6 +108,6 @@ export class DiskKeys {
   }
 
   get #liveBytes(): number {
-    return this.keyspace.bytes + ENTRY_BYTES * this.keyspace.size
+    return dataBytes({ keys: this.keyspace.size, bytes: this.keyspace.bytes })
   }
 }

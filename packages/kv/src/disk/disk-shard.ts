@@ -109,6 +109,11 @@ export class DiskShard extends Machine {
     return orElse(() => super.showsDue(query, timeMs), true)
   }
 
+  /** The quota calls this before a command is proposed. */
+  override valueBytes(key: string): number | undefined {
+    return orElse(() => super.valueBytes(key), undefined)
+  }
+
   override snapshot(): CapturedBlocks {
     this.#snapshot?.release()
     this.#snapshot = super.snapshot()

@@ -11,6 +11,8 @@ import { EntryCache } from './entry-cache.ts'
 import { Records, clearOtherShards, rootPrefix } from './records.ts'
 
 const CACHE_BYTES = 134_217_728
+/** Lets a caller that knows the directory name it. */
+const MISSING = { details: { database: 'missing' } }
 const REJOIN = "or delete this host's log and database and start it with rejoin"
 
 /** What the shards in a database need of their store. */
@@ -53,7 +55,11 @@ export async function openDiskShards(
 ): Promise<DiskShards | undefined> {
   if (database === undefined) {
     if (!context.mark.isThere) return undefined
-    throw refused(context, `has its keys in a database: pass that as "database", ${REJOIN}`)
+    throw refused(
+      context,
+      `has its keys in a database: pass that as "database", ${REJOIN}`,
+      MISSING,
+    )
   }
   const shards = new DiskShards(context, new CheckedDatabase(database), databaseCacheBytes)
   await shards.start(rejoin)
@@ -93,7 +99,7 @@ export class DiskShards {
     if (isRepaired && (mark.names(token) || !mark.hasToken)) await mark.make(token)
     if (owner === undefined && mark.isThere) {
       const what = 'has its keys in another database than this empty one: check its directory'
-      throw refused(this.#context, `${what}, ${REJOIN}`)
+      throw refused(this.#context, `${what}, ${REJOIN}`, MISSING)
     }
     if (mark.isThere && !mark.names(token)) {
       const what =
@@ -184,6 +190,10 @@ export class DiskShards {
   }
 }
 
-function refused({ name, host }: DiskShardsContext, what: string): QuorateError {
-  return new QuorateError('INVALID_OPTIONS', `store "${name}" of host ${host.id} ${what}`)
+function refused(
+  { name, host }: DiskShardsContext,
+  what: string,
+  options?: typeof MISSING,
+): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `store "${name}" of host ${host.id} ${what}`, options)
 }

@@ -2,9 +2,11 @@
 import { QuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
+import type { DiskShard } from '../disk/disk-shard.ts'
 import { openDiskShards } from '../disk/disk-shards.ts'
 import type { DiskShards, DiskShardsOptions } from '../disk/disk-shards.ts'
 import { encodeCommand } from '../machine/command.ts'
+import { dataBytes } from '../machine/growth.ts'
 import type { HistoryLimits } from '../machine/history.ts'
 import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
 import type { ShardMachine, ShardMachineOptions } from '../machine/shard-machine.ts'
@@ -16,6 +18,7 @@ import type { PlacedShard, Store } from '../replica/store.ts'
 /** The options of a store that concern its replicas. */
 export interface ShardReplicasOptions extends DiskShardsOptions {
   readonly consensus: ConsensusFactory
+  readonly leaveDatabase?: boolean | undefined
   readonly snapshots?: SnapshotPolicy | undefined
   readonly history?: Partial<HistoryLimits> | undefined
 }
@@ -55,7 +58,37 @@ export class ShardReplicas {
       },
     }
     const group = (shard: ShardId): string => store.group(shard)
-    this.#disk = await openDiskShards({ host, name, group, mark }, this.#options)
+    const disk = (this.#disk = await openDiskShards({ host, name, group, mark }, this.#options))
+    if (disk === undefined || this.#options.leaveDatabase !== true) return
+    await disk.leave((shards) => this.#snapshotAll(disk, shards))
+    this.#disk = undefined
+  }
+
+  /** Gives each log a full snapshot, from which a replica in memory can start. */
+  async #snapshotAll(disk: DiskShards, shards: readonly ShardId[]): Promise<void> {
+    const store = this.#store
+    const machines: DiskShard[] = []
+    for (const shard of shards) machines.push(await disk.open(this.#machineOptions(shard, false)))
+    const bytes = machines.reduce((sum, machine) => sum + dataBytes(machine.info()), 0)
+    if (bytes > store.quota.bytes) {
+      const message = `host ${store.host.id} cannot move its keys into memory: ${bytes} bytes exceed its quota of ${store.quota.bytes}; keep them on disk, delete keys, or raise the quota`
+      throw new QuorateError('INVALID_OPTIONS', message)
+    }
+    for (const machine of machines) {
+      const stateMachine = machine.durable()
+      // The log has everything already.
+      if (stateMachine.appliedIndex === 0) continue
+      const group = {
+        group: store.group(machine.shard),
+        consensus: this.#options.consensus,
+        snapshots: { initial: store.routes.ranged },
+      }
+      const onDisk = await store.host.createReplica({ ...group, stateMachine })
+      await onDisk.takeSnapshot().finally(() => onDisk.close())
+      // The database may be the only copy, so it stays until a replica has started without it.
+      const inMemory = shardMachine(this.#machineOptions(machine.shard, false))
+      await (await store.host.createReplica({ ...group, stateMachine: inMemory })).close()
+    }
   }
 
   /** Starts a replica: with its first members, or to join a group that exists. `isSplitOff`: a split made the shard. */

@@ -1,7 +1,5 @@
 // What is stored under a key, as the keyspace holds it and snapshots and range transfers carry it.
 
-/** Up to this size V8 allocates a `Uint8Array` on its heap, which is cheap enough to do for each read. */
-export const SHORT_BYTES_MAX = 64
 /** In memory, a value up to this size is stored in a page, and reading it gives a view of that page. */
 export const INLINE_BYTES_MAX = 1_024
 

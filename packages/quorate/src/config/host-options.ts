@@ -9,6 +9,7 @@ export interface ClusterOptions extends OutputOptions {
   readonly cluster: string
   readonly consensus: string
   readonly storage: string
+  readonly state?: 'memory' | 'disk'
   readonly shards: number
   readonly replicas: number
   readonly data: string

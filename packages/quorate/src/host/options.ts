@@ -14,6 +14,12 @@ import type { HostOptions } from '@quorate/runtime'
 export interface StoreOptions {
   /** The directory for the data; each host has its own below it. Not together with `storage`. */
   readonly data?: string | undefined
+  /**
+   * Where this host keeps keys and values; both choices are durable. `'disk'` holds more data than memory, and needs
+   * `data` and the optional dependency `classic-level`. A change converts the host at its start, and hosts may differ.
+   * Default: as at the last start, and `'memory'` for a new host.
+   */
+  readonly state?: 'memory' | 'disk' | undefined
   /** This host's name, one of those in `peers`. Default, without `peers`: `'a'`. */
   readonly id?: NodeId | undefined
   /**
@@ -66,6 +72,7 @@ export interface StoreOptions {
 /** Every name that there is. */
 export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   data: true,
+  state: true,
   id: true,
   peers: true,
   join: true,

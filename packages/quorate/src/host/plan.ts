@@ -29,7 +29,7 @@ const DATABASE_LIMITS = {
   inflightBytesMax: 2_097_152,
 }
 /** A restart reads the whole log, and truncating it copies no state. */
-const DATABASE_SNAPSHOTS = { everyBytes: 16_777_216, keepEntries: 250 }
+const DATABASE_SNAPSHOTS = { everyBytes: 16_777_216 }
 
 /**
  * Plans a store that has been checked.
@@ -43,7 +43,7 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
   const { consensus = (layout && parts?.consensus(layout.plan.consensus)) ?? raft() } = options
   // `managed: undefined` is no choice: a store that has moved shards would look for them where they began.
   const managed = options.kv?.managed ?? {}
-  const hasDatabase = options.kv?.database !== undefined
+  const hasDatabase = options.kv?.database !== undefined && options.kv.leaveDatabase !== true
   return {
     host: {
       ...options.host,

@@ -3,7 +3,6 @@
 import type { AbortOptions, Closeable, ConsensusFactory, QuorateError } from '@quorate/core'
 import { closeAll } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
-import { createKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
 import type { HostDirectory } from '../membership/host-directory.ts'
@@ -15,6 +14,7 @@ import type { Layout } from './layout.ts'
 import { checkStored, layoutOf, tablePath } from './layout.ts'
 import { planStore } from './plan.ts'
 import type { StartOptions } from './start-options.ts'
+import { stateOf } from './state.ts'
 
 const JOIN_TIMEOUT_MS = 60_000
 
@@ -50,18 +50,19 @@ export async function startHost<Served extends object>(
   serve: (parts: HostParts) => Promise<Served>,
   { signal }: AbortOptions = {},
 ): Promise<StartedHost & Served> {
+  const state = await stateOf(options)
   const layout = options.partitioner === undefined ? await layoutOf(options) : undefined
-  const plan = planStore(options, layout)
+  const plan = planStore({ ...options, kv: state.kv }, layout)
   const open: HostParts['open'] = []
   try {
     const host = await createHost(plan.host)
-    open.push(host)
+    open.push(host, state)
     const failed = failureOf(host)
     if (layout !== undefined) {
       checkStored(host, options, layout)
       setPeers(host, options, layout)
     }
-    const kv = await createKv({ host, ...plan.kv })
+    const kv = await state.createKv({ host, ...plan.kv })
     open.push(kv)
     const directory = layout && (await openDirectory(host, kv, options, layout))
     if (directory !== undefined) open.push(directory)

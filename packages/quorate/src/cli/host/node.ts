@@ -25,6 +25,12 @@ export function withCluster(command: Command): Command {
       'raft',
     )
     .option('--storage <name>', `the storage: ${Object.keys(storageChoices).join(', ')}`, 'fs')
+    .addOption(
+      new Option(
+        '--state <place>',
+        'where keys and values are kept; disk holds more data than memory (default: as at the last start, at first memory)',
+      ).choices(['memory', 'disk']),
+    )
     .option(
       '--shards <count>',
       'number of shards; fixed when the store is created',

@@ -36,6 +36,7 @@ export async function translateFlags(
   return {
     id,
     data,
+    state: flags.state,
     rejoin,
     ports,
     peers: { [id]: ownAddress(flags, ports.peerPort), ...flags.peers },

@@ -236,6 +236,7 @@ export function argumentsOf(
     'suspect-after': options.suspectAfter,
     'replace-after': options.replaceAfter,
     moves: options.moves,
+    ...(options.state === undefined ? {} : { state: options.state }),
     ...(options.moveRate === undefined ? {} : { 'move-rate': options.moveRate }),
     ...(options.onDamage === undefined ? {} : { 'on-damage': options.onDamage }),
   }

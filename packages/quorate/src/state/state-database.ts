@@ -1,0 +1,188 @@
+// The database of `state: 'disk'`: LevelDB in `keys/`, and large values as files in `values/`, for which LevelDB has an
+// empty record. A file is listed as pending before it is created and until it is deleted, so a crash leaks none.
+import { existsSync } from 'node:fs'
+import { mkdir, rename, rm } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import type { KvDatabase, KvDatabaseRange, KvDatabaseWrite } from '@quorate/kv'
+import type { ClassicLevel } from 'classic-level'
+import { ValueFiles, syncDirectory } from './value-files.ts'
+
+/** The keys under which a store keeps long values. It never overwrites or lists these records. */
+const VALUE_KEY = /^[^/]+\/\d+\/\w+\/v\w+$/
+/** Below this size, a sync and a file system block for each value cost more than they save. */
+const FILE_BYTES_MIN = 32_768
+/** No store has this name. */
+const PENDING = '!pending/'
+/** A long batch is handed to LevelDB in several turns of the event loop. */
+const WRITES_PER_TURN = 2_048
+const NO_BYTES = new Uint8Array(0)
+
+type Level = ClassicLevel<string, Uint8Array>
+type Snapshot = ReturnType<Level['snapshot']>
+
+/** Whether a directory has a database. */
+export function hasStateDatabase(directory: string): boolean {
+  return existsSync(join(directory, 'keys'))
+}
+
+/** Finishes a deletion by {@link StateDatabase.destroy} that a crash has interrupted. */
+export function removeRemains(directory: string): Promise<void> {
+  return rm(`${directory}.deleted`, { recursive: true, force: true })
+}
+
+/** The keys and values of one host. */
+export class StateDatabase implements KvDatabase {
+  /** Tells the store to use {@link snapshot} and {@link iterator}. */
+  readonly supports: { readonly explicitSnapshots: boolean } = { explicitSnapshots: true }
+  readonly #directory: string
+  readonly #LevelClass: typeof ClassicLevel
+  readonly #files: ValueFiles
+  /** Each resolves when an open snapshot is closed. */
+  readonly #readers = new Set<Promise<void>>()
+  /** Keys whose files are deleted; the next batch takes them off the pending list. */
+  #removed: readonly string[] = []
+  #removing = Promise.resolve()
+  #opened: Level | undefined
+  /** Whether `open` has created the directory, and nothing was written since. */
+  #isUnused = false
+
+  /** Touches nothing before {@link open}, by which time the host has locked its directory. */
+  constructor(directory: string, LevelClass: typeof ClassicLevel) {
+    this.#directory = directory
+    this.#LevelClass = LevelClass
+    this.#files = new ValueFiles(join(directory, 'values'))
+  }
+
+  async open(): Promise<void> {
+    const directory = this.#directory
+    this.#isUnused = !existsSync(directory)
+    await mkdir(join(directory, 'values'), { recursive: true })
+    const level: Level = new this.#LevelClass(join(directory, 'keys'), {
+      valueEncoding: 'view',
+      // Each read of a key would decompress a block.
+      compression: false,
+      writeBufferSize: 8_388_608,
+    })
+    this.#opened = level
+    await level.open()
+    for (const path of [join(directory, 'keys'), directory, dirname(directory)])
+      await syncDirectory(path)
+    const pending = await level.keys({ gte: PENDING, lt: `${PENDING}~` }).all()
+    const keys = pending.map((key) => key.slice(PENDING.length))
+    await this.#files.remove(keys.filter((key) => level.getSync(key) === undefined))
+    await this.#write(keys.map(unlisted))
+  }
+
+  getSync(key: string, options: object): Uint8Array | undefined {
+    const value = this.#level.getSync<string, Uint8Array>(key, options)
+    return value?.length === 0 ? this.#files.read(key) : value
+  }
+
+  async batch(writes: KvDatabaseWrite[]): Promise<void> {
+    this.#isUnused = false
+    const records = this.#removed.map(unlisted)
+    this.#removed = []
+    const added: (KvDatabaseWrite & { type: 'put' })[] = []
+    const freed: string[] = []
+    for (const write of writes) {
+      const { key } = write
+      if (write.type === 'put' && write.value.length >= FILE_BYTES_MIN && VALUE_KEY.test(key)) {
+        added.push(write)
+        records.push({ type: 'put', key, value: NO_BYTES }, unlisted(key))
+      } else if (
+        write.type === 'del' &&
+        VALUE_KEY.test(key) &&
+        this.#level.getSync(key)?.length === 0
+      ) {
+        freed.push(key)
+        records.push(write, listed(key))
+      } else records.push(write)
+    }
+    await this.#write(added.map(({ key }) => listed(key)))
+    await this.#files.write(added)
+    await this.#write(records)
+    if (freed.length > 0) this.#removeAfterReaders(freed)
+  }
+
+  /** Files go first: the store repeats the call while the range has records. */
+  async clear(range: KvDatabaseRange): Promise<void> {
+    await this.#files.clear(range.gte, range.lt)
+    await this.#level.clear(range)
+  }
+
+  keys(range: KvDatabaseRange): { all(): Promise<string[]> } {
+    return this.#level.keys(range)
+  }
+
+  /** Lists records other than long values. */
+  iterator(options: object): { all(): Promise<[string, Uint8Array][]> } {
+    return this.#level.iterator<string, Uint8Array>(options)
+  }
+
+  /** A snapshot of LevelDB that also keeps the current files. */
+  snapshot(): Snapshot {
+    const snapshot = this.#level.snapshot()
+    const close = snapshot.close.bind(snapshot)
+    const reader = new Promise<void>((resolve) => {
+      snapshot.close = () => {
+        this.#readers.delete(reader)
+        resolve()
+        return close()
+      }
+    })
+    this.#readers.add(reader)
+    return snapshot
+  }
+
+  compactRange(start: string, end: string): Promise<void> {
+    return this.#level.compactRange(start, end)
+  }
+
+  /** Closes the database, after the store. A refused start leaves no empty database in the place of a missing one. */
+  async close(): Promise<void> {
+    await this.#opened?.close()
+    await this.#removing
+    if (this.#isUnused) await this.destroy()
+  }
+
+  /** Closes and deletes the database. */
+  async destroy(): Promise<void> {
+    this.#isUnused = false
+    await this.close()
+    await rename(this.#directory, `${this.#directory}.deleted`)
+    await removeRemains(this.#directory)
+  }
+
+  get #level(): Level {
+    return this.#opened as Level
+  }
+
+  /** A chained batch takes less processor time than an array, whose elements `abstract-level` copies. */
+  async #write(writes: readonly KvDatabaseWrite[]): Promise<void> {
+    if (writes.length === 0) return
+    const batch = this.#level.batch()
+    for (const write of writes) {
+      if (write.type === 'put') batch.put(write.key, write.value)
+      else batch.del(write.key)
+      if (batch.length % WRITES_PER_TURN === 0) await setImmediate()
+    }
+    await batch.write({ sync: true })
+  }
+
+  #removeAfterReaders(keys: readonly string[]): void {
+    this.#removing = Promise.all([this.#removing, ...this.#readers])
+      .then(() => this.#files.remove(keys))
+      .then(() => void (this.#removed = this.#removed.concat(keys)))
+      // They stay pending, and the next start retries.
+      .catch(() => undefined)
+  }
+}
+
+function listed(key: string): KvDatabaseWrite {
+  return { type: 'put', key: PENDING + key, value: NO_BYTES }
+}
+
+function unlisted(key: string): KvDatabaseWrite {
+  return { type: 'del', key: PENDING + key }
+}
