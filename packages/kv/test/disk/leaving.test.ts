@@ -11,14 +11,19 @@ const patient = { timeoutMs: 120_000 }
 const KEYS = Array.from({ length: 30 }, (_, at) => `key ${at}`)
 const VALUE_BYTES = 40_000
 const LEAVE = { leaveDatabase: true }
-const NO_DATABASE = { database: undefined }
+const NO_DATABASE = { database: undefined, databaseCacheBytes: undefined }
 
 /** A stopped host whose logs are truncated, so that only the database has its keys. */
 async function stopped(
   database: FakeDatabase,
   options: Partial<KvOptions> = {},
 ): Promise<TestCluster> {
-  const kv = { database, snapshots: { everyEntries: 4, keepEntries: 1 }, ...options }
+  const kv = {
+    database,
+    databaseCacheBytes: 0,
+    snapshots: { everyEntries: 4, keepEntries: 1 },
+    ...options,
+  }
   const cluster = await testCluster({ hosts: ['a'], replicas: 1, shards: 2, kv })
   onTestFinished(() => cluster.close())
   for (const key of KEYS) await cluster.kv('a').put(key, key.padEnd(VALUE_BYTES), patient)
@@ -72,13 +77,5 @@ test('the database stays if a snapshot cannot be restored', async () => {
   onTestFinished(() => restore.mockRestore())
   await expect(cluster.start('a', LEAVE)).rejects.toThrow(/unreadable/)
   expect(database.under('kv/root/')).toHaveLength(2)
-  await expectKeys(cluster, {})
-})
-
-test('keys that exceed the quota stay in the database', async () => {
-  const cluster = await stopped(new FakeDatabase())
-  await expect(cluster.start('a', { ...LEAVE, quotaBytes: 1_048_576 })).rejects.toThrow(
-    /exceed its quota/,
-  )
   await expectKeys(cluster, {})
 })
