@@ -127,7 +127,8 @@ export const noAsync: FileRule = syntaxRule(
   'no-async',
   (path) => isPackageSource(path) && synchronous.has(packageOf(path) ?? ''),
   (node) => {
-    if (node.kind === ts.SyntaxKind.AwaitKeyword) return 'await in a synchronous package'
+    if (ts.isAwaitExpression(node) || node.kind === ts.SyntaxKind.AwaitKeyword)
+      return 'await in a synchronous package'
     if (node.kind === ts.SyntaxKind.AsyncKeyword) return 'async in a synchronous package'
     if (ts.isIdentifier(node) && promises.has(node.text) && isGlobal(node)) {
       return `${node.text} in a synchronous package`
