@@ -62,6 +62,7 @@ export const longTests = [
   'packages/paxos/test/simulation/explore-changes.test.ts',
   'packages/paxos/test/simulation/explore-duels.test.ts',
   'packages/paxos/test/synod.test.ts',
+  'packages/quorate/test/cli/host/lifecycle.test.ts',
   'packages/quorate/test/dev/chaos/hosts.test.ts',
   'packages/quorate/test/host/open-store-grow.test.ts',
   'packages/raft/test/conformance.test.ts',

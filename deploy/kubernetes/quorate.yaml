@@ -10,7 +10,9 @@ data:
       quorate-0: ws://quorate-0.quorate-hosts:7501
       quorate-1: ws://quorate-1.quorate-hosts:7501
       quorate-2: ws://quorate-2.quorate-hosts:7501
-    # For further pods, which are not among those above.
+    # Set to false once the cluster runs: pods with empty volumes then never create a second one.
+    bootstrap: true
+    # For pods that are not listed above, or were removed and return with an empty volume.
     join: ws://quorate:7401
     bind: 0.0.0.0
     data: /data
@@ -46,6 +48,7 @@ kind: StatefulSet
 metadata: { name: quorate }
 spec:
   serviceName: quorate-hosts
+  # Drain and remove a host before lowering this: docs/operate/deployment.md.
   replicas: 3
   # One host alone has no quorum, and would never be ready for the next to start.
   podManagementPolicy: Parallel

@@ -34,6 +34,7 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly advertise?: string
   readonly peerProxy?: string
   readonly rejoin?: true
+  readonly bootstrap?: boolean
   readonly clientAuth?: ClientAuth
   readonly connectionsPerAddress?: number
   readonly lock?: boolean

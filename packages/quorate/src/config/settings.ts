@@ -34,7 +34,7 @@ export interface Bounds {
 /** Options that say how a command prints, or where its settings are, or that are for one start only. */
 const NO_SETTINGS = new Set(['config', 'json', 'debug', 'help', 'version', 'rejoin'])
 
-/** Instead of the nearest name, `join`, with which a host would vote from an empty disk. */
+/** Instead of the nearest name, `join`, which means something else. */
 export const REJOIN_HINT = 'is for one start only: use the flag --rejoin'
 
 /** What the help calls the values of options that are more than text. */

@@ -222,15 +222,15 @@ function checkNotRemoved(options: StartOptions, table: Pick<HostFile, 'hosts'> |
 /** A host that must get its data from peers, and knows none, would wait forever. */
 function checkRecoverable(options: StartOptions, { hosts, exists }: Found, isEmpty: boolean): void {
   const { wording = PROGRAM_WORDING } = options
-  const isLost =
-    exists && isEmpty && options.isVolatile !== true && existsSync(tablePath(options) ?? '')
-  if (isLost && options.rejoin !== true && hosts.length > 1)
-    throw refusal(`its data is missing: if it is lost, add ${wording.option('rejoin', true)}`)
   if (presentHosts(hosts).length > 1) return
   const ofCluster = `if this host belongs to a cluster, add ${wording.option('join')} with the client address of another host`
   if (options.rejoin === true)
     throw invalid(
       `${wording.option('rejoin')} needs other hosts to recover from: ${ofCluster}; start a single host without it, or from a backup with quorate restore`,
+    )
+  if (isEmpty && options.kv?.bootstrap === false)
+    throw refusal(
+      `host ${idOf(options)} has no data, knows no peer, and bootstrap is disabled: ${ofCluster}`,
     )
   if (isEmpty && exists)
     throw refusal(

@@ -53,7 +53,7 @@ export interface StoreOptions {
    * host. Not together with `partitioner`.
    */
   readonly replicas?: number | undefined
-  /** This host has lost its data: the others readmit it. Omit it once the store has opened with it. Default `false`. */
+  /** Declares that this host has lost its data. Rarely needed: a host with an empty disk asks its peers. Default `false`. */
   readonly rejoin?: boolean | undefined
   /** The algorithm, the same on every host. Default `raft()`. */
   readonly consensus?: ConsensusFactory | undefined

@@ -58,6 +58,7 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
     kv: {
       ...options.kv,
       ...(hasDatabase && { snapshots: withDefaults(options.kv?.snapshots, DATABASE_SNAPSHOTS) }),
+      ...(layout?.exists === true && { bootstrap: false }),
       managed,
       consensus,
       partitioner,

@@ -1,6 +1,6 @@
 // The one way in which a host starts, for `openStore` and for the commands: layout, host, store, address table and
 // client ports, opened in this order and closed in reverse, also if a later one fails to open.
-import type { AbortOptions, Closeable, ConsensusFactory, QuorateError } from '@quorate/core'
+import type { AbortOptions, Closeable, ConsensusFactory } from '@quorate/core'
 import { closeAll } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
@@ -10,6 +10,8 @@ import { hostDirectory, placedHosts, setRecordedPeer } from '../membership/host-
 import { presentHosts, writeHostFile } from '../membership/host-table.ts'
 import { joinPlacement } from '../membership/join.ts'
 import { logOutages } from '../server/monitor/outage-log.ts'
+import type { StartStep } from './after-decision.ts'
+import { afterDecision } from './after-decision.ts'
 import type { Layout } from './layout.ts'
 import { checkStored, layoutOf, tablePath } from './layout.ts'
 import { planStore } from './plan.ts'
@@ -29,6 +31,8 @@ export interface HostParts {
   readonly directory: HostDirectory | undefined
   /** What is added here is closed with the host, last first. */
   readonly open: Pick<Closeable, 'close'>[]
+  /** Runs a step once the store has started its replicas, which may be after the start has resolved. */
+  readonly whenStarted: (step: StartStep) => Promise<void>
 }
 
 /** A running host. */
@@ -36,7 +40,7 @@ export interface StartedHost extends Pick<Closeable, 'close'> {
   readonly host: Host
   readonly kv: Kv
   /** Resolves with the cause once the host has stopped serving permanently. */
-  readonly failed: Promise<QuorateError>
+  readonly failed: Promise<unknown>
 }
 
 /**
@@ -54,20 +58,30 @@ export async function startHost<Served extends object>(
   const layout = options.partitioner === undefined ? await layoutOf(options) : undefined
   const plan = planStore({ ...options, kv: state.kv }, layout)
   const open: HostParts['open'] = []
+  let fail: (error: unknown) => void
+  const failed = new Promise<unknown>((resolve) => (fail = resolve))
   try {
     const host = await createHost(plan.host)
     open.push(host, state)
-    const failed = failureOf(host)
+    host.on('replicaFailed', ({ error }) => {
+      if (error.code === 'STORAGE_FAILED') fail(error)
+    })
     if (layout !== undefined) {
       checkStored(host, options, layout)
       setPeers(host, options, layout)
     }
     const kv = await state.createKv({ host, ...plan.kv })
     open.push(kv)
-    const directory = layout && (await openDirectory(host, kv, options, layout))
-    if (directory !== undefined) open.push(directory)
+    void kv.identity.refused.then((error) => fail(error))
+    const whenStarted: HostParts['whenStarted'] = (step) =>
+      afterDecision(kv.identity, open, step, (error) => {
+        host.logger.error({ error }, 'the host could not complete its start')
+        fail(error)
+      })
+    const parts = { host, kv, consensus: plan.kv.consensus, layout, open, whenStarted }
+    const directory = layout && (await openDirectory(parts, options, layout))
     open.push(logOutages(host, directory))
-    const served = await serve({ host, kv, consensus: plan.kv.consensus, layout, directory, open })
+    const served = await serve({ ...parts, directory })
     if (layout?.placing === 'wait') await joinPlacement(kv, host, JOIN_TIMEOUT_MS, signal)
     if (layout?.placing === 'background') open.push(joinInBackground(host, kv))
     let closing: Promise<void> | undefined
@@ -77,14 +91,6 @@ export async function startHost<Served extends object>(
     await closeAll(open).catch(() => undefined)
     throw error
   }
-}
-
-function failureOf(host: Host): Promise<QuorateError> {
-  return new Promise((resolve) => {
-    host.on('replicaFailed', ({ error }) => {
-      if (error.code === 'STORAGE_FAILED') resolve(error)
-    })
-  })
 }
 
 /** Passes the address table to the transport, unless a factory has made the transport from it. */
@@ -98,34 +104,37 @@ function setPeers(host: Host, { peers, parts }: StartOptions, { hosts }: Layout)
   }
 }
 
-/** Saves the address table, and keeps it current if the host can have peers. */
+/** Keeps the address table. It is saved only once the store has started: until then, peers may refuse its layout. */
 async function openDirectory(
-  host: Host,
-  kv: Kv,
+  { host, kv, open, whenStarted }: Omit<HostParts, 'directory'>,
   options: StartOptions,
   { plan, hosts, topicHosts }: Layout,
 ): Promise<HostDirectory | undefined> {
   const { peers, route, ports = { peerPort: 0, clientPort: 0 } } = options
   const file = { plan, hosts, topicHosts, ...ports, isVolatile: options.isVolatile || undefined }
   const path = tablePath(options)
+  if (peers === undefined) {
+    if (path !== undefined) await whenStarted(() => writeHostFile(path, file))
+    return undefined
+  }
   const hasTopics = options.hasTopics?.(plan)
-  if (peers !== undefined)
-    return hostDirectory({
-      host,
-      file,
-      path,
-      route,
-      hasTopics,
-      placed: () => placedHosts(kv.admin),
-    })
-  if (path !== undefined) await writeHostFile(path, file)
-  return undefined
+  const directory = hostDirectory({
+    host,
+    file,
+    route,
+    hasTopics,
+    placed: () => placedHosts(kv.admin),
+  })
+  open.push(directory)
+  if (path !== undefined) await whenStarted(() => directory.saveTo(path))
+  return directory
 }
 
 function joinInBackground(host: Host, kv: Kv): Pick<Closeable, 'close'> {
   const stop = new AbortController()
   const joining = joinPlacement(kv, host, Infinity, stop.signal).catch((error: unknown) => {
-    if (!stop.signal.aborted) host.logger.warn({ error }, 'this host may not get replicas yet')
+    if (!stop.signal.aborted && kv.lifecycle === 'open')
+      host.logger.warn({ error }, 'this host may not get replicas yet')
   })
   return {
     close() {

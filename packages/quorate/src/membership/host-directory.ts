@@ -22,7 +22,7 @@ export interface JoinRequest {
   readonly peer: string
   /** Whether it holds nothing yet. */
   readonly fresh: boolean
-  /** Whether it was a member before and has lost its data. */
+  /** Whether it was started with `rejoin`; a host of release 0.1.0 requires that for a known name without data. */
   readonly rejoin: boolean
   /** The options that it expects of the cluster. */
   readonly expected: ExpectedPlan
@@ -41,8 +41,6 @@ export interface DirectoryContext {
   readonly host: Host
   /** The stored state at its start. */
   readonly file: HostFile
-  /** Where that is kept; `undefined` for a host in memory, which learns it from the others again. */
-  readonly path: string | undefined
   /** The address to dial for a host. Default: that of its entry. */
   readonly route?: ((entry: HostEntry) => string) | undefined
   /** Whether this host serves topics. */
@@ -70,6 +68,8 @@ export interface HostDirectory {
    * @throws QuorateError `CONFLICT` where it has not
    */
   forget(id: NodeId): Promise<void>
+  /** Writes the table to a file, now and after each change. */
+  saveTo(path: string): Promise<void>
   /** Waits for current requests. */
   close(): Promise<void>
 }
@@ -94,9 +94,8 @@ export function setRecordedPeer(host: Host, id: NodeId, address: string): void {
   }
 }
 
-/** Starts a host's directory; resolves once its state is stored. */
-export async function hostDirectory(context: DirectoryContext): Promise<HostDirectory> {
-  if (context.path !== undefined) await writeHostFile(context.path, context.file)
+/** Starts a host's directory. */
+export function hostDirectory(context: DirectoryContext): HostDirectory {
   return new Directory(context)
 }
 
@@ -109,6 +108,8 @@ class Directory implements HostDirectory {
   readonly #agreed = new Set<NodeId>()
   readonly #topicHosts: Set<NodeId>
   readonly #stopGuarding: () => void
+  #path: string | undefined
+  #saving: Promise<void> = Promise.resolve()
   #retry: Timer | undefined
   #closed = false
 
@@ -143,14 +144,9 @@ class Directory implements HostDirectory {
     const { id, peer } = request
     const { host, file } = this.#context
     this.#check(request)
-    const isNew = request.fresh && !request.rejoin
-    if (isNew && this.#hosts.some((entry) => entry.id === id && entry.gone !== true)) {
-      await this.#checkNeverPlaced(id)
-      // The table may have changed meanwhile.
-      this.#check(request)
-    }
+    const isNew = request.fresh && !request.rejoin && !file.plan.members.includes(id)
     const known = this.#hosts.find((entry) => entry.id === id)
-    // A new entry reaches all hosts: each would otherwise refuse the disk that follows that of a failed first start.
+    // A new entry reaches all hosts: one of release 0.1.0 would otherwise refuse the new disk.
     if (isNew || known?.peer !== peer) {
       const entry = { id, peer, stamp: Math.max(Date.now(), (known?.stamp ?? 0) + 1) }
       // Throws for an address that the transport cannot use, before the table has it.
@@ -180,6 +176,11 @@ class Directory implements HostDirectory {
     await this.#lane
   }
 
+  saveTo(path: string): Promise<void> {
+    this.#path = path
+    return this.#save()
+  }
+
   async close(): Promise<void> {
     this.#closed = true
     this.#stopGuarding()
@@ -204,21 +205,6 @@ class Directory implements HostDirectory {
     }
     if (id === host.id || (known.peer !== peer && host.reachable(id))) {
       throw new QuorateError('CONFLICT', `the cluster already has a host ${id}`)
-    }
-  }
-
-  /**
-   * A known host without data has lost it, or has never got the answer to its first request. In that case it is not
-   * in the placement, so it has no votes to forget.
-   */
-  async #checkNeverPlaced(id: NodeId): Promise<void> {
-    const { host, file } = this.#context
-    const hasRun = file.plan.members.includes(id) || host.reachable(id)
-    if (hasRun || (await this.#context.placed()).includes(id)) {
-      throw new QuorateError(
-        'CONFLICT',
-        `host ${id} belongs to the cluster, but its data is missing: if it is lost for good, add --rejoin`,
-      )
     }
   }
 
@@ -296,10 +282,14 @@ class Directory implements HostDirectory {
     if (mergeHosts(table, this.#hosts).changed.length === 0) this.#agreed.add(peer)
   }
 
-  async #save(): Promise<void> {
-    const { file, path } = this.#context
-    if (path !== undefined)
-      await writeHostFile(path, { ...file, hosts: this.#hosts, topicHosts: [...this.#topicHosts] })
+  /** Not in the lane, where a start would wait for exchanges with slow peers. */
+  #save(): Promise<void> {
+    const write = async (): Promise<void> => {
+      const current = { hosts: this.#hosts, topicHosts: [...this.#topicHosts] }
+      if (this.#path !== undefined)
+        await writeHostFile(this.#path, { ...this.#context.file, ...current })
+    }
+    return (this.#saving = this.#saving.then(write, write))
   }
 
   #later(job: () => Promise<void>): void {

@@ -156,7 +156,7 @@ describe('a host that is served', () => {
 
   it('founds a cluster if peers name it, and otherwise joins the others', () => {
     const both = { ...options, peers: { a: 'ws://a:1', b: 'ws://b:1' }, join: 'ws://b:2' }
-    expect(servedHost(both)).toMatchObject({ peers: both.peers, join: undefined })
+    expect(servedHost(both)).toMatchObject({ peers: both.peers, join: both.join })
     expect(servedHost({ ...both, id: 'c' })).toMatchObject({ peers: undefined, join: both.join })
   })
 

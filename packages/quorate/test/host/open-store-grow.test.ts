@@ -112,7 +112,7 @@ describe('a store that grows', () => {
     for (const { kv } of again) expect((await kv.get('greeting'))?.text()).toBe('hello')
   })
 
-  it('admits a fourth host in memory, and one that has lost its data only with rejoin', async () => {
+  it('admits a fourth host in memory, and again after a restart with unchanged options', async () => {
     const peers = Object.fromEntries(['a', 'b', 'c'].map((id, at) => [id, addresses[at] ?? '']))
     const storage = memoryStorage
     const [a] = await Promise.all(
@@ -124,11 +124,7 @@ describe('a store that grows', () => {
     expect((await d.kv.get('greeting'))?.text()).toBe('hello')
     expect(Object.keys((await d.kv.admin.placement()).hosts)).toEqual(['a', 'b', 'c', 'd'])
     await stop(d)
-    await expect(start('d', { join, storage: storage() })).rejects.toMatchObject({
-      code: 'INVALID_OPTIONS',
-      message: expect.stringContaining('add rejoin: true') as string,
-    })
-    const again = await start('d', { join, storage: storage(), rejoin: true })
+    const again = await start('d', { join, storage: storage() })
     expect((await again.kv.get('greeting'))?.text()).toBe('hello')
   })
 

@@ -58,12 +58,12 @@ class Network {
     const calls = this.#calls
     const plan = { cluster: 'c', consensus: 'raft', shards: 1, replicas: 1, members: known }
     const hosts = known.map((each) => ({ id: each, peer: `ws://${each}:1`, stamp: 0 }))
-    const directory = await hostDirectory({
+    const directory = hostDirectory({
       host: host as unknown as Host,
       file: { plan, peerPort: 1, clientPort: 2, hosts },
-      path: join(path, `${id}.hosts.json`),
       placed: () => Promise.resolve([...known, ...this.placed]),
     })
+    await directory.saveTo(join(path, `${id}.hosts.json`))
     this.directories.set(id, directory)
     return directory
   }
@@ -178,13 +178,21 @@ it('a host that was busy when another one joined hears of it later', async () =>
   expect(network.known()).toEqual({ a: 'abcd', b: 'abcd', c: 'abcd' })
 })
 
-it('admits a host again whose first answer was lost, until it is in the placement', async () => {
+it('admits a host again whose first answer was lost, or whose disk was', async () => {
   const a = await network.start('a', path, ['a'])
   await a.join(joining)
   const again = { ...joining, peer: 'ws://d:2' }
   expect((await a.join(again)).hosts).toMatchObject([{ id: 'a' }, { id: 'd', peer: 'ws://d:2' }])
   network.placed.push('d')
-  await expect(a.join(again)).rejects.toThrow('its data is missing')
+  await expect(a.join(again)).resolves.toMatchObject({ hosts: [{ id: 'a' }, { id: 'd' }] })
+})
+
+it('gives the name of a removed host only to an empty disk', async () => {
+  const a = await network.start('a', path, ['a'])
+  await a.join(joining)
+  await a.forget('d')
+  await expect(a.join({ ...joining, fresh: false })).rejects.toThrow('empty data directory')
+  expect((await a.join(joining)).hosts.map(({ gone }) => gone)).toEqual([undefined, undefined])
 })
 
 it('the placed hosts are read from a map that takes four seconds on its line', async () => {

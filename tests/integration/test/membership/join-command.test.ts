@@ -104,12 +104,12 @@ describe('a host that cannot join', () => {
     })
   })
 
-  it('has lost its data, unless it says so', async () => {
+  it('is not one that has lost its data, with or without --rejoin', async () => {
     await cluster.join('m', ['--storage', 'memory'])
     await cluster.kill('m')
-    await expect(cluster.join('m', ['--storage', 'memory'])).rejects.toThrow(
-      /ended \(8\).*--rejoin/,
-    )
+    await cluster.join('m', ['--storage', 'memory'])
+    expect((await statusOf(cluster)).hosts).toHaveLength(3)
+    await cluster.kill('m')
     await cluster.join('m', ['--storage', 'memory', '--rejoin'])
   })
 

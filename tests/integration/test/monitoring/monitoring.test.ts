@@ -107,8 +107,8 @@ describe('probes', () => {
     expect(await ask('/livez')).toMatchObject({ status: 200, body: '{"alive":true}' })
     // The first write has waited for the leader of one group only.
     const ready = await eventually(
-      () => ask('/readyz'),
-      ({ body }) => !body.includes('NO_LEADER'),
+      () => ask('/readyz?strict'),
+      ({ status }) => status === 200,
       50,
     )
     expect(ready).toMatchObject({ status: 200, body: '{"ready":true,"reasons":[]}' })

@@ -77,8 +77,11 @@ export async function openClientPorts(
   const advertised = isWildcard(advertise) ? undefined : clientAddress
   open.push(await serveKv({ kv, listener, callerOf, advertise: advertised, signInTtlMs }))
   if (topicHosts !== undefined) {
-    const log = { host, kv, consensus, members: topicHosts, data, rejoin: flags.rejoin }
-    await serveTopics({ ...log, clients, callerOf, signInTtlMs: signIn.ttlMs }, open)
+    const log = { host, kv, consensus, members: topicHosts, data, clients, callerOf }
+    await parts.whenStarted((opened) => {
+      const rejoin = flags.rejoin ?? kv.identity.status().replacesDisk
+      return serveTopics({ ...log, rejoin, signInTtlMs: signIn.ttlMs }, opened)
+    })
   }
   const byPassword: RedisOptions['signIn'] = (...given) => signIn.byPassword(...given)
   const redis = forRedis && (await serveRedis(kv, { ...forRedis, signInTtlMs, signIn: byPassword }))

@@ -95,6 +95,7 @@ export function withHost(command: Command): Command {
       'the name or address under which other hosts reach this one (default: that of --bind)',
     )
     .option('--rejoin', 'this host has lost its data: do not vote until a leader has readmitted it')
+    .option('--no-bootstrap', 'never create a new cluster on an empty disk')
     .option('--tls-cert <file>', "this host's certificate, for hosts and clients")
     .option('--tls-key <file>', 'its private key')
     .option('--tls-ca <file>', 'the certificate authority (CA) of hosts and clients')

@@ -60,7 +60,8 @@ export function checkName(setting: string, value: unknown): void {
 
 /**
  * The options of one host from settings that all hosts may share. `peers` can name this host too, which is then
- * where the others reach it; with `join` beside it, a host that it does not name joins.
+ * where the others reach it; with `join` beside it, a host that it does not name joins, and so does a
+ * named host that was removed.
  *
  * @throws CommandEnd or QuorateError where a name is impossible
  */
@@ -73,5 +74,5 @@ export function servedHost(options: NodeOptions): NodeOptions {
     return join === undefined ? { ...options, peers } : { ...options, peers: undefined }
   }
   const advertise = options.advertise ?? boundTo(own).host
-  return { ...options, peers, join: undefined, advertise }
+  return { ...options, peers, advertise }
 }

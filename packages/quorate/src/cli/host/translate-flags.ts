@@ -54,6 +54,7 @@ export async function translateFlags(
 
 function kvOptions(flags: NodeOptions): StartOptions['kv'] {
   return {
+    bootstrap: flags.bootstrap,
     history: flags.watchHistory === undefined ? undefined : { bytesMax: flags.watchHistory },
     managed: {
       suspectAfterMs: flags.suspectAfter,

@@ -18,7 +18,7 @@ import { resolveSettings } from '../../../src/config/resolve.ts'
 import type { Layout } from '../../../src/host/layout.ts'
 import { layoutOf } from '../../../src/host/layout.ts'
 
-type HostSettings = NodeOptions & Layout
+type HostSettings = Omit<NodeOptions, keyof Layout> & Layout
 
 const DEPLOY = new URL('../../../../../deploy/', import.meta.url)
 const required = process.env['QUORATE_REQUIRE_TOOLS'] === '1'

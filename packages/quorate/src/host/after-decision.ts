@@ -1,0 +1,36 @@
+// A host with an empty disk opens its ports at once, but must not store or create anything until its peers have told
+// it whether it bootstraps, joins or rejoins.
+import type { Closeable } from '@quorate/core'
+import { closeAll } from '@quorate/core'
+import type { KvIdentity } from '@quorate/kv'
+
+/** A step of the start; it adds what it opens to `open`. */
+export type StartStep = (open: Pick<Closeable, 'close'>[]) => Promise<void>
+
+/** Runs `step` now if the host has decided how to start, and otherwise later, passing its error to `fail`. */
+export async function afterDecision(
+  identity: KvIdentity,
+  open: Pick<Closeable, 'close'>[],
+  step: StartStep,
+  fail: (error: unknown) => void,
+): Promise<void> {
+  if (identity.status().state !== 'new') {
+    await identity.decided
+    return step(open)
+  }
+  const opened: Pick<Closeable, 'close'>[] = []
+  let isClosed = false
+  let running: Promise<void> | undefined
+  const run = (): void => {
+    if (!isClosed) running = step(opened).catch(fail)
+  }
+  // A refusal is reported through `identity.refused`.
+  identity.decided.then(run, () => {})
+  open.push({
+    async close(options) {
+      isClosed = true
+      await running
+      await closeAll(opened, options)
+    },
+  })
+}

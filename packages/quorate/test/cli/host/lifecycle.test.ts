@@ -1,0 +1,140 @@
+// Hosts of `serve` on real files and sockets, always with unchanged settings: lost volumes, scaling, and topic hosts.
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { Command } from 'commander'
+import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import { parseAllDocuments } from 'yaml'
+import { defined, silentLogger } from '@quorate/core'
+import type { Log } from '@quorate/log'
+import type { RunningHost } from '../../../src/cli/host/run-host.ts'
+import { runHost } from '../../../src/cli/host/run-host.ts'
+import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
+import { withTopics } from '../../../src/cli/topics/connect-topics.ts'
+import type { NodeOptions } from '../../../src/config/host-options.ts'
+import { resolveSettings } from '../../../src/config/resolve.ts'
+import { tellOfLeaving } from '../../../src/membership/join.ts'
+import { freePorts } from '../../free-port.ts'
+
+const MANIFEST = new URL('../../../../../deploy/kubernetes/quorate.yaml', import.meta.url)
+const PATIENCE = { timeout: 120_000, interval: 200 }
+const pods = new Map<number, RunningHost>()
+let root: string
+/** Four peer ports, then four client ports. */
+let ports: readonly number[]
+
+const pod = (n: number): RunningHost => defined(pods.get(n), `pod ${n}`)
+const volume = (n: number): string => join(root, `volume-${n}`)
+const wipe = (n: number): Promise<void> => rm(volume(n), { recursive: true })
+
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), 'quorate-pods-'))
+  ports = await freePorts(8)
+  const [configMap] = parseAllDocuments(await readFile(MANIFEST, 'utf8'))
+  const settings = String(configMap?.getIn(['data', 'quorate.yaml']))
+    .replaceAll(/quorate-(\d)\.quorate-hosts:7501/g, (_, n) => `127.0.0.1:${ports[Number(n)]}`)
+    .replace('quorate:7401', `127.0.0.1:${ports[4]}`)
+  await writeFile(join(root, 'quorate.yaml'), settings)
+})
+afterEach(async () => {
+  await Promise.all([...pods.keys()].map(stop))
+  await rm(root, { recursive: true, force: true })
+})
+
+async function start(n: number, ...flags: string[]): Promise<void> {
+  const own = `--id quorate-${n} --bind 127.0.0.1 --peer-port ${ports[n]} --client-port ${ports[n + 4]} --shards 1`
+  const command = withServe(new Command('serve')).exitOverride()
+  command.parse([...own.split(' '), '--data', volume(n), ...flags], { from: 'user' })
+  await resolveSettings(command, join(root, 'quorate.yaml'), {})
+  pods.set(n, await runHost(servedHost(command.opts<NodeOptions>()), silentLogger))
+}
+
+async function stop(n: number): Promise<void> {
+  await pod(n).close()
+  pods.delete(n)
+}
+
+async function ready(...all: number[]): Promise<void> {
+  for (const n of all) {
+    const status = async (): Promise<number> =>
+      (await fetch(`${pod(n).dashboard}/readyz?strict`)).status
+    await expect.poll(status, PATIENCE).toBe(200)
+  }
+}
+
+function topics<T>(n: number, use: (log: Log) => Promise<T>): Promise<T> {
+  return withTopics({ connect: pod(n).clientAddress, data: root, timeout: 60_000 }, 't', use)
+}
+
+it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () => {
+  await Promise.all([0, 1, 2].map((n) => start(n)))
+  await ready(0, 1, 2)
+  const { kv, clientAddress } = pod(0)
+  await kv.put('key', 'value')
+  await stop(2)
+  await wipe(2)
+  await start(2)
+  expect(await pod(2).kv.identity.decided).toBe('rejoin')
+  await ready(2)
+  await start(3)
+  await kv.admin.setReplicas(1)
+  for (const n of [1, 2, 3]) await kv.admin.drain(`quorate-${n}`)
+  for (const n of [3, 2, 1]) {
+    await vi.waitFor(() => kv.admin.leave(`quorate-${n}`), PATIENCE)
+    await tellOfLeaving([clientAddress], `quorate-${n}`)
+    await stop(n)
+    await expect(start(n)).rejects.toThrow(/has left the cluster.*empty data directory/)
+    await wipe(n)
+  }
+  await Promise.all([1, 2, 3].map((n) => start(n)))
+  await expect
+    .poll(async () => Object.keys((await kv.admin.placement()).hosts), PATIENCE)
+    .toHaveLength(4)
+  await kv.admin.setReplicas(3)
+  await expect
+    .poll(async () => (await kv.admin.placement()).shards[0]?.voters, PATIENCE)
+    .toHaveLength(3)
+  for (const n of [1, 2, 3]) expect((await pod(n).kv.get('key'))?.text()).toBe('value')
+})
+
+it('the only topic host cannot leave, running or not, until its topics are deleted', async () => {
+  const flags = ['--topics', '--topic-hosts', 'quorate-3']
+  await Promise.all([0, 1, 2].map((n) => start(n)))
+  await start(3, ...flags)
+  await vi.waitFor(() => topics(3, (log) => log.createTopic('t')), PATIENCE)
+  const { admin } = pod(0).kv
+  const leave = (): Promise<string> => admin.leave('quorate-3').then(() => 'left', String)
+  await admin.drain('quorate-3')
+  await expect.poll(leave, PATIENCE).toContain('it holds topics, such as "t"')
+  await stop(3)
+  await expect.poll(leave, PATIENCE).toContain('no topic host is running')
+  await start(3, ...flags)
+  await topics(3, (log) => log.deleteTopic('t'))
+  await expect.poll(leave, PATIENCE).toBe('left')
+})
+
+it('a topic host whose volume is removed fails, and gets its topics back at the restart', async () => {
+  await Promise.all([0, 1, 2].map((n) => start(n, '--topics')))
+  await ready(0, 1, 2)
+  await topics(0, (log) => log.createTopic('t'))
+  await vi.waitFor(() => wipe(2), PATIENCE)
+  const write = (): Promise<unknown> => pod(0).kv.put('key', 'value')
+  await expect
+    .poll(() => Promise.race([pod(2).failed, write().catch(String)]), PATIENCE)
+    .toMatchObject({ code: 'STORAGE_FAILED' })
+  await stop(2).catch(() => {})
+  await rm(volume(2), { recursive: true, force: true })
+  await start(2, '--topics')
+  await ready(2)
+  await expect.poll(() => topics(2, (log) => log.topics()), PATIENCE).toMatchObject([{ name: 't' }])
+})
+
+it('a host that its peers refuse fails, and starts once its options are corrected', async () => {
+  await start(2, '--replicas', '1')
+  await Promise.all([0, 1].map((n) => start(n)))
+  expect(await pod(2).failed).toMatchObject({ code: 'INVALID_OPTIONS' })
+  expect((await fetch(`${pod(2).dashboard}/readyz`)).status).toBe(503)
+  await stop(2)
+  await start(2)
+  await ready(2)
+})
