@@ -72,12 +72,12 @@ export const failoverLesson: Lesson = {
       isOver: isRepaired,
       after: (state, start) => [
         `After ${seconds(state, start)} seconds every shard has three copies again, on the hosts that are left. The store waited 20 seconds here before it gave the host up; by default it waits five minutes, because most hosts that vanish only restart, and copying costs time and bandwidth.`,
-        'If many hosts vanish at once, it replaces none of them: the network is more likely to be broken than all of these hosts.',
+        'A repair needs a majority of the shard and of the shard map, so a host that is cut off cannot replace the others.',
       ],
       code: {
         file: 'packages/kv/src/placement/plan/planner.ts',
-        text: `  return ids.filter((id) => away.has(id)).length * 3 <= ids.length`,
-        meaning: 'Hosts are replaced only while at most a third of all hosts is away.',
+        text: `  return lost.length > 0 && lost.length * 2 >= voters.length`,
+        meaning: 'A shard that has lost half of its voters cannot be repaired until they return.',
       },
     },
     {

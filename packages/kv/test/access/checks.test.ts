@@ -206,6 +206,7 @@ describe('a request', () => {
     [{ op: 'captured', shard: 3, capture: 1, range: { start: '' } }, 'root', undefined],
     [{ op: 'capture', shard: 3 }, 'root', 'capture 3'],
     [{ op: 'compare', shard: 3, restore: false }, 'root', 'compare 3'],
+    [{ op: 'set-replicas', replicas: 5, operation: 'o' }, 'root', 'placement-replicas 5'],
     [{ op: 'transfer', shard: 3, to: 'b' }, 'root', 'transfer 3'],
     [{ op: 'change', command: { type: 'merge', shard: 3, epoch: 1 } }, 'root', 'placement-merge 3'],
     [
@@ -221,6 +222,7 @@ describe('a request', () => {
       { op: 'prepare', shard: 3 },
       { op: 'prepare-map' },
       { op: 'failed' },
+      { op: 'leave-objections', host: 'b' },
       { op: 'mark', shard: 3 },
       { op: 'digest', shard: 3, revision: 1 },
       { op: 'refill', shard: 3 },

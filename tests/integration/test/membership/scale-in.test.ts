@@ -18,7 +18,7 @@ test(
     onTestFinished(() => cluster.remove())
     const run = async (...args: string[]): Promise<string> => {
       const result = await cluster.run(...args)
-      expect(result.code, result.err).toBe(0)
+      if (result.code !== 0) throw new Error(`${args.join(' ')}: ${result.err}`)
       return result.out
     }
     const moveDisk = async (from: string, to: string): Promise<void> => {
@@ -53,6 +53,21 @@ test(
     await expect(cluster.join('c')).rejects.toThrow(/host c has left the cluster/)
 
     await moveDisk('c', 'old')
+    await grow()
+
+    await cluster.stop('c')
+    await moveDisk('c', 'new')
+    await moveDisk('old', 'c')
+    // The refusal comes with the first contact to a peer, before or after the ports open.
+    await cluster.join('c').catch(() => undefined)
+    await eventually(
+      () => cluster.log('c'),
+      (log) => log.includes('CLUSTER_MISMATCH'),
+    )
+    expect(await run('status')).toContain('c (unavailable)')
+    await cluster.kill('c')
+    await moveDisk('c', 'old')
+    await moveDisk('new', 'c')
     await grow()
     expect(await run('get', 'key')).toContain('kept')
   },

@@ -68,8 +68,8 @@ export class MapFollower {
 
   /** Reads the map from a quorum in the background. */
   refresh(): void {
-    if (this.isClosed) return
-    this.#refreshing ??= this.fetch({ timeoutMs: FETCH_TIMEOUT_MS })
+    if (this.isClosed || this.#refreshing !== undefined) return
+    this.#refreshing = this.fetch({ timeoutMs: FETCH_TIMEOUT_MS })
       .then(
         () => {},
         () => {
