@@ -10,6 +10,7 @@ import type {
   Logger,
   StorageContext,
   StorageIdentity,
+  StorageSpace,
   StorageSupports,
   StoredGroup,
 } from '@quorate/core'
@@ -98,6 +99,7 @@ export function createFsStorage(
 class DirectoryStorage implements FsStorage {
   readonly directory: string
   readonly supports: StorageSupports
+  readonly space: StorageSpace
   readonly #options: ResolvedOptions
   readonly #platform: FsPlatform
   readonly #logs = new Map<GroupId, FsLog>()
@@ -129,6 +131,20 @@ class DirectoryStorage implements FsStorage {
       durable: true,
       snapshotResume: true,
       faultyRanges: options.onDamage === 'repair',
+    }
+    this.space = {
+      lowWaterBytes: options.lowWaterBytes,
+      reserve: (bytes) => {
+        if (this.#meters !== undefined) this.#meters.reservedBytes = bytes
+      },
+      measure: () => {
+        this.#meters?.measureSpace(false)
+        return this.#meters?.freeBytes ?? Number.POSITIVE_INFINITY
+      },
+      reclaim: async () => {
+        if (this.#meters !== undefined) await this.#journal?.reclaimAll(this.#meters)
+        if (this.spaceLow) this.space.measure()
+      },
     }
   }
 
@@ -460,6 +476,7 @@ class DirectoryStorage implements FsStorage {
           fs.unlink(snapshotPath(this.directory, number, id))
         }),
       snapshotDamaged: (image, meta, reason) => this.#lostSnapshots?.found(image, meta, reason),
+      isDamaged: (image) => this.#lostSnapshots?.has(image) ?? false,
       snapshotRewritten: (image) => this.#lostSnapshots?.replaced(image),
       snapshotReplaced: (image, finished, transfer) => {
         const { number, snapshot, previous } = image

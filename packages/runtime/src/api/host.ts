@@ -84,16 +84,27 @@ export interface ReplicaOptions {
   readonly isNew?: boolean | undefined
   /** When to take snapshots and compact. */
   readonly snapshots?: SnapshotPolicy | undefined
+  /**
+   * Estimates the bytes of a snapshot of the current state. With it, the host frees disk space after deletes and reserves
+   * enough for the next snapshot. Must be fast and must not throw. Default: the size of the newest snapshot.
+   */
+  readonly stateBytes?: (() => number) | undefined
+  /**
+   * Whether a command may grow the state. Other commands, such as deletes, are accepted while disk space is low.
+   * Default: every command may.
+   */
+  readonly mayGrow?: ((command: Uint8Array) => boolean) | undefined
 }
 
-/** When a replica takes a snapshot of its state machine and drops the log before it. A `DurableStateMachine` is flushed instead. */
+/** When a replica takes a snapshot of its state machine and drops the log before it. A `DurableStateMachine` is flushed instead. The host also compacts earlier to free disk space. */
 export interface SnapshotPolicy {
   /** After this many applied payload bytes. Default 67,108,864 (64 MiB). */
   readonly everyBytes?: number | undefined
   /** After this many applied entries. Default 100,000. */
   readonly everyEntries?: number | undefined
   /**
-   * This many entries before a snapshot are kept for followers that lag a little. Default 1,000.
+   * This many entries before a snapshot are kept for followers that lag a little, unless disk space is short. Default:
+   * up to 1,000 within 8 MiB, and all that a lagging or absent member needs while they are smaller than the state.
    */
   readonly keepEntries?: number | undefined
   /**

@@ -62,6 +62,8 @@ import { openReplica } from '../replica/open-replica.ts'
 import { messageSender } from './message-sender.ts'
 import type { Outbox } from '../rpc/outbox.ts'
 import { createOutbox } from '../rpc/outbox.ts'
+import { Compactor } from '../space/compactor.ts'
+import { PeerSpace, SPACE_SERVICE } from '../space/peer-space.ts'
 import { ServedChunks } from '../snapshot/served-chunks.ts'
 import type { SnapshotServer } from '../snapshot/snapshot-exchange.ts'
 import { createSnapshotServer, SNAPSHOT_SERVICE } from '../snapshot/snapshot-exchange.ts'
@@ -188,6 +190,15 @@ class RunningHost implements Host {
       ({ group, id: snapshot }) => this.#replicas.get(group)?.snapshotUnreadable(snapshot),
       (group) => this.#replicas.get(group)?.readBegun(),
     )
+    const peers = this.#reachable
+    const peerSpace = new PeerSpace({ id, clock, storage, peers, calls: this.#calls })
+    const compactor = new Compactor({
+      clock,
+      logger,
+      storage,
+      groups: () => Array.from(this.#replicas.values(), ({ space }) => space),
+      measured: () => peerSpace.announce(),
+    })
     this.#context = {
       id,
       clock,
@@ -202,6 +213,8 @@ class RunningHost implements Host {
       calls: this.#calls,
       inWindow: chunkWindows(clock),
       served,
+      compactor,
+      peerSpace,
       storage: options.storage,
       drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', 1_000),
       closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', 5_000),
@@ -245,6 +258,10 @@ class RunningHost implements Host {
     this.#calls.serve(LEADERLESS_SERVICE, (request) =>
       answerLeaderless(request, (group) => this.#lacksLeader(group)),
     )
+    this.#calls.serve(SPACE_SERVICE, (notice, { from }) =>
+      this.#context.peerSpace.receive(from, notice),
+    )
+    this.#context.compactor.start()
     this.#calls.serve(FORWARD_SERVICE, (request, { signal }) =>
       answerForward(request, signal, (group) => {
         const replica = this.#replicas.get(group)
@@ -405,6 +422,7 @@ class RunningHost implements Host {
   async #closeOrderly(options: AbortOptions): Promise<void> {
     const wasOpen = this.#status === 'open'
     this.#status = 'closing'
+    this.#context.compactor.close()
     if (wasOpen) await this.drain(options)
     this.#listening = false
     this.#calls.close()

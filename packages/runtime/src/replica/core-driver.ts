@@ -10,6 +10,7 @@ import type {
   Input,
   LogIndex,
   LogStorage,
+  NodeId,
   QuorateError,
   Random,
   ReplicaEvents,
@@ -31,6 +32,8 @@ import { readBack } from '../lanes/read-back.ts'
 import type { SnapshotFetcher } from '../snapshot/snapshot-exchange.ts'
 import { createSnapshotFetcher } from '../snapshot/snapshot-exchange.ts'
 import { beingRestored, SnapshotTaker } from '../snapshot/snapshot-taker.ts'
+import type { GroupSpaceOwner } from '../space/group-space.ts'
+import { GroupSpace } from '../space/group-space.ts'
 import { StallWatch } from '../lanes/stall-watch.ts'
 import type { StorageLaneHandlers } from '../lanes/storage-lane.ts'
 import { StorageLane } from '../lanes/storage-lane.ts'
@@ -66,7 +69,7 @@ export interface CoreDriverOwner extends HostedReplica {
 // A host may have thousands of these, most of them idle: what only a busy one needs is made when it
 // is needed first, and lanes call this object instead of functions made for them.
 export class CoreDriver
-  implements Sleeper, ApplyLaneHandlers, StorageLaneHandlers, CheckpointerContext
+  implements Sleeper, ApplyLaneHandlers, StorageLaneHandlers, CheckpointerContext, GroupSpaceOwner
 {
   readonly group: GroupId
   readonly log: LogStorage
@@ -81,6 +84,8 @@ export class CoreDriver
   readonly checkpointer: Checkpointer | undefined
   /** Whether its state machine or its reads are overdue. */
   readonly stalls: StallWatch
+  /** Its disk use. */
+  readonly space: GroupSpace
   readonly #context: ReplicaContext
   readonly #owner: CoreDriverOwner
   readonly #core: ConsensusCore
@@ -122,6 +127,7 @@ export class CoreDriver
     this.#apply = new ApplyLane(context, options.stateMachine, appliedIndex, this)
     this.stalls = new StallWatch(context.clock, owner, this.#apply)
     this.#storage = new StorageLane(log, context.clock, this)
+    this.space = new GroupSpace(context, this, options, newest)
     let policy = options.snapshots ?? DEFAULT_POLICY
     if (isDurableStateMachine(this.stateMachine)) {
       this.checkpointer = new Checkpointer(context, this, this.stateMachine, policy, newest)
@@ -222,6 +228,20 @@ export class CoreDriver
     return index
   }
 
+  get isSnapshotDue(): boolean {
+    return this.#taker.isDue
+  }
+
+  reachable(peer: NodeId): boolean {
+    return this.#context.reachable(peer)
+  }
+
+  async compact(): Promise<void> {
+    await (this.checkpointer?.compact() ?? this.#taker.retake())
+    // On a full disk the lane retries the batch; another snapshot would only take more space.
+    await this.durable().catch(ignore)
+  }
+
   /** Resolves once all writes so far are durable; does not wait for room on a full disk. */
   durable(): Promise<void> {
     return this.#storage.durable({}, false)
@@ -276,6 +296,7 @@ export class CoreDriver
     if (effects.send.length > 0) this.#send(effects.send)
     if (effects.sendAfterPersist.length > 0) this.#gate(effects.sendAfterPersist)
     if (effects.persist?.snapshot !== undefined) {
+      this.space.recorded(effects.persist.snapshot)
       this.#taker.recorded(effects.persist.snapshot)
       this.checkpointer?.recorded(effects.persist.snapshot)
     }
@@ -365,12 +386,14 @@ export class CoreDriver
     this.stalls.applied()
     this.drive({ type: 'applied', index })
     this.#owner.onApplied(index)
+    const { compactor } = this.#context
+    compactor.applied(bytes)
     if (this.#contained !== undefined) {
       entries += this.#contained.entries
       bytes += this.#contained.bytes
       this.#contained = undefined
     }
-    this.#taker.applied(entries, bytes)
+    this.#taker.applied(entries, bytes, compactor.isShort && this.space.isMeasured)
     this.checkpointer?.applied(entries, bytes)
   }
 
@@ -398,7 +421,8 @@ export class CoreDriver
   }
 
   /** The snapshot taker: a snapshot is in storage. */
-  onSnapshotTaken(snapshot: SnapshotMeta, compactTo: LogIndex): void {
+  onSnapshotTaken(snapshot: SnapshotMeta): void {
+    const compactTo = this.space.compactionIndex(snapshot.index)
     this.drive({ type: 'snapshotTaken', snapshot, compactTo })
     this.#discardIgnored(snapshot)
     // The core ignores one that is overtaken, or of a state that is being replaced.

@@ -23,6 +23,9 @@ import type { InWindow } from '../snapshot/chunk-windows.ts'
 import type { Readiness } from './successor.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { ServedChunks } from '../snapshot/served-chunks.ts'
+import type { Compactor } from '../space/compactor.ts'
+import type { GroupSpace } from '../space/group-space.ts'
+import type { PeerSpace } from '../space/peer-space.ts'
 import type { Suspensions } from '../time/suspensions.ts'
 import type { Ticker } from '../time/ticker.ts'
 
@@ -57,6 +60,10 @@ export interface ReplicaContext {
   readonly calls: Pick<Calls, 'call'>
   /** The host's storage, for its free space. */
   readonly storage: Pick<HostStorage, 'spaceLow'>
+  /** Frees disk space across all groups. */
+  readonly compactor: Compactor
+  /** Which hosts are low on disk space. */
+  readonly peerSpace: PeerSpace
   /**
    * How long a replica may take to transfer leadership and complete pending calls, in milliseconds.
    */
@@ -98,6 +105,8 @@ export interface HostedReplica extends Replica {
   readonly tag: number
   /** Its log, from which other hosts may fetch snapshots. */
   readonly log: LogStorage
+  /** Its disk use. */
+  readonly space: GroupSpace
   /** Why it has stopped for good, where it has. */
   readonly failure: QuorateError | undefined
   /** Whether its disk is full and refuses writes. */

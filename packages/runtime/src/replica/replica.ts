@@ -43,6 +43,8 @@ import type { ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import type { LeavingOwner } from './leaving.ts'
 import { Leaving } from './leaving.ts'
 import { Proposals } from './proposals.ts'
+import type { GroupSpace } from '../space/group-space.ts'
+import { lowOnSpace } from '../space/peer-space.ts'
 import { ignore, isPromise, timeoutOf, within } from '../time/waiting.ts'
 
 /** How long a host may take to answer whether it can lead. */
@@ -60,6 +62,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly #driver: CoreDriver
   readonly #random: Random
   readonly #isFresh: boolean
+  readonly #mayGrow: ReplicaOptions['mayGrow']
   #events: Emitter<ReplicaEvents> | undefined
   #proposals: Proposals | undefined
   #barriers: Barriers | undefined
@@ -82,6 +85,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#context = context
     this.#random = start.random
     this.#isFresh = start.isFresh
+    this.#mayGrow = options.mayGrow
     const { role, leader, epoch, membership } = start.core.status()
     this.#role = role
     this.#leader = leader
@@ -115,6 +119,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     return this.#driver.log
   }
 
+  get space(): GroupSpace {
+    return this.#driver.space
+  }
+
   get status(): Lifecycle {
     return this.#status
   }
@@ -132,6 +140,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   }
 
   snapshotRequested(from: NodeId, id: string, offset: number): void {
+    this.space.requested()
     this.#driver.checkpointer?.requested(from, id, offset)
   }
 
@@ -178,15 +187,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   async #propose(command: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     this.#checkOpen()
-    // If another member leads, only its disk matters.
-    if (this.cramped && this.#role === 'leader') {
-      this.#checkRoom()
-      this.#context.meters.proposals.add('no_space')
-      throw new Failure(
-        'NO_SPACE',
-        `the disk of host ${this.id} is full or nearly so; free space, then try again`,
-      )
-    }
+    if (this.#role === 'leader') this.#checkSpace(command)
     if (this.#leaving?.draining && this.#role === 'leader') {
       this.#context.meters.proposals.add('proposal_dropped')
       throw new Failure('PROPOSAL_DROPPED', 'this host is about to leave and transfers leadership')
@@ -198,6 +199,16 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       this.#driver.recognise(this.#proposals.origin)
     }
     return this.#proposals.add(command, options)
+  }
+
+  /** A leader refuses growth if its own disk, or one that a quorum depends on, is low on space. */
+  #checkSpace(command: Uint8Array): void {
+    const blocking = this.#context.peerSpace.blocking(this.#membership.voters)
+    if (blocking === undefined && !this.cramped) return
+    if (!this.full && this.#mayGrow?.(command) === false) return
+    this.#checkRoom()
+    this.#context.meters.proposals.add('no_space')
+    throw lowOnSpace(blocking ?? [this.id], blocking !== undefined)
   }
 
   async readBarrier(mode: ReadMode, options: CallOptions = {}): Promise<LogIndex> {

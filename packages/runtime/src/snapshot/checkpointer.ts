@@ -12,7 +12,7 @@ import { CHECKPOINT_TEXT, isCheckpoint } from './checkpoint.ts'
 import type { SnapshotPolicy } from '../api/host.ts'
 import type { ServedChunks } from './served-chunks.ts'
 import type { SnapshotTakerContext } from './snapshot-taker.ts'
-import { compactionIndex, isSnapshotDue } from './snapshot-taker.ts'
+import { isSnapshotDue } from './snapshot-taker.ts'
 
 /** What a checkpointer needs of its replica. */
 export interface CheckpointerContext extends SnapshotTakerContext {
@@ -38,6 +38,9 @@ interface Hold {
   /** The highest offset that each peer has requested. */
   readonly offsets: Map<NodeId, number>
 }
+
+/** Flushes the state machine and returns the position of the checkpoint, if there can be one. */
+type Flush = () => Promise<SnapshotPosition | undefined>
 
 /** Writes the checkpoints of one replica. */
 export class Checkpointer {
@@ -80,8 +83,19 @@ export class Checkpointer {
     if (this.#stopped || this.#running !== undefined || this.#isHeld()) return
     if (!this.#hasFull() && !isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince))
       return
+    this.#begin(() => this.#flushIfAdvanced())
+  }
+
+  /** Writes a checkpoint without waiting for another entry, unless a full snapshot is held for a peer. */
+  async compact(): Promise<void> {
+    while (this.#running !== undefined) await this.#running
+    if (!this.#stopped) this.#begin(() => this.#flushNow())
+    await this.#running
+  }
+
+  #begin(flush: Flush): void {
     this.#running = this.#context
-      .exclusive(() => this.#write())
+      .exclusive(() => this.#write(flush))
       .catch((error: unknown) => this.#context.onSnapshotFailed(error))
       .finally(() => (this.#running = undefined))
   }
@@ -143,10 +157,10 @@ export class Checkpointer {
     return { since, until: since + silenceMs, count, offsets: new Map() }
   }
 
-  async #write(): Promise<void> {
+  async #write(flush: Flush): Promise<void> {
     const position = await new Promise<SnapshotPosition | undefined>((resolve) => {
       this.#cancel = () => resolve(undefined)
-      this.#context.between(() => resolve(this.#flush()))
+      this.#context.between(() => resolve(this.#stopped || this.#isHeld() ? undefined : flush()))
     })
     if (position === undefined || this.#stopped) return
     const writer = await this.#context.log.snapshotWriter(position)
@@ -159,7 +173,7 @@ export class Checkpointer {
           'a durable state machine needs a storage that names snapshots by snapshotId',
         )
       }
-      this.#context.onSnapshotTaken(checkpoint, compactionIndex(this.#policy, checkpoint.index))
+      this.#context.onSnapshotTaken(checkpoint)
     } finally {
       await writer.close()
     }
@@ -169,18 +183,37 @@ export class Checkpointer {
    * Flushes and returns the position of the checkpoint, which is an earlier one than the flushed state. A core only accepts
    * a snapshot that is later than its newest, and a group without a leader cannot append an entry to allow a full one.
    */
-  async #flush(): Promise<SnapshotPosition | undefined> {
-    if (this.#stopped || this.#isHeld()) return undefined
+  async #flushIfAdvanced(): Promise<SnapshotPosition | undefined> {
     const current = this.#context.position()
     if (current.index <= (this.#newest?.index ?? 0)) return undefined
     const position = (this.#position ??= current)
     if (position.index === current.index) return undefined
+    return (await this.#flush(current)) ? position : undefined
+  }
+
+  /** The same for a group that may be idle: the position is that of the entry before the last applied one. */
+  async #flushNow(): Promise<SnapshotPosition | undefined> {
+    const current = this.#context.position()
+    const index = current.index - 1
+    const newest = this.#newest
+    if (index < (newest?.index ?? 1) || !(await this.#flush(current))) return undefined
+    if (index === newest?.index)
+      return { index, epoch: newest.epoch, membership: newest.membership }
+    const range = { first: index, last: current.index, bytesMax: Number.MAX_SAFE_INTEGER }
+    const [entry, last] = await this.#context.log.read(range)
+    // The membership before a change is not known here.
+    if (entry === undefined || last === undefined || last.kind === 'membership') return undefined
+    return { index, epoch: entry.epoch, membership: current.membership }
+  }
+
+  /** Returns whether the state is durable; otherwise the replica has been stopped. */
+  async #flush(current: SnapshotPosition): Promise<boolean> {
     this.#position = undefined
     this.#entriesSince = 0
     this.#bytesSince = 0
     try {
       await this.#machine.flush(current.index)
-      return position
+      return true
     } catch (cause) {
       const message = 'the state machine could not flush; restart the host once its disk works'
       this.#context.onFailed(
@@ -188,7 +221,7 @@ export class Checkpointer {
           ? cause
           : new QuorateError('STATE_MACHINE_FAILED', message, { cause }),
       )
-      return undefined
+      return false
     }
   }
 }

@@ -1,5 +1,4 @@
-// Takes snapshots of one replica's state machine by policy, concurrently with commands, and reports
-// to the core how much of the log may be dropped.
+// Takes snapshots of one replica's state machine by policy, concurrently with commands.
 import type {
   AbortOptions,
   Clock,
@@ -37,7 +36,7 @@ export interface SnapshotTakerContext {
   /** Prevents two concurrent writers of one group's snapshots. */
   exclusive<T>(job: () => Promise<T>): Promise<T>
   /** The snapshot is in storage. */
-  onSnapshotTaken(snapshot: SnapshotMeta, compactTo: LogIndex): void
+  onSnapshotTaken(snapshot: SnapshotMeta): void
   /** An automatic snapshot could not be written; the log is not compacted. */
   onSnapshotFailed(error: unknown): void
 }
@@ -68,14 +67,6 @@ export function isSnapshotDue(policy: SnapshotPolicy, entries: number, bytes: nu
   return entries >= everyEntries || bytes >= everyBytes
 }
 
-/** The last entry that a policy drops after a snapshot at `index`. */
-export function compactionIndex(policy: SnapshotPolicy, index: LogIndex): LogIndex {
-  const { initial = false } = policy
-  const keepEntries = numberOr(policy.keepEntries, 1_000)
-  // Without the first entry a new replica needs the snapshot, instead of the state from its own options.
-  return Math.max(initial ? 1 : 0, index - Math.ceil(keepEntries))
-}
-
 /** The error of a snapshot that cannot cover what is applied. */
 export function beingRestored(): QuorateError {
   return new QuorateError('CONFLICT', 'the replica is being restored; try again later', {
@@ -99,7 +90,7 @@ export class SnapshotTaker {
   #lastIndex: LogIndex
   #lastId: string | undefined
   /** Whether the group's snapshot is to be replaced, even at the same index. */
-  #isUnreadable = false
+  #mustReplace = false
   #replaceAt = -Infinity
   /** Whether the first one is due, whatever its size. */
   #isFirstDue: boolean
@@ -127,14 +118,23 @@ export class SnapshotTaker {
     return this.#lastId
   }
 
-  /** Entries have been applied: takes a snapshot if the policy requires it. */
-  applied(entries: number, bytes: number): void {
+  /** Whether the policy requires a snapshot that has not begun. */
+  get isDue(): boolean {
+    if (this.#taking !== undefined || this.#entriesSince === 0) return false
+    return isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince)
+  }
+
+  /**
+   * Entries have been applied: takes a snapshot if the policy requires it.
+   *
+   * @param isDeferred - whether the host's compactor starts that snapshot instead
+   */
+  applied(entries: number, bytes: number, isDeferred: boolean): void {
     this.#entriesSince += entries
     this.#bytesSince += bytes
     if (this.#closed) return
     if (this.#isFirstDue) this.#takeFirst()
-    if (this.#taking !== undefined) return
-    if (!isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince)) return
+    if (isDeferred || !this.isDue) return
     this.take().catch((error: unknown) => this.#context.onSnapshotFailed(error))
   }
 
@@ -142,7 +142,7 @@ export class SnapshotTaker {
   recorded({ index, id }: SnapshotMeta): void {
     this.#lastIndex = index
     this.#lastId = id
-    this.#isUnreadable = false
+    this.#mustReplace = false
   }
 
   /**
@@ -153,8 +153,15 @@ export class SnapshotTaker {
     const now = this.#host.clock.now()
     if (id !== this.#lastId || !this.#hasSameState() || now < this.#replaceAt) return false
     this.#replaceAt = now + REPLACE_MS
-    this.#isUnreadable = true
+    this.#mustReplace = true
     return true
+  }
+
+  /** Takes a snapshot of the current state, even if it has one: only a snapshot makes a core truncate its log. */
+  async retake(): Promise<void> {
+    await this.#taking?.done.catch(ignore)
+    this.#mustReplace = true
+    await this.take()
   }
 
   /** Not by the core's position, which is also the snapshot's if the state machine is ahead of a damaged log. */
@@ -246,7 +253,7 @@ export class SnapshotTaker {
       const { meters, clock } = this.#host
       meters.snapshotBytesTaken.add(snapshot.sizeBytes)
       meters.snapshotSecondsTaken.record((clock.now() - started) / 1_000)
-      this.#context.onSnapshotTaken(snapshot, compactionIndex(this.#policy, snapshot.index))
+      this.#context.onSnapshotTaken(snapshot)
       if (this.#lastIndex >= snapshot.index) return this.#lastIndex
       this.#check(signal)
       throw beingRestored()
@@ -266,7 +273,7 @@ export class SnapshotTaker {
           this.#check(signal)
           const position = this.#context.position()
           const isAgain =
-            this.#isUnreadable && this.#hasSameState() && position.index === this.#lastIndex
+            this.#mustReplace && this.#hasSameState() && position.index === this.#lastIndex
           if (position.index <= this.#lastIndex && !isAgain) return resolve(undefined)
           const chunks = this.#context.stateMachine.snapshot()
           this.#entriesSince = 0

@@ -42,6 +42,16 @@ export class EntryTable {
     return this.#sizes[this.#slot(index)] as number
   }
 
+  /** The payload bytes of the entries from `first` to `last` that the table has, plus `overhead` for each. */
+  sizeOf(first: LogIndex, last: LogIndex, overhead: number): number {
+    const offset = this.#start - this.#first
+    const end = offset + Math.min(last, this.last)
+    let bytes = 0
+    for (let slot = offset + Math.max(first, this.#first); slot <= end; slot++)
+      bytes += (this.#sizes[slot] as number) + overhead
+    return bytes
+  }
+
   /** The byte that stands for the kind. */
   kind(index: LogIndex): number {
     return this.#kinds[this.#slot(index)] as number

@@ -239,6 +239,18 @@ export class GroupImage {
     )
   }
 
+  /** Its state after {@link GroupImage.dropFallback}. */
+  stateWithoutFallback(): GroupState {
+    const baseEpoch = this.epochs.at(this.first - 1)
+    return { ...this.state(), previous: undefined, retained: this.first, baseEpoch }
+  }
+
+  /** Forgets the previous snapshot, and the entries that callers no longer see. */
+  dropFallback(): void {
+    this.previous = undefined
+    this.#dropBefore(this.first)
+  }
+
   /** Goes back to the snapshot before. */
   fallBack(): boolean {
     const { previous } = this

@@ -7,6 +7,7 @@ import type { Locate } from './entry-reader.ts'
 import type { RecordDraft } from '../format/frame.ts'
 import { frameBytes } from '../format/frame.ts'
 import type { GroupImage } from '../groups/group-image.ts'
+import type { GroupState } from '../groups/group-state.ts'
 import { encodeGroupState, encodeLost } from '../groups/group-state.ts'
 import {
   FRAME_HEADER_BYTES,
@@ -23,11 +24,9 @@ import type { Segment } from '../format/segment.ts'
 const LIVE_SHARE_MAX = 0.25
 /** If more than this share of the whole log is dead, the oldest segment is removed in any case. */
 const DEAD_SHARE_MAX = 0.5
-/** How many of the oldest segments a full disk moves at most to gain one: writes wait meanwhile. */
-const URGENT_SEGMENTS_MAX = 8
 const FRAME_PAYLOAD_BYTES = 262_144
 /** The size of an entry besides its payload, in a separate frame. */
-const ENTRY_OVERHEAD_BYTES = FRAME_HEADER_BYTES + RECORD_HEADER_BYTES
+export const ENTRY_OVERHEAD_BYTES: number = FRAME_HEADER_BYTES + RECORD_HEADER_BYTES
 
 /** The records of one group that must be copied. */
 export interface Move {
@@ -38,14 +37,14 @@ export interface Move {
 /**
  * The moves after which the oldest segment can go; `undefined` where it should stay.
  *
- * @param isUrgent - whether the disk is full, so that a segment is worth more copying
+ * @param reach - how many of the oldest segments are worth copying to gain one, on a disk that lacks space
  */
 export function planCollection(
   groups: Groups,
   segments: readonly Segment[],
   end: number,
   segmentBytes: number,
-  isUrgent = false,
+  reach = 0,
 ): { readonly moves: readonly Move[] } | undefined {
   const [oldest, next] = segments
   if (oldest === undefined || next === undefined) return undefined
@@ -67,7 +66,8 @@ export function planCollection(
   // One that was left early, by a crash or a full disk, costs little to empty and a file to keep.
   const isShort = used <= segmentBytes * LIVE_SHARE_MAX
   const pays = isShort || live <= used * LIVE_SHARE_MAX || total < all * (1 - DEAD_SHARE_MAX)
-  if (isUrgent && !pays && deadBytesAtStart(groups, segments) >= segmentBytes) return { moves }
+  if (reach > 0 && !pays && deadBytesAtStart(groups, segments, reach) >= segmentBytes)
+    return { moves }
   return pays ? { moves } : undefined
 }
 
@@ -75,8 +75,8 @@ export function planCollection(
 type Obstacle = 'unreadable' | 'later'
 
 /** The bytes of the oldest finished segments that no entry needs. */
-function deadBytesAtStart(groups: Groups, segments: readonly Segment[]): number {
-  const starts = segments.slice(0, URGENT_SEGMENTS_MAX + 1).map(({ header }) => header.start)
+function deadBytesAtStart(groups: Groups, segments: readonly Segment[], count: number): number {
+  const starts = segments.slice(0, count + 1).map(({ header }) => header.start)
   const limit = Math.max(...starts)
   let dead = limit - Math.min(...starts)
   for (const { table } of groups.byNumber.values())
@@ -140,8 +140,9 @@ function* piecesOf(
   if (piece.length > 0) yield piece
 }
 
-function stateRecord(image: GroupImage): RecordDraft {
-  const payload = encodeGroupState(image.state())
+/** The record of a group's state. */
+export function stateRecord(image: GroupImage, state: GroupState = image.state()): RecordDraft {
+  const payload = encodeGroupState(state)
   return { type: TYPE_STATE, kind: 0, flags: 0, group: image.number, index: 0, epoch: 0, payload }
 }
 

@@ -24,8 +24,10 @@ export interface QuietLog {
   readonly segments: readonly Segment[]
   readonly segmentBytes: number
   readonly locate: Locate
-  /** Whether entries wait for the space, so that it is worth more copying. */
+  /** Whether entries wait for the space, so that a move may use the room that is kept for votes. */
   readonly isUrgent?: boolean
+  /** How many of the oldest segments are worth copying to gain one. Default: only those that are mostly dead. */
+  readonly reach?: number
   /** The offset in the last segment at which the next frame goes. */
   offset(): number
   /** How many bytes that segment can hold. */
@@ -57,7 +59,7 @@ export async function collect(log: QuietLog, waiting: number): Promise<Collected
     const current = segments.at(-1)
     if (current === undefined) return 'done'
     const end = positionAt(current.header, log.offset())
-    const plan = planCollection(groups, segments, end, segmentBytes, log.isUrgent)
+    const plan = planCollection(groups, segments, end, segmentBytes, log.reach)
     if (plan === undefined) return 'done'
     const isLast = await log.isLast()
     // A move of all frees a segment, so it may use the kept room: a segment that is all alive needs it. See ADR 47.

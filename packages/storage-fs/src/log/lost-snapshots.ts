@@ -46,6 +46,11 @@ export class LostSnapshots {
     return [...this.#damaged.values()]
   }
 
+  /** Whether the snapshot in force of a group is damaged. */
+  has(image: GroupImage): boolean {
+    return this.#damaged.has(image)
+  }
+
   /**
    * Takes back the loss of the snapshots that this start has found sound, so that each becomes the fallback of the
    * next. A start does not depend on it: without room it is left to a later one.

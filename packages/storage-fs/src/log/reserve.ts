@@ -9,6 +9,8 @@ import type { SpareSegments } from './spare-segments.ts'
 
 /** What a collection gains before entries continue: one for them, and one to keep. */
 const FREED_SEGMENTS = 2
+/** How many of the oldest segments a full disk moves at most to gain one: writes wait meanwhile. */
+const URGENT_SEGMENTS_MAX = 8
 
 /** Decides which entries may use the last segment. */
 export class Reserve {
@@ -22,7 +24,7 @@ export class Reserve {
     this.#context = context
     this.#spares = spares
     this.#log = log
-    this.#reclaimer = new Reclaimer({ ...log, isUrgent: true })
+    this.#reclaimer = new Reclaimer({ ...log, isUrgent: true, reach: URGENT_SEGMENTS_MAX })
   }
 
   /** Something was removed from the log. */

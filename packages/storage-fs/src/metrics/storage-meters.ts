@@ -8,6 +8,10 @@ const SPACE_INTERVAL_MS = 1000
 
 /** Measures one storage. */
 export class StorageMeters {
+  /** The free bytes at the last measurement. */
+  freeBytes: number = Number.POSITIVE_INFINITY
+  /** The free bytes that the host needs above the low-water mark. */
+  reservedBytes = 0
   readonly #fs: Fs
   readonly #directory: string
   readonly #context: StorageContext
@@ -25,6 +29,7 @@ export class StorageMeters {
   #timer: Timer | undefined
   #closed = false
   #low = false
+  #isUnmeasured = false
   #room = true
 
   constructor(from: {
@@ -120,20 +125,29 @@ export class StorageMeters {
     if (!enough) this.#measureSoon()
   }
 
-  /** Measures the free space. */
-  measureSpace(): void {
+  /**
+   * Measures the free space.
+   *
+   * @param retries - whether enough free space ends the refusal after a failed write, which a quota may have caused
+   */
+  measureSpace(retries = true): void {
     if (this.#closed) return
     try {
       const { freeBytes } = this.#fs.statfs(this.#directory)
+      this.freeBytes = freeBytes
+      this.#isUnmeasured = false
       this.#free.set(freeBytes)
       this.#measured(freeBytes)
-      const low = freeBytes < this.#lowWaterBytes
+      const low = freeBytes < this.#lowWaterBytes + this.reservedBytes
       if (low && !this.#low) this.#context.logger.warn({ freeBytes }, 'the disk is nearly full')
       this.#low = low
       // The next attempt to create a segment shows whether one fits.
-      if (!low) this.#room = true
+      if (!low && retries) this.#room = true
     } catch (error) {
-      this.#context.logger.warn({ error }, 'the free space cannot be measured')
+      if (!this.#isUnmeasured)
+        this.#context.logger.warn({ error }, 'the free space cannot be measured')
+      this.#isUnmeasured = true
+      this.freeBytes = Number.POSITIVE_INFINITY
     }
     // While writes are refused there is no sync that would cause a measurement.
     if (this.spaceLow) this.#measureSoon()

@@ -24,11 +24,11 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { build } from 'esbuild'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
-import { lockWithKernel } from '../src/lock/kernel-lock.ts'
-import { LOG_DIRECTORY } from '../src/format/layout.ts'
-import { lockFile } from '../src/lock/lock.ts'
-import type { LockSystem } from '../src/lock/lock.ts'
-import { lockWithSocket } from '../src/lock/socket-lock.ts'
+import { lockWithKernel } from '../../src/lock/kernel-lock.ts'
+import { LOG_DIRECTORY } from '../../src/format/layout.ts'
+import { lockFile } from '../../src/lock/lock.ts'
+import type { LockSystem } from '../../src/lock/lock.ts'
+import { lockWithSocket } from '../../src/lock/socket-lock.ts'
 
 const scratch = mkdtempSync(join(tmpdir(), 'quorate-lock-'))
 const program = join(scratch, 'locker.mjs')
