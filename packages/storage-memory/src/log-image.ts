@@ -5,6 +5,7 @@ import type {
   Entry,
   EntryRange,
   EpochRun,
+  IndexRange,
   LogIndex,
   SnapshotMeta,
   WriteBatch,
@@ -131,6 +132,14 @@ export class LogImage {
       run.push(entry)
     }
     return run
+  }
+
+  /** The bytes of the entries of a range that it holds. */
+  sizeOf({ first, last }: IndexRange): number {
+    let bytes = 0
+    for (let index = Math.max(first, this.#first); index <= Math.min(last, this.last); index++)
+      bytes += entryBytes(this.#entry(index))
+    return bytes
   }
 
   /** What a replica starts from. */

@@ -8,6 +8,7 @@ import type {
   EntryRange,
   GroupAlgorithm,
   GroupId,
+  IndexRange,
   LogStorage,
   SnapshotMeta,
   SnapshotWriter,
@@ -150,6 +151,10 @@ export class MemoryLog implements LogStorage {
     if (options.signal?.aborted === true) throw abortError(options.signal, 'the read')
     this.#home.admit({ type: 'read', group: this.id }, 0)
     return this.#visible.read(range)
+  }
+
+  sizeOf(range: IndexRange): number {
+    return this.#visible.sizeOf(range)
   }
 
   async snapshotWriter(target: SnapshotTarget): Promise<SnapshotWriter> {

@@ -6,6 +6,7 @@ import type { DiskShard } from '../disk/disk-shard.ts'
 import { openDiskShards } from '../disk/disk-shards.ts'
 import type { DiskShards, DiskShardsOptions } from '../disk/disk-shards.ts'
 import { encodeCommand } from '../machine/command.ts'
+import { snapshotBytes, writesValues } from '../machine/disk-use.ts'
 import type { HistoryLimits } from '../machine/history.ts'
 import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
 import type { ShardMachine, ShardMachineOptions } from '../machine/shard-machine.ts'
@@ -123,6 +124,8 @@ export class ShardReplicas {
       isNew: isSplitOff || rejoin,
       // The first range of a shard comes from the partitioner, and counts only when the shard is founded.
       snapshots: options.range === undefined ? snapshots : { ...snapshots, initial: true },
+      stateBytes: () => snapshotBytes(machine.info()),
+      mayGrow: writesValues,
     })
     onDisk?.onFailure(stopper(replica, machine))
     onDisk?.claim()

@@ -195,6 +195,8 @@ export async function managedPlacement(
       isNew: rejoin,
       // The first map comes from the partitioner, and counts only when the group is founded.
       snapshots: { ...snapshots, initial: true },
+      // The map is small, and adding a host is a remedy for full disks.
+      mayGrow: () => false,
     })
     return { replica, machine }
   }

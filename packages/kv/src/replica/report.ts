@@ -40,6 +40,8 @@ export interface HostReport {
   readonly votesInMap?: boolean | undefined
   /** How far its clock is ahead of the median of all hosts, in milliseconds, if known. */
   readonly clockOffsetMs?: number | undefined
+  /** Whether its disk is full or nearly full. */
+  readonly spaceLow?: boolean | undefined
 }
 
 /** The report of a host's replica of a shard. */
@@ -121,6 +123,7 @@ export function statusOf(parts: StatusParts): KvStatus {
       replicas: report?.replicas.length ?? 0,
       ...(report?.services === undefined ? {} : { services: report.services }),
       ...(report?.clockOffsetMs === undefined ? {} : { clockOffsetMs: report.clockOffsetMs }),
+      ...(report?.spaceLow === true && { spaceLow: true }),
     }
   })
   const map = mapStatus(parts)

@@ -345,7 +345,9 @@ export class Store {
     const address = this.#addresses.get(this.host.id)
     const services = this.services.size === 0 ? undefined : Object.fromEntries(this.services)
     const { votesInMap } = this.#administration
-    return { host: this.host.id, votesInMap, address, services, replicas, clockOffsetMs }
+    const spaceLow =
+      this.host.health().reasons.some(({ code }) => code === 'SPACE_LOW') || undefined
+    return { host: this.host.id, votesInMap, address, services, replicas, clockOffsetMs, spaceLow }
   }
 
   /** The status of the whole store, from all hosts that answer. */

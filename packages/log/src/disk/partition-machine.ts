@@ -15,7 +15,7 @@ import type { PartitionCommand, SavedState } from './partition-state.ts'
 import { PartitionState } from './partition-state.ts'
 import { SegmentWriter } from './segment-writer.ts'
 import type { Segment, Start } from './segments.ts'
-import { SegmentFiles } from './segments.ts'
+import { SegmentFiles, sizeOf } from './segments.ts'
 
 const MANIFEST = 'manifest'
 const SNAPSHOT_CHUNK_BYTES = 262_144
@@ -32,6 +32,11 @@ export interface View {
   readonly next: number
   readonly segments: readonly Segment[]
   scan(start: Start): AsyncGenerator<Batch>
+}
+
+/** Whether a command adds records. Retention and consumer groups continue while disk space is low. */
+export function isAppend(command: Uint8Array): boolean {
+  return unpack<PartitionCommand>(command).head.op === 'append'
 }
 
 export class PartitionMachine implements DurableStateMachine {
@@ -78,6 +83,9 @@ export class PartitionMachine implements DurableStateMachine {
   get appliedIndex(): number {
     return this.state.index
   }
+
+  /** The bytes of its segments. */
+  readonly recordBytes = (): number => sizeOf(this.#writer.segments)
 
   /** The error of a failed change. */
   get error(): unknown {

@@ -17,6 +17,8 @@ import { loadDocument, saveDocument } from '../disk/files.ts'
 import { nodeFiles } from '../disk/node-files.ts'
 import type { Log } from '../log.ts'
 import { Broker } from './broker.ts'
+import { unpack } from '../wire/message.ts'
+import type { CatalogCommand } from './catalog.ts'
 import { Catalog } from './catalog.ts'
 
 /** What a log is made of on one host. */
@@ -35,7 +37,7 @@ export interface LogOptions {
   readonly rejoin?: boolean | undefined
   /** The pause between rounds of retention and compaction, in milliseconds. Default 10,000. */
   readonly maintenanceMs?: number | undefined
-  /** When a partition is flushed and its consensus log truncated. Default: every 8 MiB or 10,000 entries, keeping 256. */
+  /** When a partition is flushed and its consensus log truncated. Default: every 8 MiB or 10,000 entries. */
   readonly snapshots?: Omit<SnapshotPolicy, 'initial'> | undefined
   /** Most bytes of unacknowledged appends of this object; at least 2,097,152. Default 33,554,432 (32 MiB). */
   readonly bufferBytes?: number | undefined
@@ -97,6 +99,7 @@ export async function createLogOn(
     stateMachine: catalog,
     members: rejoin || rejoined ? undefined : { voters: options.members },
     snapshots,
+    mayGrow: (command) => unpack<CatalogCommand>(command).head.op === 'createTopic',
   })
   const broker = new Broker({
     host,
@@ -143,7 +146,10 @@ function snapshotPolicy(given: SnapshotPolicy): SnapshotPolicy {
   return {
     everyBytes: checkInteger('everyBytes', given.everyBytes ?? 8_388_608, 1),
     everyEntries: checkInteger('everyEntries', given.everyEntries ?? 10_000, 1),
-    keepEntries: checkInteger('keepEntries', given.keepEntries ?? 256, 0),
+    keepEntries:
+      given.keepEntries === undefined
+        ? undefined
+        : checkInteger('keepEntries', given.keepEntries, 0),
   }
 }
 

@@ -3,7 +3,7 @@ import type { ConsensusFactory, Replica } from '@quorate/core'
 import { isQuorateError, QuorateError } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import type { Files } from '../disk/files.ts'
-import { PartitionMachine } from '../disk/partition-machine.ts'
+import { isAppend, PartitionMachine } from '../disk/partition-machine.ts'
 import type { Topic } from '../log.ts'
 import { sleep } from '../tasks.ts'
 import { pack } from '../wire/message.ts'
@@ -157,6 +157,8 @@ export class Partitions {
         members,
         isNew: founds,
         snapshots,
+        stateBytes: machine.recordBytes,
+        mayGrow: isAppend,
       })
       this.#running.set(key, new Partition(host.clock, topic, replica, machine))
     } catch (error) {

@@ -95,6 +95,8 @@ const REPLICA_OPTIONS: readonly (keyof ReplicaOptions)[] = [
   'members',
   'isNew',
   'snapshots',
+  'stateBytes',
+  'mayGrow',
 ]
 const TICK_GRID_MS = 10
 /** What each step of closing gets even where those before it used up the time. */
@@ -298,6 +300,10 @@ class RunningHost implements Host {
     rejectUnknownOptions(options, REPLICA_OPTIONS, 'createReplica')
     this.#checkOpen()
     requirePart('the consensus of createReplica', options.consensus, ['create'], 'raft()')
+    for (const name of ['stateBytes', 'mayGrow'] as const) {
+      if (options[name] !== undefined && typeof options[name] !== 'function')
+        throw new Failure('INVALID_OPTIONS', `createReplica: ${name} must be a function`)
+    }
     const group = checkId(options.group, "a group's id")
     if (this.#options.rejoin && options.members && options.isNew !== true) {
       throw new Failure(

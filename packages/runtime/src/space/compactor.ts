@@ -150,7 +150,11 @@ export class Compactor {
     const { spaceLow } = this.#context.storage
     if (group.isDue) return true
     if (group.isDonor && !spaceLow) return false
-    const toleratedBytes = group.costBytes / (spaceLow ? 32 : 2) + this.#garbageBytesMin
+    // Commands that are still accepted must not use up the space below the low-water mark.
+    const gainBytesMin = spaceLow
+      ? Math.min(group.costBytes / 32, this.#shareBytes / 4)
+      : group.costBytes / 2
+    const toleratedBytes = gainBytesMin + this.#garbageBytesMin
     return group.garbageBeyond(toleratedBytes + group.fallbackBytes) > 0 && !group.isCompacted
   }
 

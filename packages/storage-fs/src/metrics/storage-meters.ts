@@ -20,6 +20,8 @@ export class StorageMeters {
   readonly #batch: Histogram
   readonly #bytes: Counter
   readonly #free: Gauge
+  readonly #total: Gauge
+  readonly #lowWater: Gauge
   readonly #ballast: Gauge
   readonly #scrubbed: Counter
   readonly #damage: Counter
@@ -56,6 +58,11 @@ export class StorageMeters {
     )
     this.#bytes = metrics.counter('quorate_storage_written_bytes_total', 'Bytes written to the log')
     this.#free = metrics.gauge('quorate_storage_free_bytes', 'Free bytes of the file system')
+    this.#total = metrics.gauge('quorate_storage_capacity_bytes', 'Size of the file system')
+    this.#lowWater = metrics.gauge(
+      'quorate_storage_low_water_bytes',
+      'Free bytes below which writes that add data are refused',
+    )
     this.#ballast = metrics.gauge(
       'quorate_storage_ballast_bytes',
       'Bytes kept in reserve for a full disk',
@@ -133,10 +140,12 @@ export class StorageMeters {
   measureSpace(retries = true): void {
     if (this.#closed) return
     try {
-      const { freeBytes } = this.#fs.statfs(this.#directory)
+      const { freeBytes, totalBytes } = this.#fs.statfs(this.#directory)
       this.freeBytes = freeBytes
       this.#isUnmeasured = false
       this.#free.set(freeBytes)
+      this.#total.set(totalBytes)
+      this.#lowWater.set(this.#lowWaterBytes + this.reservedBytes)
       this.#measured(freeBytes)
       const low = freeBytes < this.#lowWaterBytes + this.reservedBytes
       if (low && !this.#low) this.#context.logger.warn({ freeBytes }, 'the disk is nearly full')

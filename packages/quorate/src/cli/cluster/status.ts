@@ -14,13 +14,15 @@ export function addStatus(program: Command): void {
   withClient(
     program
       .command('status')
-      .description('show hosts and shards; exit code 6 if a shard has no leader or no quorum'),
+      .description(
+        'show hosts and shards; exit code 6 if a shard has no leader, no quorum or no disk space',
+      ),
   ).action(async (options: ClientOptions) => {
     const status = await withConnection(options, (client) =>
       client.status({ timeoutMs: options.timeout }),
     )
     printResult(options, status, () => statusText(status))
-    const missing = missingLeaders(status) ?? missingQuorums(status)
+    const missing = missingLeaders(status) ?? missingQuorums(status) ?? missingSpace(status)
     if (missing !== undefined) throw new CommandEnd('unavailable', missing)
   })
 }
@@ -35,8 +37,20 @@ export function missingLeaders({ hosts, shards }: KvStatus): string | undefined 
     : `no leader is known of ${count} of ${shards.length} shards: ${silent.join(', ')} did not answer`
 }
 
-function standing({ reachable, suspect }: KvStatus['hosts'][number]): string {
-  if (reachable) return 'up'
+/** How many shards have no quorum of hosts with disk space; `undefined` if all have one. */
+function missingSpace({ hosts, shards }: KvStatus): string | undefined {
+  const low = hosts.filter(({ spaceLow }) => spaceLow).map(({ id }) => id)
+  const hasSpace = (voter: string): boolean =>
+    hosts.some(({ id, reachable, spaceLow }) => id === voter && reachable && spaceLow !== true)
+  const refusing = shards
+    .map(votersOf)
+    .filter((voters) => 2 * voters.filter(hasSpace).length <= voters.length)
+  if (low.length === 0 || refusing.length === 0) return undefined
+  return `${refusing.length} of ${shards.length} shards refuse puts: disk space is low on ${low.join(', ')}; delete data or enlarge the volumes`
+}
+
+function standing({ reachable, suspect, spaceLow }: KvStatus['hosts'][number]): string {
+  if (reachable) return spaceLow === true ? 'up, disk space low' : 'up'
   return suspect ? 'suspect: does not answer' : 'does not answer'
 }
 
