@@ -1,0 +1,42 @@
+// Three processes with default settings, each on a small volume of its own.
+import { expect, test, vi } from 'vitest'
+import { fillCycles } from '../support/fill-cycles.ts'
+import { processCluster } from '../support/processes.ts'
+import { mountVolume, usedMebibytes } from '../support/volumes.ts'
+
+const MIB = 2 ** 20
+const VOLUME_MIB = 304
+const ids = ['a', 'b', 'c']
+
+test.for(['memory'])(
+  'a cluster with state in %s recovers three times from full volumes and SIGKILL',
+  async (state, context) => {
+    const volumes = ids.map(() => mountVolume(context, VOLUME_MIB))
+    const cluster = await processCluster({ ids, consensus: 'raft', shards: 16 })
+    context.onTestFinished(() => cluster.remove())
+    const used = (): number => Math.max(...volumes.map(usedMebibytes))
+    const filled = await fillCycles(cluster, {
+      ids,
+      start: (id) => cluster.start(id, ['--data', volumes[ids.indexOf(id)] as string]),
+      valueBytes: 200_000,
+      writers: 8,
+      async isFull(client, liveBytes) {
+        const { hosts } = await client.status()
+        // Earlier refusals end by themselves, with a compaction.
+        if (liveBytes < 32 * MIB || hosts.filter(({ spaceLow }) => spaceLow).length < 2)
+          return false
+        const { code, out, err } = await cluster.run('status')
+        if (code === 0) return false
+        expect(out).toContain('up, disk space low')
+        return code === 6 && err.includes('delete data or enlarge the volumes')
+      },
+      async emptied() {
+        await vi.waitFor(() => expect(used()).toBeLessThan(VOLUME_MIB - 128), 240_000)
+      },
+    })
+    const live = filled.map((bytes) => Math.round(bytes / MIB)).join(', ')
+    await context.annotate(
+      `${state}: volumes of ${VOLUME_MIB} MiB were full with ${live} MiB of values`,
+    )
+  },
+)
