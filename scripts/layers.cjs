@@ -3,7 +3,17 @@
 
 /** The rows of each package's `src`, top first. `*.ts` stands for the files of `src` that no other row names. */
 const layers = {
-  runtime: ['index.ts', 'host', 'replica', 'lanes', 'snapshot', 'rpc', 'api metrics', 'time'],
+  runtime: [
+    'index.ts',
+    'host',
+    'replica',
+    'space',
+    'lanes',
+    'snapshot',
+    'rpc',
+    'api metrics',
+    'time',
+  ],
   'storage-fs': [
     '*.ts',
     'repair scrub',

@@ -71,7 +71,7 @@ it('refuses appends with NO_SPACE while space is low, but applies retention and 
   const spaceLow = vi.spyOn(storage, 'spaceLow', 'get').mockReturnValue(true)
   await expect(append()).rejects.toMatchObject({ code: 'NO_SPACE' })
   await log.changeTopic('t', { retention: { bytes: 1_024 } })
-  await vi.waitUntil(async () => (await log.offsets('t', 0)).first === 4, CALL.timeoutMs)
+  await vi.waitUntil(async () => (await log.offsets('t'))[0]?.first === 4, CALL.timeoutMs)
   spaceLow.mockReturnValue(false)
   await append()
   spaceLow.mockReturnValue(true)

@@ -150,6 +150,8 @@ export class Compactor {
     const { spaceLow } = this.#context.storage
     if (group.isDue) return true
     if (group.isDonor && !spaceLow) return false
+    // A durable state machine frees the space of deleted data when it flushes.
+    if (group.isDurable && spaceLow) return !group.isCompacted
     // Commands that are still accepted must not use up the space below the low-water mark.
     const gainBytesMin = spaceLow
       ? Math.min(group.costBytes / 32, this.#shareBytes / 4)

@@ -23,10 +23,13 @@ export interface PeerSpaceContext {
 
 /** The refusal of a command that may grow the state. `details.quorum`: another leader would refuse it too. */
 export function lowOnSpace(hosts: readonly NodeId[], quorum: boolean): QuorateError {
-  const disks = hosts.map((host) => `host ${host}`).join(' and ')
+  const disks =
+    hosts.length === 1
+      ? `disk of host ${hosts.join()} is`
+      : `disks of hosts ${hosts.join(', ')} are`
   return new QuorateError(
     'NO_SPACE',
-    `the disk of ${disks} is full or nearly so; free space by deleting data or enlarging the volume, and writes resume automatically`,
+    `the ${disks} full or nearly so; free space by deleting data or enlarging the volume, and writes resume automatically`,
     { details: { hosts, quorum } },
   )
 }

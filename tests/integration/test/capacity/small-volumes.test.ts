@@ -8,7 +8,7 @@ const MIB = 2 ** 20
 const VOLUME_MIB = 304
 const ids = ['a', 'b', 'c']
 
-test.for(['memory'])(
+test.for(['memory', 'disk'])(
   'a cluster with state in %s recovers three times from full volumes and SIGKILL',
   async (state, context) => {
     const volumes = ids.map(() => mountVolume(context, VOLUME_MIB))
@@ -17,7 +17,8 @@ test.for(['memory'])(
     const used = (): number => Math.max(...volumes.map(usedMebibytes))
     const filled = await fillCycles(cluster, {
       ids,
-      start: (id) => cluster.start(id, ['--data', volumes[ids.indexOf(id)] as string]),
+      start: (id) =>
+        cluster.start(id, ['--state', state, '--data', volumes[ids.indexOf(id)] as string]),
       valueBytes: 200_000,
       writers: 8,
       async isFull(client, liveBytes) {
