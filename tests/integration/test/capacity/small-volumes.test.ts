@@ -8,18 +8,22 @@ const MIB = 2 ** 20
 const VOLUME_MIB = 304
 const ids = ['a', 'b', 'c']
 
-test.for(['memory', 'disk'])(
-  'a cluster with state in %s recovers three times from full volumes and SIGKILL',
-  async (state, context) => {
+test.for([
+  { state: 'memory', shards: 16, valueBytes: 200_000 },
+  // Each shard keeps 4 MiB of watch history on disk. Larger values would bypass the database.
+  { state: 'disk', shards: 2, valueBytes: 30_000 },
+])(
+  'a cluster with state in $state recovers three times from full volumes and SIGKILL',
+  async ({ state, shards, valueBytes }, context) => {
     const volumes = ids.map(() => mountVolume(context, VOLUME_MIB))
-    const cluster = await processCluster({ ids, consensus: 'raft', shards: 16 })
+    const cluster = await processCluster({ ids, consensus: 'raft', shards })
     context.onTestFinished(() => cluster.remove())
     const used = (): number => Math.max(...volumes.map(usedMebibytes))
     const filled = await fillCycles(cluster, {
       ids,
       start: (id) =>
         cluster.start(id, ['--state', state, '--data', volumes[ids.indexOf(id)] as string]),
-      valueBytes: 200_000,
+      valueBytes,
       writers: 8,
       async isFull(client, liveBytes) {
         const { hosts } = await client.status()
