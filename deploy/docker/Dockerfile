@@ -2,7 +2,7 @@
 FROM node:22-slim AS install
 WORKDIR /app
 COPY packed/quorate.tgz .
-RUN npm install --omit=dev --omit=optional --ignore-scripts ./quorate.tgz && rm quorate.tgz && mkdir /data
+RUN npm install --omit=dev --ignore-scripts ./quorate.tgz && rm quorate.tgz && mkdir /data
 
 FROM gcr.io/distroless/nodejs22-debian12:nonroot
 COPY --from=install /app /app

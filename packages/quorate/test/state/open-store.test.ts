@@ -1,8 +1,17 @@
 // The option `state`: switching in both directions, operator mistakes, and disk space.
-import { existsSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs'
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { memoryStorage } from '@quorate/storage-memory'
+import { ClassicLevel } from 'classic-level'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import type { Store, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
@@ -131,4 +140,16 @@ test.each([
 ])('invalid options are refused before anything is written: %#', async (options, message) => {
   await expect(start(options as StoreOptions)).rejects.toThrow(message)
   expect(readdirSync(data)).toEqual([])
+})
+
+test("a program's own database is used once it is moved into the host's directory", async () => {
+  const database = new ClassicLevel(join(data, 'own'))
+  const first = await start({ kv: { snapshots, database } })
+  for (let at = 0; at < 20; at++) await first.kv.put(`key ${at}`, new Uint8Array(40_000), patient)
+  await first.close()
+  await database.close()
+  mkdirSync(join(data, 'a', 'state'))
+  renameSync(database.location, join(data, 'a', 'state', 'keys'))
+  const { kv } = await start({ state: 'disk' })
+  expect((await kv.get('key 0', patient))?.value).toHaveLength(40_000)
 })
