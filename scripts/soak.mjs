@@ -10,8 +10,8 @@ import { commandOf, parseBudget, soakJobs } from './soak-jobs.mjs'
 
 /** The part of the budget that mutants get, unless paths are given. */
 const MUTANT_SHARE = 0.1
-/** No sweep uses more seeds, so rounds do not overlap. */
-const SEEDS_PER_ROUND = 10_000
+/** No sweep uses more seeds, so rounds do not overlap. A prime, so that strided sweeps get every offset. */
+const SEEDS_PER_ROUND = 10_007
 /** A job that takes longer hangs, and fails. */
 const JOB_SECONDS_MAX = 1_800
 

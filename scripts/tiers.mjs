@@ -130,6 +130,7 @@ export const sampleSizes = {
 
 /** The seeds of single suites, which `SOAK_SEED` sets together. */
 export const seedVariables = [
+  'BLOBS_SEED',
   'FAILING_SEED',
   'KEPT_FIRST_SEED',
   'KV_SEED',

@@ -11,7 +11,8 @@ import { settingsOf } from './sweep.ts'
 const timing = { electionTimeoutMs: 300, heartbeatIntervalMs: 50 }
 
 it.each(['raft', 'paxos'] as const)('a slow link moves no leader (%s)', async (name) => {
-  for (let seed = 1; seed <= Number(process.env.SIM_SEEDS ?? 2); seed++) {
+  const first = Number(process.env.SIM_FIRST_SEED ?? 1)
+  for (let seed = first; seed < first + Number(process.env.SIM_SEEDS ?? 2); seed++) {
     const random = createRandom(seed).fork('slow links')
     // Commands have a few bytes here, so this is what 1 Mbit/s is to values of 1 MB.
     const slow = { bytesPerSecond: 10 + random.below(30), forMs: 3_000 + random.below(1_000) }

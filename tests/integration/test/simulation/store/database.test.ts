@@ -15,8 +15,8 @@ describe.each(['raft', 'paxos'] as const)('the store over %s in databases', (nam
       const result = await kvSweep(name, layout, SCHEDULES, storages.fs, true)
       for (const failure of result.failures) console.error(failure)
       expect(result.failures).toEqual([])
-      if (result.schedules < SCHEDULES) return
       expect(result.decided).toBeGreaterThanOrEqual(result.schedules * 0.8)
+      if (result.schedules < SCHEDULES) return
       for (const kind of ['crash', 'moved']) expect(result.happened).toHaveProperty([kind])
     },
   )

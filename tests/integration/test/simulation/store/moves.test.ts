@@ -7,6 +7,7 @@ import { pointsOf, runPlan, scenarios } from './points.ts'
 import type { CrashPoint } from './points.ts'
 
 const STRIDE = Number(process.env.SIM_KV_POINTS ?? 12)
+const OFFSET = Number(process.env.SOAK_SEED ?? 0)
 const HOSTS = ['h1', 'h2', 'h3', 'h4']
 /** One point to visit again: `event/moment/host`. */
 const ONLY = process.env.SIM_KV_POINT
@@ -27,7 +28,9 @@ describe.each<AlgorithmName>(['raft', 'paxos'])('over %s', (algorithm) => {
       for (const step of scenario.ends === undefined ? moves : hands) expect(steps).toContain(step)
       const all = pointsOf(clean.events.length, HOSTS)
       const visited = all.filter((point, at) =>
-        ONLY === undefined ? at % STRIDE === all.length % STRIDE : nameOf(point) === ONLY,
+        ONLY === undefined
+          ? at % STRIDE === (all.length + OFFSET) % STRIDE
+          : nameOf(point) === ONLY,
       )
       let crashed = 0
       const failures: string[] = []
