@@ -33,6 +33,7 @@ export const longTests = [
   'packages/kv/test/disk/store.test.ts',
   'packages/quorate/test/state/open-store.test.ts',
   'packages/kv/test/embedded/faults.test.ts',
+  'packages/kv/test/identity/lifecycle.test.ts',
   'packages/kv/test/locks/semaphore.test.ts',
   'packages/kv/test/machine/snapshot.test.ts',
   'packages/kv/test/operations/get-many.test.ts',
