@@ -32,6 +32,21 @@ test('a host that comes back with another storage is refused until it is named a
   await wiped.inbox.until('a reachable')
 })
 
+test.each([
+  ['is reported', 'the secret of this cluster', ['kv'], /no peer/, ['b: kv']],
+  ['is not reported without shared stores', 'the secret of this cluster', [], /no peer/, []],
+  ['is not reported without the secret', 'the secret of another cluster', ['kv'], /no secret/, []],
+])('an unknown host is refused, and %s', async (_, secret, stores, refusal, expected) => {
+  const a = await host('a', { secret: 'the secret of this cluster' })
+  const reported = new Set<string>()
+  const onUnknownPeer = (peer: string, names: string[]): void =>
+    void reported.add(`${peer}: ${names.join()}`)
+  Object.assign(a.inbox, { onUnknownPeer })
+  const b = await host('b', { peers: { a: a.url }, secret }, { sharedWith: () => stores })
+  await b.log.until(mentions(refusal))
+  expect([[...reported], a.inbox.lines]).toEqual([expected, []])
+})
+
 test('a host that is named anew while it is connected is still refused with another storage', async () => {
   const a = await host('a', { peers: { b: '' } })
   const b = await host('b', { peers: { a: a.url }, ...quick }, { store: 'first', epoch: 3 })

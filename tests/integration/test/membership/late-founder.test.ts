@@ -11,17 +11,22 @@ import { pass } from '../../../../packages/kv/test/support/turns.ts'
 const members = ['a', 'b', 'c', 'd', 'e']
 const table = (replicas: number): Partitioner => rangeTable({ members, splits: [], replicas })
 /** In the order in which a higher `replicas` adds them. */
-const [one, two, three, four] = table(4).owners(0) as [NodeId, NodeId, NodeId, NodeId]
+const [one, two, three, four, five] = table(5).owners(0) as [NodeId, NodeId, NodeId, NodeId, NodeId]
 
 const votersAt = (kv: Kv): readonly NodeId[] | undefined =>
   kv.replica(0)?.consensus().membership.voters
 
-type Start = (id: NodeId, replicas: number) => Promise<Kv>
+/** An empty host needs responses from a majority: `witnesses` hold no replica, and run only until it has them. */
+type Start = (id: NodeId, replicas: number, witnesses?: readonly NodeId[]) => Promise<Kv>
 
 /** Starts the host of the map and a late voter, with more replicas than before. The shard needs both. */
-async function expectLateVote(still: StillHosts, start: Start): Promise<void> {
+async function expectLateVote(
+  still: StillHosts,
+  start: Start,
+  witnesses = [four, five],
+): Promise<void> {
   await start(one, 5)
-  const kv = await start(three, 5)
+  const kv = await start(three, 5, witnesses)
   await pass(still.clock, 10_000, 100)
   expect((await still.run(kv.get('a')))?.text()).toBe('value')
   await still.run(kv.put('a', 'next'))
@@ -40,23 +45,31 @@ describe.each([
   } {
     const still = new StillHosts(...members)
     const managed = { mapHosts: [mapHost], replaceAfterMs }
-    return {
-      still,
-      start: (id, replicas) =>
-        still.store(id, { consensus: algorithm(), partitioner: table(replicas), managed }),
+    const start: Start = async (id, replicas, witnesses = []) => {
+      const others: Kv[] = []
+      for (const witness of witnesses) others.push(await start(witness, replicas))
+      const kv = await still.store(id, {
+        consensus: algorithm(),
+        partitioner: table(replicas),
+        managed,
+      })
+      if (others.length > 0) await still.run(kv.identity.decided)
+      for (const other of others) await still.run(other.close())
+      return kv
     }
+    return { still, start }
   }
 
   test('founds no second group', async () => {
     const { still, start } = hosts(two)
     const early = await start(two, 3)
-    const stores = [early, await start(three, 3)]
+    const stores = [early, await start(three, 3, [four, five])]
     await still.run(early.put('key', 'value'))
     await pass(still.clock, 3_000, 100)
     for (const store of stores) await still.run(store.close())
     await start(two, 1)
     const other = await start(three, 1)
-    const kv = await start(one, 1)
+    const kv = await start(one, 1, [four, five])
     await pass(still.clock, 8_000, 100)
     expect((await still.run(kv.get('key')))?.text()).toBe('value')
     expect(votersAt(kv)).toEqual([one, two, three].toSorted())
@@ -68,11 +81,11 @@ describe.each([
   test('begins a shard that needs its vote', async () => {
     const { still, start } = hosts(one)
     // One of two voters elects no leader, so a host that joins would never be admitted.
-    const early = await start(one, 2)
+    const early = await start(one, 2, [four, five])
     await pass(still.clock, 4_000, 100)
     await still.run(early.close())
     await start(one, 3)
-    const kv = await start(two, 3)
+    const kv = await start(two, 3, [four, five])
     await pass(still.clock, 8_000, 100)
     await still.run(kv.put('key', 'value'))
     expect(votersAt(kv)).toEqual([one, two].toSorted())
@@ -81,7 +94,7 @@ describe.each([
   test('votes in a shard that has been split, while another voter is down', async () => {
     const { still, start } = hosts(one)
     const early = await start(one, 3)
-    const stores = [early, await start(two, 3)]
+    const stores = [early, await start(two, 3, [four, five])]
     await still.run(early.put('a', 'value'))
     await still.run(early.admin.split('m'))
     await pass(still.clock, 6_000, 100)
@@ -95,7 +108,7 @@ describe.each([
     // An abandonment needs the features of all hosts. Without the map, the late one founds nothing.
     const late = await start(three, 3)
     for (const id of members) if (id !== one && id !== three) stores.push(await start(id, 3))
-    await pass(still.clock, 1_000, 100)
+    await pass(still.clock, 4_000, 100)
     await still.run(late.close())
     const early = await start(one, 3)
     await still.run(early.admin.pause())
@@ -107,7 +120,7 @@ describe.each([
     await pass(still.clock, 20_000, 100)
     expect((await still.run(early.admin.placement())).shards[0]?.epoch).toBe(3)
     for (const store of [early, ...stores]) await still.run(store.close())
-    await expectLateVote(still, start)
+    await expectLateVote(still, start, [])
   })
 
   test('votes in a shard that has been moved, while another voter is down', async () => {
@@ -121,6 +134,6 @@ describe.each([
     const [moved] = (await still.run(early.admin.placement())).shards
     expect(moved).toMatchObject({ epoch: 2, firstVoters: [one, two, three].toSorted() })
     for (const store of stores) await still.run(store.close())
-    await expectLateVote(still, start)
+    await expectLateVote(still, start, [two, five])
   })
 })
