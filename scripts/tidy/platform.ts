@@ -40,10 +40,11 @@ const promises: ReadonlySet<string> = new Set([
   'AsyncGenerator',
   'queueMicrotask',
 ])
-/** The two places that wrap the platform's time and randomness. */
+/** The places that wrap the platform's time, randomness and memory limits. */
 const wrappers: ReadonlySet<string> = new Set([
   'packages/core/src/clock.ts',
   'packages/core/src/random.ts',
+  'packages/kv/src/embedded/memory-limits.ts',
 ])
 /** Files of a package for Node that a browser bundles too. */
 const browserSide = /^packages\/transport-ws\/src\/browser[a-z-]*\.ts$/

@@ -49,6 +49,8 @@ import { isRanged } from './routing/fingerprint.ts'
 import { StartingAdministration } from './replica/administration.ts'
 import type { Administration } from './replica/administration.ts'
 import { shownShard } from './operations/operations.ts'
+import { defaultQuotaBytes, memoryLimits } from './embedded/memory-limits.ts'
+import { QUOTA_BYTES_MIN } from './replica/quota.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
 import { Store, shardsOf } from './replica/store.ts'
 import { checkOptionNames } from './options.ts'
@@ -112,6 +114,13 @@ export interface KvOptions {
    * needed. Refused if the keys exceed the quota. Default `false`.
    */
   readonly leaveDatabase?: boolean | undefined
+  /**
+   * The most data on this host, in bytes: the keys and values of its replicas, plus 64 for each key. At the quota,
+   * writes that add data to its shards fail with `NO_SPACE`. At least 1,048,576, or `Infinity` for no quota; hosts
+   * may differ. Default: a third of the heap limit or of the container's memory above 256 MiB, whichever is less;
+   * no quota with a `database` or in a browser.
+   */
+  readonly quotaBytes?: number | undefined
 }
 
 /** A store, as it is embedded in a host. */
@@ -153,6 +162,7 @@ const OPTIONS: OptionNames<KvOptions> = {
   database: true,
   databaseCacheBytes: true,
   leaveDatabase: true,
+  quotaBytes: true,
 }
 const SNAPSHOTS: OptionNames<SnapshotPolicy> = {
   everyBytes: true,
@@ -209,6 +219,7 @@ export async function createKv(options: KvOptions): Promise<Kv> {
     partitioner,
     version,
     suspectAfterMs,
+    quotaBytes: quotaOf(options),
     unlistedHosts: () => managed?.unlistedHosts() ?? [],
     rejects: (peer) => identity.rejects(peer),
     administration,
@@ -297,6 +308,14 @@ function checkDatabase({ database, databaseCacheBytes: bytes }: KvOptions): void
   }
   if (bytes === undefined || (database !== undefined && bytes >= 0)) return
   const message = `databaseCacheBytes is a number from 0 and needs a database, got ${String(bytes)}`
+  throw new QuorateError('INVALID_OPTIONS', message)
+}
+
+function quotaOf({ quotaBytes, database }: KvOptions): number {
+  if (quotaBytes === undefined)
+    return database === undefined ? defaultQuotaBytes(memoryLimits()) : Infinity
+  if (typeof quotaBytes === 'number' && quotaBytes >= QUOTA_BYTES_MIN) return quotaBytes
+  const message = `quotaBytes must be a number of at least ${QUOTA_BYTES_MIN}, or Infinity for no quota, got ${String(quotaBytes)}`
   throw new QuorateError('INVALID_OPTIONS', message)
 }
 

@@ -42,6 +42,8 @@ export function startStore(
   rejoin = false,
 ): Promise<Kv> {
   return createKv({
+    // The default depends on the machine, and a seed must replay anywhere.
+    quotaBytes: Infinity,
     host,
     consensus: traffic.follow(host.id, { raft, paxos, synod: synodLog }[settings.consensus]()),
     partitioner: partitionerOf(settings),

@@ -1,5 +1,5 @@
 // Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import type { DiskShard } from '../disk/disk-shard.ts'
@@ -14,6 +14,10 @@ import { HostMark } from '../placement/host-mark.ts'
 import { initialShardMap } from '../placement/map/initial-map.ts'
 import { shardsOf } from '../replica/store.ts'
 import type { PlacedShard, Store } from '../replica/store.ts'
+import { logWindowBytes, memoryLimits } from './memory-limits.ts'
+
+/** A store of ranges may start with a single range, and splits it as it grows. */
+const RANGES_EXPECTED = 16
 
 /** The options of a store that concern its replicas. */
 export interface ShardReplicasOptions extends DiskShardsOptions {
@@ -28,12 +32,19 @@ export class ShardReplicas {
   readonly #store: Store
   readonly #options: ShardReplicasOptions
   readonly #first: readonly PlacedShard[]
+  readonly #logWindowBytes: number | undefined
   #disk: DiskShards | undefined
 
   constructor(store: Store, options: ShardReplicasOptions) {
     this.#store = store
     this.#options = options
     this.#first = shardsOf(store.partitioner)
+    // A limit that the caller has chosen applies to each shard, as it does to other groups.
+    const isDefault = store.host.limits.logWindowBytesMax === defaultLimits.logWindowBytesMax
+    const shards = store.routes.ranged
+      ? Math.max(RANGES_EXPECTED, this.#first.length)
+      : this.#first.length
+    this.#logWindowBytes = isDefault ? logWindowBytes(memoryLimits(), shards) : undefined
   }
 
   /** Opens the database, where there is one. */
@@ -119,6 +130,7 @@ export class ShardReplicas {
       group: store.group(shard),
       consensus,
       stateMachine: onDisk?.durable() ?? machine,
+      logWindowBytesMax: this.#logWindowBytes,
       members: members && { voters: members },
       // A host that rejoins is given members only where it cannot have been one, and so is any host after a split.
       isNew: isSplitOff || rejoin,

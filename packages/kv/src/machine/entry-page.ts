@@ -8,6 +8,8 @@ import type { Stored } from './stored.ts'
 export const PAGE_BYTES = 12_288
 
 const KEY_AT = 2
+const SLOT_BYTES = 2
+const FIRST_SLOT = PAGE_BYTES / SLOT_BYTES - 1
 
 /** The bytes that an entry takes in a page. */
 function recordBytes(key: RawKey, { value, version, expiresMs }: Stored): number {
@@ -21,8 +23,9 @@ export class EntryPage {
   /** The greatest key that belongs in this page. */
   bound: RawKey
   readonly #bytes = new Uint8Array(PAGE_BYTES)
-  /** Where each record starts, followed by the end of the last record. */
-  #offsets: number[] = [0]
+  /** From the end of the buffer downward: where each record starts, then where the last record ends. */
+  readonly #offsets = new Uint16Array(this.#bytes.buffer)
+  #count = 0
 
   constructor(generation: number, bound: RawKey) {
     this.generation = generation
@@ -31,22 +34,22 @@ export class EntryPage {
 
   /** The number of records. */
   get count(): number {
-    return this.#offsets.length - 1
+    return this.#count
   }
 
   get usedBytes(): number {
-    return this.offset(this.count)
+    return this.bytesBefore(this.#count) + SLOT_BYTES
   }
 
-  /** The bytes of all records before a slot. */
-  offset(slot: number): number {
-    return this.#offsets[slot] as number
+  /** The bytes that the records before a slot take, with their offsets. */
+  bytesBefore(slot: number): number {
+    return this.#offset(slot) + slot * SLOT_BYTES
   }
 
   copy(generation: number): EntryPage {
     const copy = new EntryPage(generation, this.bound)
     copy.#bytes.set(this.#bytes)
-    copy.#offsets = this.#offsets.slice()
+    copy.#count = this.#count
     return copy
   }
 
@@ -58,7 +61,7 @@ export class EntryPage {
     let [lowShared, highShared] = [0, 0]
     while (low < high) {
       const slot = (low + high) >>> 1
-      const start = this.offset(slot) + KEY_AT
+      const start = this.#offset(slot) + KEY_AT
       const length = this.#keyEnd(slot) - start
       const end = Math.min(length, key.length)
       let at = Math.min(lowShared, highShared)
@@ -84,7 +87,7 @@ export class EntryPage {
   }
 
   key(slot: number): RawKey {
-    return rawKey(this.#bytes.subarray(this.offset(slot) + KEY_AT, this.#keyEnd(slot)))
+    return rawKey(this.#bytes.subarray(this.#offset(slot) + KEY_AT, this.#keyEnd(slot)))
   }
 
   /** The entry in a slot. Its value is a view, valid until the page changes. */
@@ -94,17 +97,17 @@ export class EntryPage {
     at += varintBytes(version)
     const expiresMs = readVarint(this.#bytes, at)
     at += varintBytes(expiresMs)
-    return { value: this.#bytes.subarray(at, this.offset(slot + 1)), version, expiresMs }
+    return { value: this.#bytes.subarray(at, this.#offset(slot + 1)), version, expiresMs }
   }
 
   /** Inserts or replaces a record at a result of {@link find}. Returns `false`, and changes nothing, if it does not fit. */
   write(found: number, key: RawKey, stored: Stored): boolean {
     const slot = found < 0 ? ~found : found
-    let at = this.offset(slot)
-    const growth = recordBytes(key, stored) - (found < 0 ? 0 : this.offset(slot + 1) - at)
-    if (this.usedBytes + growth > PAGE_BYTES) return false
-    if (found < 0) this.#offsets.splice(slot, 0, at)
-    this.#shift(slot + 1, growth)
+    let at = this.#offset(slot)
+    const growth = recordBytes(key, stored) - (found < 0 ? 0 : this.#offset(slot + 1) - at)
+    if (this.usedBytes + growth + SLOT_BYTES > PAGE_BYTES) return false
+    if (found < 0) this.#shift(slot, 1, growth)
+    else if (growth !== 0) this.#shift(slot + 1, 0, growth)
     const bytes = this.#bytes
     bytes[at++] = key.length
     bytes[at++] = key.length >>> 8
@@ -117,31 +120,42 @@ export class EntryPage {
 
   /** Removes the records from `start` up to, but excluding, `end`. */
   remove(start: number, end: number): void {
-    this.#shift(end, this.offset(start) - this.offset(end))
-    this.#offsets.splice(start, end - start)
+    this.#shift(end, start - end, this.#offset(start) - this.#offset(end))
   }
 
   /** Moves the records from `start` up to `end` to a slot of another page, which must have room for them. */
   moveTo(target: EntryPage, slot: number, start: number, end: number): void {
-    const [from, to] = [this.offset(start), target.offset(slot)]
-    const records = this.#bytes.subarray(from, this.offset(end))
-    const offsets = this.#offsets.slice(start, end).map((offset) => offset - from + to)
-    target.#shift(slot, records.length)
+    const [from, to] = [this.#offset(start), target.#offset(slot)]
+    const records = this.#bytes.subarray(from, this.#offset(end))
+    target.#shift(slot, end - start, records.length)
     target.#bytes.set(records, to)
-    target.#offsets.splice(slot, 0, ...offsets)
+    for (let at = 0; at < end - start; at++) {
+      target.#offsets[FIRST_SLOT - slot - at] = this.#offset(start + at) - from + to
+    }
     this.remove(start, end)
   }
 
-  /** Moves all records from a slot onward by a number of bytes. */
-  #shift(slot: number, by: number): void {
-    if (by === 0) return
+  /** Moves all records from a slot onward by a number of slots and of bytes. */
+  #shift(slot: number, slots: number, bytes: number): void {
     const offsets = this.#offsets
-    this.#bytes.copyWithin(this.offset(slot) + by, this.offset(slot), this.usedBytes)
-    for (let at = slot; at < offsets.length; at++) offsets[at] = (offsets[at] as number) + by
+    const [low, high] = [FIRST_SLOT - this.#count, FIRST_SLOT - slot]
+    this.#bytes.copyWithin(
+      this.#offset(slot) + bytes,
+      this.#offset(slot),
+      this.#offset(this.#count),
+    )
+    offsets.copyWithin(low - slots, low, high + 1)
+    for (let at = low - slots; at <= high - slots; at++)
+      offsets[at] = (offsets[at] as number) + bytes
+    this.#count += slots
+  }
+
+  #offset(slot: number): number {
+    return this.#offsets[FIRST_SLOT - slot] as number
   }
 
   #keyEnd(slot: number): number {
-    const at = this.offset(slot)
+    const at = this.#offset(slot)
     return at + KEY_AT + ((this.#bytes[at] as number) | ((this.#bytes[at + 1] as number) << 8))
   }
 }

@@ -6,7 +6,7 @@ import type { HistoryPage } from './packed-history.ts'
 import { valueLength } from './stored.ts'
 
 /** Of a long history, the newest changes are kept as they are: most watches want only these. */
-const RECENT = { changesMax: 1_024, bytesMax: 1_048_576 }
+const RECENT = { changesMax: 256, bytesMax: 1_048_576 }
 const PAGE_BYTES = 65_536
 
 /** How much history a replica keeps. */

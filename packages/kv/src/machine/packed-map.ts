@@ -11,7 +11,7 @@ import type { Stored } from './stored.ts'
 /** The bound of the last page: above every key. */
 const LAST_BOUND = '\u00ff'.repeat(kvLimits.keyBytesMax + 1)
 /** A page up to this size takes records of a full neighbour. Splits alone would leave pages a third empty. */
-const SHARE_BYTES_MAX = PAGE_BYTES * 0.85
+const SHARE_BYTES_MAX = PAGE_BYTES * 0.93
 /** Stands in a page for an entry with a long value. No entry has version 0. */
 const LONG: Stored = { value: new Uint8Array(0), version: 0, expiresMs: 0 }
 
@@ -172,11 +172,11 @@ class Entries extends View<OrderedMap<EntryPage>, OrderedMap<Stored>> implements
     const excess = Math.abs(left.usedBytes - right.usedBytes) / 2
     if (left.usedBytes > right.usedBytes) {
       let start = left.count
-      while (left.usedBytes - left.offset(start - 1) <= excess) start--
+      while (left.usedBytes - left.bytesBefore(start - 1) <= excess) start--
       left.moveTo(right, 0, start, left.count)
     } else {
       let end = 0
-      while (right.offset(end + 1) <= excess) end++
+      while (right.bytesBefore(end + 1) <= excess) end++
       right.moveTo(left, left.count, 0, end)
     }
     this.pages.delete(left.bound)

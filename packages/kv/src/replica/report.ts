@@ -2,6 +2,7 @@
 // hosts. Reports are JSON, for readers and dashboards.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
+import { dataBytes } from '../machine/growth.ts'
 import { rangeJson } from '../machine/key-range.ts'
 import type { Route } from '../routing/routes.ts'
 import type { HostStatus, KvStatus, MapStatus, ShardReplicaStatus, ShardStatus } from '../kv.ts'
@@ -38,6 +39,8 @@ export interface HostReport {
   readonly replicas: readonly ReplicaReport[]
   /** Whether it has a working replica of the map that is a voter; absent from release 0.1.0. */
   readonly votesInMap?: boolean | undefined
+  /** Its quota; absent if it has none. */
+  readonly quotaBytes?: number | undefined
   /** How far its clock is ahead of the median of all hosts, in milliseconds, if known. */
   readonly clockOffsetMs?: number | undefined
   /** Whether its disk is full or nearly full. */
@@ -121,6 +124,10 @@ export function statusOf(parts: StatusParts): KvStatus {
       address: report?.address,
       leads: shards.filter(({ leader }) => leader === id).length,
       replicas: report?.replicas.length ?? 0,
+      ...(report?.quotaBytes !== undefined && {
+        quotaBytes: report.quotaBytes,
+        usedBytes: report.replicas.reduce((sum, replica) => sum + dataBytes(replica), 0),
+      }),
       ...(report?.services === undefined ? {} : { services: report.services }),
       ...(report?.clockOffsetMs === undefined ? {} : { clockOffsetMs: report.clockOffsetMs }),
       ...(report?.spaceLow === true && { spaceLow: true }),

@@ -20,6 +20,7 @@ import { askedKey } from './asked-key.ts'
 import type { Feature } from './features.ts'
 import { LeaderRevision } from './leader-revision.ts'
 import { PendingCommands } from './pending-commands.ts'
+import type { Quota } from './quota.ts'
 import { Stall } from './stall.ts'
 import { changesAfter } from './watch-changes.ts'
 import { encodeWatchPage } from '../protocol/watch-page.ts'
@@ -56,6 +57,8 @@ export interface ShardReplicaContext {
   isCutOff(): boolean
   /** Most bytes of one command; a page of as many fits into a frame. Default: no limit. */
   readonly commandBytesMax?: number | undefined
+  /** Admits commands that add data. Default: all are admitted. */
+  readonly quota?: Quota | undefined
   /** Whether to sample requested keys. */
   readonly sampled: boolean
   /** The version of the map for replies. */
@@ -214,14 +217,20 @@ export class ShardReplica {
   }
 
   #propose(payload: Uint8Array, timeMs: number, timeoutMs: number, respond: Respond): void {
+    const { quota } = this.#context
+    const refusal = quota?.refusal(payload, this)
+    if (refusal !== undefined) return this.#refuse(respond, refusal)
+    quota?.reserve(payload.length)
     stampCommand(payload, timeMs)
     const pending = this.#pending.addProposed(payload, timeMs)
     this.replica.propose(payload, { timeoutMs }).then(
       (body) => {
+        quota?.release(payload.length)
         this.#pending.end(pending)
         this.#reply(respond, body)
       },
       (error: unknown) => {
+        quota?.release(payload.length)
         this.#pending.end(pending, error)
         this.#refuse(respond, error)
       },

@@ -34,6 +34,7 @@ import {
   writeRequest,
 } from '../protocol/wire.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
+import { SHORT_ANSWER_MS } from '../routing/slow-line.ts'
 import { ClusterTime } from '../time/cluster-time.ts'
 import type { Administration } from './administration.ts'
 import { HostFeatures } from './features.ts'
@@ -41,6 +42,7 @@ import type { Feature } from './features.ts'
 import { withLatePolls, withLateReads } from './late-reads.ts'
 import type { Forward } from './late-reads.ts'
 import { neededFeature } from './needed-feature.ts'
+import { Quota } from './quota.ts'
 import { decodeReport, encodeJson, replicaReport, statusOf } from './report.ts'
 import type { HostReport } from './report.ts'
 import { isCutOff, watchRedundancy } from './redundancy.ts'
@@ -66,6 +68,8 @@ export interface StoreContext {
   readonly version?: number | undefined
   /** A host that was not reached for this many milliseconds is suspect. */
   readonly suspectAfterMs?: number | undefined
+  /** The most data on this host, in bytes. Default: no limit. */
+  readonly quotaBytes?: number | undefined
   /** The hosts that hold only the map now. Their features are learned like those of the others. */
   readonly unlistedHosts: () => readonly NodeId[]
   /** Whether a peer's data belongs to another cluster, or to a retired disk. */
@@ -87,6 +91,8 @@ export class Store {
   readonly features: HostFeatures
   /** The users of the store, and the check of their rights. */
   readonly access: Access
+  /** Limits the data on each host. */
+  readonly quota: Quota
   /** Which user has opened which session. */
   readonly owners: SessionOwners
   /** Does a request of a client on another host. */
@@ -176,6 +182,16 @@ export class Store {
       // The prefix of its service differs from those of all stores, whatever their names.
       this.#time = new ClusterTime({ host, store: name, service: `kvtime-${name}`, hosts })
       this.#cleanup.push(() => this.#time.close())
+      this.quota = new Quota({
+        host,
+        store: name,
+        quotaBytes: context.quotaBytes ?? Infinity,
+        routes: this.routes,
+        replicas: this.#shards,
+        hosts,
+        reportOf: (peer) => this.#reportOf(peer, SHORT_ANSWER_MS),
+      })
+      this.#cleanup.push(() => this.quota.close())
       this.#cleanup.push(watchRedundancy({ host, store: name, replicas, held }))
       this.#cleanup.push(
         host.on('peer', ({ peer, state }) => {
@@ -231,6 +247,7 @@ export class Store {
       send: (to, request, respond) => this.#send(to, request, respond),
       isCutOff: () => isCutOff(this.host, replica),
       commandBytesMax: this.commandBytesMax,
+      quota: this.quota,
       sampled: this.routes.ranged,
       mapVersion: () => this.routes.version,
       featureOf: (payload) => neededFeature(payload, this.commandBytesMax),
@@ -347,7 +364,8 @@ export class Store {
     const { votesInMap } = this.#administration
     const spaceLow =
       this.host.health().reasons.some(({ code }) => code === 'SPACE_LOW') || undefined
-    return { host: this.host.id, votesInMap, address, services, replicas, clockOffsetMs, spaceLow }
+    const quotaBytes = this.quota.bytes === Infinity ? undefined : this.quota.bytes
+    return { host: this.host.id, votesInMap, address, quotaBytes, services, replicas, clockOffsetMs, spaceLow }
   }
 
   /** The status of the whole store, from all hosts that answer. */
@@ -357,8 +375,7 @@ export class Store {
     const reports = await Promise.all(
       [...new Set([...this.#hosts, ...(mapVoters ?? [])])].map(async (host) => {
         if (host === this.host.id) return this.report()
-        const reply = await this.ask(host, { kind: 'report', timeoutMs })
-        return reply.ok ? decodeReport(reply.body) : undefined
+        return this.#reportOf(host, timeoutMs)
       }),
     )
     return statusOf({
@@ -445,6 +462,11 @@ export class Store {
           (error: unknown) => respond(errorReply(this.routes.version, error)),
         )
     }
+  }
+
+  async #reportOf(host: NodeId, timeoutMs: number): Promise<HostReport | undefined> {
+    const reply = await this.ask(host, { kind: 'report', timeoutMs })
+    return reply.ok ? decodeReport(reply.body) : undefined
   }
 
   #ok(body: Uint8Array): KvReply {
@@ -562,8 +584,7 @@ export class Store {
     )
     await Promise.all(
       unknown.map(async (host) => {
-        const reply = await this.ask(host, { kind: 'report', timeoutMs: REPORT_TIMEOUT_MS })
-        const address = reply.ok ? decodeReport(reply.body).address : undefined
+        const address = (await this.#reportOf(host, REPORT_TIMEOUT_MS))?.address
         if (address !== undefined) this.#addresses.set(host, address)
       }),
     )

@@ -94,6 +94,8 @@ export interface ReplicaOptions {
    * Default: every command may.
    */
   readonly mayGrow?: ((command: Uint8Array) => boolean) | undefined
+  /** Lowers the host's limit `logWindowBytesMax` for this replica, so that many groups can share a budget. */
+  readonly logWindowBytesMax?: number | undefined
 }
 
 /** When a replica takes a snapshot of its state machine and drops the log before it. A `DurableStateMachine` is flushed instead. The host also compacts earlier to free disk space. */

@@ -1,5 +1,12 @@
 // How a replica starts: what storage holds becomes a core and a state machine that agree.
-import type { DurableState, LogIndex, LogStorage, SnapshotMeta, StateMachine } from '@quorate/core'
+import type {
+  DurableState,
+  Limits,
+  LogIndex,
+  LogStorage,
+  SnapshotMeta,
+  StateMachine,
+} from '@quorate/core'
 import { isDurableStateMachine, membershipOf, QuorateError } from '@quorate/core'
 import { flushRestored, isCheckpoint } from '../snapshot/checkpoint.ts'
 import type { ReplicaOptions } from '../api/host.ts'
@@ -13,7 +20,8 @@ export async function openReplica(
   log: LogStorage,
 ): Promise<HostedReplica> {
   const { stateMachine, consensus, members } = options
-  const recovered = await log.load({ tailBytesMax: context.limits.logWindowBytesMax })
+  const limits = coreLimitsOf(context.coreLimits, options)
+  const recovered = await log.load({ tailBytesMax: limits.logWindowBytesMax })
   let appliedIndex = stateMachine.appliedIndex ?? 0
   const { snapshot } = recovered
   checkDurable(options.group, stateMachine, snapshot)
@@ -31,7 +39,7 @@ export async function openReplica(
     appliedIndex,
     now: context.clock.now(),
     random: random.fork('core'),
-    limits: context.coreLimits,
+    limits,
     tracer: context.tracer,
   })
   const replica = new RunningReplica(context, options, {
@@ -45,6 +53,16 @@ export async function openReplica(
   })
   replica.start(recovered.faulty.length > 0)
   return replica
+}
+
+function coreLimitsOf(limits: Limits, { logWindowBytesMax }: ReplicaOptions): Limits {
+  if (logWindowBytesMax === undefined || logWindowBytesMax >= limits.logWindowBytesMax)
+    return limits
+  if (logWindowBytesMax >= 1) return { ...limits, logWindowBytesMax }
+  throw new QuorateError(
+    'INVALID_OPTIONS',
+    `logWindowBytesMax must be positive, got ${logWindowBytesMax}`,
+  )
 }
 
 /** Only the tail of the log is in memory: the other entries are taken to be of its mean size. */

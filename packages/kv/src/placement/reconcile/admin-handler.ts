@@ -80,6 +80,8 @@ export class AdminHandler {
       }
       case 'prepare': {
         await follower.fetch({ timeoutMs })
+        if (request.mayVoteNext !== true)
+          await checkQuota(store, follower.placement, request.shard, timeoutMs)
         // Until the queue has got this far, the replica may be one that an older map has it drop.
         const isCurrent = await finishesWithin(store.host.clock, replicas.idle, timeoutMs)
         const isThere = isCurrent && (await isReady(store, follower.placement, request))
@@ -137,11 +139,16 @@ export class AdminHandler {
     const { follower, replicas, mapReplica } = this.#parts
     const shards = [...replicas.failed(), ...(mapReplica.hasFailed ? [THE_MAP] : [])]
     this.#isUnsound ||= shards.length > 0
-    return withFullDisk(
-      { shards, isUnsound: this.#isUnsound },
-      this.#context.store,
-      follower.placement,
+    const { store } = this.#context
+    const { refused, isFull } = store.quota.roomFor(
+      incomingShards(store.host.id, follower.placement),
     )
+    const report = {
+      shards: [...shards, ...refused],
+      isUnsound: this.#isUnsound,
+      ...(isFull && { isFull }),
+    }
+    return withFullDisk(report, store, follower.placement)
   }
 }
 
@@ -165,6 +172,31 @@ async function askObjections(
   )
 }
 
+function isNew(host: NodeId, voters: readonly NodeId[], to: readonly NodeId[] = []): boolean {
+  return to.includes(host) && !voters.includes(host)
+}
+
+/** The shards that are moving to a host. */
+function incomingShards(host: NodeId, { shards }: Pick<ShardMap, 'shards'>): number[] {
+  return shards.flatMap(({ voters, move }, shard) => (isNew(host, voters, move?.to) ? [shard] : []))
+}
+
+/** Refuses a move before anything is copied if the shard would exceed this host's quota. */
+async function checkQuota(
+  { host, quota }: Store,
+  placement: ShardMap,
+  shard: number,
+  timeoutMs: number,
+): Promise<void> {
+  if (quota.bytes === Infinity) return
+  await finishesWithin(host.clock, quota.refresh(), Math.min(WAIT_MAX_MS, timeoutMs) / 2)
+  if (!quota.roomFor(incomingShards(host.id, placement)).refused.includes(shard)) return
+  throw new QuorateError(
+    'NO_SPACE',
+    `shard ${shard} would exceed the quota of host ${host.id}; raise its quota or delete keys`,
+  )
+}
+
 /** Adds to the report of a host whether its disk is full. Its new replicas then count as failed: they may never catch up. */
 export function withFullDisk(
   report: FailedReplicas,
@@ -173,12 +205,8 @@ export function withFullDisk(
 ): FailedReplicas {
   const { reasons } = host.health()
   if (!reasons.some(({ code }) => code === 'SPACE_LOW' || code === 'DISK_FULL')) return report
-  const isNew = (voters: readonly NodeId[], to: readonly NodeId[] = []): boolean =>
-    to.includes(host.id) && !voters.includes(host.id)
-  const coming = shards.flatMap(({ voters, move }, shard) =>
-    isNew(voters, move?.to) ? [shard] : [],
-  )
-  if (map !== undefined && isNew(map.hosts, map.move?.to)) coming.push(THE_MAP)
+  const coming = incomingShards(host.id, { shards })
+  if (map !== undefined && isNew(host.id, map.hosts, map.move?.to)) coming.push(THE_MAP)
   return { ...report, shards: [...report.shards, ...coming], isFull: true }
 }
 

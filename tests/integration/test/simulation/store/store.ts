@@ -86,6 +86,8 @@ export async function simKv(options: SimKvOptions): Promise<SimKv> {
       const { consensus } = algorithm
       const databaseCacheBytes = options.databases?.get(host.id)
       const kv = await createKv({
+        // The default depends on the machine, and a seed must replay anywhere.
+        quotaBytes: Infinity,
         host,
         consensus,
         partitioner,

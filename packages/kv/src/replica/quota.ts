@@ -1,0 +1,218 @@
+// Limits the data on each host. A leader refuses a write that adds data while any host of its shard is at its
+// quota. It decides before proposing, so replicas apply whatever is committed and cannot diverge over a quota.
+import { QuorateError, membersOf } from '@quorate/core'
+import type { NodeId, Replica, ShardId, Timer } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
+import { dataBytes, growthOf } from '../machine/growth.ts'
+import type { ShardMachine } from '../machine/shard-machine.ts'
+import type { RouteTable } from '../routing/routes.ts'
+import type { HostReport } from './report.ts'
+import { UsageMonitor, WARNING_RATIO, quotaMessage } from './usage-monitor.ts'
+import type { Usage } from './usage-monitor.ts'
+
+/** The smallest quota. */
+export const QUOTA_BYTES_MIN = 1_048_576
+/** With less data than this, a host does not ask for the quotas of its peers. */
+const POLL_FROM_BYTES = QUOTA_BYTES_MIN / 16
+const TICK_MS = 1_000
+/** The part of the free quota that commands may use before usage is computed again. */
+const CREDIT_RATIO = 1 / 64
+
+interface LocalReplica {
+  readonly replica: Replica
+  readonly machine: ShardMachine
+}
+
+/** The size of a shard and the hosts that receive its writes. The target of a move does only once it is a learner. */
+interface ShardUsage {
+  readonly bytes: number
+  readonly members: readonly NodeId[]
+}
+
+/** What the quota needs of its store. */
+export interface QuotaContext {
+  readonly host: Host
+  readonly store: string
+  /** The quota of this host; `Infinity`: none. */
+  readonly quotaBytes: number
+  readonly routes: Pick<RouteTable, 'all'>
+  /** The replicas on this host. */
+  readonly replicas: ReadonlyMap<ShardId, LocalReplica>
+  /** The hosts of the store. */
+  hosts(): readonly NodeId[]
+  /** Asks a peer for its report; `undefined` without a response. */
+  reportOf(host: NodeId): Promise<HostReport | undefined>
+}
+
+/** The quotas and the usage of all hosts, as far as this host knows them. */
+export class Quota {
+  readonly #context: QuotaContext
+  readonly #monitor: UsageMonitor
+  /** The quota of a host that is down still counts: it must be able to catch up. */
+  readonly #quotas = new Map<NodeId, number>()
+  /** The shards as their leaders on other hosts last reported them. */
+  readonly #reported = new Map<ShardId, ShardUsage>()
+  readonly #polls = new Map<NodeId, Promise<void>>()
+  /** Bytes of commands that were proposed here and have no outcome yet. */
+  #inflightBytes = 0
+  /** Bytes of commands that are admitted without a check. */
+  #creditBytes = 0
+  /** Bytes of commands since peers were last polled. */
+  #unpolledBytes = 0
+  /** Whether a move was refused since the last tick, for sizes that may have changed. */
+  #lackedRoom = false
+  /** The usage of this host at the last tick. */
+  #usedBytes = 0
+  #timer: Timer
+
+  constructor(context: QuotaContext) {
+    const { host, store, quotaBytes } = context
+    this.#context = context
+    this.#monitor = new UsageMonitor(host, store)
+    this.#quotas.set(host.id, quotaBytes)
+    this.#timer = host.clock.setTimer(TICK_MS, () => this.#tick())
+  }
+
+  /** The quota of this host; `Infinity`: none. */
+  get bytes(): number {
+    return this.#context.quotaBytes
+  }
+
+  /** Why a leader must not propose a command now; `undefined`: it may. */
+  refusal(payload: Uint8Array, { replica, machine }: LocalReplica): QuorateError | undefined {
+    this.#unpolledBytes += payload.length
+    this.#creditBytes -= payload.length
+    if (this.#creditBytes >= 0 || replica.consensus().role !== 'leader') return undefined
+    const usages = this.#usages()
+    const hasPolled = this.#quotas.size > 1 || this.#context.hosts().length === 1
+    const pollBytes = hasPolled ? Math.min(...this.#quotas.values()) / 16 : POLL_FROM_BYTES
+    if (this.#unpolledBytes >= pollBytes) void this.refresh()
+    const headroom = Math.min(...usages.map(freeBytes)) - this.#inflightBytes - payload.length
+    this.#creditBytes = Math.min(POLL_FROM_BYTES, headroom * CREDIT_RATIO)
+    const { members } = this.#usageOf(machine.shard)
+    const [fullest] = usages
+      .filter(({ host, quotaBytes }) => quotaBytes < Infinity && members.includes(host))
+      .sort((a, b) => freeBytes(a) - freeBytes(b))
+    if (fullest === undefined || freeBytes(fullest) > this.#inflightBytes) return undefined
+    if (growthOf(payload, machine) <= 0) return undefined
+    if (freeBytes(fullest) > 0) {
+      // They may turn out to add nothing, so the router retries.
+      const message = `writes in flight may fill the quota of host ${fullest.host}`
+      return new QuorateError('NO_SPACE', message, { retryable: true })
+    }
+    this.#monitor.refused()
+    return new QuorateError('NO_SPACE', quotaMessage(fullest))
+  }
+
+  /** Counts a proposed command against the quotas until it is released. */
+  reserve(bytes: number): void {
+    this.#inflightBytes += bytes
+  }
+
+  release(bytes: number): void {
+    this.#inflightBytes -= bytes
+  }
+
+  /**
+   * Which of the shards that are moving to this host would exceed its quota, and whether a further shard could.
+   */
+  roomFor(incoming: readonly ShardId[]): {
+    readonly refused: readonly ShardId[]
+    readonly isFull: boolean
+  } {
+    const { replicas, routes } = this.#context
+    let [free, largest] = [this.bytes, 0]
+    for (const { shard, members } of routes.all) {
+      if (incoming.includes(shard) || members.length === 0) continue
+      if (replicas.has(shard)) free -= this.#usageOf(shard).bytes
+      else largest = Math.max(largest, this.#usageOf(shard).bytes)
+    }
+    const refused: ShardId[] = []
+    for (const shard of incoming) {
+      const size = this.#reported.get(shard)?.bytes ?? 0
+      if (size > free) refused.push(shard)
+      else free -= size
+    }
+    const isFull = refused.length > 0 || largest > free
+    this.#lackedRoom ||= isFull
+    return { refused, isFull }
+  }
+
+  /** Asks the reachable peers for their quotas and the sizes of their shards. Never rejects. */
+  async refresh(): Promise<void> {
+    const { host } = this.#context
+    this.#unpolledBytes = 0
+    for (const peer of this.#context.hosts()) {
+      if (peer === host.id || !host.reachable(peer) || this.#polls.has(peer)) continue
+      this.#polls.set(
+        peer,
+        this.#poll(peer).finally(() => this.#polls.delete(peer)),
+      )
+    }
+    await Promise.allSettled(this.#polls.values())
+  }
+
+  close(): void {
+    this.#timer.cancel()
+  }
+
+  async #poll(peer: NodeId): Promise<void> {
+    const report = await this.#context.reportOf(peer)
+    if (report === undefined) return
+    this.#quotas.set(peer, report.quotaBytes ?? Infinity)
+    for (const replica of report.replicas) {
+      if (replica.role !== 'leader') continue
+      this.#reported.set(replica.shard, {
+        bytes: dataBytes(replica),
+        members: [...replica.voters, ...replica.learners],
+      })
+    }
+    this.#creditBytes = 0
+  }
+
+  #tick(): void {
+    const { host, replicas } = this.#context
+    this.#timer = host.clock.setTimer(TICK_MS, () => this.#tick())
+    this.#creditBytes = 0
+    const usedBytes = this.#monitor.update(
+      [...replicas.values()].map(({ machine }) => machine.info()),
+      this.bytes,
+    )
+    // Followers poll too: they may have to lead while the smallest host is down.
+    const isWritten = usedBytes !== this.#usedBytes && usedBytes >= POLL_FROM_BYTES
+    this.#usedBytes = usedBytes
+    const isNear = this.#usages().some(
+      (usage) => usage.usedBytes >= usage.quotaBytes * WARNING_RATIO,
+    )
+    if (isWritten || isNear || this.#lackedRoom) void this.refresh()
+    this.#lackedRoom = false
+  }
+
+  /** What each host holds once it has caught up: the sum of its shards. */
+  #usages(): Usage[] {
+    const used = new Map<NodeId, number>()
+    for (const route of this.#context.routes.all) {
+      if (route.members.length === 0) continue
+      const { bytes, members } = this.#usageOf(route.shard)
+      for (const host of members) used.set(host, (used.get(host) ?? 0) + bytes)
+    }
+    return [...used].map(([host, usedBytes]) => ({
+      host,
+      usedBytes,
+      quotaBytes: this.#quotas.get(host) ?? Infinity,
+    }))
+  }
+
+  #usageOf(shard: ShardId): ShardUsage {
+    const local = this.#context.replicas.get(shard)
+    if (local === undefined) return this.#reported.get(shard) ?? { bytes: 0, members: [] }
+    return {
+      bytes: dataBytes(local.machine.info()),
+      members: membersOf(local.replica.consensus().membership),
+    }
+  }
+}
+
+function freeBytes({ usedBytes, quotaBytes }: Usage): number {
+  return quotaBytes - usedBytes
+}

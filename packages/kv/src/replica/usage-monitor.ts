@@ -1,0 +1,83 @@
+// Tells operators how much of its quota a host uses, by metrics and by a log line at each change of level.
+import type { Counter, Gauge, NodeId } from '@quorate/core'
+import type { Host } from '@quorate/runtime'
+import { dataBytes } from '../machine/growth.ts'
+import type { ShardInfo } from '../machine/query.ts'
+
+/** The part of the quota from which a host warns. */
+export const WARNING_RATIO = 0.8
+/** A level ends only this far below its start, so that usage at a threshold does not flood the log. */
+const HYSTERESIS_RATIO = 0.05
+const LEVELS = ['info', 'warn', 'error'] as const
+
+/** The data of a host and its quota, in bytes. */
+export interface Usage {
+  readonly host: NodeId
+  readonly usedBytes: number
+  readonly quotaBytes: number
+}
+
+/** Describes the usage of a host, with the remedy if it is high. */
+export function quotaMessage({ host, usedBytes, quotaBytes }: Usage): string {
+  const holds = `host ${host} holds ${mebibytes(usedBytes)} of its ${mebibytes(quotaBytes)} quota`
+  if (usedBytes < quotaBytes * WARNING_RATIO) return holds
+  const state = usedBytes < quotaBytes ? 'quota nearly reached' : 'quota exceeded'
+  return `${state}: ${holds}; delete keys, add hosts, or restart the host with more memory and a higher quotaBytes (--quota)`
+}
+
+function mebibytes(bytes: number): string {
+  return `${(bytes / 1_048_576).toFixed(1)} MiB`
+}
+
+function levelOf(ratio: number): number {
+  return [WARNING_RATIO, 1].filter((start) => ratio >= start).length
+}
+
+/** The metrics and log lines about the data of one store on a host. */
+export class UsageMonitor {
+  readonly #host: Host
+  readonly #store: string
+  readonly #gauges: Readonly<Record<'keys' | 'data' | 'used' | 'quota', Gauge>>
+  readonly #refusals: Counter
+  #level = 0
+
+  constructor(host: Host, store: string) {
+    const { metrics } = host
+    this.#host = host
+    this.#store = store
+    this.#gauges = {
+      keys: metrics.gauge('kv_keys', 'keys in the replicas on this host', { store }),
+      data: metrics.gauge('kv_data_bytes', 'bytes of keys and values on this host', { store }),
+      used: metrics.gauge('kv_quota_used_bytes', 'bytes that count against the quota', { store }),
+      quota: metrics.gauge('kv_quota_bytes', 'the quota of this host; 0 if it has none', { store }),
+    }
+    this.#refusals = metrics.counter('kv_quota_refusals_total', 'writes refused for a quota', {
+      store,
+    })
+  }
+
+  refused(): void {
+    this.#refusals.add(1)
+  }
+
+  /** Records the sizes of this host's replicas, and returns the bytes that count against its quota. */
+  update(shards: readonly ShardInfo[], quotaBytes: number): number {
+    const keys = shards.reduce((sum, shard) => sum + shard.keys, 0)
+    const bytes = shards.reduce((sum, shard) => sum + shard.bytes, 0)
+    const usedBytes = dataBytes({ keys, bytes })
+    this.#gauges.keys.set(keys)
+    this.#gauges.data.set(bytes)
+    this.#gauges.used.set(usedBytes)
+    this.#gauges.quota.set(quotaBytes === Infinity ? 0 : quotaBytes)
+    const ratio = usedBytes / quotaBytes
+    if (levelOf(ratio) > this.#level || levelOf(ratio + HYSTERESIS_RATIO) < this.#level) {
+      this.#level = levelOf(ratio)
+      const message = quotaMessage({ host: this.#host.id, usedBytes, quotaBytes })
+      this.#host.logger[LEVELS[this.#level] ?? 'error'](
+        { store: this.#store, usedBytes, quotaBytes },
+        message,
+      )
+    }
+    return usedBytes
+  }
+}

@@ -1,0 +1,150 @@
+// A store at its quota: which writes it refuses, which host's quota counts, and how the refusal ends.
+import { isQuorateError, silentLogger } from '@quorate/core'
+import { expect, test, vi } from 'vitest'
+import type { KvStore } from '../../src/index.ts'
+import { testCluster } from '../support/cluster.ts'
+import { eventually } from '../support/eventually.ts'
+
+const MIB = 1_048_576
+const VALUE = new Uint8Array(16_384)
+const FULL = { code: 'NO_SPACE', retryable: false }
+
+async function accepts(kv: KvStore, key: string): Promise<boolean> {
+  try {
+    await kv.put(key, VALUE)
+    return true
+  } catch (error) {
+    if (isQuorateError(error, 'NO_SPACE')) return false
+    throw error
+  }
+}
+
+/** Writes until a write is refused or `max` keys exist, and returns the number of keys. */
+async function fill(kv: KvStore, max = 500): Promise<number> {
+  let count = 0
+  while (count < max && (await accepts(kv, `fill/${count}`))) count++
+  return count
+}
+
+test('a full store refuses growth, serves everything else, and recovers when keys expire', async () => {
+  const logger = {
+    ...silentLogger,
+    warn: vi.fn<() => void>(),
+    error: vi.fn<() => void>(),
+    child: () => logger,
+  }
+  const hasLogged = (level: 'warn' | 'error', text: string): true | undefined =>
+    JSON.stringify(logger[level].mock.calls).includes(text) || undefined
+  await using cluster = await testCluster({ shards: 1, kv: { quotaBytes: MIB }, logger })
+  const kv = await cluster.client()
+  await kv.put('counter', '9')
+  await fill(kv, 52)
+  await eventually(() => hasLogged('warn', 'quota nearly reached: host a holds 0.8 MiB'))
+  expect(await fill(kv)).toBe(64)
+  await eventually(() => hasLogged('error', 'quota exceeded'))
+  await expect(kv.put('new', '')).rejects.toThrow(/of its 1.0 MiB quota; delete keys/)
+  await expect(kv.put('counter', '100')).rejects.toMatchObject(FULL)
+  await expect(kv.increment('new')).rejects.toMatchObject(FULL)
+  const absent = { type: 'delete', key: 'absent' } as const
+  const remove = { type: 'delete', key: 'fill/0' } as const
+  const put = (key: string) => ({ type: 'put', key, value: VALUE }) as const
+  await expect(kv.batch([absent, remove, remove, put('x'), put('y')])).rejects.toMatchObject(FULL)
+  expect(await kv.get('x')).toBeUndefined()
+
+  const other = await cluster.client()
+  await other.batch([remove, put('x')])
+  await other.put('fill/1', VALUE)
+  await other.increment('counter')
+  let backupBytes = 0
+  for await (const chunk of other.backup()) backupBytes += chunk.length
+  expect(backupBytes).toBeGreaterThan(0)
+  for (const host of (await kv.status()).hosts) {
+    expect(host.quotaBytes).toBe(MIB)
+    expect(host.usedBytes).toBeGreaterThanOrEqual(MIB)
+  }
+  await kv.touch('fill/1', { ttlMs: 1 })
+  await eventually(async () => (await accepts(kv, 'new')) || undefined)
+})
+
+test('concurrent writes stop at the quota, and overwrites in flight refuse nothing', async () => {
+  await using cluster = await testCluster({ shards: 1, kv: { quotaBytes: MIB } })
+  const burst = (keyOf: (at: number) => string): Promise<boolean[]> =>
+    Promise.all(Array.from({ length: 200 }, (_, at) => accepts(cluster.kv('a'), keyOf(at))))
+  expect(await burst((at) => `k${Math.floor(at / 100)}`)).not.toContain(false)
+  expect((await burst((at) => `k${at}`)).filter(Boolean)).toHaveLength(64)
+})
+
+test('the smaller quota of a follower counts while it is down, until it restarts with a larger one', async () => {
+  await using cluster = await testCluster({
+    shards: 1,
+    kvOf: (id) => ({ quotaBytes: id === 'c' ? MIB : Infinity }),
+  })
+  const kv = cluster.kv('a')
+  await kv.admin.transferLeader(0, 'a')
+  await fill(kv, 20)
+  await cluster.kill('c')
+  expect(await fill(kv)).toBe(64)
+  await expect(kv.put('new', '')).rejects.toThrow('host c holds')
+  await cluster.start('c', { quotaBytes: 2 * MIB })
+  await eventually(async () => (await accepts(kv, 'new')) || undefined)
+})
+
+test('a host above its quota opens and applies all committed writes', async () => {
+  await using cluster = await testCluster({ shards: 1 })
+  const kv = cluster.kv('a')
+  await fill(kv, 80)
+  await cluster.kill('c')
+  await fill(kv, 100)
+  const small = (await cluster.start('c', { quotaBytes: MIB })).kv
+  await kv.admin.transferLeader(0, 'c')
+  expect(await small.count({ prefix: 'fill/' })).toBe(100)
+  expect(await accepts(small, 'new')).toBe(false)
+  await small.deleteRange({ prefix: 'fill/' })
+  expect(await accepts(small, 'new')).toBe(true)
+})
+
+test('a full host stops only its own shards, also at leaders that hold a part of them', async () => {
+  await using cluster = await testCluster({
+    hosts: [...'abcde'],
+    shards: 8,
+    kvOf: (id) => ({ quotaBytes: id === 'e' ? MIB : Infinity }),
+  })
+  const kv = cluster.kv('a')
+  const refused = new Set<number>()
+  for (let at = 0; at < 300; at++)
+    if (!(await accepts(kv, `k${at}`))) refused.add(kv.shardOf(`k${at}`))
+  const { hosts, shards } = await kv.status()
+  expect(refused).toEqual(
+    new Set(shards.filter(({ voters }) => voters.includes('e')).map(({ shard }) => shard)),
+  )
+  expect(refused.size).toBeLessThan(8)
+  expect(hosts[4]?.usedBytes).toBeLessThan(1.25 * MIB)
+})
+
+test('a move that would exceed the quota of its target is cancelled, and succeeds after deletes', async () => {
+  await using cluster = await testCluster({
+    shards: 1,
+    spare: ['d'],
+    kv: { managed: { intervalMs: 20, replaceAfterMs: 500, suspectAfterMs: 300 } },
+  })
+  const kv = cluster.kv('a')
+  await fill(kv, 80)
+  await cluster.start('d', { quotaBytes: MIB })
+  await kv.admin.join('d')
+  await kv.admin.move(0, 'c', 'd')
+  const placed = async () => (await kv.admin.placement()).shards[0]
+  await eventually(async () => (await placed())?.move === undefined || undefined)
+  expect((await placed())?.voters).toEqual(['a', 'b', 'c'])
+  await kv.admin.drain('c')
+  await kv.deleteRange({ prefix: 'fill/' })
+  await eventually(async () => (await placed())?.voters.includes('d') === true || undefined)
+})
+
+test.each([0, -1, 1_000, Number.NaN, '2097152', null])(
+  'quotaBytes %s is rejected',
+  async (quotaBytes) => {
+    await expect(
+      testCluster({ hosts: ['a'], replicas: 1, kv: { quotaBytes: quotaBytes as number } }),
+    ).rejects.toThrow('quotaBytes must be')
+  },
+)
