@@ -50,6 +50,7 @@ export const longTests = [
   'packages/kv/test/placement/recovery/missed-epochs.test.ts',
   'packages/kv/test/placement/recovery/missed-ranges.test.ts',
   'packages/kv/test/protocol/codec.test.ts',
+  'packages/kv/test/replica/quota.test.ts',
   'packages/kv/test/watch/watch-slow-line.test.ts',
   'packages/linearizability/test/brute-force.test.ts',
   'packages/log/test/crashes.test.ts',

@@ -109,3 +109,29 @@ tests:
           - exp_labels: { severity: warning, instance: a }
             exp_annotations:
               summary: The CA of a expires within 30 days
+  - interval: 1m
+    input_series:
+      - { series: 'kv_quota_used_bytes{instance="a"}', values: 85x9 100x5 }
+      - { series: 'kv_quota_bytes{instance="a"}', values: 100x15 }
+      - { series: 'kv_quota_used_bytes{instance="unlimited"}', values: 500x15 }
+      - { series: 'kv_quota_bytes{instance="unlimited"}', values: 0x15 }
+      - { series: 'process_resident_memory_bytes{instance="a"}', values: 50x5 95x10 }
+      - { series: 'quorate_memory_limit_bytes{instance="a"}', values: 100x15 }
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: QuorateQuotaNearlyReached
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: a uses 85% of its quota }
+      - { eval_time: 6m, alertname: QuorateQuotaExceeded }
+      - eval_time: 12m
+        alertname: QuorateQuotaExceeded
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations: { summary: Shards of a refuse writes that add data }
+      - { eval_time: 6m, alertname: QuorateMemoryHigh }
+      - eval_time: 12m
+        alertname: QuorateMemoryHigh
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: a is close to its memory limit }

@@ -123,3 +123,25 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} refuses connections: another cluster, version, secret or certificate'
+
+      - alert: QuorateQuotaNearlyReached
+        expr: kv_quota_used_bytes / (kv_quota_bytes > 0) >= 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its quota'
+
+      - alert: QuorateQuotaExceeded
+        expr: kv_quota_used_bytes >= (kv_quota_bytes > 0) or increase(kv_quota_refusals_total[5m]) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: Shards of {{ $labels.instance }} refuse writes that add data
+
+      - alert: QuorateMemoryHigh
+        expr: |
+          process_resident_memory_bytes / quorate_memory_limit_bytes > 0.9
+            or quorate_heap_used_bytes / quorate_heap_limit_bytes > 0.8
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: '{{ $labels.instance }} is close to its memory limit'

@@ -1,8 +1,10 @@
 // The resident memory of a store with default options, and what its puts, gets and scans cost at that size.
 // Each build is measured in a process of its own; `--baseline` names another built checkout to compare with.
+// The processes take turns, so that other load on the machine affects both alike.
 //
 //   bench resident-memory [--keys 1000000] [--value-bytes 100] [--baseline DIRECTORY]
-import { execFileSync } from 'node:child_process'
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { tmpdir } from 'node:os'
@@ -10,7 +12,7 @@ import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import type * as Quorate from 'quorate'
-import { record, round } from './record.ts'
+import { median, record, round } from './record.ts'
 
 const { values } = parseArgs({
   options: {
@@ -22,7 +24,8 @@ const { values } = parseArgs({
 })
 const BATCH = 1_000
 const CALLERS = 250
-const CALLS = 100_000
+const CALLS = 10_000
+const ROUNDS = 9
 const KEYS = Math.ceil(Number(values.keys) / BATCH) * BATCH
 const value = new Uint8Array(Number(values['value-bytes'])).fill(118)
 const patient = { timeoutMs: 600_000 }
@@ -37,18 +40,24 @@ const residentMiB = (): number => Math.round(process.memoryUsage.rss() / 2 ** 20
 
 /** Microseconds of processor time for each of `count` items. */
 async function cpuUs(count: number, job: () => Promise<unknown>): Promise<number> {
+  process.send?.('waiting')
+  await once(process, 'message')
   const before = process.cpuUsage()
   await job()
   const { user, system } = process.cpuUsage(before)
   return round((user + system) / count)
 }
 
-function callUs(call: (key: string) => Promise<unknown>): Promise<number> {
+async function callUs(call: (key: string) => Promise<unknown>): Promise<number> {
+  const rounds: number[] = []
   let next = 0
   const caller = async (): Promise<void> => {
-    while (next < CALLS) await call(keyOf(next++ * 7))
+    while (next < CALLS * (rounds.length + 1)) await call(keyOf(next++ * 7))
   }
-  return cpuUs(CALLS, () => Promise.all(Array.from({ length: CALLERS }, caller)))
+  while (rounds.length < ROUNDS) {
+    rounds.push(await cpuUs(CALLS, () => Promise.all(Array.from({ length: CALLERS }, caller))))
+  }
+  return median(rounds)
 }
 
 async function measure(checkout: string, data: string): Promise<Figures> {
@@ -76,19 +85,37 @@ async function measure(checkout: string, data: string): Promise<Figures> {
   return { emptyMiB, loadedMiB, peakMiB, loadUs, getUs, putUs, scanUs }
 }
 
-async function inProcess(checkout: string): Promise<Figures> {
+async function inTurns(checkouts: readonly string[]): Promise<Figures[]> {
   const cwd = await mkdtemp(join(tmpdir(), 'quorate-bench-'))
+  const children = checkouts.map((checkout) =>
+    fork(import.meta.filename, [...process.argv.slice(2), '--measure', resolve(checkout)], {
+      cwd,
+      execArgv: [],
+    }),
+  )
+  const failed = new AbortController()
+  for (const child of children) child.once('exit', (code) => code === 0 || failed.abort())
+  const { signal } = failed
+  const results: Figures[] = []
   try {
-    const args = [...process.argv.slice(1), '--measure', resolve(checkout)]
-    return JSON.parse(execFileSync(process.execPath, args, { cwd, encoding: 'utf8' })) as Figures
+    await Promise.all(children.map((child) => once(child, 'message', { signal })))
+    while (results.length === 0) {
+      for (const child of children) {
+        child.send('go')
+        const [message] = (await once(child, 'message', { signal })) as [Figures | 'waiting']
+        if (message !== 'waiting') results.push(message)
+      }
+    }
+    return results
   } finally {
+    for (const child of children) child.kill()
     await rm(cwd, { recursive: true, force: true })
   }
 }
 
 if (values.measure === undefined) {
-  const current = await inProcess(join(import.meta.dirname, '../../..'))
-  const baseline = values.baseline === undefined ? undefined : await inProcess(values.baseline)
+  const checkouts = [join(import.meta.dirname, '../../..'), values.baseline]
+  const [current = {}, baseline] = await inTurns(checkouts.filter((path) => path !== undefined))
   const ratio =
     baseline &&
     Object.fromEntries(
@@ -96,4 +123,4 @@ if (values.measure === undefined) {
     )
   console.table(baseline === undefined ? { current } : { current, baseline, ratio })
   record('resident-memory', { keys: KEYS, valueBytes: value.length, current, baseline, ratio })
-} else console.log(JSON.stringify(await measure(values.measure, 'data')))
+} else process.send?.(await measure(values.measure, String(process.pid)))

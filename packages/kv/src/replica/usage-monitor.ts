@@ -3,6 +3,7 @@ import type { Counter, Gauge, NodeId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { dataBytes } from '../machine/growth.ts'
 import type { ShardInfo } from '../machine/query.ts'
+import { QUOTA_EXCEEDED } from '../protocol/quota-error.ts'
 
 /** The part of the quota from which a host warns. */
 export const WARNING_RATIO = 0.8
@@ -21,8 +22,8 @@ export interface Usage {
 export function quotaMessage({ host, usedBytes, quotaBytes }: Usage): string {
   const holds = `host ${host} holds ${mebibytes(usedBytes)} of its ${mebibytes(quotaBytes)} quota`
   if (usedBytes < quotaBytes * WARNING_RATIO) return holds
-  const state = usedBytes < quotaBytes ? 'quota nearly reached' : 'quota exceeded'
-  return `${state}: ${holds}; delete keys, add hosts, or restart the host with more memory and a higher quotaBytes (--quota)`
+  const state = usedBytes < quotaBytes ? 'quota nearly reached: ' : QUOTA_EXCEEDED
+  return `${state}${holds}; delete keys, add hosts, or restart the host with more memory and a higher quotaBytes (--quota-bytes)`
 }
 
 function mebibytes(bytes: number): string {

@@ -145,6 +145,6 @@ test.each([0, -1, 1_000, Number.NaN, '2097152', null])(
   async (quotaBytes) => {
     await expect(
       testCluster({ hosts: ['a'], replicas: 1, kv: { quotaBytes: quotaBytes as number } }),
-    ).rejects.toThrow('quotaBytes must be')
+    ).rejects.toThrow(/quotaBytes.* be a number/)
   },
 )

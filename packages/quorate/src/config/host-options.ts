@@ -38,6 +38,7 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly clientAuth?: ClientAuth
   readonly connectionsPerAddress?: number
   readonly lock?: boolean
+  readonly quotaBytes?: number
   readonly watchHistory?: number
   readonly redis?: number
   readonly redisSlots?: boolean

@@ -55,6 +55,11 @@ export interface StoreOptions {
   readonly replicas?: number | undefined
   /** Declares that this host has lost its data. Rarely needed: a host with an empty disk asks its peers. Default `false`. */
   readonly rejoin?: boolean | undefined
+  /**
+   * The most data on this host, in bytes; at the quota, writes that add data fail with `NO_SPACE`. `Infinity`: no quota.
+   * Default: derived from the heap and container limits, as for `createKv`.
+   */
+  readonly quotaBytes?: number | undefined
   /** The algorithm, the same on every host. Default `raft()`. */
   readonly consensus?: ConsensusFactory | undefined
   /** The storage of logs. Default `fsStorage`, below `data`. */
@@ -82,6 +87,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   shards: true,
   replicas: true,
   rejoin: true,
+  quotaBytes: true,
   consensus: true,
   storage: true,
   transport: true,

@@ -57,6 +57,7 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
     },
     kv: {
       ...options.kv,
+      ...(options.quotaBytes !== undefined && { quotaBytes: options.quotaBytes }),
       ...(hasDatabase && { snapshots: withDefaults(options.kv?.snapshots, DATABASE_SNAPSHOTS) }),
       ...(layout?.exists === true && { bootstrap: false }),
       managed,

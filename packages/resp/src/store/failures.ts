@@ -2,6 +2,7 @@
 // libraries do: they repeat a command after some of them, so those stand only where nothing was done.
 import { isQuorateError } from '@quorate/core'
 import type { ErrorCode, Logger } from '@quorate/core'
+import { isQuotaExceeded } from '@quorate/kv'
 import { Refusal } from '../commands/arguments.ts'
 import { Failure } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'
@@ -51,7 +52,9 @@ export function failureOf(error: unknown, logger: Logger): Failure {
     case 'UNAUTHORIZED':
       return new Failure(`NOPERM ${message}`)
     case 'NO_SPACE':
-      return new Failure(`MISCONF Nothing was written: ${message}`)
+      return new Failure(
+        `${isQuotaExceeded(error) ? 'OOM' : 'MISCONF'} Nothing was written: ${message}`,
+      )
     default:
       if (!LATER.has(error.code) && !error.retryable) return new Failure(`ERR ${message}`)
       return new Failure(`CLUSTERDOWN The command was not applied: ${message}`)

@@ -34,6 +34,8 @@ export interface ProcessClusterOptions {
   readonly shards?: number
   /** Options that every host is started with. */
   readonly options?: readonly string[]
+  /** Flags of Node for a host, such as its heap limit. */
+  readonly nodeFlags?: (id: string) => string[]
   /** The build of the command that a host is started with. Default: {@link CLI}. */
   readonly build?: (id: string) => string
 }
@@ -128,7 +130,7 @@ export async function processCluster(options: ProcessClusterOptions): Promise<Pr
     const child = fork(
       options.build?.(id) ?? CLI,
       ['node', '--id', id, '--data', data, '--log', 'error', ...args, ...(options.options ?? [])],
-      { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], execArgv: [] },
+      { stdio: ['ignore', 'ignore', 'pipe', 'ipc'], execArgv: options.nodeFlags?.(id) ?? [] },
     )
     children.set(id, child)
     complaints.set(id, '')

@@ -9,20 +9,22 @@ import { withClient, withConnection } from '../options/options.ts'
 
 /** Hosts log a warning from the same offset on. */
 const CLOCK_OFFSET_MS = 1_000
+/** Hosts log a warning from the same usage on. */
+const QUOTA_WARNING_PERCENT = 80
 
 export function addStatus(program: Command): void {
   withClient(
     program
       .command('status')
       .description(
-        'show hosts and shards; exit code 6 if a shard has no leader, no quorum or no disk space',
+        'show hosts and shards; exit code 6 if a shard has no leader, quorum, disk space or quota',
       ),
   ).action(async (options: ClientOptions) => {
     const status = await withConnection(options, (client) =>
       client.status({ timeoutMs: options.timeout }),
     )
     printResult(options, status, () => statusText(status))
-    const missing = missingLeaders(status) ?? missingQuorums(status) ?? missingSpace(status)
+    const missing = missingLeaders(status) ?? missingQuorums(status) ?? missingSpace(status) ?? exceededQuotas(status)
     if (missing !== undefined) throw new CommandEnd('unavailable', missing)
   })
 }
@@ -52,6 +54,20 @@ function missingSpace({ hosts, shards }: KvStatus): string | undefined {
 function standing({ reachable, suspect, spaceLow }: KvStatus['hosts'][number]): string {
   if (reachable) return spaceLow === true ? 'up, disk space low' : 'up'
   return suspect ? 'suspect: does not answer' : 'does not answer'
+}
+
+function exceededQuotas({ hosts }: KvStatus): string | undefined {
+  const full = hosts.filter(({ usedBytes = 0, quotaBytes = Infinity }) => usedBytes >= quotaBytes)
+  if (full.length === 0) return undefined
+  return `quota exceeded on ${full.map(({ id }) => id).join(', ')}: writes that add data are refused; delete keys, add hosts, or raise memory and --quota-bytes`
+}
+
+function quotaOf({ usedBytes = 0, quotaBytes }: KvStatus['hosts'][number]): string {
+  if (quotaBytes === undefined) return ''
+  const percent = Math.floor((100 * usedBytes) / quotaBytes)
+  const usage = `${percent}% of ${Math.round(quotaBytes / 1_048_576)} MiB quota`
+  if (percent < QUOTA_WARNING_PERCENT) return usage
+  return `${usage} (${percent < 100 ? 'nearly full' : 'full'})`
 }
 
 function clockOf({ clockOffsetMs = 0 }: KvStatus['hosts'][number]): string {
@@ -85,7 +101,7 @@ export function statusText(status: KvStatus): string {
     host.id,
     standing(host),
     ...(host.reachable
-      ? [`leads ${host.leads}`, counted(host.replicas, 'replica'), clockOf(host)]
+      ? [`leads ${host.leads}`, counted(host.replicas, 'replica'), quotaOf(host), clockOf(host)]
       : []),
   ])
   const lacking = status.hosts.every(({ reachable }) => reachable) ? 'none' : 'unknown'

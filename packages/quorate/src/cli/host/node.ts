@@ -138,6 +138,11 @@ export function withHost(command: Command): Command {
       'maximum bytes of watch history that each replica keeps in memory (default: 4194304)',
       integer(0, Number.MAX_SAFE_INTEGER),
     )
+    .option(
+      '--quota-bytes <bytes>',
+      'maximum bytes of data on this host, from 1048576; 0: no quota (default: derived from the memory limits)',
+      integer(0, Number.MAX_SAFE_INTEGER),
+    )
     .option('--redis <port>', 'a port for Redis clients; 0: a free one', integer(0, 65_535))
     .option(
       '--redis-slots',

@@ -48,6 +48,7 @@ export async function translateFlags(
     askToJoin: flags.join === undefined ? undefined : (request) => ask(flags, request),
     route: peerProxy === undefined ? undefined : (other) => `${peerProxy}/${id}/${other.id}`,
     hasTopics: ({ members }) => topicHostsOf(flags, members) !== undefined,
+    quotaBytes: flags.quotaBytes === 0 ? Infinity : flags.quotaBytes,
     kv: kvOptions(flags),
   }
 }

@@ -2,6 +2,7 @@
 // nothing that was stored for a page of this host.
 import type { ServerResponse } from 'node:http'
 import { isQuorateError } from '@quorate/core'
+import { isQuotaExceeded } from '@quorate/kv'
 import { CommandEnd } from '../../process/exit-codes.ts'
 
 /** The headers of every answer. */
@@ -58,7 +59,7 @@ export function sendError(response: ServerResponse, error: unknown): void {
   }
   const { code, message, retryable } = describe(error)
   const status = retryable && code === 'LIMIT_EXCEEDED' ? 503 : (STATUSES[code] ?? 503)
-  sendJson(response, status, { error: { code, message } })
+  sendJson(response, isQuotaExceeded(error) ? 507 : status, { error: { code, message } })
 }
 
 /** Browsers ask for a name and password then, and send them from there on. */

@@ -1,4 +1,6 @@
 // The metrics of a host process, in the format of Prometheus.
+import { totalmem } from 'node:os'
+import { getHeapStatistics } from 'node:v8'
 import type { Metrics } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
 import type { Host, PrometheusMetrics } from '@quorate/runtime'
@@ -47,6 +49,13 @@ export function hostMetrics(): HostMetrics {
   )
   const ready = all.gauge('quorate_ready', '1 where the host is ready, as /readyz reports it')
   const memory = all.gauge('process_resident_memory_bytes', 'resident memory of the process')
+  const heap = all.gauge('quorate_heap_used_bytes', 'used part of the JavaScript heap')
+  all
+    .gauge('quorate_heap_limit_bytes', 'limit of the JavaScript heap')
+    .set(getHeapStatistics().heap_size_limit)
+  all
+    .gauge('quorate_memory_limit_bytes', 'memory of the container or machine')
+    .set(Math.min(totalmem(), process.constrainedMemory() || Infinity))
   const cpu = all.counter('process_cpu_seconds_total', 'processor time of the process')
   all
     .gauge('process_start_time_seconds', 'start of the process since 1970')
@@ -65,6 +74,7 @@ export function hostMetrics(): HostMetrics {
       unavailable.set(replicas.filter((replica) => !isAvailable(host, replica)).length)
       unreachable.set(peersOf(host, directory).filter((id) => !host.reachable(id)).length)
       ready.set(readinessOf(host, kv).ready ? 1 : 0)
+      heap.set(getHeapStatistics().used_heap_size)
       memory.set(process.memoryUsage.rss())
       const { user, system } = process.cpuUsage()
       cpu.add((user + system) / 1e6 - cpuSeconds)
