@@ -311,9 +311,9 @@ function checkDatabase({ database, databaseCacheBytes: bytes }: KvOptions): void
   throw new QuorateError('INVALID_OPTIONS', message)
 }
 
-function quotaOf({ quotaBytes, database }: KvOptions): number {
+function quotaOf({ quotaBytes, database, leaveDatabase = false }: KvOptions): number {
   if (quotaBytes === undefined)
-    return database === undefined ? defaultQuotaBytes(memoryLimits()) : Infinity
+    return database === undefined || leaveDatabase ? defaultQuotaBytes(memoryLimits()) : Infinity
   if (typeof quotaBytes === 'number' && quotaBytes >= QUOTA_BYTES_MIN) return quotaBytes
   const message = `quotaBytes must be a number of at least ${QUOTA_BYTES_MIN}, or Infinity for no quota, got ${String(quotaBytes)}`
   throw new QuorateError('INVALID_OPTIONS', message)
