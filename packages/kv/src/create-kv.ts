@@ -129,6 +129,8 @@ export interface Kv extends KvStore, KvLocks, KvBackups, KvLifetime, EventSource
   readonly admin: KvAdmin
   /** How this host has started, and its cluster and disk ids. */
   readonly identity: KvIdentity
+  /** The replication factor from `admin.setReplicas`; `undefined` if none was set, or this host has not learned it yet. */
+  readonly replicasOverride?: number | undefined
   /** Its users, as this host knows them. */
   readonly access: KvAccess
   /** The store with the rights of a user; `undefined`: a client that has not signed in. */
@@ -408,6 +410,10 @@ class EmbeddedKv extends LockingOperations implements Kv {
     this.#forUsers = { access: store.access, store: context, admin }
     this.name = store.name
     this.host = store.host.id
+  }
+
+  get replicasOverride(): number | undefined {
+    return this.#store.replicasOverride
   }
 
   get lifecycle(): Lifecycle {

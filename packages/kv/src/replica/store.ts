@@ -213,8 +213,13 @@ export class Store {
     return `kv-${this.name}`
   }
 
+  /** The replication factor in this host's shard map, if it was changed. */
+  get replicasOverride(): number | undefined {
+    return this.#administration.placement?.replicationFactor
+  }
+
   get #replicationFactor(): number {
-    return this.#administration.placement?.replicationFactor ?? this.partitioner.replicas
+    return this.replicasOverride ?? this.partitioner.replicas
   }
 
   /** The current hosts of the store. */

@@ -224,7 +224,8 @@ function checkRecoverable(options: StartOptions, { hosts, exists }: Found, isEmp
   const { wording = PROGRAM_WORDING } = options
   if (presentHosts(hosts).length > 1) return
   const ofCluster = `if this host belongs to a cluster, add ${wording.option('join')} with the client address of another host`
-  if (options.rejoin === true)
+  // The last host of a cluster that has shrunk may still have the option in its command.
+  if (options.rejoin === true && (isEmpty || hosts.length === 1))
     throw invalid(
       `${wording.option('rejoin')} needs other hosts to recover from: ${ofCluster}; start a single host without it, or from a backup with quorate restore`,
     )

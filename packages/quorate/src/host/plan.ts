@@ -81,7 +81,8 @@ function ringOf({
 
 function storageOf(options: StartOptions, layout: Layout | undefined): HostStorage {
   const { partitioner, peers = {} } = options
-  const replicas = layout?.plan.replicas ?? partitioner?.replicas ?? 1
+  const replicas =
+    layout?.plan.replicasOverride ?? layout?.plan.replicas ?? partitioner?.replicas ?? 1
   const hosts = (layout === undefined ? Object.keys(peers) : presentHosts(layout.hosts)).length
   // What the disk has lost is fetched from other hosts, where there are any that have it.
   const onDamage = Math.min(replicas, hosts) > 1 ? 'repair' : 'halt'

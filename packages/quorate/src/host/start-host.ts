@@ -18,6 +18,7 @@ import { planStore } from './plan.ts'
 import type { StartOptions } from './start-options.ts'
 import { stateOf } from './state.ts'
 
+const FOLLOW_MS = 1_000
 const JOIN_TIMEOUT_MS = 60_000
 
 /** The parts of a host that clients are served from. */
@@ -125,9 +126,24 @@ async function openDirectory(
     hasTopics,
     placed: () => placedHosts(kv.admin),
   })
-  open.push(directory)
+  open.push(directory, followReplicas(host, kv, directory))
   if (path !== undefined) await whenStarted(() => directory.saveTo(path))
   return directory
+}
+
+function followReplicas(host: Host, kv: Kv, directory: HostDirectory): Pick<Closeable, 'close'> {
+  const record = (): void => {
+    if (kv.replicasOverride !== undefined) directory.setReplicas(kv.replicasOverride)
+    if (host.status === 'open') timer = host.clock.setTimer(FOLLOW_MS, record)
+  }
+  let timer = host.clock.setTimer(FOLLOW_MS, record)
+  return {
+    close() {
+      timer.cancel()
+      if (kv.replicasOverride !== undefined) directory.setReplicas(kv.replicasOverride)
+      return Promise.resolve()
+    },
+  }
 }
 
 function joinInBackground(host: Host, kv: Kv): Pick<Closeable, 'close'> {

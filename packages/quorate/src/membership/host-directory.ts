@@ -70,6 +70,8 @@ export interface HostDirectory {
   forget(id: NodeId): Promise<void>
   /** Writes the table to a file, now and after each change. */
   saveTo(path: string): Promise<void>
+  /** Records a changed replication factor: the next start needs it before it can read the shard map. */
+  setReplicas(replicas: number): void
   /** Waits for current requests. */
   close(): Promise<void>
 }
@@ -108,6 +110,7 @@ class Directory implements HostDirectory {
   readonly #agreed = new Set<NodeId>()
   readonly #topicHosts: Set<NodeId>
   readonly #stopGuarding: () => void
+  #plan: ClusterPlan
   #path: string | undefined
   #saving: Promise<void> = Promise.resolve()
   #retry: Timer | undefined
@@ -115,6 +118,7 @@ class Directory implements HostDirectory {
 
   constructor(context: DirectoryContext) {
     this.#context = context
+    this.#plan = context.file.plan
     this.#hosts = context.file.hosts
     const { host } = context
     this.#topicHosts = new Set(context.file.topicHosts)
@@ -157,8 +161,8 @@ class Directory implements HostDirectory {
       host.setPeer(id, this.#route(known))
     }
     await this.#lane
-    const { plan, peerPort } = file
-    return { plan, from: { id: host.id, peerPort }, hosts: this.#hosts }
+    const { peerPort } = file
+    return { plan: this.#plan, from: { id: host.id, peerPort }, hosts: this.#hosts }
   }
 
   async forget(id: NodeId): Promise<void> {
@@ -181,6 +185,12 @@ class Directory implements HostDirectory {
     return this.#save()
   }
 
+  setReplicas(replicas: number): void {
+    if (replicas === this.#plan.replicasOverride) return
+    this.#plan = { ...this.#plan, replicasOverride: replicas }
+    this.#later(() => this.#save())
+  }
+
   async close(): Promise<void> {
     this.#closed = true
     this.#stopGuarding()
@@ -193,8 +203,8 @@ class Directory implements HostDirectory {
   }
 
   #check({ id, peer, fresh, expected }: JoinRequest): void {
-    const { host, file } = this.#context
-    checkExpected(expected, file.plan)
+    const { host } = this.#context
+    checkExpected(expected, this.#plan)
     const known = this.#hosts.find((entry) => entry.id === id)
     if (known === undefined) return
     if (known.gone === true && !fresh) {
@@ -285,7 +295,7 @@ class Directory implements HostDirectory {
   /** Not in the lane, where a start would wait for exchanges with slow peers. */
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
-      const current = { hosts: this.#hosts, topicHosts: [...this.#topicHosts] }
+      const current = { plan: this.#plan, hosts: this.#hosts, topicHosts: [...this.#topicHosts] }
       if (this.#path !== undefined)
         await writeHostFile(this.#path, { ...this.#context.file, ...current })
     }

@@ -28,6 +28,8 @@ export interface ClusterPlan {
   readonly shards: number
   /** How many replicas each has. */
   readonly replicas: number
+  /** The current replication factor, if it was changed after the bootstrap. */
+  readonly replicasOverride?: number | undefined
   /** Whether each shard is a range of the slots of Redis Cluster. */
   readonly redisSlots?: true | undefined
   /** The founding hosts, which determine the initial place of each shard. */
@@ -36,7 +38,9 @@ export interface ClusterPlan {
 
 /** The expected options of a cluster: any of those that are the same for all hosts. */
 export type ExpectedPlan = {
-  readonly [Name in Exclude<keyof ClusterPlan, 'members'>]?: ClusterPlan[Name] | undefined
+  readonly [Name in Exclude<keyof ClusterPlan, 'members' | 'replicasOverride'>]?:
+    | ClusterPlan[Name]
+    | undefined
 }
 
 /** The first option in which a cluster is not as expected. */
@@ -45,7 +49,8 @@ export function differing(
   plan: ClusterPlan,
 ): keyof ExpectedPlan | undefined {
   const names = ['cluster', 'consensus', 'shards', 'replicas', 'redisSlots'] as const
-  return names.find((name) => expected[name] !== undefined && expected[name] !== plan[name])
+  const current = { ...plan, replicas: plan.replicasOverride }
+  return names.find((name) => ![undefined, plan[name], current[name]].includes(expected[name]))
 }
 
 /**

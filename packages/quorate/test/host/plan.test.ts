@@ -26,17 +26,28 @@ it('bounds the log of a store with a database, except where the caller does', ()
 })
 
 it.each([
-  ['grown from one host to two', ['a'], false, true],
-  ['shrunk from two hosts to one', ['a', 'b'], true, false],
-])('repair of a damaged log follows the current hosts: %s', (_, members, gone, repairs) => {
-  const plan = { cluster: 'c', consensus: 'raft', shards: 1, replicas: 3, members }
-  const hosts = [
-    { id: 'a', peer: '', stamp: 0 },
-    { id: 'b', peer: '', stamp: 1, gone },
-  ]
-  const { host } = planStore({ data: 'unused' }, { plan, hosts, exists: true, placing: 'no' })
-  expect(host.storage.supports.faultyRanges).toBe(repairs)
-})
+  ['grown from one host to two', ['a'], false, undefined, true],
+  ['shrunk from two hosts to one', ['a', 'b'], true, undefined, false],
+  ['replication factor lowered to one', ['a', 'b'], false, 1, false],
+])(
+  'repair of a damaged log follows the current hosts: %s',
+  (_, members, gone, replicasOverride, repairs) => {
+    const plan = {
+      cluster: 'c',
+      consensus: 'raft',
+      shards: 1,
+      replicas: 3,
+      replicasOverride,
+      members,
+    }
+    const hosts = [
+      { id: 'a', peer: '', stamp: 0 },
+      { id: 'b', peer: '', stamp: 1, gone },
+    ]
+    const { host } = planStore({ data: 'unused' }, { plan, hosts, exists: true, placing: 'no' })
+    expect(host.storage.supports.faultyRanges).toBe(repairs)
+  },
+)
 
 it('prints only errors, and nothing if the caller passes a logger', () => {
   const print = vi.spyOn(console, 'error').mockReturnValue()

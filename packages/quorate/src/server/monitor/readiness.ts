@@ -25,7 +25,7 @@ export interface Readiness {
   readonly reasons: readonly Obstacle[]
 }
 
-/** A host is ready if nothing affects it as a whole, and at least one of its groups is available. */
+/** A host is ready if nothing affects it as a whole, and at least one of its shards is available. */
 export function readinessOf(host: Host, kv: Pick<Kv, 'name' | 'access'>): Readiness {
   const isOfStore = new RegExp(`^${kv.name}-(\\d+|map)$`)
   const replicas = host.replicas().filter(({ group }) => isOfStore.test(group))
@@ -37,7 +37,10 @@ export function readinessOf(host: Host, kv: Pick<Kv, 'name' | 'access'>): Readin
   // A new or drained host forwards all requests.
   if (replicas.length === 0 && host.reachablePeers?.().length === 0)
     reasons.unshift(noQuorum('this host has no replicas and reaches no peer'))
-  const serves = replicas.length === 0 || replicas.some((replica) => isAvailable(host, replica))
+  // The shard map alone serves no key: it counts only on a host without shards.
+  const shards = replicas.filter(({ group }) => !group.endsWith('-map'))
+  const needed = shards.length > 0 ? shards : replicas
+  const serves = needed.length === 0 || needed.some((replica) => isAvailable(host, replica))
   const ready = serves && reasons.every(({ group }) => group !== undefined)
   return { ready, reasons: reasons.slice(0, REASONS_MAX) }
 }

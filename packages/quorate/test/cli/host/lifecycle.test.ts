@@ -69,7 +69,8 @@ function topics<T>(n: number, use: (log: Log) => Promise<T>): Promise<T> {
 it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () => {
   await Promise.all([0, 1, 2].map((n) => start(n)))
   await ready(0, 1, 2)
-  const { kv, clientAddress } = pod(0)
+  const { clientAddress } = pod(0)
+  let { kv } = pod(0)
   await kv.put('key', 'value')
   await stop(2)
   await wipe(2)
@@ -86,6 +87,10 @@ it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () =
     await expect(start(n)).rejects.toThrow(/has left the cluster.*empty data directory/)
     await wipe(n)
   }
+  // The last host accepts the new replication factor, and a flag left over from a lost disk.
+  await stop(0)
+  await start(0, '--replicas', '1', '--rejoin')
+  kv = pod(0).kv
   await Promise.all([1, 2, 3].map((n) => start(n)))
   await expect
     .poll(async () => Object.keys((await kv.admin.placement()).hosts), PATIENCE)

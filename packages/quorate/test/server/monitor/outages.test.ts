@@ -79,3 +79,11 @@ it('two lost disks of three are reported although every host is reachable', asyn
   expect(metrics()).toContain('\nquorate_groups_unavailable 2\n')
   expect(lines.filter((line) => line.startsWith('quorum'))).toEqual(['quorum lost'])
 })
+
+it('a host that has the shard map but no available shard is not ready', async () => {
+  const { clock, network, readiness } = await cluster(['a', 'b'], 1)
+  network.cut('b')
+  await clock.advance(1_000)
+  expect(readiness().ready).toBe(false)
+  expect(readiness().reasons.map(({ group }) => group)).not.toContain('kv-map')
+})
