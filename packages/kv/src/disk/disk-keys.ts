@@ -76,6 +76,11 @@ export class DiskKeys {
     return this.#peakBytes - live >= Math.max(RECLAIMED_BYTES_MIN, live / 2)
   }
 
+  /** Whether a compaction is worthwhile on a full volume, whatever it rewrites. */
+  get hasGarbage(): boolean {
+    return this.#peakBytes - this.#liveBytes >= RECLAIMED_BYTES_MIN / 4
+  }
+
   /** Reclaims the disk space of committed deletes in the background. */
   compact(): void {
     this.#compacting.push(this.#peakBytes)

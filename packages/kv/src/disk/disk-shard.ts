@@ -36,6 +36,8 @@ const COMMIT_BYTES = 8_388_608
 
 /** A shard on disk. */
 export class DiskShard extends Machine {
+  /** Whether the host refuses writes for lack of disk space. The host then flushes its shards after deletes. */
+  isSpaceLow: () => boolean = () => false
   readonly #records: Records
   readonly #cache: EntryCache
   #keys: DiskKeys
@@ -94,7 +96,7 @@ export class DiskShard extends Machine {
   claim(): void {
     this.#records.claim()
     // A failure stops the replica.
-    if (this.#isMigrating || this.#keys.hasShrunk) orElse(() => this.#commit(), undefined)
+    if (this.#isMigrating || this.#keys.hasGarbage) orElse(() => this.#commit(), undefined)
   }
 
   /** Calls `listener` when the database has failed, and at each use from then on. It must not throw. */
@@ -247,7 +249,7 @@ export class DiskShard extends Machine {
     keys.writeCounters(root)
     keys.history.save(this.history, batch, root)
     this.#records.commit(keys.generation, batch, root.view())
-    if (keys.hasShrunk) keys.compact()
+    if (keys.hasShrunk || (keys.hasGarbage && this.isSpaceLow())) keys.compact()
   }
 
   async #load(generation: Generation, root: ByteReader): Promise<void> {

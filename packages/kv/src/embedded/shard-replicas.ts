@@ -125,6 +125,8 @@ export class ShardReplicas {
     const { snapshots, rejoin } = this.#options
     const options = this.#machineOptions(shard, isSplitOff)
     const onDisk = this.#disk && (await this.#disk.open(options))
+    if (onDisk !== undefined)
+      onDisk.isSpaceLow = () => store.host.health().reasons.some(({ code }) => code === 'SPACE_LOW')
     const machine = onDisk ?? shardMachine(options)
     const replica = await store.host.createReplica({
       group: store.group(shard),

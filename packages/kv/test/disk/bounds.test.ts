@@ -117,3 +117,17 @@ test('commands that change no key add no records after a restart', async () => {
   }
   expect(twins.records()).toHaveLength(before)
 })
+
+test('deleting a quarter of a shard requests a compaction only while space is low', async () => {
+  const twins = await Twins.open({ cacheBytes: 1e9, history: { bytesMax: 0 } })
+  const compactRange = vi.spyOn(twins.database, 'compactRange')
+  for (let at = 0; at < 8; at++) await twins.run([put(keyOf(at), 'v'.repeat(600_000))])
+  await twins.flush()
+  await twins.run(each(2, (at) => remove(keyOf(at))))
+  for (const isLow of [false, true]) {
+    twins.shard.isSpaceLow = () => isLow
+    await twins.flush()
+    await new Promise((resolve) => setImmediate(resolve))
+    expect(compactRange).toHaveBeenCalledTimes(Number(isLow))
+  }
+})

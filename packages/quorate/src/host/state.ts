@@ -1,9 +1,10 @@
 // Decides where a host keeps its keys: the option `state`, or else where they are already.
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { Kv, KvOptions } from '@quorate/kv'
 import { createKv } from '@quorate/kv'
 import type { ClassicLevel } from 'classic-level'
+import { checkConversionSpace } from '../state/conversion-space.ts'
 import { StateDatabase, hasStateDatabase, removeRemains } from '../state/state-database.ts'
 import { idOf, invalid } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
@@ -22,7 +23,7 @@ export interface HostState {
 /**
  * Chooses the state of a host, and changes nothing on disk.
  *
- * @throws QuorateError `INVALID_OPTIONS`, or `NOT_SUPPORTED` if `classic-level` is needed and cannot be loaded
+ * @throws QuorateError `INVALID_OPTIONS`, `NO_SPACE`, or `NOT_SUPPORTED` if `classic-level` is needed and cannot be loaded
  */
 export async function stateOf(options: StartOptions): Promise<HostState> {
   const { data, state, kv, wording = PROGRAM_WORDING } = options
@@ -39,7 +40,9 @@ export async function stateOf(options: StartOptions): Promise<HostState> {
     )
   }
   const directory = join(data, idOf(options), 'state')
-  const isOnDisk = state === 'disk' || hasStateDatabase(directory)
+  const previous = hasStateDatabase(directory) ? 'disk' : 'memory'
+  if (state !== undefined && state !== previous) checkConversionSpace(dirname(directory), state)
+  const isOnDisk = state === 'disk' || previous === 'disk'
   const database = isOnDisk ? new StateDatabase(directory, await loadLevel()) : undefined
   const leaveDatabase = state === 'memory'
   return {

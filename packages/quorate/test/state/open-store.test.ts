@@ -1,5 +1,5 @@
 // The option `state`: switching in both directions, operator mistakes, and disk space.
-import {
+import fs, {
   existsSync,
   mkdirSync,
   mkdtempSync,
@@ -152,4 +152,17 @@ test("a program's own database is used once it is moved into the host's director
   renameSync(database.location, join(data, 'a', 'state', 'keys'))
   const { kv } = await start({ state: 'disk' })
   expect((await kv.get('key 0', patient))?.value).toHaveLength(40_000)
+})
+
+test.each([
+  ['memory', 'disk'],
+  ['disk', 'memory'],
+] as const)('a switch from %s to %s is refused without space for a copy', async (from, to) => {
+  await (await start({ state: from })).close()
+  const full = { ...fs.statfsSync(data), bavail: 0 }
+  const statfs = vi.spyOn(fs, 'statfsSync').mockReturnValue(full)
+  await expect(start({ state: to }).finally(() => statfs.mockRestore())).rejects.toThrow(
+    /needs about \d+ free bytes/,
+  )
+  expect(existsSync(join(data, 'a', 'state'))).toBe(from === 'disk')
 })

@@ -1,0 +1,26 @@
+// A host that changes its mode writes a second copy of its data before it frees the first.
+import fs from 'node:fs'
+import { join } from 'node:path'
+import { QuorateError } from '@quorate/core'
+
+/**
+ * Refuses a conversion unless the volume has as many free bytes as the data takes now.
+ *
+ * @param directory - the directory of the host, which may not exist yet
+ * @throws QuorateError `NO_SPACE`
+ */
+export function checkConversionSpace(directory: string, target: 'memory' | 'disk'): void {
+  const sources = target === 'memory' ? ['state'] : ['log', 'snapshots']
+  const needed = sources.reduce((sum, name) => sum + bytesOf(join(directory, name)), 0)
+  if (needed === 0) return
+  const { bavail, bsize } = fs.statfsSync(directory)
+  if (bavail * bsize >= needed) return
+  const message = `switching the state to ${target} needs about ${needed} free bytes in ${directory}, which has ${bavail * bsize}: enlarge the volume, or start in the previous mode and delete keys`
+  throw new QuorateError('NO_SPACE', message)
+}
+
+function bytesOf(path: string): number {
+  const stats = fs.statSync(path, { throwIfNoEntry: false })
+  if (stats?.isDirectory() !== true) return stats?.size ?? 0
+  return fs.readdirSync(path).reduce((sum, name) => sum + bytesOf(join(path, name)), 0)
+}
