@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { createRandom } from '@quorate/core'
-import type { KvDatabase, KvStore } from '@quorate/kv'
+import type { Kv, KvDatabase } from '@quorate/kv'
 import { ClassicLevel } from 'classic-level'
 import { openStore } from 'quorate'
 import { closedLoop } from './durable-puts/load.ts'
@@ -43,7 +43,12 @@ async function repeat(count: number, clients: number, job: () => Promise<unknown
   await Promise.all(Array.from({ length: clients }, client))
 }
 
-async function fill(kv: KvStore, from: number, to: number, valueBytes: number): Promise<void> {
+async function fill(
+  kv: Pick<Kv, 'batch' | 'shardOf'>,
+  from: number,
+  to: number,
+  valueBytes: number,
+): Promise<void> {
   for (let first = from; first < to; first += 4_000) {
     const bytes = incompressible(4_000 * valueBytes)
     const shards = new Map<number, { type: 'put'; key: string; value: Uint8Array }[]>()

@@ -7,6 +7,7 @@ import { openDiskShards } from '../disk/disk-shards.ts'
 import type { DiskShards, DiskShardsOptions } from '../disk/disk-shards.ts'
 import { encodeCommand } from '../machine/command.ts'
 import { snapshotBytes, writesValues } from '../machine/disk-use.ts'
+import { dataBytes } from '../machine/growth.ts'
 import type { HistoryLimits } from '../machine/history.ts'
 import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
 import type { ShardMachine, ShardMachineOptions } from '../machine/shard-machine.ts'
@@ -80,6 +81,11 @@ export class ShardReplicas {
     const store = this.#store
     const machines: DiskShard[] = []
     for (const shard of shards) machines.push(await disk.open(this.#machineOptions(shard, false)))
+    const bytes = machines.reduce((sum, machine) => sum + dataBytes(machine.info()), 0)
+    if (bytes > store.quota.bytes) {
+      const message = `host ${store.host.id} cannot move its keys into memory: ${bytes} bytes exceed its quota of ${store.quota.bytes}; keep them on disk, delete keys, or raise the quota`
+      throw new QuorateError('INVALID_OPTIONS', message)
+    }
     for (const machine of machines) {
       const stateMachine = machine.durable()
       // The log has everything already.

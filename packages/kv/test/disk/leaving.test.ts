@@ -79,3 +79,11 @@ test('the database stays if a snapshot cannot be restored', async () => {
   expect(database.under('kv/root/')).toHaveLength(2)
   await expectKeys(cluster, {})
 })
+
+test('keys that exceed the default quota stay in the database', async () => {
+  const cluster = await stopped(new FakeDatabase())
+  const memory = vi.spyOn(process, 'constrainedMemory').mockReturnValue(1_000_000)
+  onTestFinished(() => memory.mockRestore())
+  await expect(cluster.start('a', LEAVE)).rejects.toThrow(/exceed its quota of 1048576/)
+  await expectKeys(cluster, {})
+})
