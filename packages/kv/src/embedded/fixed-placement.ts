@@ -32,13 +32,36 @@ export async function startFixedPlacement(
   }
   await startEach(true)
   // Data of release 0.1.0 has no stored layout: the groups themselves are the evidence.
-  const matches =
-    shards.every(({ owners, isStored }) => isStored === owners.includes(host.id)) &&
-    !stored.has(store.group(shards.length))
-  if (layout === undefined && !matches) checkOwners(store)
+  const matches = shards.every(({ shard, owners, isStored }) =>
+    owners.includes(host.id)
+      ? store.replica(shard)?.replica.consensus().membership.voters.toSorted().join() ===
+        owners.toSorted().join()
+      : !isStored,
+  )
+  if (layout === undefined && state !== 'joining' && host.mayLackGroups !== true) {
+    if (shards.some(({ owners, isStored }) => isStored !== owners.includes(host.id)))
+      checkOwners(store)
+    checkShardCount(store, mine.at(-1)?.shard ?? -1)
+  }
   await startEach(false)
   // On a full disk the record is written later.
   await identity.complete(matches && mine.length > 0).catch(() => undefined)
+}
+
+/** Refuses a partitioner with more or fewer shards than the stored groups show: keys would map to other shards. */
+function checkShardCount(store: Store, lastOwned: ShardId): void {
+  const { host, name, partitioner } = store
+  const ofShard = new RegExp(`^${name}-(\\d+)$`)
+  const last = (host.stored?.() ?? []).reduce(
+    (most, group) => Math.max(most, Number(ofShard.exec(group)?.[1] ?? -1)),
+    -1,
+  )
+  const hasWrites = store.replicas().some((replica) => replica.consensus().lastIndex > 1)
+  if (last < store.routes.all.length && (last >= lastOwned || !hasWrites)) return
+  const message =
+    `the partitioner has ${partitioner.shards} shards and ends at shard ${lastOwned} on host ${host.id}, but the stored data ends at shard ${last}: ` +
+    'use the partitioner that the store was created with, or rejoin if this is that partitioner'
+  throw new QuorateError('INVALID_OPTIONS', message)
 }
 
 /** Refuses a partitioner whose new owners of a shard could bootstrap it again, without its keys. */

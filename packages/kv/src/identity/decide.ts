@@ -1,7 +1,7 @@
 // Decides how a host starts, and whether it may keep running. Pure: all evidence is passed in (ADR 53).
 import type { ErrorCode, NodeId } from '@quorate/core'
 import { bootstrapConflict, layoutConflict } from './layout.ts'
-import { diskOf, isEstablished, isSolitary } from './record.ts'
+import { beganAlone, diskOf, isEstablished, isSolitary } from './record.ts'
 import type { Hello, HostRecord } from './record.ts'
 
 /** Everything that the decision depends on. */
@@ -12,7 +12,7 @@ export interface StartFacts {
   /** Connected peers that run release 0.1.0, which has no record, and whether they have data. */
   readonly legacy: readonly { readonly host: NodeId; readonly hasData: boolean }[]
   /** A host that sent no record, but has data of a cluster in which this host took part. */
-  readonly claimedBy?: NodeId | undefined
+  readonly claimedBy?: { readonly host: NodeId; readonly cluster?: string | undefined } | undefined
   /** The option `rejoin`. */
   readonly rejoin: boolean
   /** The option `bootstrap`. */
@@ -75,9 +75,12 @@ function refusalByRecord({ own, rejoin, mayLackMap }: StartFacts): Refusal | und
   if (state === 'recovering') {
     return refuse('STORAGE_CORRUPT', 'a recovery was interrupted: run "quorate recover" again')
   }
-  const conflict = layout && layoutConflict(own.options, layout, 'its stored data')
+  // Migrated data has no layout yet, but only a managed store counts its shards.
+  const stored =
+    layout ?? (own.record.heldShards === undefined ? undefined : { ...own.options, managed: true })
+  const conflict = stored && layoutConflict(own.options, stored, 'its stored data')
   if (conflict !== undefined) {
-    const isAlgorithm = layout?.consensus !== own.options.consensus
+    const isAlgorithm = stored?.consensus !== own.options.consensus
     return refuse(isAlgorithm ? 'STORAGE_ALGORITHM_MISMATCH' : 'INVALID_OPTIONS', conflict)
   }
   const isAmbiguous = mayLackMap && !rejoin && state !== 'joining'
@@ -87,8 +90,12 @@ function refusalByRecord({ own, rejoin, mayLackMap }: StartFacts): Refusal | und
 function refusalByPeers(facts: StartFacts): Refusal | undefined {
   const { own } = facts
   const foreign = peersThatAre('other-cluster', facts)
-  const claimant = facts.claimedBy ?? foreign.find((peer) => isSecondStore(own, peer))?.host
-  if (claimant !== undefined && isSolitary(own.record)) {
+  const { claimedBy } = facts
+  const isClaimed =
+    claimedBy !== undefined && isStranger(own.record, claimedBy.host, claimedBy.cluster)
+  const elder = foreign.find((peer) => isSecondStore(own, peer))
+  const claimant = isClaimed ? claimedBy.host : elder?.host
+  if (claimant !== undefined && beganAlone(own.record)) {
     return refuseFinally(
       `it created a new store on an empty disk, but host ${claimant} knows it as a member of an existing cluster: ${EMPTY_IT} ` +
         'with --join ADDRESS (createKv: with bootstrap: false and its peers); to keep the new store instead, run "quorate recover"',
@@ -100,15 +107,16 @@ function refusalByPeers(facts: StartFacts): Refusal | undefined {
       `host ${witness.host} reports that its disk ${own.record.disk} was replaced, or that the cluster was recovered without it: ${EMPTY_IT}`,
     )
   }
-  // The minority stops, so that one stray host cannot stop a cluster.
-  const known = new Set([own.host, ...own.hosts, ...own.record.disks.map(({ host }) => host)])
-  const others = foreign.filter(({ host }) => known.has(host))
-  if (others.length * 2 > known.size) {
+  // The later cluster stops. If that is unknown, the minority stops, so that one stray host cannot stop a cluster.
+  const known = new Set([own.host, ...own.hosts])
+  const rivals = foreign.filter((peer) => known.has(peer.host) && !isSecondStore(peer, own))
+  if (elder !== undefined || rivals.length * 2 > known.size) {
+    const others = elder === undefined ? rivals : [elder]
     const names = others.map(({ host }) => host).join(', ')
     return refuse(
       'CLUSTER_MISMATCH',
-      `its data belongs to cluster ${own.record.cluster[0]}, but hosts ${names} belong to cluster ${others[0]?.record.cluster[0]}: ` +
-        `check its data directory and peer addresses; to join them, ${EMPTY_IT}; to keep its data instead, stop them and run "quorate recover"`,
+      `its data belongs to cluster ${own.record.cluster[0]}, but the data of ${names} to cluster ${others[0]?.record.cluster[0]}: ` +
+        `check its data directory and peer addresses; to join them, ${EMPTY_IT}; to keep its data instead, stop them and restart it, after "quorate recover" if it lacks a quorum`,
     )
   }
   const differing = peersThatAre('other-layout', facts).filter((peer) => conflictWith(own, peer))
@@ -213,8 +221,20 @@ function knowsOtherDisk(witness: Hello, { host, record }: Hello): boolean {
   return (diskOf(witness.record, host)?.disk ?? record.disk) !== record.disk
 }
 
+/** Whether the cluster of `one` was created without `witness`, which remembers an earlier disk of `one`. */
 function isSecondStore(one: Hello, witness: Hello): boolean {
-  return isSolitary(one.record) && isEstablished(witness.record) && knowsOtherDisk(witness, one)
+  const { host, record } = witness
+  return (
+    isEstablished(record) &&
+    isStranger(one.record, host, record.cluster[0]) &&
+    knowsOtherDisk(witness, one)
+  )
+}
+
+/** Whether a host with data cannot have got that data from the cluster of `record`. */
+function isStranger(record: HostRecord, host: NodeId, cluster: string | undefined): boolean {
+  if (!cluster) return isSolitary(record)
+  return record.cluster.length > 0 && !record.cluster.includes(cluster) && !diskOf(record, host)
 }
 
 function isReplaced({ host, record }: Hello, witness: HostRecord): boolean {

@@ -7,6 +7,7 @@ import { decideStart, relationOf } from './decide.ts'
 import type { Refusal, Start, StartFacts } from './decide.ts'
 import { Exchange } from './exchange.ts'
 import type { Contact } from './exchange.ts'
+import { layoutConflict } from './layout.ts'
 import type { Layout } from './layout.ts'
 import { migratedRecord } from './migrate.ts'
 import { RecordWriter } from './record-writer.ts'
@@ -89,10 +90,12 @@ export class HostIdentity implements KvIdentity {
   #sinceMs = 0
   #timer: Timer | undefined
   #obstacle: string | undefined
-  #claimedBy: NodeId | undefined
+  #claimedBy: StartFacts['claimedBy']
   #hasWarned = false
   /** Whether the host has had all of its replicas since this start. */
   #isComplete = false
+  /** Whether its replicas agree with its options. */
+  #matchesData = false
   #isRefused = false
   #isStopped = false
 
@@ -111,9 +114,11 @@ export class HostIdentity implements KvIdentity {
       owns: (group) => this.#groups.test(group),
       admits: (peer) => this.#admits(peer),
       remembers: (peer) =>
-        this.#starting !== undefined && isEstablished(this.record) && !!diskOf(this.record, peer),
-      onUnknownPeer: (peer) => {
-        this.#claimedBy = peer
+        this.#starting !== undefined && isEstablished(this.record) && diskOf(this.record, peer)
+          ? (this.record.cluster[0] ?? '')
+          : undefined,
+      onUnknownPeer: (host, cluster) => {
+        this.#claimedBy = { host, cluster }
         this.#evaluate()
       },
       obstacle: () => this.#obstacle,
@@ -157,9 +162,14 @@ export class HostIdentity implements KvIdentity {
    */
   complete(confirmsLayout: boolean, heldShards?: number): Promise<void> {
     if (this.#isStopped) return Promise.resolve()
-    const layout = this.record.layout ?? (confirmsLayout ? this.#context.options : undefined)
+    const { options } = this.#context
+    // A store becomes managed only once its shard map has had a quorum.
+    const layout =
+      options.managed && this.record.layout?.managed === false ? options : this.record.layout
     this.#writer.latest = { ...this.record, state: 'member', layout, heldShards }
     this.#isComplete = true
+    this.#matchesData ||= confirmsLayout
+    this.#recordLayout()
     this.#schedule()
     return this.#writer.flush()
   }
@@ -243,7 +253,9 @@ export class HostIdentity implements KvIdentity {
       legacy: contacts.flatMap(([host, { legacy }]) =>
         legacy?.hasData === undefined ? [] : { host, hasData: legacy.hasData },
       ),
-      claimedBy: this.#claimedBy ?? contacts.find(([, { legacy }]) => legacy?.sharesData)?.[0],
+      claimedBy:
+        this.#claimedBy ??
+        contacts.flatMap(([host, { legacy }]) => (legacy?.sharesData ? { host } : []))[0],
       rejoin,
       mayBootstrap,
       hasWaited: this.#waitedMs >= GRACE_MS,
@@ -256,6 +268,7 @@ export class HostIdentity implements KvIdentity {
     const decision = decideStart(this.#facts())
     if (decision.action === 'refuse') return this.#refuse(decision)
     this.#meetPeers()
+    this.#recordLayout()
     if (this.#starting === undefined) {
       const contacts = [...this.#exchange.contacts.values()]
       const isPatient = this.record.state === 'new' && this.#waitedMs < GRACE_MS
@@ -326,7 +339,8 @@ export class HostIdentity implements KvIdentity {
     if (wasEmpty && start.action === 'rejoin' && !this.#context.rejoin) {
       host.logger.warn(
         fields,
-        'this host has lost its data: it rejoins, and votes once it has caught up',
+        'this host has lost its data: it rejoins, and votes once it has caught up; a shard that has lost its majority needs ' +
+          '"quorate recover", or with memory storage a restart of all hosts at once',
       )
     } else host.logger.debug(fields, 'the store has started')
     this.#decided.resolve(start.action)
@@ -356,7 +370,20 @@ export class HostIdentity implements KvIdentity {
         layout: this.record.layout ?? options,
       })
     }
-    if (options.managed && this.record.layout?.managed === false) change({ layout: options })
+  }
+
+  /** A wrong layout would refuse the correct options, so migrated data gets its layout only when all hosts agree. */
+  #recordLayout(): void {
+    if (this.record.layout !== undefined || !this.#matchesData) return
+    const { host, hosts, options } = this.#hello(this.record)
+    const agrees = (id: NodeId): boolean => {
+      const theirs = id === host ? options : this.#exchange.contacts.get(id)?.hello?.options
+      return (
+        theirs?.managed === options.managed && layoutConflict(options, theirs, id) === undefined
+      )
+    }
+    if (hosts.every(agrees))
+      this.#writer.latest = { ...this.record, layout: { ...options, hashing: undefined } }
   }
 
   #refuse(refusal: Refusal): void {

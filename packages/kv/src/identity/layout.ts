@@ -9,8 +9,8 @@ export interface Layout {
   readonly consensus: string
   readonly managed: boolean
   readonly shards: number | 'ranges'
-  /** A checksum of the mapping from keys to shards. */
-  readonly hashing: number
+  /** A checksum of the mapping from keys to shards. Absent for migrated data, which cannot confirm it. */
+  readonly hashing?: number | undefined
   readonly replicas: number
   /** The initial members, sorted; includes `mapHosts`. */
   readonly members: readonly NodeId[]
@@ -68,7 +68,9 @@ function difference(
   known: Layout,
   owner: string,
 ): string | undefined {
-  const field = fields.find((name) => String(given[name]) !== String(known[name]))
+  const field = fields.find(
+    (name) => known[name] !== undefined && String(given[name]) !== String(known[name]),
+  )
   if (field === undefined) return undefined
   const [label, wanted] = [LABELS[field] ?? field, String(known[field])]
   const growth = field === 'members' ? '; to add hosts, join them to a managed store' : ''

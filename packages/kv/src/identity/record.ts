@@ -95,9 +95,14 @@ export function isEstablished({ state, cluster }: HostRecord): boolean {
   return cluster.length > 0 || state === 'bootstrapping' || state === 'member'
 }
 
-/** Whether a host bootstrapped alone and has never met another host. It may be a wiped first host. */
-export function isSolitary({ cluster, disk, disks, generation }: HostRecord): boolean {
-  return generation === 0 && cluster[0] === disk && disks.length === 1 && disks[0]?.disk === disk
+/** Whether a host bootstrapped without asking any peer. It may be the wiped first host of a grown cluster. */
+export function beganAlone({ cluster, disk, disks, generation }: HostRecord): boolean {
+  return generation === 0 && cluster.join() === disk && disks.some((known) => known.disk === disk)
+}
+
+/** Whether a host began alone and has never met another host. */
+export function isSolitary(record: HostRecord): boolean {
+  return beganAlone(record) && record.disks.length === 1
 }
 
 /** Records and hellos are JSON, so that later releases can add fields. */

@@ -40,11 +40,12 @@ function decide(own: Hello, facts: Partial<StartFacts> = {}) {
   return decideStart({ own, peers: [], legacy: [], ...flags, ...facts })
 }
 
+const met = { disks: ['a1', 'b1', 'c1'].map((disk) => known(disk)) }
 const STATES: Record<KvDiskState, Hello> = {
   new: empty('a'),
-  bootstrapping: member('a', { state: 'bootstrapping' }),
-  joining: member('a', { state: 'joining', generation: undefined }),
-  member: member('a', { heldShards: 0 }),
+  bootstrapping: member('a', { ...met, state: 'bootstrapping' }),
+  joining: member('a', { ...met, state: 'joining', generation: undefined }),
+  member: member('a', { ...met, heldShards: 0 }),
   foreign: member('a', { state: 'foreign' }),
   recovering: member('a', { state: 'recovering' }),
 }
@@ -142,7 +143,7 @@ const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
     { legacy: [{ host: 'b', hasData: false }], ...waited },
     'bootstrap wait rejoin',
   ],
-  ['a call from an unknown host', { claimedBy: 'x' }, 'wait wait rejoin'],
+  ['a call from an unknown host', { claimedBy: { host: 'x', cluster: 'x1' } }, 'wait wait rejoin'],
 ]
 
 test.each(TABLE)('every state and option with %s', (_, facts, ofEmpty, refusing = '') => {
@@ -166,6 +167,7 @@ test.each(TABLE)('every state and option with %s', (_, facts, ofEmpty, refusing 
 })
 
 const alone = layout('a')
+const grown = member('a', { ...met, cluster: ['a1'] }, alone)
 const solitary = member('a', { cluster: ['a1'] }, alone)
 
 test.each<[string, Hello, Partial<StartFacts>, string]>([
@@ -181,7 +183,7 @@ test.each<[string, Hello, Partial<StartFacts>, string]>([
     'refuse',
   ],
   ['a solitary host that a new host calls', solitary, { peers: [empty('b', {}, alone)] }, 'resume'],
-  ['a solitary host that is claimed', solitary, { claimedBy: 'b' }, 'refuse'],
+  ['a solitary host that is claimed', solitary, { claimedBy: { host: 'b' } }, 'refuse'],
   [
     'a solitary host beside its old cluster',
     solitary,
@@ -199,6 +201,30 @@ test.each<[string, Hello, Partial<StartFacts>, string]>([
     member('b', earlier, alone),
     { peers: [solitary] },
     'resume',
+  ],
+  [
+    'a grown first host that another cluster claims',
+    grown,
+    { claimedBy: { host: 'd', cluster: 'a0' } },
+    'refuse',
+  ],
+  [
+    'a grown first host that missed a join',
+    grown,
+    { claimedBy: { host: 'd', cluster: 'a1' } },
+    'resume',
+  ],
+  [
+    'a grown first host beside its old cluster',
+    grown,
+    { peers: [member('d', elsewhere, alone)] },
+    'refuse',
+  ],
+  [
+    'migrated managed data without managed',
+    member('a', { layout: undefined, heldShards: 0 }, { ...layout(), managed: false }),
+    {},
+    'refuse',
   ],
   ['a dropped map', solitary, { mayLackMap: true }, 'refuse'],
   ['a dropped map with rejoin', solitary, { mayLackMap: true, rejoin: true }, 'rejoin'],

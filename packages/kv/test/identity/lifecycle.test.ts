@@ -2,6 +2,7 @@
 import { noMetrics, silentLogger } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
 import { raft } from '@quorate/raft'
+import { hashRing, redisSlotHash } from '@quorate/ring'
 import type { Host } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import type { MemoryDisk } from '@quorate/storage-memory'
@@ -128,21 +129,18 @@ describe.each([
     expect(await fleet.read('b')).toBe('old')
   })
 
-  test('a host of another cluster stops serving, and neither side loses data', async () => {
+  test('a second cluster of wiped hosts stops when the host with the data returns', async () => {
     const fleet = await running('abc', options)
     const first = fleet.disks.get('b') as MemoryDisk
     await fleet.stop('a')
     await fleet.wipe('bc')
     await fleet.start('bc')
     await fleet.write('b', 'second')
-    await fleet.stop('c')
     await fleet.start('a')
-    expect([await fleet.read('a'), await fleet.read('b')]).toEqual(['TIMEOUT', 'TIMEOUT'])
-    await fleet.start('c')
-    const { message } = await fleet.run(fleet.kv('a').identity.refused)
-    expect(message).toMatch(/belongs to cluster a1, but hosts b, c belong to cluster b4/)
-    expect([await fleet.read('a'), await fleet.read('b')]).toEqual(['CLUSTER_MISMATCH', 'second'])
-    expect(fleet.lines).toContain(`a: ${message}`)
+    const { message } = await fleet.run(fleet.kv('b').identity.refused)
+    expect(message).toMatch(/belongs to cluster b4, but the data of a to cluster a1/)
+    expect([await fleet.read('a'), await fleet.read('c')]).toEqual(['TIMEOUT', 'CLUSTER_MISMATCH'])
+    expect(fleet.lines).toContain(`b: ${message}`)
     await fleet.stop('abc')
     fleet.disks.set('b', first)
     await fleet.start('ab')
@@ -177,6 +175,56 @@ test.each(['', 'abc'])(
     expect(await fleet.read('a')).toBe('old')
   },
 )
+
+test.each([
+  ['members', placed('ab')],
+  [
+    'hash',
+    {
+      partitioner: hashRing({
+        members: ['a', 'b', 'c'],
+        shards: 2,
+        replicas: 3,
+        hash: redisSlotHash,
+      }),
+    },
+  ],
+  ['managed', { managed: {} }],
+])('a wrong option %s at the first upgraded start can be corrected', async (_, wrong) => {
+  const fleet = await running('abc', {}, 'abc')
+  await fleet.stop('ab')
+  fleet.legacy.clear()
+  await fleet.start('a', wrong)
+  await fleet.start('b')
+  await fleet.pass(2_000)
+  await fleet.stop('ac')
+  await fleet.start('ac')
+  expect(await fleet.read('b')).toBe('old')
+  await fleet.stop('a')
+  await expect(fleet.start('a', placed('ab'))).rejects.toThrow(/members a,b, but its stored data/)
+})
+
+test.each([1, 4])(
+  'data of two shards without a record is refused with %i shards',
+  async (shards) => {
+    const fleet = await running('a', placed('a', 1), 'a')
+    await fleet.stop('a')
+    fleet.legacy.clear()
+    await expect(fleet.start('a', placed('a', 1, shards))).rejects.toThrow(/data ends at shard 1/)
+    await fleet.start('a')
+    expect(await fleet.read('a')).toBe('old')
+  },
+)
+
+test('a host that alone was started as managed can go back', async () => {
+  const fleet = await running('abc', {})
+  for (const managed of [{}, undefined]) {
+    await fleet.stop('a')
+    await fleet.start('a', { managed })
+    await fleet.pass(1_500)
+  }
+  expect(await fleet.read('a')).toBe('old')
+})
 
 test('hosts that are added to the members of a managed store join it', async () => {
   const fleet = await running('abc', { managed: {} })

@@ -9,10 +9,10 @@ export interface GroupGuard {
   owns(group: GroupId): boolean
   /** Whether a peer's consensus messages reach those groups. Called for every message. */
   admits(peer: NodeId): boolean
-  /** Whether this host has data of a cluster in which the peer has taken part. */
-  remembers(peer: NodeId): boolean
+  /** The id of this host's cluster, empty if it has none yet; `undefined` unless the peer has taken part in it. */
+  remembers(peer: NodeId): string | undefined
   /** An authenticated host that is not a peer remembers this host. Its connection was refused. */
-  onUnknownPeer(peer: NodeId): void
+  onUnknownPeer(peer: NodeId, cluster: string): void
   /** Why the service does not serve, for `Host.health`; `undefined` if it does. */
   obstacle(): string | undefined
 }

@@ -78,13 +78,18 @@ export class Guards {
     return this.#byGroup.get(group)?.admits(peer) ?? true
   }
 
-  /** The services that remember a peer. */
+  /** The services that remember a peer, each as `NAME:CLUSTER`. */
   sharedWith(peer: NodeId): readonly string[] {
-    return [...this.#guards].filter((guard) => guard.remembers(peer)).map(({ name }) => name)
+    return [...this.#guards].flatMap((guard) => {
+      const cluster = guard.remembers(peer)
+      return cluster === undefined ? [] : `${guard.name}:${cluster}`
+    })
   }
 
   onUnknownPeer(peer: NodeId, services: readonly string[]): void {
-    for (const guard of this.#guards) if (services.includes(guard.name)) guard.onUnknownPeer(peer)
+    for (const [name, cluster = ''] of services.map((service) => service.split(':'))) {
+      for (const guard of this.#guards) if (guard.name === name) guard.onUnknownPeer(peer, cluster)
+    }
   }
 
   obstacles(): readonly string[] {

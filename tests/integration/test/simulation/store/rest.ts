@@ -102,8 +102,8 @@ function unlike(
     if ((placement.map?.hosts ?? options.mapHosts).includes(id)) wanted.push(MAP_GROUP)
     const running = host.replicas().map(({ group }) => group)
     if (running.join() !== wanted.toSorted().join()) return `${id} runs ${running.join()}`
-    // Besides, a host keeps records of itself: that it has left the map, or has had all of its shards.
-    const held = cluster.stored(id).filter((group) => !/^kv-(left|disk|whole|w\d+)-/.test(group))
+    // Besides, a host keeps its host record and its markers.
+    const held = cluster.stored(id).filter((group) => !/^kv-(left-|disk-|host$)/.test(group))
     if (held.join() !== wanted.toSorted().join()) return `the disk of ${id} holds ${held.join()}`
     for (const [shard, { voters, epoch }] of placement.shards.entries()) {
       const status = store.replica(shard)?.consensus()
