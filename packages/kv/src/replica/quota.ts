@@ -14,6 +14,8 @@ import type { Usage } from './usage-monitor.ts'
 export const QUOTA_BYTES_MIN = 1_048_576
 /** With less data than this, a host does not ask for the quotas of its peers. */
 const POLL_FROM_BYTES = QUOTA_BYTES_MIN / 16
+/** A full host is above its quota, and an equal host must be able to replace it. The default leaves memory for this. */
+const REPLACEMENT_RATIO = 1.5
 const TICK_MS = 1_000
 /** The part of the free quota that commands may use before usage is computed again. */
 const CREDIT_RATIO = 1 / 64
@@ -115,13 +117,18 @@ export class Quota {
 
   /**
    * Which of the shards that are moving to this host would exceed its quota, and whether a further shard could.
+   *
+   * @param isReplacing - whether another host has failed or is being drained
    */
-  roomFor(incoming: readonly ShardId[]): {
+  roomFor(
+    incoming: readonly ShardId[],
+    isReplacing: boolean,
+  ): {
     readonly refused: readonly ShardId[]
     readonly isFull: boolean
   } {
     const { replicas, routes } = this.#context
-    let [free, largest] = [this.bytes, 0]
+    let [free, largest] = [this.bytes * (isReplacing ? REPLACEMENT_RATIO : 1), 0]
     for (const { shard, members } of routes.all) {
       if (incoming.includes(shard) || members.length === 0) continue
       if (replicas.has(shard)) free -= this.#usageOf(shard).bytes

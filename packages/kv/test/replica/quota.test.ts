@@ -105,7 +105,7 @@ test('a host above its quota opens and applies all committed writes', async () =
 
 test('a full host stops only its own shards, also at leaders that hold a part of them', async () => {
   await using cluster = await testCluster({
-    hosts: [...'abcde'],
+    hosts: ['a', 'b', 'c', 'd', 'e'],
     shards: 8,
     kvOf: (id) => ({ quotaBytes: id === 'e' ? MIB : Infinity }),
   })
@@ -128,7 +128,7 @@ test('a move that would exceed the quota of its target is cancelled, and succeed
     kv: { managed: { intervalMs: 20, replaceAfterMs: 500, suspectAfterMs: 300 } },
   })
   const kv = cluster.kv('a')
-  await fill(kv, 80)
+  await fill(kv, 120)
   await cluster.start('d', { quotaBytes: MIB })
   await kv.admin.join('d')
   await kv.admin.move(0, 'c', 'd')
@@ -138,6 +138,23 @@ test('a move that would exceed the quota of its target is cancelled, and succeed
   await kv.admin.drain('c')
   await kv.deleteRange({ prefix: 'fill/' })
   await eventually(async () => (await placed())?.voters.includes('d') === true || undefined)
+})
+
+test('a full store replaces a dead host with one of the same quota', async () => {
+  const managed = { intervalMs: 20, replaceAfterMs: 500, suspectAfterMs: 300 }
+  await using cluster = await testCluster({
+    shards: 1,
+    spare: ['d'],
+    kv: { managed, quotaBytes: MIB },
+  })
+  const kv = cluster.kv('a')
+  await fill(kv)
+  await cluster.start('d')
+  await kv.admin.join('d')
+  await cluster.kill('c')
+  await expect
+    .poll(async () => (await kv.admin.placement()).shards[0]?.voters, { timeout: 30_000 })
+    .toEqual(['a', 'b', 'd'])
 })
 
 test.each([0, -1, 1_000, Number.NaN, '2097152', null])(

@@ -140,9 +140,7 @@ export class AdminHandler {
     const shards = [...replicas.failed(), ...(mapReplica.hasFailed ? [THE_MAP] : [])]
     this.#isUnsound ||= shards.length > 0
     const { store } = this.#context
-    const { refused, isFull } = store.quota.roomFor(
-      incomingShards(store.host.id, follower.placement),
-    )
+    const { refused, isFull } = roomForMoves(store, follower.placement)
     const report = {
       shards: [...shards, ...refused],
       isUnsound: this.#isUnsound,
@@ -181,16 +179,23 @@ function incomingShards(host: NodeId, { shards }: Pick<ShardMap, 'shards'>): num
   return shards.flatMap(({ voters, move }, shard) => (isNew(host, voters, move?.to) ? [shard] : []))
 }
 
+function roomForMoves(store: Store, placement: ShardMap): ReturnType<Store['quota']['roomFor']> {
+  const isReplacing =
+    store.suspects().size > 0 || Object.values(placement.hosts).includes('draining')
+  return store.quota.roomFor(incomingShards(store.host.id, placement), isReplacing)
+}
+
 /** Refuses a move before anything is copied if the shard would exceed this host's quota. */
 async function checkQuota(
-  { host, quota }: Store,
+  store: Store,
   placement: ShardMap,
   shard: number,
   timeoutMs: number,
 ): Promise<void> {
+  const { host, quota } = store
   if (quota.bytes === Infinity) return
   await finishesWithin(host.clock, quota.refresh(), Math.min(WAIT_MAX_MS, timeoutMs) / 2)
-  if (!quota.roomFor(incomingShards(host.id, placement)).refused.includes(shard)) return
+  if (!roomForMoves(store, placement).refused.includes(shard)) return
   throw new QuorateError(
     'NO_SPACE',
     `shard ${shard} would exceed the quota of host ${host.id}; raise its quota or delete keys`,

@@ -59,6 +59,7 @@ class Follower {
     const { clock, machine } = this
     this.isStored = own.isStored === true
     const store = {
+      suspects: () => new Set(),
       quota: { bytes: Infinity, roomFor: () => ({ refused: [], isFull: false }) },
       host: {
         id,

@@ -24,7 +24,11 @@ export function addStatus(program: Command): void {
       client.status({ timeoutMs: options.timeout }),
     )
     printResult(options, status, () => statusText(status))
-    const missing = missingLeaders(status) ?? missingQuorums(status) ?? missingSpace(status) ?? exceededQuotas(status)
+    const missing =
+      missingLeaders(status) ??
+      missingQuorums(status) ??
+      missingSpace(status) ??
+      exceededQuotas(status)
     if (missing !== undefined) throw new CommandEnd('unavailable', missing)
   })
 }
@@ -59,7 +63,7 @@ function standing({ reachable, suspect, spaceLow }: KvStatus['hosts'][number]): 
 function exceededQuotas({ hosts }: KvStatus): string | undefined {
   const full = hosts.filter(({ usedBytes = 0, quotaBytes = Infinity }) => usedBytes >= quotaBytes)
   if (full.length === 0) return undefined
-  return `quota exceeded on ${full.map(({ id }) => id).join(', ')}: writes that add data are refused; delete keys, add hosts, or raise memory and --quota-bytes`
+  return `quota exceeded on ${full.map(({ id }) => id).join(', ')}: writes that add data are refused; delete keys, add hosts, use --state disk, or raise memory and --quota-bytes`
 }
 
 function quotaOf({ usedBytes = 0, quotaBytes }: KvStatus['hosts'][number]): string {
