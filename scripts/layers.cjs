@@ -5,7 +5,7 @@
 const layers = {
   runtime: [
     'index.ts',
-    'host',
+    'host offline',
     'replica',
     'space',
     'lanes',
@@ -27,7 +27,7 @@ const layers = {
     'index.ts',
     'server traced-store.ts',
     'create-kv.ts',
-    'client embedded engine',
+    'client embedded engine recovery',
     'placement',
     'locks compare identity',
     'operations replica',
@@ -45,7 +45,7 @@ const layers = {
     'cli/data cli/cluster cli/host cli/topics cli/users cli/tools cli/top',
     'cli/options dev/chaos dev/demo import/load',
     'dev/supervisor import/files',
-    'config',
+    'config recovery',
     'host output',
     'server/http server/redis',
     'server/monitor server/auth',

@@ -10,6 +10,7 @@ import type { PaxosOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
 import { recover } from './recover.ts'
 import { FORMAT } from './state/hard-state.ts'
+import { recovery } from './state/offline.ts'
 import { WIRE_VERSION, paxosCodec } from './wire/codec.ts'
 import type { PaxosMessage } from './wire/messages.ts'
 
@@ -41,5 +42,7 @@ function factory(options: ResolvedOptions): ConsensusFactory<PaxosMessage> {
     format: FORMAT,
     codec: paxosCodec,
     create: (init) => new PaxosCore(recover(init, options)),
+    // Recovery leaves one voter, and judges by majorities what may be lost.
+    recovery: options.quorums === undefined ? recovery : undefined,
   }
 }

@@ -8,6 +8,7 @@ import type { ConsensusFactory } from '@quorate/core'
 import { raftCodec, WIRE_VERSION } from './wire/codec.ts'
 import { RaftCore } from './core.ts'
 import { FORMAT } from './state/hard-state.ts'
+import { recovery } from './state/offline.ts'
 import type { RaftMessage } from './wire/messages.ts'
 import type { RaftOptions, ResolvedOptions } from './options.ts'
 import { resolveOptions } from './options.ts'
@@ -34,5 +35,6 @@ function factory(options: ResolvedOptions): ConsensusFactory<RaftMessage> {
     format: FORMAT,
     codec: raftCodec,
     create: (init) => new RaftCore(recover(init, options)),
+    recovery,
   }
 }

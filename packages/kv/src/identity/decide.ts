@@ -65,6 +65,7 @@ export function relationOf(own: Hello, peer: Hello): Relation {
     if (ours.length > 0 && theirs.length > 0) return 'other-cluster'
     if (isSecondStore(own, peer) || isSecondStore(peer, own)) return 'other-cluster'
   }
+  if (missesRecovery(own, peer) || missesRecovery(peer, own)) return 'retired'
   if (peer.record.state === 'foreign' || isReplaced(peer, own.record)) return 'retired'
   return (conflictWith(own, peer) ?? conflictWith(peer, own)) ? 'other-layout' : 'accepted'
 }
@@ -101,10 +102,18 @@ function refusalByPeers(facts: StartFacts): Refusal | undefined {
         'with --join ADDRESS (createKv: with bootstrap: false and its peers); to keep the new store instead, run "quorate recover"',
     )
   }
+  const recovered = peersThatAre('retired', facts).find(
+    (peer) => missesRecovery(own, peer) && !missesRecovery(peer, own),
+  )
+  if (recovered !== undefined) {
+    return refuseFinally(
+      `host ${recovered.host} reports that the cluster was recovered without it: if it is a survivor, run the same "quorate recover" command on it; otherwise ${EMPTY_IT}`,
+    )
+  }
   const witness = peersThatAre('accepted', facts).find(({ record }) => isReplaced(own, record))
   if (witness !== undefined) {
     return refuseFinally(
-      `host ${witness.host} reports that its disk ${own.record.disk} was replaced, or that the cluster was recovered without it: ${EMPTY_IT}`,
+      `host ${witness.host} reports that its disk ${own.record.disk} was replaced: ${EMPTY_IT}`,
     )
   }
   // The later cluster stops. If that is unknown, the minority stops, so that one stray host cannot stop a cluster.
@@ -131,6 +140,7 @@ function decideEmpty(facts: StartFacts): Decision {
   if (facts.rejoin) return { action: 'rejoin' }
   const peers = peersThatAre('accepted', facts)
   const established = peers.filter((peer) => isEstablished(peer.record))
+  if (established.some((peer) => peer.record.recoveries)) return { action: 'rejoin' }
   const counted = established.find((peer) => peer.record.cluster.includes(record.disk))
   if (counted !== undefined) return { action: 'bootstrap', cluster: counted.record.cluster }
   const [latest] = established.toSorted((a, b) => b.mapVersion - a.mapVersion)
@@ -241,6 +251,12 @@ function isReplaced({ host, record }: Hello, witness: HostRecord): boolean {
   const known = diskOf(witness, host)
   if (known === undefined || record.generation === undefined) return false
   return known.generation > record.generation && known.disk !== record.disk
+}
+
+/** Whether `one` has data from before a recovery that `witness` took part in. */
+function missesRecovery({ record }: Hello, witness: Hello): boolean {
+  const last = witness.record.recoveries?.at(-1)
+  return last !== undefined && isEstablished(record) && record.recoveries?.includes(last) !== true
 }
 
 function peersThatAre(relation: Relation, { own, peers }: StartFacts): readonly Hello[] {

@@ -113,6 +113,8 @@ export class HostIdentity implements KvIdentity {
       name: store.name,
       owns: (group) => this.#groups.test(group),
       admits: (peer) => this.#admits(peer),
+      isolates: (peer) =>
+        this.#starting !== undefined && this.record.recoveries !== undefined && !this.#admits(peer),
       remembers: (peer) =>
         this.#starting !== undefined && isEstablished(this.record) && diskOf(this.record, peer)
           ? (this.record.cluster[0] ?? '')
@@ -300,8 +302,11 @@ export class HostIdentity implements KvIdentity {
       const isAccepted = hello !== undefined && relation === 'accepted'
       if (isAccepted) this.#writer.latest = withPeer(this.record, hello)
       if (legacy) this.#writer.latest = withUnknownDisks(this.record, [peer])
-      contact.isAdmitted = legacy !== undefined || (isAccepted && hello.record.state !== 'new')
-      contact.isRejected = relation === 'other-cluster' || relation === 'retired'
+      // A host without a record cannot have taken part in a recovery.
+      const isLost = legacy !== undefined && this.record.recoveries !== undefined
+      contact.isAdmitted =
+        (legacy !== undefined && !isLost) || (isAccepted && hello.record.state !== 'new')
+      contact.isRejected = isLost || relation === 'other-cluster' || relation === 'retired'
       if (contact.isAdmitted && !isAdmitted) this.#handle?.admitted(peer)
       if (contact.isRejected && !isRejected) {
         const fields = { store: name, peer, relation, peerDisk: hello?.record.disk }

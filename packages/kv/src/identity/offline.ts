@@ -1,54 +1,69 @@
-// Edits the host record of a stopped host, for recovery from the loss of a majority.
+// Reads and edits the host record of a stopped host, for recovery from quorum loss (ADR 56).
 import { randomSeed } from '@quorate/core'
-import type { HostStorage, NodeId } from '@quorate/core'
+import type { HostStorage } from '@quorate/core'
 import { readHostRecord, writeHostRecord } from '@quorate/runtime'
 import { migratedRecord } from './migrate.ts'
-import { SOME_DISK, decodeRecord, diskOf, encodeIdentity, withDisks } from './record.ts'
+import { SOME_DISK, decodeRecord, encodeIdentity } from './record.ts'
 import type { HostRecord } from './record.ts'
 
-/** Exceeds the number of disk replacements that a lagging survivor can have missed. */
-const RETIRED_GENERATIONS = 1_000_000
-
-/** Makes the store `name` (default `'kv'`) refuse to start on this open storage until {@link retireHosts} has run. */
-export function beginRecovery(
-  storage: HostStorage,
-  { name = 'kv' }: { readonly name?: string | undefined } = {},
-): Promise<void> {
-  return edit(storage, name, (record) => ({ ...record, state: 'recovering' }))
+/** What a stopped host has recorded about its cluster. */
+export interface KvRecoveryState {
+  /** Identifies the cluster: the lists of its hosts overlap. Empty on a host of release 0.1.0. */
+  readonly cluster: readonly string[]
+  /** The ids of the cluster's recoveries, oldest first. */
+  readonly recoveries: readonly string[]
+  /** Whether the last recovery was interrupted on this host. */
+  readonly isRecovering: boolean
+  /** Whether the host has stopped permanently because a peer rejected its disk. */
+  readonly isRejected: boolean
+  /** Whether clients had to sign in. */
+  readonly hasUsers: boolean
 }
 
-/**
- * Declares this open storage a survivor of the store `name` (default `'kv'`), and the disks of `hosts` lost. Those hosts
- * stop if they return with their data, and can join with an empty disk. The survivor never bootstraps a missing group.
- */
-export function retireHosts(
-  storage: HostStorage,
-  { name = 'kv', hosts }: { readonly name?: string | undefined; readonly hosts: readonly NodeId[] },
-): Promise<void> {
-  return edit(storage, name, (record) => {
-    const retired = hosts.map((host) => {
-      const generation = (diskOf(record, host)?.generation ?? 0) + RETIRED_GENERATIONS
-      return { host, disk: SOME_DISK, generation }
-    })
-    // Without its own entry and generation, no peer's claim can stop the survivor. It takes a new generation later.
-    const disks = record.disks.map((known) =>
-      known.disk === record.disk ? { ...known, disk: SOME_DISK } : known,
-    )
-    const cleared = { generation: undefined, reason: undefined }
-    return withDisks({ ...record, ...cleared, disks, state: 'joining' }, retired)
-  })
+export async function recoveryState(storage: HostStorage, name: string): Promise<KvRecoveryState> {
+  const { cluster, recoveries = [], state } = await read(storage, name)
+  const hasUsers = storage.groups().some(({ id }) => id.startsWith(`${name}-users-`))
+  return {
+    cluster,
+    recoveries,
+    isRecovering: state === 'recovering',
+    isRejected: state === 'foreign',
+    hasUsers,
+  }
 }
 
-async function edit(
+/** Separates the host from all peers with other `recoveries`, and blocks its start until {@link finishRecovery}. */
+export async function beginRecovery(
   storage: HostStorage,
   name: string,
-  change: (record: HostRecord) => HostRecord,
+  recoveries: readonly string[],
 ): Promise<void> {
+  const record = await read(storage, name)
+  // Without its own entry and generation, no peer's claim can stop the survivor. It takes a new generation later.
+  const disks = record.disks.map((known) =>
+    known.disk === record.disk ? { ...known, disk: SOME_DISK } : known,
+  )
+  const cleared = { disks, generation: undefined, reason: undefined }
+  await writeHostRecord(
+    storage,
+    name,
+    encodeIdentity({ ...record, ...cleared, recoveries, state: 'recovering' }),
+  )
+}
+
+/** Lets the host start, as one that never bootstraps a missing group. */
+export async function finishRecovery(storage: HostStorage, name: string): Promise<void> {
+  await writeHostRecord(
+    storage,
+    name,
+    encodeIdentity({ ...(await read(storage, name)), state: 'joining' }),
+  )
+}
+
+async function read(storage: HostStorage, name: string): Promise<HostRecord> {
   const bytes = await readHostRecord(storage, name)
+  if (bytes !== undefined) return decodeRecord(bytes)
   const diskId = storage.identity?.()?.store ?? String(randomSeed())
   const groups = storage.groups().map(({ id }) => id)
-  const record = bytes
-    ? decodeRecord(bytes)
-    : (migratedRecord({ name, diskId, groups, isRepaired: true }) as HostRecord)
-  await writeHostRecord(storage, name, encodeIdentity(change(record)))
+  return migratedRecord({ name, diskId, groups, isRepaired: true }) as HostRecord
 }

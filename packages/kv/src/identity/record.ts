@@ -41,6 +41,8 @@ export interface HostRecord {
   readonly disks: readonly KnownDisk[]
   /** Managed stores: the number of shards when this host last had all of its replicas; 0: the initial shards. */
   readonly heldShards?: number | undefined
+  /** The ids of the cluster's recoveries from quorum loss, oldest first. Only hosts with equal lists work together. */
+  readonly recoveries?: readonly string[] | undefined
   /** In state `foreign`: the cause and the remedy. */
   readonly reason?: string | undefined
 }
@@ -87,12 +89,22 @@ export function withPeer(own: HostRecord, { host, record }: Hello): HostRecord {
   const met = withDisks(own, [{ host, disk: record.disk, generation: 0 }])
   if (own.state === 'new' || record.state === 'new') return met
   const cluster = [...new Set([...own.cluster, ...record.cluster])].sort()
-  return { ...withDisks(met, record.disks), cluster, layout: own.layout ?? record.layout }
+  return {
+    ...withDisks(met, record.disks),
+    cluster,
+    layout: own.layout ?? record.layout,
+    recoveries: own.recoveries ?? record.recoveries,
+  }
 }
 
 /** Whether a record proves that the cluster exists. A host can be told to join before that. */
-export function isEstablished({ state, cluster }: HostRecord): boolean {
-  return cluster.length > 0 || state === 'bootstrapping' || state === 'member'
+export function isEstablished({ state, cluster, recoveries }: HostRecord): boolean {
+  return (
+    recoveries !== undefined ||
+    cluster.length > 0 ||
+    state === 'bootstrapping' ||
+    state === 'member'
+  )
 }
 
 /** Whether a host bootstrapped without asking any peer. It may be the wiped first host of a grown cluster. */
@@ -129,7 +141,7 @@ export function decodeHello(bytes: Uint8Array, from: NodeId): Hello {
 function isRecord(record: Partial<HostRecord> | undefined): record is HostRecord {
   return (
     typeof record?.disk === 'string' &&
-    [record.cluster, record.disks].every(Array.isArray) &&
+    [record.cluster, record.disks, record.recoveries ?? []].every(Array.isArray) &&
     (record.layout === undefined || Array.isArray(record.layout?.members)) &&
     record.disks?.every((known) => Number.isSafeInteger(known?.generation)) === true
   )

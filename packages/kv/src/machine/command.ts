@@ -90,7 +90,12 @@ export type KvCommand = CommandHeader &
     | { readonly type: 'open' }
     | ({ readonly type: 'transaction' } & SessionStep & TransactionBody)
     | { readonly type: 'tick' }
-    | { readonly type: 'fence'; readonly next: number }
+    | {
+        readonly type: 'fence'
+        readonly next: number
+        /** Raises the revision to at least this. Only an offline recovery writes it. */
+        readonly revisionMin?: number
+      }
     | RangeTransferCommand
   )
 
@@ -114,8 +119,10 @@ const RELATIONS: readonly Relation[] = ['=', '!=', '<', '>']
 /** Appends a command. */
 function writeCommand(writer: ByteWriter, command: KvCommand): void {
   writeCommandHeader(writer, command.type, command, versionOf(command))
-  if (command.type === 'fence') writer.varint(command.next)
-  else if ('handover' in command) writeRangeTransfer(writer, command)
+  if (command.type === 'fence') {
+    writer.varint(command.next)
+    if (command.revisionMin !== undefined) writer.uint53(command.revisionMin)
+  } else if ('handover' in command) writeRangeTransfer(writer, command)
   if (command.type !== 'transaction') return
   writer.varint(command.session)
   writer.varint(command.seq)
@@ -215,7 +222,10 @@ function readRest(
   header: CommandHeader,
 ): KvCommand {
   if (type === 'open' || type === 'tick') return { type, ...header }
-  if (type === 'fence') return { type, ...header, next: reader.varint() }
+  if (type === 'fence') {
+    const fence = { type, ...header, next: reader.varint() }
+    return reader.remaining === 0 ? fence : { ...fence, revisionMin: reader.uint53() }
+  }
   if (type !== 'transaction') return { ...header, ...readRangeTransfer(reader, type) }
   const session = reader.varint()
   const seq = reader.varint()

@@ -11,7 +11,7 @@ import type { KeyRange } from './key-range.ts'
 import type { Keyspace } from './keyspace.ts'
 
 /** Above it a shard could run out of revisions, which are numbers up to 2^53 - 1. */
-const REVISION_MAX = 2 ** 52
+export const REVISION_MAX: number = 2 ** 52
 
 /** A range that a shard has given away; its entries stay until the other shard serves them. */
 export interface Outgoing extends KeyRange {

@@ -7,7 +7,8 @@ import type { Host } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import type { MemoryDisk } from '@quorate/storage-memory'
 import { describe, expect, test } from 'vitest'
-import { beginRecovery, retireHosts, shardMachine } from '../../src/index.ts'
+import { beginRecovery, finishRecovery } from '../../src/identity/offline.ts'
+import { shardMachine } from '../../src/index.ts'
 import type { KvOptions } from '../../src/index.ts'
 import { Fleet, placed } from '../support/fleet.ts'
 
@@ -279,9 +280,9 @@ test('an unfinished recovery refuses the start, and a finished one stops the ret
     })
     await fleet.run(edit(storage).then(() => storage.close()))
   }
-  await offline(beginRecovery)
+  await offline((storage) => beginRecovery(storage, 'kv', ['first']))
   expect(await refusal(fleet, 'a')).toMatch(/recovery was interrupted/)
-  await offline((storage) => retireHosts(storage, { hosts: ['b', 'c'] }))
+  await offline((storage) => finishRecovery(storage, 'kv'))
   await fleet.start('a')
   for (const id of 'bc') expect(await refusal(fleet, id)).toMatch(/recovered without it/)
   expect(fleet.kv('a').lifecycle).toBe('open')

@@ -11,6 +11,7 @@ import type { Address } from '../wire/requests.ts'
 import { ATTEMPT_MS } from '../wire/requests.ts'
 import type { Catalog, CatalogCommand } from './catalog.ts'
 import { Partition } from './partition.ts'
+import { promoteLearners } from './promote-learners.ts'
 
 const REGISTER_RETRY_MS = 100
 
@@ -110,9 +111,22 @@ export class Partitions {
         const founds = topic.id >= foundsFrom
         await Promise.all(topic.hosts.map((_, partition) => this.#ensure(topic, partition, founds)))
       }
+      await this.#promoteLearners()
       if (catalog.changes === changes)
         await catalog.changed.wait(host.clock, maintenanceMs, this.#closing.signal)
     }
+  }
+
+  async #promoteLearners(): Promise<void> {
+    const { catalogReplica, host } = this.#context
+    const replicas = [catalogReplica, ...[...this.#running.values()].map(({ replica }) => replica)]
+    await Promise.all(
+      replicas.map((replica) =>
+        promoteLearners(replica, host.logger, this.#closing.signal).catch((error: unknown) =>
+          host.logger.debug({ group: replica.group, error }, 'learner promotion will be retried'),
+        ),
+      ),
+    )
   }
 
   /** A directory is created before its group and removed after it, so directories name all groups. */

@@ -100,6 +100,11 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     heading: LOOK_AFTER,
+    names: ['recover'],
+    load: () => import('./host/recover.ts').then(({ addRecover }) => addRecover),
+  },
+  {
+    heading: LOOK_AFTER,
     names: ['members', 'drain'],
     load: () => import('./cluster/members.ts').then(({ addMembers }) => addMembers),
   },

@@ -73,9 +73,10 @@ function withDefaults<T extends object>(given: T | undefined, defaults: T): T {
   return { ...defaults, ...Object.fromEntries(set) }
 }
 
-function ringOf({
+/** The partitioner that a cluster was bootstrapped with. */
+export function ringOf({
   plan: { members, shards, replicas, redisSlots },
-}: Layout): KvOptions['partitioner'] {
+}: Pick<Layout, 'plan'>): KvOptions['partitioner'] {
   return hashRing({ members: [...members], shards, replicas, hash: redisSlots && redisSlotHash })
 }
 

@@ -11,6 +11,8 @@ export interface GroupGuard {
   admits(peer: NodeId): boolean
   /** The id of this host's cluster, empty if it has none yet; `undefined` unless the peer has taken part in it. */
   remembers(peer: NodeId): string | undefined
+  /** Whether the messages of a peer are dropped for all groups without a guard too. Default `false`. */
+  isolates?(peer: NodeId): boolean
   /** An authenticated host that is not a peer remembers this host. Its connection was refused. */
   onUnknownPeer(peer: NodeId, cluster: string): void
   /** Why the service does not serve, for `Host.health`; `undefined` if it does. */

@@ -75,7 +75,10 @@ export class Guards {
   }
 
   admits(group: GroupId, peer: NodeId): boolean {
-    return this.#byGroup.get(group)?.admits(peer) ?? true
+    const owner = this.#byGroup.get(group)
+    if (owner !== undefined) return owner.admits(peer)
+    for (const guard of this.#guards) if (guard.isolates?.(peer) === true) return false
+    return true
   }
 
   /** The services that remember a peer, each as `NAME:CLUSTER`. */

@@ -146,6 +146,8 @@ export interface SimCluster {
   start(id: NodeId): void
   /** Ends a host's process without warning, `power` also what its disk had not synced. */
   crash(id: NodeId, power?: boolean): void
+  /** Ends a host's process and gives it an empty disk. It stays down. */
+  wipe(id: NodeId): void
   /** Ends a host for good. */
   destroy(id: NodeId): void
   /** Whether a host has a process, ready or not. */
@@ -205,6 +207,7 @@ class Cluster implements SimCluster {
   readonly #root: Random
   readonly #known = new Map<NodeId, Known>()
   readonly #watches = new Map<GroupId, GroupWatch>()
+  readonly #hostsOf = new Map<GroupId, Set<NodeId>>()
   readonly #calm: { readonly network: NetworkFaults; readonly disk: DiskFaults }
 
   constructor(options: SimClusterOptions, timeline: Timeline) {
@@ -241,10 +244,7 @@ class Cluster implements SimCluster {
       groups: options.groups ?? [],
       leaderOf: (group) => this.#leaderHost(group),
       crash: (host, power) => this.crash(host.id, power),
-      wipe: ({ id, disk }) => {
-        for (const [group, { image }] of disk.groups) this.#watches.get(group)?.wiped(id, image)
-        disk.wipe()
-      },
+      wipe: ({ id }) => this.wipe(id),
       happened: () => {},
     })
   }
@@ -302,6 +302,17 @@ class Cluster implements SimCluster {
     for (const watch of this.#watches.values()) watch.down(id)
     this.#known.get(id)?.machines.clear()
     this.#timeline.trace(4, this.#options.hosts.indexOf(id))
+  }
+
+  wipe(id: NodeId): void {
+    this.crash(id, true)
+    const { disk } = this.#host(id)
+    for (const [group, { image }] of disk.groups) this.#watches.get(group)?.wiped(id, image)
+    disk.wipe()
+    // A group that never ran on another host ends with this disk, and may be created again.
+    for (const [group, hosts] of this.#hostsOf) {
+      if (hosts.size === 1 && hosts.has(id)) this.#watches.delete(group)
+    }
   }
 
   destroy(id: NodeId): void {
@@ -443,7 +454,10 @@ class Cluster implements SimCluster {
       dropped,
       machines: new Map<GroupId, WatchedState>(),
       holds: (group) => this.stored(id).includes(group),
-      watchOf: (group, options) => this.#watchOf(group, options),
+      watchOf: (group, options) => {
+        this.#hostsOf.set(group, new Set(this.#hostsOf.get(group)).add(id))
+        return this.#watchOf(group, options)
+      },
       dropReplica: (group) => this.#watches.get(group)?.down(id),
       fail: (error) => this.#timeline.fail(error),
     }

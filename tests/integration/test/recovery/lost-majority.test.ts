@@ -23,7 +23,7 @@ interface Guide {
   recover(left: ReadonlyMap<string, HostStorage>, group: string, dryRun: boolean): Promise<string>
 }
 
-const guide = new URL('../../../../docs/troubleshoot/quorum-loss.md', import.meta.url)
+const guide = new URL('../../../../docs/extend/recover-a-group.md', import.meta.url)
 const module = fileURLToPath(new URL('./.lost-majority.ts', import.meta.url))
 const voters = ['a', 'b', 'c']
 

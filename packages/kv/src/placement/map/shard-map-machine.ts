@@ -35,8 +35,8 @@ export interface KeptUsers extends StoredUsers {
 }
 
 /** Makes the state machine of a placement, from the one that a new store has. */
-export function shardMapMachine(initial: ShardMap): ShardMapMachine {
-  return new Machine(initial)
+export function shardMapMachine(initial: ShardMap, users: KeptUsers = NO_USERS): ShardMapMachine {
+  return new Machine(initial, users)
 }
 
 /**
@@ -126,12 +126,13 @@ export function hostTable(
 
 class Machine implements ShardMapMachine {
   #placement: ShardMap
-  #users: KeptUsers = NO_USERS
+  #users: KeptUsers
   /** The results of the last commands, in order. */
   #operations = new Map<string, ShardMapResult>()
   readonly #listeners = new Set<() => void>()
 
-  constructor(initial: ShardMap) {
+  constructor(initial: ShardMap, users: KeptUsers) {
+    this.#users = users
     this.#placement = initial
   }
 

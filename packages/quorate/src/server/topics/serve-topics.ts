@@ -1,7 +1,7 @@
 // The topics of a host: a log beside its store, served at the port for clients with the same certificates and users.
 import { join } from 'node:path'
 import type { Closeable, ConsensusFactory } from '@quorate/core'
-import { compareIds, QuorateError } from '@quorate/core'
+import { compareIds, membersOf, QuorateError } from '@quorate/core'
 import { createLog, serveLog } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
 import type { WebSocketListenerOptions } from '@quorate/transport-ws'
@@ -74,8 +74,8 @@ export async function serveTopics(
 /** A log keeps the hosts that it has stored, so another setting would have no effect. */
 function checkUnchanged(host: Host, members: readonly string[]): void {
   const catalog = host.replicas().find(({ group }) => group === `${LOG_NAME}-topics`)
-  const stored = catalog?.consensus().membership.voters.toSorted(compareIds) ?? []
-  // A host that rejoins is no voter for a while.
+  const stored = catalog === undefined ? [] : membersOf(catalog.consensus().membership)
+  // A host that rejoins is no member for a while.
   if (!stored.includes(host.id) || stored.join() === members.join()) return
   throw new QuorateError(
     'INVALID_OPTIONS',

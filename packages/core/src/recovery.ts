@@ -1,0 +1,33 @@
+// What an algorithm provides for recovery from quorum loss: pure functions over the state of a stopped replica.
+import type { Epoch, LogIndex, NodeId } from './ids.ts'
+import type { Membership } from './membership.ts'
+import type { DurableState } from './storage.ts'
+
+/** What the stored state of a replica says about the replica and its group. */
+export interface StoredReplicaStatus {
+  /** Orders the replicas of a group, element by element. The greatest has every committed entry that the others have. */
+  readonly rank: readonly number[]
+  /** The last membership known to be committed, followed by the last one in the log. */
+  readonly memberships: readonly [committed: Membership, last: Membership]
+  /** Whether the replica started empty and has not been admitted yet, so that it does not count towards a quorum. */
+  readonly isJoining: boolean
+  /** Whether the log lacks commands that the replica acknowledged, as on a witness or during a repair. */
+  readonly lacksEntries: boolean
+}
+
+/** Reads and rewrites an algorithm's hard state offline. */
+export interface ConsensusRecovery {
+  /** Describes the replica of host `id`. `state` must have a hard state. */
+  inspect(id: NodeId, state: DurableState): StoredReplicaStatus
+  /**
+   * Makes the hard state of a sole voter whose log is committed up to `index`. The caller writes it in one batch with the
+   * entries after `state.lastIndex`, which carry the returned epoch and the new membership.
+   *
+   * @param initial - the first membership, if the group has no hard state yet
+   */
+  forceCommit(
+    state: DurableState,
+    index: LogIndex,
+    initial: Membership,
+  ): { readonly epoch: Epoch; readonly hardState: Uint8Array }
+}

@@ -1,0 +1,215 @@
+// Decides from the survivors' reports which replica of each group is kept. It is a pure function, so survivors on
+// different machines arrive at the same plan.
+import type { NodeId } from '@quorate/core'
+import { compareIds, membersOf, QuorateError } from '@quorate/core'
+import type { KvRecoveryPlan } from '@quorate/kv'
+import type { LogRecoveryPlan } from '@quorate/log'
+import type { SurvivingReplica } from '@quorate/runtime'
+import { chooseSurvivor } from '@quorate/runtime'
+import type { SurvivorReport } from './report.ts'
+import { digestOf } from './report.ts'
+
+/** What recovery does with one shard, partition or metadata group. */
+export interface RecoveredGroup {
+  /** For example `shard 3`, `shard map`, `topic catalog` or `topic orders partition 0`. */
+  readonly name: string
+  /** The survivor that holds it afterwards; empty for `all topics`, when no topic host survives. */
+  readonly host: NodeId
+  /** The last log index on that survivor. */
+  readonly lastIndex: number
+  /** `none`: all acknowledged writes survive. `possible`: the latest may be missing. `total`: no replica survives. */
+  readonly loss: 'none' | 'possible' | 'total'
+}
+
+export interface RecoveryPlan {
+  /** The ids of all recoveries of the cluster; the last is this one. */
+  readonly recoveries: readonly string[]
+  readonly isNeeded: boolean
+  readonly groups: readonly RecoveredGroup[]
+  readonly kv: KvRecoveryPlan
+  readonly log: LogRecoveryPlan | undefined
+}
+
+interface Choice<Replica> {
+  readonly group: RecoveredGroup
+  readonly replica: Replica | undefined
+  readonly hasQuorum: boolean
+}
+
+/**
+ * Plans a recovery.
+ *
+ * @throws QuorateError `INVALID_ARGUMENT` unless every host is either lost or has one report, `CLUSTER_MISMATCH` for
+ * reports of different clusters, `STORAGE_CORRUPT` if all surviving replicas of a group are damaged
+ */
+export function planRecovery(
+  unsorted: readonly SurvivorReport[],
+  lost: readonly NodeId[],
+): RecoveryPlan {
+  const reports = unsorted.toSorted((a, b) => compareIds(a.host, b.host))
+  const hosts = reports.map(({ host }) => host)
+  const latest = reports.reduce((a, b) => (b.recoveries.length > a.recoveries.length ? b : a))
+  checkSameCluster(reports, latest)
+  const map = choose(reports, 'shard map', (report) => report.map, latest.host)
+  checkHosts(reports, lost, map.replica?.hosts ?? [])
+  const behind = reports.filter(({ recoveries }) => recoveries.length < latest.recoveries.length)
+  const excluded = behind.find(({ host }) => map.replica?.hosts.includes(host) === false)
+  if (excluded !== undefined) {
+    throw new QuorateError(
+      'CLUSTER_MISMATCH',
+      `the cluster was already recovered without host ${excluded.host}; name it as lost`,
+    )
+  }
+  const shards = latest.shards.map((_, shard) =>
+    choose(
+      reports,
+      `shard ${shard}`,
+      (report) => report.shards[shard] ?? undefined,
+      hosts[shard % hosts.length] as NodeId,
+    ),
+  )
+  const topics = planTopics(reports)
+  const all = [map, ...shards, ...(topics?.choices ?? [])]
+  const recoveries = [...latest.recoveries, digestOf(reports)]
+  const groups = all.map(({ group }) => group)
+  if (topics === undefined && reports.some(({ hasTopics }) => hasTopics)) {
+    groups.push({ name: 'all topics', host: '', lastIndex: 0, loss: 'total' })
+  }
+  return {
+    recoveries,
+    isNeeded:
+      behind.length > 0 ||
+      reports.some(({ isRecovering }) => isRecovering) ||
+      all.some(({ hasQuorum }) => !hasQuorum),
+    groups,
+    kv: {
+      generation: recoveries.length,
+      hosts,
+      map: map.group.host,
+      shards: shards.map(({ group }) => group.host),
+      usersLost:
+        map.group.loss !== 'none' &&
+        map.replica?.hasUsers !== true &&
+        reports.some(({ hasUsers }) => hasUsers),
+    },
+    log: topics?.plan,
+  }
+}
+
+function planTopics(
+  reports: readonly SurvivorReport[],
+): { readonly plan: LogRecoveryPlan; readonly choices: readonly Choice<unknown>[] } | undefined {
+  const catalog = choose(reports, 'topic catalog', (report) => report.catalog, '')
+  if (catalog.replica === undefined) return undefined
+  const choices: Choice<unknown>[] = [catalog]
+  const partitions = catalog.replica.partitions.map((stored) => {
+    const name = `topic ${stored.topic} partition ${stored.partition}`
+    const choice = choose(
+      reports,
+      name,
+      (report) => report.partitions[stored.group],
+      catalog.group.host,
+    )
+    choices.push(choice)
+    return { ...stored, hosts: ledBy(choice.group.host, stored.hosts) }
+  })
+  return {
+    choices,
+    plan: {
+      catalog: ledBy(catalog.group.host, membersOf(catalog.replica.memberships[1])),
+      partitions,
+    },
+  }
+}
+
+/** As many hosts, with `first` in front. */
+function ledBy(first: NodeId, hosts: readonly NodeId[]): readonly NodeId[] {
+  return [...new Set([first, ...hosts])].slice(0, hosts.length)
+}
+
+/** Chooses the replica of one group; without any, the group starts empty on `fallback`. */
+function choose<Replica extends SurvivingReplica>(
+  reports: readonly SurvivorReport[],
+  name: string,
+  replicaOf: (report: SurvivorReport) => Replica | undefined,
+  fallback: NodeId,
+): Choice<Replica> {
+  const replicas = reports.flatMap((report) => {
+    const replica = replicaOf(report)
+    // An earlier recovery may have reached only some survivors. Their replicas may have accepted writes since.
+    const completed = report.recoveries.length - Number(report.isRecovering)
+    if (replica === undefined) return []
+    // A rejected disk may lack what its successor acknowledged, so it counts towards no quorum.
+    const isJoining = replica.isJoining || report.isRejected
+    return [{ ...replica, isJoining, rank: [completed, ...replica.rank] }]
+  })
+  if (replicas.length === 0) {
+    return {
+      group: { name, host: fallback, lastIndex: 0, loss: 'total' },
+      replica: undefined,
+      hasQuorum: false,
+    }
+  }
+  const choice = chooseSurvivor(replicas)
+  if (choice === undefined) {
+    throw new QuorateError(
+      'STORAGE_CORRUPT',
+      `every surviving replica of ${name} is damaged (on ${replicas.map(({ host }) => host).join(', ')}); run "quorate store verify" there, or restore a backup`,
+    )
+  }
+  const { host, lastIndex } = choice.replica
+  return {
+    group: { name, host, lastIndex, loss: choice.isComplete ? 'none' : 'possible' },
+    replica: replicas.find((replica) => replica.host === host),
+    hasQuorum: choice.hasQuorum,
+  }
+}
+
+function checkSameCluster(reports: readonly SurvivorReport[], latest: SurvivorReport): void {
+  const named = reports.find(({ cluster }) => cluster.length > 0) ?? latest
+  for (const { host, cluster, layout, recoveries } of reports) {
+    const isForeign = cluster.length > 0 && !cluster.some((id) => named.cluster.includes(id))
+    if (isForeign || layout !== named.layout) {
+      throw new QuorateError(
+        'CLUSTER_MISMATCH',
+        `hosts ${named.host} and ${host} belong to different clusters; use the reports of one cluster`,
+      )
+    }
+    if (recoveries.some((id, at) => id !== latest.recoveries[at])) {
+      throw new QuorateError(
+        'CLUSTER_MISMATCH',
+        `hosts ${latest.host} and ${host} were recovered separately; keep one and name the other as lost`,
+      )
+    }
+  }
+}
+
+/** A forgotten survivor may hold the only replica of a shard, so the operator must account for every host. */
+function checkHosts(
+  reports: readonly SurvivorReport[],
+  lost: readonly NodeId[],
+  placed: readonly NodeId[],
+): void {
+  const named = [...reports.map(({ host }) => host), ...new Set(lost)]
+  const known = [...new Set([...placed, ...reports.flatMap(({ peers }) => peers)])].toSorted(
+    compareIds,
+  )
+  const twice = named.find((id, at) => named.indexOf(id) !== at)
+  if (twice !== undefined)
+    throw invalid(`host ${twice} is named twice; each host must either be lost or have one report`)
+  const unknown = lost.find((id) => !known.includes(id))
+  if (unknown !== undefined)
+    throw invalid(
+      `the cluster has no host ${JSON.stringify(unknown)}; its hosts are ${known.join(', ')}`,
+    )
+  const missing = known.filter((id) => !named.includes(id))
+  if (missing.length > 0) {
+    throw invalid(
+      `hosts not accounted for: ${missing.join(', ')}; name each as lost, or pass the reports of all survivors`,
+    )
+  }
+}
+
+function invalid(message: string): QuorateError {
+  return new QuorateError('INVALID_ARGUMENT', message)
+}

@@ -1,0 +1,57 @@
+// What a surviving host holds, as text that is carried to the other survivors. It contains no keys, values or credentials.
+import { createHash } from 'node:crypto'
+import type { GroupId, NodeId } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
+import type { KvRecoveryState } from '@quorate/kv'
+import type { StoredPartition } from '@quorate/log'
+import type { SurvivingReplica } from '@quorate/runtime'
+
+const FORMAT = 'quorate-recovery-report-1'
+
+/** The replicas of one stopped host. */
+export interface SurvivorReport extends KvRecoveryState {
+  readonly host: NodeId
+  /** Equal on all hosts of a cluster, also on those that have no cluster id yet. */
+  readonly layout: string
+  /** The hosts in its address table. */
+  readonly peers: readonly NodeId[]
+  /** Whether the cluster has topics, on any host. */
+  readonly hasTopics: boolean
+  readonly shards: readonly (SurvivingReplica | null)[]
+  readonly map?:
+    | (SurvivingReplica & { readonly hosts: readonly NodeId[]; readonly hasUsers: boolean })
+    | undefined
+  readonly catalog?:
+    | (SurvivingReplica & { readonly partitions: readonly StoredPartition[] })
+    | undefined
+  readonly partitions: Readonly<Record<GroupId, SurvivingReplica | undefined>>
+}
+
+/** Identifies JSON data. */
+export function digestOf(value: unknown): string {
+  return createHash('sha256').update(JSON.stringify(value)).digest('hex').slice(0, 32)
+}
+
+/** One line with a checksum: a plan from an edited report could delete the only current replica of a shard. */
+export function encodeReports(reports: readonly SurvivorReport[]): string {
+  return JSON.stringify({ format: FORMAT, checksum: digestOf(reports), reports })
+}
+
+/**
+ * Reads what {@link encodeReports} wrote.
+ *
+ * @throws QuorateError `INVALID_ARGUMENT`
+ */
+export function decodeReports(text: string, source: string): readonly SurvivorReport[] {
+  try {
+    const { format, checksum, reports } = JSON.parse(text) as Record<string, unknown>
+    if (format === FORMAT && Array.isArray(reports) && checksum === digestOf(reports))
+      return reports as SurvivorReport[]
+  } catch {
+    // Reported below, like JSON of another form.
+  }
+  throw new QuorateError(
+    'INVALID_ARGUMENT',
+    `${source} is incomplete, edited or not a recovery report; create it again with "quorate recover --report"`,
+  )
+}

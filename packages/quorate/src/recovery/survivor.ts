@@ -1,0 +1,130 @@
+// Opens the data of stopped hosts, reports their replicas and applies a recovery plan to them.
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { ConsensusFactory, GroupId, NodeId } from '@quorate/core'
+import { noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
+import type { OfflineKv } from '@quorate/kv'
+import { offlineKv } from '@quorate/kv'
+import type { OfflineLog } from '@quorate/log'
+import { offlineLog } from '@quorate/log'
+import type { OfflineGroups, SurvivingReplica } from '@quorate/runtime'
+import { offlineGroups } from '@quorate/runtime'
+import { fsStorage } from '@quorate/storage-fs'
+import { choose, consensusChoices } from '../host/choices.ts'
+import { ringOf } from '../host/plan.ts'
+import type { HostEntry } from '../membership/host-table.ts'
+import { hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
+import { LOG_NAME } from '../server/topics/names.ts'
+import type { SurvivorReport } from './report.ts'
+import { digestOf } from './report.ts'
+
+/** Where the data of stopped hosts is. */
+export interface SurvivorOptions {
+  /** The data directory, as given to `openStore` or `--data`. It may hold several hosts. */
+  readonly data: string
+  /** The hosts that are permanently lost. Their directories in `data` are ignored. Default none. */
+  readonly lost?: readonly NodeId[] | undefined
+  /** The name of the store. Default `'kv'`. */
+  readonly name?: string | undefined
+  /** The algorithm, if it is your own or has custom quorums. Default: Raft or Paxos, as recorded in `data`. */
+  readonly consensus?: ConsensusFactory | undefined
+}
+
+/** A stopped host whose storage is open and locked. */
+export interface Survivor {
+  readonly report: SurvivorReport
+  readonly addresses: readonly HostEntry[]
+  readonly kv: OfflineKv
+  readonly log: OfflineLog
+}
+
+/** Runs `work` on all hosts in the data directory that are not lost. */
+export async function withSurvivors<T>(
+  options: SurvivorOptions,
+  work: (survivors: readonly Survivor[]) => T | Promise<T>,
+): Promise<T> {
+  const { data, lost = [] } = options
+  const storages: ReturnType<typeof fsStorage>[] = []
+  const survivors: Survivor[] = []
+  try {
+    for (const host of await list(data)) {
+      const file = lost.includes(host) ? undefined : await readHostFile(hostFilePath(data, host))
+      if (file === undefined || (await list(join(data, host))).length === 0) continue
+      const addresses = presentHosts(file.hosts)
+      if (!addresses.some(({ id }) => id === host)) continue
+      const { cluster, consensus: algorithm, members, shards, redisSlots } = file.plan
+      const consensus =
+        options.consensus ??
+        choose(consensusChoices, algorithm, 'consensus')({ hibernateAfterMs: 0 })
+      const storage = fsStorage(join(data, host), { onDamage: 'repair', scrubBytesPerSecond: 0 })
+      await storage.open({
+        cluster,
+        host,
+        clock: systemClock(),
+        logger: silentLogger,
+        metrics: noMetrics,
+      })
+      storages.push(storage)
+      const groups = offlineGroups(host, storage, consensus)
+      const kv = offlineKv(groups, ringOf(file), options.name)
+      const log = offlineLog(groups, join(data, `${host}.topics`), LOG_NAME)
+      const report = {
+        host,
+        layout: digestOf([cluster, algorithm, members, shards, redisSlots]),
+        peers: addresses.map(({ id }) => id).toSorted(),
+        hasTopics: (file.topicHosts ?? []).length > 0 || log.partitionGroups.length > 0,
+        ...(await kv.readState()),
+        ...(await inspectKeys(groups, kv)),
+        ...(await inspectTopics(groups, log)),
+      }
+      survivors.push({ report, addresses, kv, log })
+    }
+    if (survivors.length > 0) return await work(survivors)
+    throw new QuorateError(
+      'INVALID_OPTIONS',
+      `${data} holds no surviving host; it must be a data directory with NAME/ and NAME.hosts.json`,
+    )
+  } finally {
+    await Promise.all(storages.map((storage) => storage.close()))
+  }
+}
+
+async function inspectKeys(
+  groups: OfflineGroups,
+  kv: OfflineKv,
+): Promise<Pick<SurvivorReport, 'shards' | 'map'>> {
+  const shards = await Promise.all(
+    kv.shardGroups.map(async (group) => (await groups.inspect(group)) ?? null),
+  )
+  const replica = await groups.inspect(kv.mapGroup)
+  const map = replica?.lacksEntries === false ? await kv.readMap() : undefined
+  return {
+    shards,
+    map: replica && {
+      ...replica,
+      hosts: Object.keys(map?.hosts ?? {}),
+      hasUsers: map?.users !== undefined,
+    },
+  }
+}
+
+async function inspectTopics(
+  groups: OfflineGroups,
+  log: OfflineLog,
+): Promise<Pick<SurvivorReport, 'catalog' | 'partitions'>> {
+  const partitions: Record<GroupId, SurvivingReplica | undefined> = {}
+  for (const group of log.partitionGroups) partitions[group] = await groups.inspect(group)
+  const replica = await groups.inspect(log.catalogGroup)
+  const listed = replica?.lacksEntries === false ? await log.readPartitions() : []
+  return { partitions, catalog: replica && { ...replica, partitions: listed } }
+}
+
+async function list(directory: string): Promise<readonly string[]> {
+  try {
+    return (await readdir(directory)).toSorted()
+  } catch (cause) {
+    const { code, message } = cause as NodeJS.ErrnoException
+    if (code === 'ENOENT' || code === 'ENOTDIR') return []
+    throw new QuorateError('STORAGE_FAILED', `cannot read ${directory}: ${message}`, { cause })
+  }
+}
