@@ -55,7 +55,9 @@ async function create(host: Host, watcher: HostWatcher, options: ReplicaOptions)
     const message = `${host.id} begins ${group} anew, whose replica it had dropped`
     watcher.fail(new InvariantViolation('founded-once', message))
   }
-  const watch = watcher.watchOf(group, options)
+  // The members of a stored group are ignored.
+  const members = watcher.holds(group) ? undefined : options.members
+  const watch = watcher.watchOf(group, { ...options, members })
   const consensus: ConsensusFactory = watchedConsensus(options.consensus, (init) =>
     watch.watcherOf(init),
   )

@@ -1,0 +1,95 @@
+// What the operator test needs of a cluster and of a workload.
+import type { Clock, NodeId } from '@quorate/core'
+import type { KvClient } from '@quorate/kv'
+import type { Mistake, Schedule } from './schedule.ts'
+import { HOSTS, REPLICAS, SHARDS } from './schedule.ts'
+
+export type Algorithm = 'raft' | 'paxos'
+
+/** A deviation from a host's usual command: a mistake, or `--join` where a refusal asks for it. */
+export type Deviation = Mistake | 'join'
+
+/** `refused`: the host has stopped with a configuration error. `unavailable`: it has found no host to join. */
+export type HostState = 'stopped' | 'starting' | 'running' | 'refused' | 'unavailable'
+
+/** A cluster of simulated hosts or of processes. */
+export interface Driver {
+  readonly clock: Clock
+  /** Starts a host with its usual command, and does not wait for it. */
+  start(host: NodeId, deviation?: Deviation): void
+  /** Throws if the host has crashed. */
+  state(host: NodeId): HostState
+  /** Kills a host, if it runs. */
+  kill(host: NodeId): Promise<void>
+  /** Deletes all files of a stopped host. */
+  wipe(host: NodeId): Promise<void>
+  /** Runs `members leave`; resolves with `false` if the cluster refuses. */
+  leave(host: NodeId, through: readonly NodeId[]): Promise<boolean>
+  /** A new client that first connects to one of these hosts. */
+  connect(hosts: readonly NodeId[]): Promise<KvClient>
+  /** The last log lines of the hosts. */
+  logs(): string
+}
+
+/** Checked load on one service of the cluster. */
+export interface Workload {
+  /** Makes a few requests through a host, which may be in any state. Throws only for a wrong answer. */
+  request(host: NodeId): Promise<void>
+  /** Checks on the healthy cluster that nothing acknowledged is missing. */
+  verify(members: readonly NodeId[]): Promise<void>
+}
+
+/** Lets time pass on the driver's clock. */
+export function pause({ clock }: Driver, ms: number): Promise<void> {
+  return new Promise((resolve) => void clock.setTimer(ms, resolve))
+}
+
+/** Runs `work` with a new client. */
+export async function withClient<T>(
+  driver: Driver,
+  hosts: readonly NodeId[],
+  work: (client: KvClient) => Promise<T>,
+): Promise<T> {
+  const client = await driver.connect(hosts)
+  try {
+    return await work(client)
+  } finally {
+    await client.close()
+  }
+}
+
+/** The command of a host. */
+export interface Settings {
+  readonly consensus: Algorithm
+  readonly shards: number
+  readonly replicas: number
+  /** The initial members. */
+  readonly peers: readonly NodeId[]
+  readonly joins: boolean
+}
+
+/** The command of a host, which is the same at every start unless there is a deviation. */
+export function settingsOf(
+  algorithm: Algorithm,
+  { initial }: Schedule,
+  host: NodeId,
+  deviation?: Deviation,
+): Settings {
+  const usual = {
+    consensus: algorithm,
+    shards: SHARDS,
+    replicas: REPLICAS,
+    peers: initial,
+    joins: !initial.includes(host),
+  }
+  const wrongPeers =
+    initial.length < HOSTS.length ? HOSTS : [host, ...HOSTS.filter((id) => id !== host).slice(0, 2)]
+  const deviations: Record<Deviation, Partial<Settings>> = {
+    consensus: { consensus: algorithm === 'raft' ? 'paxos' : 'raft' },
+    shards: { shards: SHARDS + 2 },
+    replicas: { replicas: 1 },
+    peers: { peers: wrongPeers, joins: false },
+    join: { joins: true },
+  }
+  return { ...usual, ...(deviation && deviations[deviation]) }
+}

@@ -1,0 +1,140 @@
+// Generates what an operator does to a cluster, from a seed. The same schedule runs in the simulator and on processes.
+import type { NodeId, Random } from '@quorate/core'
+import { createRandom } from '@quorate/core'
+
+/** All host names. There are few, so that names are reused. */
+export const HOSTS: readonly NodeId[] = ['a', 'b', 'c', 'd', 'e']
+export const SHARDS = 3
+export const REPLICAS = 3
+
+/** The option that a host is started with a wrong value of. */
+export type Mistake = 'shards' | 'replicas' | 'consensus' | 'peers'
+
+/** One action; `operator.ts` says what each does and expects. */
+export type Step =
+  | {
+      readonly type: 'join' | 'wipe' | 'cancel-drain' | 'leave-undrained' | 'start-removed'
+      readonly host: NodeId
+    }
+  | { readonly type: 'remove'; readonly host: NodeId; readonly isDead: boolean }
+  | { readonly type: 'restart'; readonly hosts: readonly NodeId[]; readonly downMs: number }
+  | { readonly type: 'wipe-beside-laggard'; readonly host: NodeId; readonly laggard: NodeId }
+  | {
+      readonly type: 'misconfigure'
+      readonly host: NodeId
+      readonly mistake: Mistake
+      readonly isWiped: boolean
+    }
+  | { readonly type: 'replicas'; readonly factor: number }
+
+export interface Schedule {
+  readonly seed: number
+  /** The initial members. Their command lists them as peers; the command of any other host joins. */
+  readonly initial: readonly NodeId[]
+  readonly steps: readonly Step[]
+}
+
+/** The cluster sizes that a schedule passes through. */
+const ROUTES = [
+  [1, 3, 5, 3, 1],
+  [3, 5, 3, 4],
+  [3, 1, 3],
+  [5, 3, 5],
+  [3, 4, 2, 3],
+] as const
+const MISTAKES: readonly Mistake[] = ['shards', 'replicas', 'consensus', 'peers']
+
+/** The cluster after the steps so far. */
+interface Model {
+  members: readonly NodeId[]
+  /** Former members that still have their disks. */
+  removed: readonly NodeId[]
+  factor: number
+}
+
+/** Scales along a route, with about `incidents` other steps in between. Consecutive seeds cover all routes. */
+export function scheduleOf(seed: number, incidents: number): Schedule {
+  const random = createRandom(seed).fork('operator')
+  const [first, ...sizes] = ROUTES[seed % ROUTES.length] ?? ROUTES[0]
+  const initial = HOSTS.slice(0, first)
+  const model: Model = { members: initial, removed: [], factor: REPLICAS }
+  const changes = sizes.flatMap((size, at) => {
+    const by = size - (sizes[at - 1] ?? first)
+    return Array.from({ length: Math.abs(by) }, () => (by > 0 ? grow : shrink))
+  })
+  for (let count = 0; count < incidents; count++)
+    changes.splice(random.below(changes.length + 1), 0, incident)
+  return { seed, initial, steps: changes.flatMap((change) => change(model, random)) }
+}
+
+function grow(model: Model, random: Random): Step[] {
+  const host = pick(
+    random,
+    HOSTS.filter((id) => !model.members.includes(id)),
+  )
+  model.members = [...model.members, host]
+  model.removed = without(model.removed, host)
+  const raises = model.members.length >= REPLICAS && model.factor < REPLICAS
+  return [{ type: 'join', host }, ...(raises ? setFactor(model, REPLICAS) : [])]
+}
+
+function shrink(model: Model, random: Random): Step[] {
+  const host = pick(random, model.members)
+  const size = model.members.length - 1
+  const lowered = model.factor > size ? setFactor(model, size) : []
+  const isDead = toleratesLoss(model) && random.below(3) === 0
+  model.members = without(model.members, host)
+  model.removed = [...model.removed, host]
+  return [...lowered, { type: 'remove', host, isDead }]
+}
+
+function incident(model: Model, random: Random): Step[] {
+  const { members, removed, factor } = model
+  const host = pick(random, members)
+  const hosts = members.filter((id) => id === host || random.below(3) === 0)
+  const mistake = pick(random, MISTAKES)
+  const possible: Step[] = [
+    { type: 'restart', hosts, downMs: random.below(1_500) },
+    { type: 'misconfigure', host, mistake, isWiped: false },
+    { type: 'leave-undrained', host },
+    { type: 'replicas', factor: 1 + random.below(members.length) },
+  ]
+  if (members.length > factor) possible.push({ type: 'cancel-drain', host })
+  if (removed.length > 0) possible.push({ type: 'start-removed', host: pick(random, removed) })
+  if (toleratesLoss(model)) {
+    possible.push(
+      { type: 'wipe', host },
+      { type: 'wipe-beside-laggard', host, laggard: pick(random, without(members, host)) },
+      { type: 'misconfigure', host, mistake, isWiped: true },
+    )
+  }
+  const step = pick(random, possible)
+  return step.type === 'replicas' ? setFactor(model, step.factor) : [step]
+}
+
+function setFactor(model: Model, factor: number): Step[] {
+  model.factor = factor
+  return [{ type: 'replicas', factor }]
+}
+
+/** Whether a majority of each shard keeps its data if one host loses its disk. */
+function toleratesLoss({ members, factor }: Model): boolean {
+  return Math.min(members.length, factor) >= 3
+}
+
+function without(hosts: readonly NodeId[], host: NodeId): NodeId[] {
+  return hosts.filter((id) => id !== host)
+}
+
+function pick<T>(random: Random, items: readonly T[]): T {
+  return items[random.below(items.length)] as T
+}
+
+/** The seeds to run: as many as the variable says, from `SOAK_SEED` on. */
+export function seedsOf(variable: string, byDefault: number): number[] {
+  const first = Number(process.env['SOAK_SEED'] ?? 1)
+  const length = Number(process.env[variable] ?? byDefault)
+  if (![first, length].every(Number.isSafeInteger))
+    throw new TypeError(`SOAK_SEED and ${variable} must be integers`)
+  return Array.from({ length }, (_, at) => first + at)
+}
