@@ -112,7 +112,25 @@ export async function tellOfLeaving(
 }
 
 /** Whether a host with this name answers one of the hosts at `addresses`. */
-export async function answers(
+export function answers(
+  addresses: readonly string[],
+  id: string,
+  credentials?: HostCredentials,
+): Promise<boolean> {
+  return anyReports('reachable', addresses, id, credentials)
+}
+
+/** Whether one of the hosts at `addresses` has a host with this name in its address table. */
+export function isListed(
+  addresses: readonly string[],
+  id: string,
+  credentials?: HostCredentials,
+): Promise<boolean> {
+  return anyReports('listed', addresses, id, credentials)
+}
+
+async function anyReports(
+  fact: 'reachable' | 'listed',
   addresses: readonly string[],
   id: string,
   credentials: HostCredentials = {},
@@ -122,7 +140,7 @@ export async function answers(
     const answer = await askHost(address, 'GET', path, undefined, credentials).catch(
       () => undefined,
     )
-    if ((answer?.body as { reachable?: unknown } | undefined)?.reachable === true) return true
+    if ((answer?.body as Record<string, unknown> | undefined)?.[fact] === true) return true
   }
   return false
 }

@@ -46,9 +46,12 @@ test(
       /a, b, c \(unavailable\)\n.*\nfault tolerance: 0 host failures/,
     )
     expect((await cluster.run('drain', 'c')).err).toContain('lower the replication factor')
+    expect(await run('drain', 'c', '--force')).toContain('2 replicas left, and the shard map')
     await run('replicas', '1', '--wait')
-    // Only its replica of the shard map is left.
     await run('drain', 'c', '--wait')
+    // The command completes a removal that has reached only the shard map.
+    const client = await cluster.client()
+    await client.admin.leave('c').finally(() => client.close())
     await run('members', 'leave', 'c')
     await expect(cluster.join('c')).rejects.toThrow(/host c has left the cluster/)
 

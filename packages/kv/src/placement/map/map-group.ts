@@ -63,3 +63,16 @@ export function mapChanged(
 export function isMapHost({ map }: ShardMap, id: NodeId): boolean {
   return map === undefined || map.hosts.includes(id) || map.move?.to.includes(id) === true
 }
+
+/**
+ * The hosts that must support a change of group sizes. A lost host that is being drained cannot be upgraded or asked, and must
+ * not block its own removal.
+ */
+export function hostsForResizing(
+  placement: ShardMap,
+  dead: ReadonlySet<NodeId> | undefined,
+): readonly NodeId[] {
+  return withMapHosts(placement).filter(
+    (id) => placement.hosts[id] !== 'draining' || dead?.has(id) !== true,
+  )
+}

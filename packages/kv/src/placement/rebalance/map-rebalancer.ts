@@ -4,7 +4,7 @@ import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { THE_MAP } from '../../protocol/admin.ts'
 import type { ShardMapChange } from '../../protocol/map-changes.ts'
 import type { MapMove, ShardMap } from '../../protocol/shard-map.ts'
-import { withMapHosts } from '../map/map-group.ts'
+import { hostsForResizing } from '../map/map-group.ts'
 import { planMap, planMapShrink } from '../plan/map-planner.ts'
 import type { MapPlanOptions } from '../plan/map-planner.ts'
 import { lackMajority } from '../plan/planner.ts'
@@ -77,10 +77,7 @@ async function shrink(
 ): Promise<Obstacle | void> {
   const planned = planMapShrink(placement, { ...options, replicas })
   if (planned === undefined) return
-  // A lost host that is being removed cannot be upgraded or asked, and must not block its own removal.
-  const isGivenUp = (id: NodeId): boolean =>
-    placement.hosts[id] === 'draining' && options.dead.has(id)
-  const hosts = withMapHosts(placement).filter((id) => !isGivenUp(id))
+  const hosts = hostsForResizing(placement, options.dead)
   if (await reconciler.allHave('resizing', hosts)) return change({ type: 'map-shrink', ...planned })
   return {
     cause: 'not all hosts have confirmed that they can shrink the map: start or upgrade them',

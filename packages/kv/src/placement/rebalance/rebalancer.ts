@@ -147,6 +147,11 @@ export class Rebalancer {
     this.#schedule()
   }
 
+  /** The hosts that this leader of the map has not reached for `replaceAfterMs`. */
+  get lostHosts(): ReadonlySet<NodeId> {
+    return this.#leading ? this.#dead(this.#context.map.machine.placement) : new Set()
+  }
+
   /** Stops the checks and waits for current work, which ends soon. */
   async close(): Promise<void> {
     this.#closed = true

@@ -9,7 +9,7 @@ import type { ShardMapChange } from '../../protocol/map-changes.ts'
 import type { ShardMap } from '../../protocol/shard-map.ts'
 import type { Store } from '../../replica/store.ts'
 import { isUserRequest } from '../../users/requests.ts'
-import { withMapHosts } from '../map/map-group.ts'
+import { hostsForResizing } from '../map/map-group.ts'
 import { encodeChange } from '../map/shard-map-machine.ts'
 import { proposeOrder } from '../ranges/ownership-checks.ts'
 import type { ReconcilerContext } from './context.ts'
@@ -121,7 +121,7 @@ export class AdminHandler {
 
   async #setReplicas(replicas: number, operation: string, timeoutMs: number): Promise<Uint8Array> {
     const { host, features } = this.#context.store
-    const { replica, machine } = this.#parts.mapReplica.require()
+    const { replica, machine, rebalancer } = this.#parts.mapReplica.require()
     await replica.readBarrier('quorum', { timeoutMs })
     const known = machine.outcome(operation)
     if (known !== undefined) return encodeAnswerJson(known)
@@ -130,9 +130,25 @@ export class AdminHandler {
       const message = `the replication factor must be below limits.membersMax (${host.limits.membersMax}), got ${replicas}`
       throw new QuorateError('INVALID_ARGUMENT', message)
     }
-    const refusal = await features.refusal('resizing', withMapHosts(machine.placement), timeoutMs)
-    if (refusal !== undefined) throw refusal
-    return replica.propose(encodeChange({ type: 'replicas', replicas }, operation), { timeoutMs })
+    const { role, leader } = replica.consensus()
+    if (role !== 'leader') {
+      const details = leader === undefined ? {} : { leader }
+      throw new QuorateError('NOT_LEADER', `host ${host.id} does not lead the shard map`, {
+        details,
+      })
+    }
+    const hosts = hostsForResizing(machine.placement, rebalancer?.lostHosts)
+    const refusal = await features.refusal('resizing', hosts, timeoutMs)
+    if (refusal === undefined) {
+      return replica.propose(encodeChange({ type: 'replicas', replicas }, operation), { timeoutMs })
+    }
+    const { retryable, details } = refusal
+    const id = details['host'] as NodeId
+    if (host.reachable(id)) throw refusal
+    const message =
+      `host ${id} is down and may not support this command: start it; if it is lost, drain it ` +
+      '(drain --force) and retry once it has been down for replaceAfterMs (--replace-after)'
+    throw new QuorateError('NOT_SUPPORTED', message, { retryable, details })
   }
 
   #failed(): FailedReplicas {

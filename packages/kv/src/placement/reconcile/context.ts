@@ -10,6 +10,8 @@ import type { ShardMapMachine } from '../map/shard-map-machine.ts'
 export interface LocalMap {
   readonly replica: Replica
   readonly machine: ShardMapMachine
+  /** Knows the lost hosts, while this replica leads. */
+  readonly rebalancer?: { readonly lostHosts: ReadonlySet<NodeId> } | undefined
 }
 
 /** What a reconciler works with. */

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import type { KvClient, KvStatus } from '@quorate/kv'
 import { shardList } from '../../membership/availability.ts'
 import { clientAddresses, removeFromClusterFile } from '../options/cluster-file.ts'
-import { answers, tellOfLeaving } from '../../membership/join.ts'
+import { answers, isListed, tellOfLeaving } from '../../membership/join.ts'
 import type { ClusterOverview } from '../../membership/overview-types.ts'
 import { holdsMap, readOverview, shardsLeft } from '../../membership/overview.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
@@ -46,7 +46,9 @@ export function addMembers(program: Command): void {
   withWait(replacing, 'the old host has no replicas left').action(replace)
   const draining = withClient(
     program.command('drain').description('move all replicas and leaderships away from a host'),
-  ).argument('<host>')
+  )
+    .argument('<host>')
+    .option('--force', 'begin even if no host can take over yet; replicas stay until one can')
   withWait(draining, 'it has no replicas left').action(drain)
 }
 
@@ -118,10 +120,15 @@ async function cordon(host: string, options: ClientOptions): Promise<void> {
 
 async function leave(host: string, options: ClientOptions): Promise<void> {
   const told = await withConnection(options, async (client) => {
-    await knownHost(client, host, options)
-    await client.admin.leave(host, { timeoutMs: options.timeout })
     const addresses = await clientAddresses(options.connect, options.data)
-    return tellOfLeaving(addresses, host, await credentialsOf(options))
+    const credentials = await credentialsOf(options)
+    const { hosts } = await client.admin.placement({ timeoutMs: options.timeout })
+    // After an interrupted removal or a recovery, only the address tables still have the host.
+    if (hosts[host] === undefined && !(await isListed(addresses, host, credentials))) {
+      throw unknownHost(host, Object.keys(hosts))
+    }
+    await client.admin.leave(host, { timeoutMs: options.timeout })
+    return tellOfLeaving(addresses, host, credentials)
   })
   if (options.connect === undefined) await removeFromClusterFile(options.data, host)
   printResult(
@@ -148,11 +155,14 @@ async function replace(
   })
 }
 
-async function drain(host: string, options: WaitOptions): Promise<void> {
+async function drain(
+  host: string,
+  options: WaitOptions & { readonly force?: true },
+): Promise<void> {
   await withConnection(options, async (client) => {
     await knownHost(client, host, options)
     const stuck = await stuckShards(client, host, options)
-    if (stuck.length > 0) {
+    if (stuck.length > 0 && options.force !== true) {
       throw new CommandEnd(
         'conflict',
         `no other host can take over ${shardList(stuck)}: start one with "quorate node --id NAME --join", or lower the replication factor with "quorate replicas N"`,

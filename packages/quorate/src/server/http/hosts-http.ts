@@ -17,7 +17,7 @@ import type { HostDirectory, JoinRequest } from '../../membership/host-directory
 const BODY_BYTES_MAX = 65_536
 
 /** The part of a directory that answers. */
-export type Admission = Pick<HostDirectory, 'answers' | 'join' | 'forget'>
+export type Admission = Pick<HostDirectory, 'hosts' | 'answers' | 'join' | 'forget'>
 
 /** A server that only admits hosts and removes them, where there is a directory: without the dashboard. */
 export function createJoinHttp(
@@ -66,7 +66,8 @@ export async function changeHosts(
   }
   if (request.method === 'GET') {
     const asked = rawUrl(request.url ?? '/').query.text('id') ?? ''
-    return sendJson(response, 200, { id: asked, reachable: directory.answers(asked) })
+    const listed = directory.hosts.some(({ id, gone }) => id === asked && gone !== true)
+    return sendJson(response, 200, { id: asked, listed, reachable: directory.answers(asked) })
   }
   const { id, peer, fresh, rejoin, expected } = await readObject(bodies, request, response)
   const host = checkId(id, "a host's name")

@@ -75,7 +75,7 @@ export async function httpRig(
     }),
     monitor: { readiness: () => ({ ready: true, reasons: [] }), metrics: () => '' },
     view: nothing,
-    directory: { answers: () => false, join: nothing, forget: nothing },
+    directory: { hosts: [], answers: () => false, join: nothing, forget: nothing },
   }) as Server
   await once(http.listen(0, '127.0.0.1'), 'listening')
   const { port } = http.address() as AddressInfo
