@@ -11,11 +11,12 @@ export function snapshotBytes(size: { readonly keys: number; readonly bytes: num
   return size.bytes + size.keys * SNAPSHOT_BYTES_PER_KEY
 }
 
-/** Whether a command may write a value. Even an overwrite takes disk space until the next compaction. */
+/** Whether a command may write a client's value. Even an overwrite takes disk space until the next compaction. */
 export function writesValues(payload: Uint8Array): boolean {
   try {
     const command = decodeCommand(payload)
-    if (command.type !== 'transaction') return command.type === 'install'
+    // A range transfer only moves data. If it stopped after `yield`, no shard would serve the range, even for deletes.
+    if (command.type !== 'transaction') return false
     return command.success.some(writesValue) || command.failure.some(writesValue)
   } catch (error) {
     if (isQuorateError(error, 'MALFORMED')) return true

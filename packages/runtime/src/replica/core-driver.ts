@@ -249,10 +249,13 @@ export class CoreDriver
 
   /** Takes a snapshot that a peer needs, unless one is being taken or has just failed: the peer asks again. */
   orderSnapshot(): void {
-    const { clock } = this.#context
+    const { clock, compactor } = this.#context
     const orderedAt = clock.now()
     if (orderedAt < (this.#pausedUntil ?? orderedAt)) return
-    this.#taker.take().catch((error: unknown) => {
+    const take = (): Promise<unknown> => this.#taker.take()
+    const bytes = this.#taker.isTaking ? 0 : this.space.copyBytes
+    const taken = bytes > 0 ? compactor.copy(bytes, take) : take()
+    taken.catch((error: unknown) => {
       // Each attempt fills the disk, on which the logs of all groups need room.
       if (isQuorateError(error, 'NO_SPACE')) {
         const until = clock.now() + FULL_PAUSE_MS + (clock.now() - orderedAt)

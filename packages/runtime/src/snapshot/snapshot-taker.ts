@@ -118,6 +118,11 @@ export class SnapshotTaker {
     return this.#lastId
   }
 
+  /** Whether a snapshot is being taken. */
+  get isTaking(): boolean {
+    return this.#taking !== undefined
+  }
+
   /** Whether the policy requires a snapshot that has not begun. */
   get isDue(): boolean {
     if (this.#taking !== undefined || this.#entriesSince === 0) return false

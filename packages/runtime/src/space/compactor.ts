@@ -1,6 +1,7 @@
 // Makes the disk use of a host follow its live data. A snapshot policy sees one group and counts its writes; the
 // compactor sees all groups, their deletes and the free space. See ADR 58.
 import type { Clock, HostStorage, Logger, StorageSpace, Timer } from '@quorate/core'
+import { QuorateError } from '@quorate/core'
 import { within } from '../time/waiting.ts'
 import type { GroupSpace } from './group-space.ts'
 
@@ -14,6 +15,8 @@ const GARBAGE_FACTOR = 3
 /** Garbage that all groups together may keep beyond that. */
 const SLACK_BYTES = 64 * MIB
 const BUSY_SLACK_BYTES = 256 * MIB
+/** The most of all durable state that is reserved for a copy: one large partition would otherwise halve the capacity. */
+const COPY_SHARE_MAX = 1 / 8
 /** How long one group may delay the compactions of the others. */
 const PATIENCE_MS = 60_000
 
@@ -36,6 +39,8 @@ export class Compactor {
   /** The part of the low-water mark that falls to one group. */
   #shareBytes = 0
   #appliedBytes = 0
+  /** The total size of the full snapshots that are being written for peers. */
+  #copyingBytes = 0
   #busyUntil = -Infinity
   #isCompacting = false
   #timer: Timer | undefined
@@ -61,6 +66,31 @@ export class Compactor {
     this.#appliedBytes = 0
     this.#busyUntil = this.#context.clock.now() + BUSY_MS
     this.#schedule(0)
+  }
+
+  /**
+   * Runs `write`, which copies a durable state, if the copy fits beside those in progress. A state machine whose own
+   * write finds the disk full stops its replica.
+   *
+   * @throws QuorateError `NO_SPACE`
+   */
+  async copy(bytes: number, write: () => Promise<unknown>): Promise<void> {
+    const { space } = this.#context.storage
+    if (
+      space !== undefined &&
+      space.measure() - this.#copyingBytes - bytes < space.lowWaterBytes / 4
+    ) {
+      throw new QuorateError(
+        'NO_SPACE',
+        `a snapshot of ${bytes} bytes for a peer does not fit on the disk; delete data or enlarge the volume`,
+      )
+    }
+    this.#copyingBytes += bytes
+    try {
+      await write()
+    } finally {
+      this.#copyingBytes -= bytes
+    }
   }
 
   /** Begins no more compactions. */
@@ -98,14 +128,19 @@ export class Compactor {
   }
 
   #measure(space: StorageSpace, groups: readonly GroupSpace[]): void {
-    let [largest, total] = [0, 0]
-    for (const { costBytes } of groups) {
+    let [largest, total, largestCopy, totalCopies] = [0, 0, 0, 0]
+    for (const { costBytes, copyBytes } of groups) {
       largest = Math.max(largest, costBytes)
       total += costBytes
+      largestCopy = Math.max(largestCopy, copyBytes)
+      totalCopies += copyBytes
     }
-    space.reserve(largest)
+    const reservedForCopy = Math.min(largestCopy, totalCopies * COPY_SHARE_MAX)
+    space.reserve(Math.max(largest, reservedForCopy))
     const freeBytes = space.measure()
-    this.isShort = this.#context.storage.spaceLow || freeBytes < 2 * space.lowWaterBytes + total
+    this.isShort =
+      this.#context.storage.spaceLow ||
+      freeBytes < 2 * space.lowWaterBytes + total + reservedForCopy
     this.#shareBytes = space.lowWaterBytes / Math.max(16, groups.length)
     this.#context.measured()
   }

@@ -78,6 +78,11 @@ export class GroupSpace {
     return this.isDurable || !this.#owner.running ? 0 : this.#stateBytes()
   }
 
+  /** The bytes of the full snapshot that a durable state machine writes for a peer. */
+  get copyBytes(): number {
+    return this.isDurable && this.#owner.running ? (this.#estimate?.() ?? 0) : 0
+  }
+
   /** The bytes that {@link GroupSpace.dropFallback} frees. */
   get fallbackBytes(): number {
     return this.#owner.log.usage?.().fallbackBytes ?? 0

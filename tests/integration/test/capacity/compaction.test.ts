@@ -157,6 +157,25 @@ describe.each([
     expect(await world.write(INSERT)).toBe('ok')
   })
 
+  test('a donor does not begin a copy of durable state until it fits', async () => {
+    const world = cluster(consensus, [12, 12], 1, true)
+    await world.start()
+    let inserted = 0
+    while (inserted < 90) if ((await world.write(INSERT)) === 'ok') inserted++
+    const follower = world.hosts
+      .flatMap((host) => host.replicas())
+      .find((each) => each.consensus().role !== 'leader')
+    let leastFree = Infinity
+    for (const fs of world.disks)
+      fs.hook = () => void (leastFree = Math.min(leastFree, fs.freeBytes))
+    const refilled = follower?.refill({ timeoutMs: 100_000 })
+    await world.clock.advance(8_000)
+    expect(leastFree).toBeGreaterThan(SEGMENT)
+    for (const fs of world.disks) fs.freeBytes += 32 * SEGMENT
+    await world.clock.advance(100_000)
+    expect(await refilled).toBeGreaterThan(90)
+  })
+
   test('a leader with a large disk does not fill the disks of a majority', async () => {
     const world = cluster(consensus, [1_000, 16, 16], 1)
     await world.start()

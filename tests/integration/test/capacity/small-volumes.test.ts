@@ -24,7 +24,7 @@ test.for([
       start: (id) =>
         cluster.start(id, ['--state', state, '--data', volumes[ids.indexOf(id)] as string]),
       valueBytes,
-      writers: 8,
+      writers: Math.round((2 * MIB) / valueBytes),
       async isFull(client, liveBytes) {
         const { hosts } = await client.status()
         // Earlier refusals end by themselves, with a compaction.
