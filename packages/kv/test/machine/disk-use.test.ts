@@ -14,7 +14,7 @@ it.each<[Op, boolean]>([
   [{ type: 'delete', key }, false],
   [{ type: 'touch', key, ttlMs: 1 }, false],
   [{ type: 'get', key }, false],
-])('writesValues classifies $0.type in either branch of a transaction', (op, expected) => {
+])('writesValues classifies $type in either branch of a transaction', (op, expected) => {
   const common = {
     ...header,
     type: 'transaction',
@@ -28,7 +28,7 @@ it.each<[Op, boolean]>([
 })
 
 it('writesValues admits sessions, expiry and range transfers', () => {
-  const install = { type: 'install', handover: 1, token: 1, entries: [] } as const
+  const install = { type: 'install', handover: 1, token: 1, piece: 1, entries: [] } as const
   for (const command of [{ type: 'open' }, { type: 'tick' }, install] as const)
     expect(writesValues(encodeCommand({ ...header, ...command }))).toBe(false)
 })
