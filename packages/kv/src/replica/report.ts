@@ -21,6 +21,8 @@ export interface ReplicaReport extends ShardReplicaStatus {
   readonly term: number
   /** Its known voters. */
   readonly voters: readonly NodeId[]
+  /** Whether its vote does not count yet. */
+  readonly isJoining?: boolean | undefined
   /** Its known learners. */
   readonly learners: readonly NodeId[]
   /** How many keys it has. */
@@ -65,6 +67,7 @@ export function replicaReport(
     term: status.epoch,
     epoch,
     voters: membership.voters,
+    isJoining: status.isJoining,
     learners: membership.learners,
     appliedIndex,
     commitIndex,
@@ -136,8 +139,10 @@ export function statusOf(parts: StatusParts): KvStatus {
   const map = mapStatus(parts)
   let failuresTolerated = map === undefined ? hosts.length : spareVotes(map)
   for (const { shard, voters } of shards) {
-    // A replica on a replaced disk knows no voters until it has received the log.
-    const voting = (byShard.get(shard) ?? []).filter((own) => own.voters.includes(own.host))
+    // A replica on a replaced disk may have the log and still wait for its admission.
+    const voting = (byShard.get(shard) ?? []).filter(
+      (own) => own.voters.includes(own.host) && own.isJoining !== true,
+    )
     const available = voters.filter((id) => voting.some(({ host }) => host === id))
     failuresTolerated = Math.min(failuresTolerated, spareVotes({ voters, available }))
   }

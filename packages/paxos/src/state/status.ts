@@ -33,6 +33,7 @@ export function statusOf(r: PaxosState): ConsensusStatus {
     lastIndex: r.log.lastIndex,
     membership: r.membership,
     peers,
+    ...(r.amnesiac && { isJoining: true }),
   }
 }
 

@@ -155,7 +155,13 @@ describe.each<ConsensusFactory>([raft(TIMING), paxos(TIMING)])(
         await cluster.stop('a', 'b', 'c')
         expect(await cluster.refusal('a')).toMatchObject({ code: 'CLUSTER_MISMATCH' })
         for (const id of options.lost) await cluster.wipe(id)
+        // Started before the survivor, the empty hosts bootstrap another cluster, which must give way.
+        await cluster.start('a', 'b')
+        await Promise.all(options.lost.map((id) => cluster.kv(id).identity.decided))
         await cluster.start('c')
+        await Promise.all(options.lost.map((id) => cluster.kv(id).identity.refused))
+        await cluster.stop('a', 'b')
+        for (const id of options.lost) await cluster.wipe(id)
         await cluster.start('a', 'b')
         await untilReplicated(cluster.kv('c'), 3)
         await cluster.stop('c')

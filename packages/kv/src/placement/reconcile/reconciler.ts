@@ -69,7 +69,9 @@ export class Reconciler implements Administration {
 
   get votesInMap(): boolean {
     const replica = this.#context.map()?.replica
-    return replica?.status === 'open' && replica.consensus().membership.voters.includes(replica.id)
+    if (replica?.status !== 'open') return false
+    const { membership, isJoining } = replica.consensus()
+    return membership.voters.includes(replica.id) && isJoining !== true
   }
 
   /** Starts the replicas that the known map has here, and follows it from now on. */
