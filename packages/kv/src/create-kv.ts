@@ -127,8 +127,8 @@ export interface KvOptions {
 export interface Kv extends KvStore, KvLocks, KvBackups, KvLifetime, EventSource<KvEvents> {
   /** Hosts, moves and leaders, for operators. */
   readonly admin: KvAdmin
-  /** How this host has started, and its cluster and disk ids. */
-  readonly identity: KvIdentity
+  /** How this host has started, and its cluster and disk ids. A wrapper may omit it; see {@link HostedKv}. */
+  readonly identity?: KvIdentity | undefined
   /** The replication factor from `admin.setReplicas`; `undefined` if none was set, or this host has not learned it yet. */
   readonly replicasOverride?: number | undefined
   /** Its users, as this host knows them. */
@@ -148,6 +148,12 @@ export interface Kv extends KvStore, KvLocks, KvBackups, KvLifetime, EventSource
   shardOf(key: Uint8Array | string): ShardId
   /** This host's replica of a shard, where it has one. */
   replica(shard: ShardId): Replica | undefined
+}
+
+/** The store that {@link createKv} returns. */
+export interface HostedKv extends Kv {
+  /** How this host has started, and its cluster and disk ids. */
+  readonly identity: KvIdentity
 }
 
 const OPTIONS: OptionNames<KvOptions> = {
@@ -198,7 +204,7 @@ export function storeOf(kv: object): Store {
  * or where the database is not the one of the host's log, `CLUSTER_MISMATCH` for a disk of another cluster or a
  * replaced disk, `CONFLICT` if the host has a store of that name, and the errors of `Host.createReplica`
  */
-export async function createKv(options: KvOptions): Promise<Kv> {
+export async function createKv(options: KvOptions): Promise<HostedKv> {
   checkNames(options)
   const { host, partitioner, name = 'kv', compareEveryMs = COMPARE_EVERY_MS } = options
   checkOptions(name, partitioner)
@@ -365,7 +371,7 @@ function earlyMapRoute({ managed, mapHosts }: EmbeddedParts): Route {
   }
 }
 
-class EmbeddedKv extends LockingOperations implements Kv {
+class EmbeddedKv extends LockingOperations implements HostedKv {
   readonly name: string
   readonly host: NodeId
   readonly admin: KvAdmin

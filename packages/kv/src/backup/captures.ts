@@ -8,7 +8,7 @@ import { prefixEnd, rawKey, rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import { hexOf, keyOfHex, rangeFromJson, rangeJson } from '../machine/key-range.ts'
 import type { RangeJson } from '../machine/key-range.ts'
-import type { ShardCapture, ShardMachine } from '../machine/shard-machine.ts'
+import type { ShardCapture, ReplicaMachine } from '../machine/shard-machine.ts'
 import type { CaptureRequest, HeldState } from '../protocol/capture.ts'
 
 /** Most states of one shard that are held at a time. */
@@ -31,12 +31,12 @@ interface Held extends ShardCapture {
 
 /** The held states of one shard's replica. */
 class Captures {
-  readonly #machine: ShardMachine
+  readonly #machine: ReplicaMachine
   readonly #clock: Clock
   readonly #held = new Map<number, Held>()
   readonly #newId: () => number
 
-  constructor(machine: ShardMachine, clock: Clock, newId: () => number) {
+  constructor(machine: ReplicaMachine, clock: Clock, newId: () => number) {
     this.#machine = machine
     this.#clock = clock
     this.#newId = newId
@@ -101,7 +101,7 @@ class Captures {
   }
 }
 
-const captures = new WeakMap<ShardMachine, Captures>()
+const captures = new WeakMap<ReplicaMachine, Captures>()
 const lastIds = new WeakMap<CaptureHost, number>()
 
 /** What states are held with. */
@@ -123,7 +123,7 @@ function nextId(host: CaptureHost): number {
  * would be read
  */
 export function holdState(
-  machine: ShardMachine,
+  machine: ReplicaMachine,
   host: CaptureHost,
   timeMs: number,
   start?: string,
@@ -151,7 +151,7 @@ export function holdState(
  * @throws QuorateError `COMPACTED` where it does not, or no longer
  */
 export function heldPage(
-  machine: ShardMachine | undefined,
+  machine: ReplicaMachine | undefined,
   request: CaptureRequest & { readonly op: 'captured' },
   bytesMax: number = PAGE_BYTES,
 ): MaybePromise<Uint8Array> {

@@ -10,7 +10,7 @@ import { snapshotBytes, writesValues } from '../machine/disk-use.ts'
 import { dataBytes } from '../machine/growth.ts'
 import type { HistoryLimits } from '../machine/history.ts'
 import { HISTORY_BYTES_MAX, shardMachine } from '../machine/shard-machine.ts'
-import type { ShardMachine, ShardMachineOptions } from '../machine/shard-machine.ts'
+import type { ReplicaMachine, ShardMachineOptions } from '../machine/shard-machine.ts'
 import { HostMark } from '../placement/host-mark.ts'
 import { initialShardMap } from '../placement/map/initial-map.ts'
 import { shardsOf } from '../replica/store.ts'
@@ -187,7 +187,7 @@ function onlyWithState(consensus: ConsensusFactory): ConsensusFactory {
 }
 
 /** Only a command stops a replica whose database has failed, and its shard may get none for a long time. */
-function stopper(replica: Replica, machine: ShardMachine): () => void {
+function stopper(replica: Replica, machine: ReplicaMachine): () => void {
   let hasFailed = false
   let pending = 0
   const ended = (): void => void pending--

@@ -44,7 +44,7 @@ function branchGrowth(ops: readonly Op[], values: Values): number {
   for (const op of ops) {
     if (op.type === 'get' || op.type === 'touch') continue
     const key = rawKey(op.key)
-    const before = staged.has(key) ? staged.get(key) : values.valueBytes(key)
+    const before = staged.has(key) ? staged.get(key) : values.valueBytes?.(key)
     // An existing counter keeps counting: it has at most 17 bytes.
     const after =
       op.type === 'delete' ? undefined : op.type === 'increment' ? (before ?? 1) : op.value.length

@@ -34,9 +34,10 @@ export interface History {
   /**
    * All that is held now, without what keys held before; later changes do not show in it.
    *
+   * @param isKnown - whether the caller already has a page; such a page is returned unchanged
    * @internal
    */
-  capture(): Iterable<HistoryPage>
+  capture(isKnown?: (page: HistoryPage) => boolean): Iterable<HistoryPage>
   /**
    * Shows the changes after a revision, in order, until `visit` returns `false`. The changes of one
    * command are all shown, or none of them.
@@ -138,8 +139,8 @@ export function changeHistory(limits: HistoryLimits, revision = 0): History {
       // A short history has no pages.
       for (const page of pages) for (const group of groupsOf(page)) this.add(group)
     },
-    capture() {
-      return captured(older.pages.slice(), compacted, groups.slice(first))
+    capture(isKnown) {
+      return captured(older.pages.slice(), compacted, groups.slice(first), isKnown)
     },
     read(after, visit) {
       if (after < compacted && !older.read(after, visit)) return
@@ -154,8 +155,9 @@ function* captured(
   older: readonly HistoryPage[],
   after: number,
   recent: readonly (readonly Change[])[],
+  isKnown?: (page: HistoryPage) => boolean,
 ): Generator<HistoryPage> {
-  for (const page of older) yield withoutBefore(page)
+  for (const page of older) yield isKnown?.(page) === true ? page : withoutBefore(page)
   yield pageOf(after, recent, false)
 }
 

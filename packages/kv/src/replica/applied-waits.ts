@@ -2,7 +2,7 @@
 // polls of watches all come down to this.
 import type { Clock } from '@quorate/core'
 import { deadlines } from '../routing/deadlines.ts'
-import type { ShardMachine } from '../machine/shard-machine.ts'
+import type { ReplicaMachine } from '../machine/shard-machine.ts'
 
 /** Waits on one state machine. */
 export interface AppliedWaits {
@@ -20,7 +20,7 @@ export interface AppliedWaits {
 }
 
 /** Makes the waits of a state machine. */
-export function appliedWaits(machine: ShardMachine, clock: Clock): AppliedWaits {
+export function appliedWaits(machine: ReplicaMachine, clock: Clock): AppliedWaits {
   const due = deadlines(clock)
   const waits = new Set<{ readonly deadline: number; check(): boolean; expire(): void }>()
   let isChecking = false

@@ -4,7 +4,7 @@ import { QuorateError, membersOf } from '@quorate/core'
 import type { NodeId, Replica, ShardId, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { dataBytes, growthOf } from '../machine/growth.ts'
-import type { ShardMachine } from '../machine/shard-machine.ts'
+import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { RouteTable } from '../routing/routes.ts'
 import type { HostReport } from './report.ts'
 import { UsageMonitor, WARNING_RATIO, quotaMessage } from './usage-monitor.ts'
@@ -22,7 +22,7 @@ const CREDIT_RATIO = 1 / 64
 
 interface LocalReplica {
   readonly replica: Replica
-  readonly machine: ShardMachine
+  readonly machine: ReplicaMachine
 }
 
 /** The size of a shard and the hosts that receive its writes. The target of a move does only once it is a learner. */

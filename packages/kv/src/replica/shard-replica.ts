@@ -8,7 +8,7 @@ import { hexOf } from '../machine/key-range.ts'
 import { kvLimits } from '../limits.ts'
 import { UNMARKED_EPOCH } from '../machine/marks.ts'
 import { revisionOfAnswer, timedQuery } from '../machine/query.ts'
-import type { ShardMachine } from '../machine/shard-machine.ts'
+import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import { replyError } from '../protocol/wire.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import type { ClusterTime } from '../time/cluster-time.ts'
@@ -47,7 +47,7 @@ export interface ShardReplicaContext {
   /** Its member of the group. */
   readonly replica: Replica
   /** Its state. */
-  readonly machine: ShardMachine
+  readonly machine: ReplicaMachine
   readonly clock: Clock
   /** The time that most hosts agree on. */
   readonly time: ClusterTime
@@ -76,7 +76,7 @@ type Watch = KvRequest & { readonly kind: 'watch' }
 /** A shard's replica that answers requests. */
 export class ShardReplica {
   readonly replica: Replica
-  readonly machine: ShardMachine
+  readonly machine: ReplicaMachine
   readonly #context: ShardReplicaContext
   readonly #waits: AppliedWaits
   readonly #time: ShardTime

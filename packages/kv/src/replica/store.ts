@@ -18,7 +18,7 @@ import type { KvEvents, KvStatus } from '../kv.ts'
 import { peekHeader } from '../machine/command.ts'
 import { rangeOfBytes } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
-import type { ShardMachine } from '../machine/shard-machine.ts'
+import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import { fingerprint, isRanged } from '../routing/fingerprint.ts'
 import type { Exchange } from '../routing/routed-call.ts'
 import { createRouter } from '../routing/router.ts'
@@ -242,7 +242,7 @@ export class Store {
     return this.#failed.has(shard)
   }
 
-  add(shard: ShardId, replica: Replica, machine: ShardMachine): void {
+  add(shard: ShardId, replica: Replica, machine: ReplicaMachine): void {
     const { clock } = this.host
     const served = new ShardReplica({
       replica,
@@ -370,7 +370,16 @@ export class Store {
     const spaceLow =
       this.host.health().reasons.some(({ code }) => code === 'SPACE_LOW') || undefined
     const quotaBytes = this.quota.bytes === Infinity ? undefined : this.quota.bytes
-    return { host: this.host.id, votesInMap, address, quotaBytes, services, replicas, clockOffsetMs, spaceLow }
+    return {
+      host: this.host.id,
+      votesInMap,
+      address,
+      quotaBytes,
+      services,
+      replicas,
+      clockOffsetMs,
+      spaceLow,
+    }
   }
 
   /** The status of the whole store, from all hosts that answer. */

@@ -5,7 +5,7 @@ import { sealedPut } from '../../src/disk/checked-database.ts'
 import type { Change } from '../../src/machine/change.ts'
 import type { Op } from '../../src/machine/command.ts'
 import { encodeQuery, timedQuery } from '../../src/machine/query.ts'
-import type { ShardMachine } from '../../src/machine/shard-machine.ts'
+import type { ReplicaMachine } from '../../src/machine/shard-machine.ts'
 import { Twins, digest, received } from '../support/disk-shard.ts'
 import { EVERYTHING, bytes, put, remove, touch } from '../support/machine.ts'
 
@@ -25,7 +25,7 @@ async function filled(options: Parameters<typeof Twins.open>[0] = {}): Promise<T
   return twins
 }
 
-function changesOf(machine: ShardMachine, after: number): Change[] {
+function changesOf(machine: ReplicaMachine, after: number): Change[] {
   const all: Change[] = []
   machine.history.read(after, (changes) => all.push(...changes) > 0)
   return all
@@ -148,7 +148,7 @@ describe('history', () => {
     const before = new Set(twins.records())
     await twins.crash()
     await twins.flush()
-    const keysOf = (machine: ShardMachine): unknown =>
+    const keysOf = (machine: ReplicaMachine): unknown =>
       changesOf(machine, 0).map(({ revision, key, value }) => [revision, key, value?.length])
     expect(twins.shard.history.compacted).toBe(0)
     expect(keysOf(twins.shard)).toEqual(keysOf(twins.log.machine))
@@ -160,7 +160,7 @@ describe('history', () => {
     'a short one of %j outlives restarts too',
     async (history) => {
       const twins = await Twins.open({ history })
-      const shown = (machine: ShardMachine): unknown => [
+      const shown = (machine: ReplicaMachine): unknown => [
         machine.history.compacted,
         changesOf(machine, 0).map(({ revision, key, value }) => [revision, key, value]),
       ]

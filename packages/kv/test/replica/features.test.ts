@@ -4,7 +4,7 @@ import { hashRing } from '@quorate/ring'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { Kv } from '../../src/index.ts'
 import { decodeResult } from '../../src/machine/result.ts'
-import type { ShardMachine } from '../../src/machine/shard-machine.ts'
+import type { ReplicaMachine } from '../../src/machine/shard-machine.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import { testCluster } from '../support/cluster.ts'
 import type { TestCluster } from '../support/cluster.ts'
@@ -12,7 +12,7 @@ import { Log, put, touch } from '../support/machine.ts'
 import { eventually } from '../support/eventually.ts'
 
 const HOUR = 3_600_000
-const machineOf = (kv: Kv): ShardMachine | undefined => storeOf(kv).replica(0)?.machine
+const machineOf = (kv: Kv): ReplicaMachine | undefined => storeOf(kv).replica(0)?.machine
 
 /** Has a host lead the shard. */
 async function lead(cluster: TestCluster, host: string): Promise<void> {

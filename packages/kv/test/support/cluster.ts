@@ -19,7 +19,7 @@ import type { MemoryDisk, MemoryStorageOptions } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import type { MemoryNetwork } from '@quorate/transport-memory'
 import { connect, createKv, serveKv } from '../../src/index.ts'
-import type { Kv, KvClient, KvOptions, KvServer } from '../../src/index.ts'
+import type { HostedKv, KvClient, KvOptions, KvServer } from '../../src/index.ts'
 import { isUserRequest } from '../../src/users/requests.ts'
 import { decodeAdmin } from '../../src/protocol/admin.ts'
 import type { AdminRequest } from '../../src/protocol/admin.ts'
@@ -65,7 +65,7 @@ export interface ClusterOptions {
 /** One host with everything on it. */
 export interface TestHost {
   readonly host: Host
-  readonly kv: Kv
+  readonly kv: HostedKv
   readonly server: KvServer
 }
 
@@ -74,7 +74,7 @@ export interface TestCluster extends AsyncDisposable {
   readonly network: MemoryNetwork
   readonly hosts: ReadonlyMap<string, TestHost>
   readonly ids: readonly string[]
-  kv(id: string): Kv
+  kv(id: string): HostedKv
   /** Stops a host without ceremony; its disk stays. */
   kill(id: string): Promise<void>
   start(id: string, own?: Partial<KvOptions>): Promise<TestHost>
@@ -118,7 +118,7 @@ class Cluster implements TestCluster {
     this.ids = options.hosts ?? ['a', 'b', 'c']
   }
 
-  kv(id: string): Kv {
+  kv(id: string): HostedKv {
     const found = this.hosts.get(id)
     if (found === undefined) throw new Error(`host ${id} does not run`)
     return found.kv

@@ -7,7 +7,7 @@ import type { Host } from '@quorate/runtime'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
 import type { MemoryDisk } from '@quorate/storage-memory'
 import { createKv } from '../../src/index.ts'
-import type { Kv, KvOptions } from '../../src/index.ts'
+import type { HostedKv, KvOptions } from '../../src/index.ts'
 import { pass } from './outcome.ts'
 import { StillHosts } from './still-hosts.ts'
 
@@ -25,7 +25,7 @@ export class Fleet extends StillHosts {
   readonly legacy = new Set<string>()
   /** Warnings and errors of all hosts. */
   readonly lines: string[] = []
-  readonly #stores = new Map<string, Kv>()
+  readonly #stores = new Map<string, HostedKv>()
   readonly #diskIds = new Map<MemoryDisk, string>()
   readonly #options: Partial<KvOptions>
   #starts = 0
@@ -35,8 +35,8 @@ export class Fleet extends StillHosts {
     this.#options = options
   }
 
-  kv(id: string): Kv {
-    return this.#stores.get(id) as Kv
+  kv(id: string): HostedKv {
+    return this.#stores.get(id) as HostedKv
   }
 
   /** Starts hosts one after another. */

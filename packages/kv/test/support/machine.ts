@@ -7,7 +7,7 @@ import type { FoundEntry, KvAnswer, KvQuery } from '../../src/machine/query.ts'
 import { decodeResult } from '../../src/machine/result.ts'
 import type { KvResult } from '../../src/machine/result.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
-import type { ShardMachine } from '../../src/machine/shard-machine.ts'
+import type { ReplicaMachine } from '../../src/machine/shard-machine.ts'
 
 export const bytes = (text: string): Uint8Array => encodeUtf8(text)
 
@@ -29,12 +29,12 @@ export const touch = (key: string, ttlMs: number): Op => ({ type: 'touch', key: 
 
 /** The log of one shard, with one state machine at its end. */
 export class Log {
-  machine: ShardMachine
+  machine: ReplicaMachine
   readonly payloads: Uint8Array[] = []
   timeMs = 1_000
   epoch = 1
 
-  constructor(machine: ShardMachine = shardMachine({ shard: 0 })) {
+  constructor(machine: ReplicaMachine = shardMachine({ shard: 0 })) {
     this.machine = machine
   }
 
@@ -105,7 +105,7 @@ export const EVERYTHING = {
 }
 
 /** All bytes of a snapshot. */
-export async function snapshotBytes(machine: ShardMachine): Promise<Uint8Array> {
+export async function snapshotBytes(machine: ReplicaMachine): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
   for await (const chunk of machine.snapshot()) chunks.push(chunk)
   return Uint8Array.from(chunks.flatMap((chunk) => [...chunk]))

@@ -8,7 +8,7 @@ import type { Host, PrometheusMetrics } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { createKv } from '../../src/index.ts'
-import type { Kv, KvOptions } from '../../src/index.ts'
+import type { HostedKv, KvOptions } from '../../src/index.ts'
 import { ManualClock } from './manual-clock.ts'
 import { outcomeOf, pass } from './outcome.ts'
 
@@ -86,7 +86,7 @@ export class StillHosts {
   }
 
   /** Starts a store of one shard on all hosts, unless the options have another partitioner. */
-  async store(id: string, options: Partial<KvOptions> = {}): Promise<Kv> {
+  async store(id: string, options: Partial<KvOptions> = {}): Promise<HostedKv> {
     const partitioner = hashRing({ members: this.#ids, shards: 1, replicas: this.#ids.length })
     const consensus = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25 })
     return this.run(createKv({ host: await this.host(id), consensus, partitioner, ...options }))

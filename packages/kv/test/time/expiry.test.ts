@@ -2,7 +2,7 @@
 import { QuorateError, createRandom, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
-import type { ShardMachine } from '../../src/machine/shard-machine.ts'
+import type { ReplicaMachine } from '../../src/machine/shard-machine.ts'
 import { decodeCommand, encodeCommand } from '../../src/machine/command.ts'
 import { answerForGroup } from '../../src/placement/reconcile/group-requests.ts'
 import { decodeAnswer, encodeQuery } from '../../src/machine/query.ts'
@@ -56,7 +56,7 @@ class Time {
 class Leader {
   readonly clock = new ManualClock()
   readonly time = new Time(this.clock)
-  readonly machine: ShardMachine
+  readonly machine: ReplicaMachine
   readonly session: number
   readonly #log = new Log()
   readonly #payloads: Uint8Array[]

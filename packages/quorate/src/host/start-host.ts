@@ -2,7 +2,7 @@
 // client ports, opened in this order and closed in reverse, also if a later one fails to open.
 import type { AbortOptions, Closeable, ConsensusFactory } from '@quorate/core'
 import { closeAll } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { createHost } from '@quorate/runtime'
 import type { HostDirectory } from '../membership/host-directory.ts'
@@ -24,7 +24,7 @@ const JOIN_TIMEOUT_MS = 60_000
 /** The parts of a host that clients are served from. */
 export interface HostParts {
   readonly host: Host
-  readonly kv: Kv
+  readonly kv: HostedKv
   readonly consensus: ConsensusFactory
   /** `undefined` with a partitioner of the caller. */
   readonly layout: Layout | undefined
@@ -39,7 +39,7 @@ export interface HostParts {
 /** A running host. */
 export interface StartedHost extends Pick<Closeable, 'close'> {
   readonly host: Host
-  readonly kv: Kv
+  readonly kv: HostedKv
   /** Resolves with the cause once the host has stopped serving permanently. */
   readonly failed: Promise<unknown>
 }
@@ -131,7 +131,11 @@ async function openDirectory(
   return directory
 }
 
-function followReplicas(host: Host, kv: Kv, directory: HostDirectory): Pick<Closeable, 'close'> {
+function followReplicas(
+  host: Host,
+  kv: HostedKv,
+  directory: HostDirectory,
+): Pick<Closeable, 'close'> {
   const record = (): void => {
     if (kv.replicasOverride !== undefined) directory.setReplicas(kv.replicasOverride)
     if (host.status === 'open') timer = host.clock.setTimer(FOLLOW_MS, record)
@@ -146,7 +150,7 @@ function followReplicas(host: Host, kv: Kv, directory: HostDirectory): Pick<Clos
   }
 }
 
-function joinInBackground(host: Host, kv: Kv): Pick<Closeable, 'close'> {
+function joinInBackground(host: Host, kv: HostedKv): Pick<Closeable, 'close'> {
   const stop = new AbortController()
   const joining = joinPlacement(kv, host, Infinity, stop.signal).catch((error: unknown) => {
     if (!stop.signal.aborted && kv.lifecycle === 'open')

@@ -1,7 +1,7 @@
 // Decides where a host keeps its keys: the option `state`, or else where they are already.
 import { dirname, join } from 'node:path'
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { Kv, KvOptions } from '@quorate/kv'
+import type { HostedKv, KvOptions } from '@quorate/kv'
 import { createKv } from '@quorate/kv'
 import type { ClassicLevel } from 'classic-level'
 import { checkConversionSpace } from '../state/conversion-space.ts'
@@ -15,7 +15,7 @@ export interface HostState {
   /** The options of the store, with the database if there is one. */
   readonly kv: StartOptions['kv']
   /** Creates the store, and deletes a database that the store has left. */
-  createKv(options: KvOptions): Promise<Kv>
+  createKv(options: KvOptions): Promise<HostedKv>
   /** Closes the database, after the store. */
   close(): Promise<void>
 }

@@ -1,6 +1,6 @@
 // The first members of a shard come from the options, which name others once `replicas` has changed.
 import type { NodeId, Partitioner } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
@@ -13,11 +13,11 @@ const table = (replicas: number): Partitioner => rangeTable({ members, splits: [
 /** In the order in which a higher `replicas` adds them. */
 const [one, two, three, four, five] = table(5).owners(0) as [NodeId, NodeId, NodeId, NodeId, NodeId]
 
-const votersAt = (kv: Kv): readonly NodeId[] | undefined =>
+const votersAt = (kv: HostedKv): readonly NodeId[] | undefined =>
   kv.replica(0)?.consensus().membership.voters
 
 /** An empty host needs responses from a majority: `witnesses` hold no replica, and run only until it has them. */
-type Start = (id: NodeId, replicas: number, witnesses?: readonly NodeId[]) => Promise<Kv>
+type Start = (id: NodeId, replicas: number, witnesses?: readonly NodeId[]) => Promise<HostedKv>
 
 /** Starts the host of the map and a late voter, with more replicas than before. The shard needs both. */
 async function expectLateVote(
@@ -46,7 +46,7 @@ describe.each([
     const still = new StillHosts(...members)
     const managed = { mapHosts: [mapHost], replaceAfterMs }
     const start: Start = async (id, replicas, witnesses = []) => {
-      const others: Kv[] = []
+      const others: HostedKv[] = []
       for (const witness of witnesses) others.push(await start(witness, replicas))
       const kv = await still.store(id, {
         consensus: algorithm(),
@@ -104,7 +104,7 @@ describe.each([
 
   test('votes in a shard whose split was abandoned, while another voter is down', async () => {
     const { still, start } = hosts(one, 4_000)
-    const stores: Kv[] = []
+    const stores: HostedKv[] = []
     // An abandonment needs the features of all hosts. Without the map, the late one founds nothing.
     const late = await start(three, 3)
     for (const id of members) if (id !== one && id !== three) stores.push(await start(id, 3))

@@ -2,7 +2,7 @@
 // Hosts are composed from parts, so the address table and the join endpoint are covered only on processes.
 import type { Clock, Logger, NodeId } from '@quorate/core'
 import { isQuorateError, silentLogger } from '@quorate/core'
-import type { Kv, KvClient } from '@quorate/kv'
+import type { HostedKv, KvClient } from '@quorate/kv'
 import { connect, createKv, serveKv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
@@ -142,7 +142,7 @@ class SimulatedDriver implements Driver {
 }
 
 /** Adds a host with a new disk to the placement, as `quorate serve` does. */
-async function joinPlacement({ admin, identity }: Kv, { id, clock }: Host): Promise<void> {
+async function joinPlacement({ admin, identity }: HostedKv, { id, clock }: Host): Promise<void> {
   if ((await identity.decided) === 'resume') return
   for (;;) {
     try {
