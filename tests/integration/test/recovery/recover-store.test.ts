@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ConsensusFactory, ConsensusRecovery } from '@quorate/core'
 import { decodeUtf8, silentLogger } from '@quorate/core'
-import type { Kv } from '@quorate/kv'
+import type { HostedKv, Kv } from '@quorate/kv'
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import type { Store } from 'quorate'
@@ -50,7 +50,7 @@ async function startCluster(
   }
   const cluster = {
     data,
-    kv: (id: string): Kv => (stores.get(id) as Store).kv,
+    kv: (id: string) => (stores.get(id) as Store).kv as HostedKv,
     start: (...some: string[]) => Promise.all(some.map(startOne)),
     stop: (...some: string[]) => Promise.all(some.map(stopOne)),
     wipe: (id: string) => rm(data(id), { recursive: true }),

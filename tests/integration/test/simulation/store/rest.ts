@@ -99,7 +99,7 @@ function unlike(
     const wanted = placement.shards.flatMap(({ voters }, shard) =>
       voters.includes(id) ? [groupOf(shard)] : [],
     )
-    if ((placement.map?.hosts ?? options.mapHosts).includes(id)) wanted.push(MAP_GROUP)
+    if ((placement.map?.hosts ?? options.mapHosts ?? []).includes(id)) wanted.push(MAP_GROUP)
     const running = host.replicas().map(({ group }) => group)
     if (running.join() !== wanted.toSorted().join()) return `${id} runs ${running.join()}`
     // Besides, a host keeps its host record and its markers.
