@@ -69,7 +69,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       `${test}/deliver.test.ts`,
       {
-        file: `${raft}/edges.test.ts`,
+        file: `${raft}/edges/edges.test.ts`,
         name: 'entries read to be applied are not applied after a snapshot has replaced them',
       },
       `${paxos}/transcripts.test.ts`,
@@ -84,10 +84,10 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       `${test}/deliver.test.ts`,
       {
-        file: `${raft}/edges.test.ts`,
+        file: `${raft}/edges/edges.test.ts`,
         name: 'one change of membership runs at a time, from appended to committed',
       },
-      `${paxos}/edges.test.ts`,
+      `${paxos}/edges/edges.test.ts`,
     ],
   },
   {
@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       `${test}/proposals.test.ts`,
       {
-        file: `${raft}/scenarios.test.ts`,
+        file: `${raft}/scenarios/scenarios.test.ts`,
         name: 'proposals beyond what may wait are refused, and what has no bytes is let in',
       },
     ],
@@ -127,8 +127,8 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (oldest === undefined) return',
     breaks: 'What a step costs does not grow with the reads that wait at a leader.',
     killedBy: [
-      { file: `${raft}/edges.test.ts`, name: 'what a step costs' },
-      { file: `${paxos}/edges.test.ts`, name: 'what a step of a leader costs' },
+      { file: `${raft}/edges/edges.test.ts`, name: 'what a step costs' },
+      { file: `${paxos}/edges/edges.test.ts`, name: 'what a step of a leader costs' },
     ],
   },
   {
@@ -137,7 +137,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.now < forwardedWakeAt(r)) return',
     replace: 'if (r.reads.forwarded.size === 0) return',
     breaks: 'What a step costs does not grow with the reads that wait for an answer of the leader.',
-    killedBy: [{ file: `${raft}/edges.test.ts`, name: 'what a step costs' }],
+    killedBy: [{ file: `${raft}/edges/edges.test.ts`, name: 'what a step costs' }],
   },
   {
     id: 'core-lease-renewed-for-less',
@@ -161,6 +161,6 @@ export const mutants: readonly Mutant[] = [
     find: 'if (index < this.firstIndex) return',
     replace: '',
     breaks: 'A witness gets the commands from before it became one, for which a read may wait.',
-    killedBy: [`${test}/config-history.test.ts`, `${raft}/witness-compaction.test.ts`],
+    killedBy: [`${test}/config-history.test.ts`, `${raft}/membership/witness-compaction.test.ts`],
   },
 ]

@@ -7,7 +7,7 @@ const lostDonor = 'tests/integration/test/snapshots/lost-donor.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'fetches-dead-donor-kept',
-    file: `${src}/snapshot-exchange.ts`,
+    file: `${src}/snapshot/snapshot-exchange.ts`,
     find: 'gone || (await holdsUpGroup(meta, signal))',
     replace: 'gone',
     breaks: 'A group without a leader does not wait for the fetch from a dead donor.',
@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'fetches-dead-leader-counts',
-    file: `${src}/create-host.ts`,
+    file: `${src}/host/create-host.ts`,
     find: ' || !this.reachable(status.leader)',
     replace: '',
     breaks: 'A replica that still names a dead leader reports that it has none.',
@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'fetches-own-outage-ends-fetch',
-    file: `${src}/leaderless.ts`,
+    file: `${src}/snapshot/leaderless.ts`,
     find: '>= majority(voters.length)',
     replace: '> 0',
     breaks: 'A fetch resumes after an outage of its own links.',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'fetches-removed-voter-counts',
-    file: `${src}/snapshot-exchange.ts`,
+    file: `${src}/snapshot/snapshot-exchange.ts`,
     find: 'own.version > meta.membership.version ? own : meta.membership',
     replace: 'meta.membership',
     breaks: 'A removed voter does not make a group with a leader count as one without.',
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'fetches-connected-donor-given-up',
-    file: `${src}/snapshot-exchange.ts`,
+    file: `${src}/snapshot/snapshot-exchange.ts`,
     find: ' || context.reachable(donor)',
     replace: '',
     breaks: 'A fetch waits for a slow donor that is connected, also in a group without a leader.',

@@ -37,7 +37,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-scan-trusts-shown-key',
-    file: `${store}/scan.ts`,
+    file: 'packages/kv/src/operations/scan.ts',
     find: 'return { ...range, end: new Uint8Array(key) }',
     replace: 'return { ...range, end: key }',
     breaks: 'A descending scan goes on where it was, whatever its caller did with the last key.',
@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-answer-not-copied',
-    file: `${store}/entry.ts`,
+    file: 'packages/kv/src/operations/entry.ts',
     find: '{ version, value: new Uint8Array(value) }',
     replace: '{ version, value }',
     breaks: 'A caller cannot change the replicated state through what a transaction found.',
@@ -83,7 +83,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-timeout-not-bounded',
-    file: `${routing}/wire.ts`,
+    file: 'packages/kv/src/protocol/wire.ts',
     find: 'writer.varint(Math.min(Math.max(0, Math.ceil(request.timeoutMs)), Number.MAX_SAFE_INTEGER))',
     replace: 'writer.varint(Math.max(0, Math.ceil(request.timeoutMs)))',
     breaks: 'A request without a limit of time can be written.',
@@ -147,7 +147,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-unreadable-says-not-done',
-    file: `${store}/operations.ts`,
+    file: 'packages/kv/src/operations/operations.ts',
     find: "if (ran.every(({ type }) => type === 'get')) throw cause",
     replace: 'if (ran.length > 0) throw cause',
     breaks: 'A transaction that was applied never says that it was not.',
@@ -157,7 +157,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-torn-values',
-    file: `${store}/read-keys.ts`,
+    file: 'packages/kv/src/operations/read-keys.ts',
     find: 'value.version <= point && answer.revision > point',
     replace: 'answer.revision > point',
     breaks: 'Large values of one shard are read at one point in time.',
@@ -165,7 +165,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-torn-absence',
-    file: `${store}/read-keys.ts`,
+    file: 'packages/kv/src/operations/read-keys.ts',
     find: 'const heldThen = value !== undefined && value.version',
     replace: 'const heldThen = value === undefined || value.version',
     breaks: 'That keys are not there is read at the same point in time as the values of others.',
@@ -173,7 +173,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-request-too-large',
-    file: `${store}/read-keys.ts`,
+    file: 'packages/kv/src/operations/read-keys.ts',
     find: 'bytes + size > reader.requestBytesMax',
     replace: 'bytes + size > reader.requestBytesMax * 100',
     breaks: 'More keys than a frame takes are asked for in parts.',
@@ -181,7 +181,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-watch-after-abort',
-    file: `${store}/watching.ts`,
+    file: 'packages/kv/src/operations/watching.ts',
     find: '        if (this.#signal.aborted) return\n',
     replace: '',
     breaks: 'A watch that was ended shows nothing more.',
@@ -191,7 +191,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-scan-after-abort',
-    file: `${store}/operations.ts`,
+    file: 'packages/kv/src/operations/operations.ts',
     find: "      if (options.signal?.aborted === true) throw abortError(options.signal, 'the scan')\n",
     replace: '',
     breaks: 'A scan that was aborted shows nothing more.',
@@ -201,7 +201,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-timer-before-service',
-    file: `${store}/store.ts`,
+    file: 'packages/kv/src/replica/store.ts',
     find: '      this.close()\n      throw error\n',
     replace: '      throw error\n',
     breaks: 'A store that could not be made leaves no timer and no service.',
@@ -209,12 +209,12 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-timer-before-taken-name',
-    file: `${store}/store.ts`,
+    file: 'packages/kv/src/replica/store.ts',
     find: '      this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })\n',
     replace: '',
     also: [
       {
-        file: `${store}/store.ts`,
+        file: 'packages/kv/src/replica/store.ts',
         find: '    this.#cleanup.push(host.serve(this.service,',
         replace:
           '    this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })\n    this.#cleanup.push(host.serve(this.service,',
@@ -225,7 +225,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-reads-wait-without-bound',
-    file: `${store}/shard-replica.ts`,
+    file: 'packages/kv/src/replica/shard-replica.ts',
     find: 'if (this.#readsWaiting >= READS_MAX) {',
     replace: 'if (this.#readsWaiting >= READS_MAX * 10) {',
     breaks: 'Reads that wait for a replica to catch up have a bound.',
@@ -257,7 +257,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-values-from-before-a-move',
-    file: `${store}/operations.ts`,
+    file: 'packages/kv/src/operations/operations.ts',
     find: 'else entries.delete(key)',
     replace: 'else entries.get(key)',
     breaks: 'Keys that are read anew after a split show nothing of the first attempt.',
@@ -281,7 +281,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-told-old-addresses',
-    file: `${store}/store.ts`,
+    file: 'packages/kv/src/replica/store.ts',
     find: "if (state === 'reachable') this.#addresses.delete(peer)",
     replace: 'if (peer === state) this.#addresses.delete(peer)',
     breaks: 'Hosts tell clients the address that another one has since its last start.',

@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-yield-names-no-epoch',
-    file: `${placement}/range-transfer.ts`,
+    file: `${placement}/ranges/range-transfer.ts`,
     find: '(await this.#context.refusesOutdated()) ? giverEpoch : undefined',
     replace: '(await this.#context.refusesOutdated()) && giverEpoch < 0 ? giverEpoch : undefined',
     breaks: 'A yield names the epoch by which a late copy of it is refused.',
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-yield-always-names-an-epoch',
-    file: `${placement}/range-transfer.ts`,
+    file: `${placement}/ranges/range-transfer.ts`,
     find: '(await this.#context.refusesOutdated()) ? giverEpoch : undefined',
     replace: '(await this.#context.refusesOutdated()) || giverEpoch ? giverEpoch : undefined',
     breaks: 'Replicas of two releases do the same with a step.',
@@ -67,7 +67,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-one-large-piece',
-    file: `${placement}/range-transfer.ts`,
+    file: `${placement}/ranges/range-transfer.ts`,
     find: 'if (some.length === PIECE_ENTRIES || (some.length > 0 && inAll > bytesMax)) {',
     replace: 'if (some.length < 0) {',
     breaks: 'A split ends however many of its keys are deleted meanwhile.',
@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-piece-of-any-bytes',
-    file: `${placement}/range-transfer.ts`,
+    file: `${placement}/ranges/range-transfer.ts`,
     find: '(some.length > 0 && inAll > bytesMax)',
     replace: '(some.length < 0 && inAll > bytesMax)',
     breaks: 'No piece of a range transfer is larger than a command may be.',
@@ -83,7 +83,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-pieces-of-one-size',
-    file: `${placement}/range-transfer.ts`,
+    file: `${placement}/ranges/range-transfer.ts`,
     find: 'Math.min(PIECE_BYTES, commandBytesMax / 2)',
     replace: 'Math.max(PIECE_BYTES, commandBytesMax / 2)',
     breaks: 'A range can be split on hosts that take small commands only.',
@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-paced-after-yield',
-    file: `${placement}/range-transfer.ts`,
+    file: `${placement}/ranges/range-transfer.ts`,
     find: 'await limitRate(bytes, this.#isGiven)',
     replace: 'await limitRate(bytes, this.#isGiven && bytes < 0)',
     breaks: 'Keys that no shard serves wait for no bound on copying.',
@@ -115,7 +115,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-failed-for-ever',
-    file: `${placement}/reconciler.ts`,
+    file: `${placement}/reconcile/reconciler.ts`,
     find: '    store.dropped(shard)\n',
     replace: '    if (shard < 0) store.dropped(shard)\n',
     breaks: 'A shard comes back to a host where its replica had failed.',
@@ -123,7 +123,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-counts-a-whole-life',
-    file: `${placement}/ranges.ts`,
+    file: `${placement}/ranges/ranges.ts`,
     find: 'const last = asked.get(host) ?? { requests, atMs: now }',
     replace: 'const last = asked.get(host) ?? { requests: 0, atMs: now }',
     breaks: 'A quiet range is not split because a host is seen for the first time.',
@@ -131,7 +131,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-old-samples',
-    file: `${placement}/ranges.ts`,
+    file: `${placement}/ranges/ranges.ts`,
     find: 'key !== null && isHere(key)',
     replace: 'key !== null && (isHere(key) || true)',
     breaks: 'A range is split by keys that are in it.',
@@ -139,7 +139,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-one-stops-all',
-    file: `${placement}/ranges.ts`,
+    file: `${placement}/ranges/ranges.ts`,
     find: 'await this.#attempt(planned.shard, () => this.#plan(planned, placement))',
     replace: 'await this.#plan(planned, placement)',
     breaks: 'A range that cannot be split keeps no other from it.',
@@ -155,7 +155,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-shard-by-name',
-    file: `${placement}/shard-map-machine.ts`,
+    file: `${placement}/map/shard-map-machine.ts`,
     find: 'return isShard(value.shard) && Number.isSafeInteger(value.epoch)',
     replace: 'return Number.isSafeInteger(value.epoch)',
     breaks: 'No change of the map can make a replica stop.',
@@ -189,7 +189,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-asks-who-refuses',
-    file: `${placement}/successors.ts`,
+    file: `${placement}/rebalance/successors.ts`,
     find: 'this.#clock.now() - refusedAt < REFUSED_MS',
     replace: 'this.#clock.now() < refusedAt',
     breaks: 'A shard leaves its leader, and leaders are spread, although some hosts avoid leading.',
@@ -232,7 +232,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-failed-and-gone',
-    file: `${placement}/planner.ts`,
+    file: `${placement}/plan/planner.ts`,
     find: 'dead.size === 0 && isWhole',
     replace: 'dead.size === 0 && isWhole && failed.size === 0',
     breaks: 'A host that is gone for good does not keep the others from being balanced.',
@@ -245,7 +245,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-failed-stays',
-    file: `${placement}/failures.ts`,
+    file: `${placement}/rebalance/failures.ts`,
     find: 'if (now - since < ms) continue',
     replace: 'if (now - since >= 0) continue',
     breaks: 'A replica that has failed is replaced, also where its host answers.',
@@ -253,7 +253,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-unopened-stays',
-    file: `${placement}/reconciler.ts`,
+    file: `${placement}/reconcile/reconciler.ts`,
     find: ';(isWanted ? this.#unopened : this.#undropped).add(shard)',
     replace: 'if (!isWanted) this.#undropped.add(shard)',
     breaks: 'A replica whose log is damaged is replaced.',
@@ -261,7 +261,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-undropped-stays',
-    file: `${placement}/reconciler.ts`,
+    file: `${placement}/reconcile/reconciler.ts`,
     find: ';(isWanted ? this.#unopened : this.#undropped).add(shard)',
     replace: 'if (isWanted) this.#unopened.add(shard)',
     breaks: 'What could not be dropped on a full disk is dropped once that is possible.',
@@ -269,7 +269,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-back-to-the-unsound',
-    file: `${placement}/planner.ts`,
+    file: `${placement}/plan/planner.ts`,
     find: '![dead, suspects, unsound].some(',
     replace: '![dead, suspects].some(',
     breaks: 'No replica is brought to a host where one has just failed.',
@@ -310,7 +310,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-stopped-map-stays',
-    file: `${placement}/reconciler.ts`,
+    file: `${placement}/reconcile/reconciler.ts`,
     find: 'if (isStopped && this.#isMapHost(this.#placement)) shards.push(THE_MAP)',
     replace: '',
     breaks: 'A replica of the map that has stopped is replaced, also where its host answers.',
@@ -343,7 +343,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-peers-not-asked',
-    file: `${placement}/reconciler.ts`,
+    file: `${placement}/reconcile/reconciler.ts`,
     find: ', ...peers])',
     replace: '])',
     breaks: 'No host can join once all founding hosts have left.',
@@ -369,7 +369,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-no-room-for-a-record',
-    file: `${placement}/reconciler.ts`,
+    file: `${placement}/reconcile/reconciler.ts`,
     find: '.hasEnded(wanted, confirmed).catch(() => false)',
     replace: '.hasEnded(wanted, confirmed)',
     breaks:
@@ -400,7 +400,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-counts-shards-of-options',
-    file: `${placement}/reconciler.ts`,
+    file: `${placement}/reconcile/reconciler.ts`,
     find: 'mayHaveHeld(shard, this.#placement)',
     replace: 'mayHaveHeld(shard, this.#context.initial)',
     breaks: 'A split ends, also where the options name more ranges than the store has.',
@@ -528,7 +528,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-move-outruns-cancel',
-    file: `${placement}/rebalancer.ts`,
+    file: `${placement}/rebalance/rebalancer.ts`,
     find: 'this.#cancelled.set(shard, move.id)',
     replace: 'this.#cancelled.delete(shard)',
     breaks: 'A move gets no learner while its cancellation waits.',
@@ -538,7 +538,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-map-move-outruns-cancel',
-    file: `${placement}/map-rebalancer.ts`,
+    file: `${placement}/rebalance/map-rebalancer.ts`,
     find: 'context.cancelled.set(THE_MAP, move.id)',
     replace: 'context.cancelled.delete(THE_MAP)',
     breaks: 'A cancellation that is committed late leaves the members of the map as they were.',
@@ -548,10 +548,16 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-lost-cancel-repeated',
-    file: `${placement}/rebalancer.ts`,
+    file: `${placement}/rebalance/rebalancer.ts`,
     find: 'isOpen && this.#cancelled',
     replace: '(isOpen || !isBlocked) && this.#cancelled',
-    also: [{ file: `${placement}/rebalancer.ts`, find: '!hasPromoted(moving) && ', replace: '' }],
+    also: [
+      {
+        file: `${placement}/rebalance/rebalancer.ts`,
+        find: '!hasPromoted(moving) && ',
+        replace: '',
+      },
+    ],
     breaks: 'A move whose voters have changed since a lost cancellation is completed.',
     killedBy: [
       { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'another leader' },
@@ -559,7 +565,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-cancel-of-earlier-epoch',
-    file: `${placement}/rebalancer.ts`,
+    file: `${placement}/rebalance/rebalancer.ts`,
     find: "role === 'leader' && epoch === since",
     replace: "role === 'leader' && epoch >= since",
     breaks:
@@ -573,7 +579,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-follower-continues-move',
-    file: `${placement}/rebalancer.ts`,
+    file: `${placement}/rebalance/rebalancer.ts`,
     find: "if (role === 'leader' && epoch",
     replace: "if (role !== 'leader' || epoch",
     breaks: 'A former leader of the map changes no members while its successor cancels the move.',
@@ -586,7 +592,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-map-learner-of-earlier-epoch',
-    file: `${placement}/map-rebalancer.ts`,
+    file: `${placement}/rebalance/map-rebalancer.ts`,
     find: 'replica.consensus().epoch !== epoch',
     replace: 'replica.consensus().epoch < epoch',
     breaks: 'The map gets no learner for a move that another leader has cancelled.',
@@ -596,7 +602,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-cancel-revived',
-    file: `${placement}/rebalancer.ts`,
+    file: `${placement}/rebalance/rebalancer.ts`,
     find: 'await replica.propose(encodeChange(NO_CHANGE), this.#options())',
     replace: "await replica.readBarrier('quorum', this.#options())",
     breaks: 'A move changes the voters only when no cancellation of it can be decided any more.',
@@ -609,7 +615,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-cancelled-move-fences',
-    file: `${placement}/rebalancer.ts`,
+    file: `${placement}/rebalance/rebalancer.ts`,
     find: 'const held = await this.#uncancelled(shard, move)',
     replace: 'const held = map.machine.placement.shards[shard]',
     breaks: 'A shard gets its next epoch only from a move that the map will complete.',
@@ -622,7 +628,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-orphan-before-opening',
-    file: `${placement}/reconciler.ts`,
+    file: `${placement}/reconcile/reconciler.ts`,
     find: 'else if (!this.#unopened.has(shard)) this.#clearing = false',
     replace: 'else continue',
     breaks: 'A stored replica that moves away during the start of its host is dropped.',

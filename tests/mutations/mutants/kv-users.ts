@@ -10,7 +10,7 @@ const redis = 'packages/resp/test/users.test.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'kv-users-range-by-its-start',
-    file: `${access}/rights.ts`,
+    file: 'packages/kv/src/users/rights.ts',
     find: "if (next === '' || (end !== undefined && next >= end)) return true",
     replace: 'if (next !== undefined) return true',
     breaks: 'A range needs the right for all of its keys.',

@@ -244,7 +244,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-order-given-twice',
-    file: `${placement}/shard-map-machine.ts`,
+    file: `${placement}/map/shard-map-machine.ts`,
     find: 'if (before !== undefined) return before',
     replace: 'if (before !== undefined && index < 0) return before',
     breaks: 'An order whose answer was lost is carried out once.',
@@ -252,7 +252,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-orders-lost-in-snapshot',
-    file: `${placement}/shard-map-machine.ts`,
+    file: `${placement}/map/shard-map-machine.ts`,
     find: 'this.#operations = new Map(operationsOf(body))',
     replace: 'this.#operations = new Map(operationsOf(body).slice(0, 0))',
     breaks: 'Orders are remembered in the snapshot of the map.',
@@ -260,7 +260,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-grows-to-two',
-    file: `${placement}/planner.ts`,
+    file: `${placement}/plan/planner.ts`,
     find: 'return possible % 2 === 0 ? possible - 1 : possible',
     replace: 'return possible',
     breaks: 'A shard does not stay at an even number of replicas that was not asked for.',
@@ -268,7 +268,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-suspects-trusted',
-    file: `${placement}/planner.ts`,
+    file: `${placement}/plan/planner.ts`,
     find: 'new Set([...dead, ...(suspects ?? [])])',
     replace: 'new Set([...dead, ...[...(suspects ?? [])].slice(0, 0)])',
     breaks: 'Nothing is replaced while more than a third of the hosts are suspect.',
@@ -302,7 +302,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-hot-key-splits-for-ever',
-    file: `${placement}/range-planner.ts`,
+    file: `${placement}/ranges/range-planner.ts`,
     find: 'return smaller < sorted.length * SHARE_MIN ? undefined : at',
     replace: 'return smaller < sorted.length * SHARE_MIN - sorted.length ? undefined : at',
     breaks: 'A range that nearly all clients ask for one key is left whole: no split relieves it.',
@@ -310,7 +310,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-stray-learner-stays',
-    file: `${placement}/rebalancer.ts`,
+    file: `${placement}/rebalance/rebalancer.ts`,
     find: 'if (!settled || learners.length === 0) return',
     replace: 'if (!settled || learners.length >= 0) return',
     breaks: 'A learner that came after its move had been given up is taken away.',

@@ -4,10 +4,10 @@ import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/paxos/src'
 const test = 'packages/paxos/test'
-const edges = `${test}/edges.test.ts`
-const scenarios = `${test}/scenarios.test.ts`
+const edges = `${test}/edges/edges.test.ts`
+const scenarios = `${test}/scenarios/scenarios.test.ts`
 const options = `${test}/options.test.ts`
-const unnoticed = `${test}/unnoticed-loss.test.ts`
+const unnoticed = `${test}/recovery/unnoticed-loss.test.ts`
 
 export const mutants: readonly Mutant[] = [
   {
@@ -510,7 +510,9 @@ export const mutants: readonly Mutant[] = [
     find: ' && !(r.leader && m.happy)',
     replace: '',
     breaks: 'A learner on a slow line gets each entry once.',
-    killedBy: [{ file: `${test}/slow-line.test.ts`, name: 'a learner whose heartbeats wait' }],
+    killedBy: [
+      { file: `${test}/replication/slow-line.test.ts`, name: 'a learner whose heartbeats wait' },
+    ],
   },
   {
     id: 'paxos-faults-read-waits-for-no-entry',
@@ -518,7 +520,7 @@ export const mutants: readonly Mutant[] = [
     find: 'readableFrom(r, index) <= Math.max(index, r.decided)',
     replace: 'index >= 0',
     breaks: 'A read in an idle group ends after a failed state transfer.',
-    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'a read that asks' }],
+    killedBy: [{ file: `${test}/recovery/idle-refill.test.ts`, name: 'a read that asks' }],
   },
   {
     id: 'paxos-faults-inspection-outlasts-a-refill',
@@ -526,7 +528,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.inspectedFrom = 0',
     replace: '',
     breaks: 'A read that asks a quorum ends after a failed state transfer.',
-    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'a read that asks a quorum' }],
+    killedBy: [{ file: `${test}/recovery/idle-refill.test.ts`, name: 'a read that asks a quorum' }],
   },
   {
     id: 'paxos-faults-fetch-uses-up-patience',
@@ -534,7 +536,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (leader !== undefined) refill.deadline',
     replace: 'if (leader !== undefined && r.fetch === undefined) refill.deadline',
     breaks: 'A state transfer fails only after ten election timeouts without a leader.',
-    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'fails during an election' }],
+    killedBy: [{ file: `${test}/recovery/idle-refill.test.ts`, name: 'fails during an election' }],
   },
   {
     id: 'paxos-faults-refill-holds-up-a-stop-sign',
@@ -542,7 +544,9 @@ export const mutants: readonly Mutant[] = [
     find: '!r.refilling && (r.fetch?.snapshot.index ?? 0) > r.decided',
     replace: 'r.fetch !== undefined',
     breaks: 'A voter remains an acceptor during its state transfer, also in the next membership.',
-    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'learns late of a stop-sign' }],
+    killedBy: [
+      { file: `${test}/recovery/idle-refill.test.ts`, name: 'learns late of a stop-sign' },
+    ],
   },
   {
     id: 'paxos-faults-refill-holds-up-missing-entries',
@@ -551,7 +555,9 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A voter catches up during its state transfer, also with entries that the snapshot has.',
-    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'lacks entries of its snapshot' }],
+    killedBy: [
+      { file: `${test}/recovery/idle-refill.test.ts`, name: 'lacks entries of its snapshot' },
+    ],
   },
   {
     id: 'paxos-faults-donors-of-snapshots-take-turns',
@@ -559,7 +565,7 @@ export const mutants: readonly Mutant[] = [
     find: 'fetch.ballot >= m.ballot',
     replace: 'fetch.ballot === m.ballot',
     breaks: 'A snapshot arrives although donors with different ballots offer theirs.',
-    killedBy: [{ file: `${test}/catching-up.test.ts`, name: 'does not alternate' }],
+    killedBy: [{ file: `${test}/replication/catching-up.test.ts`, name: 'does not alternate' }],
   },
   {
     id: 'paxos-faults-offer-is-no-answer',
@@ -567,7 +573,7 @@ export const mutants: readonly Mutant[] = [
     find: 'pullGoesOn(r, from) && !asks',
     replace: '!asks && pullGoesOn(r, from)',
     breaks: 'The wait for a donor does not grow while it answers.',
-    killedBy: [{ file: `${test}/catching-up.test.ts`, name: 'for a silent one' }],
+    killedBy: [{ file: `${test}/replication/catching-up.test.ts`, name: 'for a silent one' }],
   },
   {
     id: 'paxos-faults-refill-hides-a-complete-log',
@@ -575,7 +581,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.leader === from) report(r, from)',
     replace: 'if (r.leader === from && !asks) report(r, from)',
     breaks: 'A voter whose log needs no snapshot gets entries during its state transfer.',
-    killedBy: [{ file: `${test}/idle-refill.test.ts`, name: 'has the entries of an offered' }],
+    killedBy: [
+      { file: `${test}/recovery/idle-refill.test.ts`, name: 'has the entries of an offered' },
+    ],
   },
   {
     id: 'paxos-faults-read-answered-twice',

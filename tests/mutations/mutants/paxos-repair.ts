@@ -4,8 +4,8 @@ import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/paxos/src'
 const test = 'packages/paxos/test'
-const edges = `${test}/edges.test.ts`
-const scenarios = `${test}/scenarios.test.ts`
+const edges = `${test}/edges/edges.test.ts`
+const scenarios = `${test}/scenarios/scenarios.test.ts`
 
 export const mutants: readonly Mutant[] = [
   {
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (m.blank || m.round > p.amnesiacRound) p.briefed',
     replace: 'p.briefed',
     breaks: 'An answer from before the loss of a disk does not count as a briefing.',
-    killedBy: [{ file: `${test}/earlier-disks.test.ts`, name: 'a late answer' }],
+    killedBy: [{ file: `${test}/recovery/earlier-disks.test.ts`, name: 'a late answer' }],
   },
   {
     id: 'paxos-repair-entries-without-members',
@@ -120,7 +120,7 @@ export const mutants: readonly Mutant[] = [
     find: 'm.prev <= decided && r.config > 0',
     replace: 'm.prev <= decided',
     breaks: 'An empty replica learns entries only with the members before them.',
-    killedBy: [{ file: `${test}/earlier-disks.test.ts`, name: 'without the members' }],
+    killedBy: [{ file: `${test}/recovery/earlier-disks.test.ts`, name: 'without the members' }],
   },
   {
     id: 'paxos-repair-readable-again-undecided',
@@ -128,7 +128,7 @@ export const mutants: readonly Mutant[] = [
     find: 'hard.relearn?.decided ?? 0, ',
     replace: '',
     breaks: 'Entries that can be read again are still known to be decided.',
-    killedBy: [{ file: `${test}/passing-damage.test.ts`, name: 'readable again' }],
+    killedBy: [{ file: `${test}/recovery/passing-damage.test.ts`, name: 'readable again' }],
   },
   {
     id: 'paxos-repair-round-of-loss-unexplored',
@@ -136,6 +136,6 @@ export const mutants: readonly Mutant[] = [
     find: '    p.amnesiacRound + 1,\n',
     replace: '',
     breaks: 'An explorer does not merge states that treat a late answer differently.',
-    killedBy: [{ file: `${test}/earlier-disks.test.ts`, name: 'an explorer' }],
+    killedBy: [{ file: `${test}/recovery/earlier-disks.test.ts`, name: 'an explorer' }],
   },
 ]

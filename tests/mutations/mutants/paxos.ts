@@ -4,8 +4,8 @@ import type { Mutant, NotApplicable } from '../src/mutant.ts'
 
 const src = 'packages/paxos/src'
 const test = 'packages/paxos/test'
-const edges = `${test}/edges.test.ts`
-const scenarios = `${test}/scenarios.test.ts`
+const edges = `${test}/edges/edges.test.ts`
+const scenarios = `${test}/scenarios/scenarios.test.ts`
 const transcripts = `${test}/transcripts.test.ts`
 const options = `${test}/options.test.ts`
 
@@ -276,7 +276,10 @@ export const mutants: readonly Mutant[] = [
       'return this.config <= (this.amnesiacUpTo === Number.MAX_SAFE_INTEGER ? 1 : this.amnesiacUpTo) || ',
     breaks:
       'A replica that lost its disk votes in no configuration that it may have voted in, whichever peer briefs it.',
-    killedBy: [scenarios, { file: `${test}/explore-changes.test.ts`, name: 'lost its disk' }],
+    killedBy: [
+      scenarios,
+      { file: `${test}/simulation/explore-changes.test.ts`, name: 'lost its disk' },
+    ],
   },
   {
     id: 'paxos-briefed-too-early',
@@ -333,7 +336,7 @@ export const mutants: readonly Mutant[] = [
     find: '    r.accepted = relearn.accepted\n    r.floor = relearn.floor\n',
     replace: '',
     breaks: 'What was accepted in the configuration that is known again counts as before.',
-    killedBy: [edges, { file: `${test}/explore-changes.test.ts`, name: 'has lost the' }],
+    killedBy: [edges, { file: `${test}/simulation/explore-changes.test.ts`, name: 'has lost the' }],
   },
   {
     id: 'paxos-relearns-too-much',

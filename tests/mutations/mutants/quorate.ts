@@ -7,7 +7,7 @@ const http = 'packages/quorate/test/server/http'
 export const mutants: readonly Mutant[] = [
   {
     id: 'quorate-repeated-join-refused',
-    file: `${src}/server/host-directory.ts`,
+    file: `${src}/membership/host-directory.ts`,
     find: 'if (hasRun || ',
     replace: 'if (!hasRun || ',
     breaks:
@@ -16,7 +16,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'quorate-half-is-a-quorum',
-    file: `${src}/cluster/availability.ts`,
+    file: `${src}/membership/availability.ts`,
     find: 'length * 2 >= votersOf',
     replace: 'length * 2 > votersOf',
     breaks: 'A shard of which half the voters answer is reported as unavailable.',
@@ -34,7 +34,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'quorate-body-length-unchecked',
-    file: `${src}/http/body.ts`,
+    file: `${src}/server/http/body.ts`,
     find: "Number(request.headers['content-length'] ?? 0) > bytesMax",
     replace: "Number(request.headers['content-length'] ?? 0) < 0",
     breaks: 'A body that says that it is too long is received before it is refused.',
@@ -43,7 +43,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'quorate-page-of-another-site',
-    file: `${src}/server/http.ts`,
+    file: `${src}/server/http/http.ts`,
     find: "if (origin !== undefined && origin !== `http${secure ? 's' : ''}://${host}`) {",
     replace: "if (origin === 'null' && origin !== `http${secure ? 's' : ''}://${host}`) {",
     breaks: 'A page of another site writes through the HTTP API (CSRF).',
@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'quorate-name-of-another-site',
-    file: `${src}/server/http.ts`,
+    file: `${src}/server/http/http.ts`,
     find: 'if (!secure && !isAddress(name) && !names.includes(name)) {',
     replace: "if (!secure && name === '') {",
     breaks: 'A site that makes its name mean this host reads the store (DNS rebinding).',
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'quorate-form-of-another-site',
-    file: `${src}/http/body.ts`,
+    file: `${src}/server/http/body.ts`,
     find: "if (!/^application\\/json\\s*(?:;|$)/i.test(request.headers['content-type'] ?? '')) {",
     replace: "if (request.headers['content-type'] === '') {",
     breaks: 'A form, which a browser sends to any site without asking, writes as JSON does.',
@@ -67,7 +67,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'quorate-page-without-next',
-    file: `${src}/http/scan.ts`,
+    file: `${src}/server/http/scan.ts`,
     find: 'limit: limit + 1',
     replace: 'limit',
     breaks: 'A list over HTTP ends after its first page.',
@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'quorate-kill-another-host',
-    file: `${src}/cluster/local-cluster.ts`,
+    file: `${src}/dev/supervisor/local-cluster.ts`,
     find: 'const child = children.get(id)',
     replace: 'const child = children.get(id) && [...children.values()].at(-1)',
     breaks: 'A command that ends one host of the demo ends another.',
@@ -89,7 +89,9 @@ export const mutants: readonly Mutant[] = [
     find: 'const accepted = { authenticate, connectionsPerAddressMax }',
     replace: 'const accepted = { authenticate, connectionsPerAddressMax: 1000 }',
     breaks: 'More clients than the default can come through one proxy.',
-    killedBy: [{ file: 'packages/quorate/test/host/run-host.test.ts', name: 'as many clients' }],
+    killedBy: [
+      { file: 'packages/quorate/test/cli/host/run-host.test.ts', name: 'as many clients' },
+    ],
   },
   {
     id: 'quorate-unlocked-without-warning',
@@ -98,7 +100,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (lock === undefined) logger.warn',
     breaks: 'A host without the lock of its data says so.',
     killedBy: [
-      { file: 'packages/quorate/test/host/run-host.test.ts', name: 'only with --no-lock' },
+      { file: 'packages/quorate/test/cli/host/run-host.test.ts', name: 'only with --no-lock' },
     ],
   },
   {

@@ -6,15 +6,23 @@ const src = 'packages/raft/src'
 const tests = 'packages/raft/test'
 
 const witnesses = (name: string): Mutant['killedBy'] => [
-  { file: `${tests}/witnesses.test.ts`, name },
+  { file: `${tests}/membership/witnesses.test.ts`, name },
 ]
 const returning = (name: string): Mutant['killedBy'] => [
-  { file: `${tests}/returning.test.ts`, name },
+  { file: `${tests}/recovery/returning.test.ts`, name },
 ]
-const pairs = (name: string): Mutant['killedBy'] => [{ file: `${tests}/pairs.test.ts`, name }]
-const sleeping = (name: string): Mutant['killedBy'] => [{ file: `${tests}/sleeping.test.ts`, name }]
-const damage = (name: string): Mutant['killedBy'] => [{ file: `${tests}/damage.test.ts`, name }]
-const refills = (name: string): Mutant['killedBy'] => [{ file: `${tests}/refills.test.ts`, name }]
+const pairs = (name: string): Mutant['killedBy'] => [
+  { file: `${tests}/membership/pairs.test.ts`, name },
+]
+const sleeping = (name: string): Mutant['killedBy'] => [
+  { file: `${tests}/replication/sleeping.test.ts`, name },
+]
+const damage = (name: string): Mutant['killedBy'] => [
+  { file: `${tests}/recovery/damage.test.ts`, name },
+]
+const refills = (name: string): Mutant['killedBy'] => [
+  { file: `${tests}/recovery/refills.test.ts`, name },
+]
 
 export const mutants: readonly Mutant[] = [
   {
@@ -64,7 +72,7 @@ export const mutants: readonly Mutant[] = [
     replace: '1',
     breaks: 'A follower behind a slow line gets its entries from one leader, and catches up.',
     killedBy: [
-      { file: `${tests}/scenarios.test.ts`, name: 'entries take long' },
+      { file: `${tests}/scenarios/scenarios.test.ts`, name: 'entries take long' },
       'tests/integration/test/simulation/hosts/slow-links.test.ts',
     ],
   },
@@ -214,7 +222,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A host that is about to leave does not get leadership back.',
     killedBy: [
       {
-        file: `${tests}/scenarios.test.ts`,
+        file: `${tests}/scenarios/scenarios.test.ts`,
         name: 'a replica that should not lead is elected only where no other can be',
       },
       'tests/integration/test/membership/drained-host.test.ts',
@@ -275,7 +283,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (isDamaged(state) || !canCarry(id, state)) continue',
     replace: 'if (isDamaged(state)) continue',
     breaks: 'The survivor of a lost majority is one that can carry the group.',
-    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'of equal logs one is chosen' }],
+    killedBy: [
+      { file: `${tests}/election/quorum-loss.test.ts`, name: 'of equal logs one is chosen' },
+    ],
   },
   {
     id: 'raft-faults-stale-read-unnoticed',
@@ -413,7 +423,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A voter of priority 0 leads where only its log can win.',
     killedBy: [
       {
-        file: `${tests}/scenarios.test.ts`,
+        file: `${tests}/scenarios/scenarios.test.ts`,
         name: 'a voter of priority 0 leads where only its log can win',
       },
     ],
@@ -527,7 +537,9 @@ export const mutants: readonly Mutant[] = [
     find: '  if (r.setbacks >= SETBACKS_MAX) standIn(r)\n',
     replace: '',
     breaks: 'A voter of priority 0 leads where those that should have lost their disks.',
-    killedBy: [{ file: `${tests}/scenarios.test.ts`, name: 'where those that should have lost' }],
+    killedBy: [
+      { file: `${tests}/scenarios/scenarios.test.ts`, name: 'where those that should have lost' },
+    ],
   },
   {
     id: 'raft-faults-removed-while-others-are-down',
@@ -551,7 +563,9 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.max(index, installed)',
     replace: 'Math.max(index, installed || r.applying + 1)',
     breaks: 'A read in an idle group ends after a failed refill.',
-    killedBy: [{ file: `${tests}/refills.test.ts`, name: 'ends after a refill has failed' }],
+    killedBy: [
+      { file: `${tests}/recovery/refills.test.ts`, name: 'ends after a refill has failed' },
+    ],
   },
   {
     id: 'raft-faults-refill-drops-an-answer',
@@ -567,7 +581,7 @@ export const mutants: readonly Mutant[] = [
     find: 'refill.reads.length > r.limits.pendingCallsMax',
     replace: 'refill.reads.length < 0',
     breaks: 'The reads that wait for a refill take bounded memory.',
-    killedBy: [{ file: `${tests}/overlaps.test.ts`, name: 'the oldest read makes room' }],
+    killedBy: [{ file: `${tests}/recovery/overlaps.test.ts`, name: 'the oldest read makes room' }],
   },
   {
     id: 'raft-faults-refill-hides-a-complete-log',

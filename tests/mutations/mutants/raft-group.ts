@@ -17,7 +17,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Members change only once the leader has committed in its term.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'one change of membership runs at a time, from appended to committed',
       },
     ],
@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'One change of members at a time.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'one change of membership runs at a time, from appended to committed',
       },
     ],
@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A membership is in force from when it is appended.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
       },
     ],
@@ -58,7 +58,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'In joint consensus both halves commit.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'joint consensus is left only once it is committed itself',
       },
     ],
@@ -71,7 +71,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'In joint consensus both halves elect.',
     killedBy: [
       {
-        file: `${tests}/quorums.test.ts`,
+        file: `${tests}/membership/quorums.test.ts`,
         name: 'against every subset an election stands as the best and the worst that outstanding votes can make of it',
       },
     ],
@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A majority of both halves together is no majority of each.',
     killedBy: [
       {
-        file: `${tests}/quorums.test.ts`,
+        file: `${tests}/membership/quorums.test.ts`,
         name: 'against every subset an index is committable exactly where a committing set of both halves holds it',
       },
     ],
@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Joint consensus is left once it is committed, and once.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'joint consensus is left only once it is committed itself',
       },
     ],
@@ -120,7 +120,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Joint consensus is left by itself.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'joint consensus is left only once it is committed itself',
       },
     ],
@@ -133,7 +133,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that is alone in one half only is not alone.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'alone in one half of a joint membership, a leader does not read alone',
       },
     ],
@@ -148,7 +148,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A read waits for a quorum to confirm the leader.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a peer without its past confirms no leader and commits no entry',
       },
     ],
@@ -163,7 +163,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'All but one of a quorum confirm nothing.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a peer without its past confirms no leader and commits no entry',
       },
     ],
@@ -176,7 +176,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot in the middle of a change restores both halves.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a snapshot in the middle of a change restores both halves',
       },
     ],
@@ -191,7 +191,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Memberships in a log that a snapshot replaced are gone.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'asked to campaign while it may not, a replica stays where it is',
       },
     ],
@@ -204,7 +204,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot holds the members in force where it stands.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a snapshot holds the members in force where it stands',
       },
     ],
@@ -218,7 +218,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       'packages/core/test/config-history.test.ts',
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a log cut back over two memberships brings back the one before both',
       },
     ],
@@ -241,7 +241,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that stays a member stays known.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'joint consensus is left only once it is committed itself',
       },
     ],
@@ -283,7 +283,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'New voters catch up before they count.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'what a removed member acknowledged does not count for it when it comes back',
       },
     ],
@@ -296,7 +296,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A change against another version is refused.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a change against another version of the membership is refused',
       },
     ],
@@ -310,7 +310,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What a removed member acknowledged does not count for it when it comes back.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'what a removed member acknowledged does not count for it when it comes back',
       },
     ],
@@ -323,7 +323,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that starts empty in a group that exists does not vote.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
       },
     ],
@@ -337,7 +337,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that has lost its state counts for nothing.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a peer without its past confirms no leader and commits no entry',
       },
     ],
@@ -350,7 +350,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that comes back counts once an entry was committed without it.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a peer without its past confirms no leader and commits no entry',
       },
     ],
@@ -365,7 +365,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that was readmitted does not vote again in that term.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
       },
     ],
@@ -393,7 +393,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Freshness is never proved by what was said before a restart.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'freshness of a follower that has started again is never proved by what it sent before',
       },
     ],
@@ -416,7 +416,10 @@ export const mutants: readonly Mutant[] = [
 `,
     breaks: 'The answer to a read commits nothing.',
     killedBy: [
-      { file: `${tests}/known-bugs.test.ts`, name: 'the answer to a read commits nothing' },
+      {
+        file: `${tests}/scenarios/known-bugs.test.ts`,
+        name: 'the answer to a read commits nothing',
+      },
     ],
   },
   {
@@ -469,7 +472,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A lease counts from when the round was sent.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a lease counts from when the round was sent, not from when it was answered',
       },
     ],
@@ -482,7 +485,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A lease is shorter by what clocks may differ.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a lease counts from when the round was sent, not from when it was answered',
       },
     ],
@@ -515,7 +518,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that is asked to take over skips the pre-vote.',
     killedBy: [
       {
-        file: `${tests}/scenarios.test.ts`,
+        file: `${tests}/scenarios/scenarios.test.ts`,
         name: 'a leader transfers leadership to a voter that reaches more members',
       },
     ],
@@ -527,7 +530,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (m.term < r.term) return false',
     breaks: 'Check-quorum does not refuse the target of a transfer.',
     killedBy: [
-      { file: `${tests}/edges.test.ts`, name: 'terms and indexes are whole up to 53 bits' },
+      { file: `${tests}/edges/edges.test.ts`, name: 'terms and indexes are whole up to 53 bits' },
     ],
   },
   {

@@ -17,7 +17,7 @@ export const mutants: readonly Mutant[] = [
     breaks: `A log is cut only where it contradicts the leader's.`,
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'only what a message has verified is committed, whatever else the log holds',
       },
     ],
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Only what a message verified is committed.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'only what a message has verified is committed, whatever else the log holds',
       },
     ],
@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What is committed is equal in both logs, compacted or not.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'committed entries are never cut back, whatever a leader claims',
       },
     ],
@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An acknowledgement from before a log was lost proves nothing.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a follower that no longer has what it acknowledged is believed, and what it said before is not',
       },
     ],
@@ -98,7 +98,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A refusal that comes late takes nothing back.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a follower that no longer has what it acknowledged is believed, and what it said before is not',
       },
     ],
@@ -113,7 +113,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A follower that lost entries is believed.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a follower that no longer has what it acknowledged is believed, and what it said before is not',
       },
     ],
@@ -134,7 +134,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A follower acknowledges what is durable.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a snapshot being fetched is not given up for a newer one of the same leader',
       },
     ],
@@ -156,7 +156,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Entries read back belong to who they were read for.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'old entries that have been compacted meanwhile are offered as a snapshot',
       },
     ],
@@ -200,7 +200,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What is committed no longer counts as uncommitted.',
     killedBy: [
       {
-        file: `${tests}/scenarios.test.ts`,
+        file: `${tests}/scenarios/scenarios.test.ts`,
         name: 'proposals beyond what may wait are refused, and what has no bytes is let in',
       },
     ],
@@ -229,7 +229,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What matches is not sent again.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a refusal that cannot be true sends nothing again that matches',
       },
     ],
@@ -252,7 +252,10 @@ export const mutants: readonly Mutant[] = [
     replace: `} else if (p.state === 'replicate' && p.match < 0) {`,
     breaks: 'What was lost is sent again, if only heartbeats tell.',
     killedBy: [
-      { file: `${tests}/scenarios.test.ts`, name: 'an entry commits only once two zones hold it' },
+      {
+        file: `${tests}/scenarios/scenarios.test.ts`,
+        name: 'an entry commits only once two zones hold it',
+      },
     ],
   },
   {
@@ -263,7 +266,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A probe that was lost is sent again.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a peer without its past confirms no leader and commits no entry',
       },
     ],
@@ -276,7 +279,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A full window of which all was lost is found out.',
     killedBy: [
       {
-        file: `${tests}/scenarios.test.ts`,
+        file: `${tests}/scenarios/scenarios.test.ts`,
         name: 'a group does not sleep before every member knows what is committed',
       },
     ],
@@ -291,7 +294,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An acknowledgement that comes late takes nothing back.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'an acknowledgement that comes late, or of an earlier term, takes nothing back and adds nothing',
       },
     ],
@@ -309,7 +312,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A refusal proves nothing to be equal.',
     killedBy: [
       {
-        file: `${tests}/chaos.test.ts`,
+        file: `${tests}/simulation/chaos.test.ts`,
         name: 'every promise holds, and the group works again afterwards five voters',
       },
     ],
@@ -346,7 +349,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What a leader knows of its peers begins anew with its term.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'a vote from before a disk was lost elects no candidate that lacks what was committed since',
       },
     ],
@@ -360,7 +363,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'The commit index never falls.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'committed entries are never cut back, whatever a leader claims',
       },
     ],

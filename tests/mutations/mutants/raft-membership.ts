@@ -5,9 +5,11 @@ const src = 'packages/raft/src'
 const tests = 'packages/raft/test'
 
 const witnesses = (name: string): Mutant['killedBy'] => [
-  { file: `${tests}/witnesses.test.ts`, name },
+  { file: `${tests}/membership/witnesses.test.ts`, name },
 ]
-const pairs = (name: string): Mutant['killedBy'] => [{ file: `${tests}/pairs.test.ts`, name }]
+const pairs = (name: string): Mutant['killedBy'] => [
+  { file: `${tests}/membership/pairs.test.ts`, name },
+]
 
 export const mutants: readonly Mutant[] = [
   {
@@ -177,7 +179,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.matchOf, storedAt)',
     replace: 'r.matchOf, (id) => Math.min(r.matchOf(id), storedAt(id)))',
     breaks: 'Writes go on after the only voter of a needed zone has lost its disk.',
-    killedBy: [{ file: `${tests}/returning.test.ts`, name: 'only voter of a zone' }],
+    killedBy: [{ file: `${tests}/recovery/returning.test.ts`, name: 'only voter of a zone' }],
   },
   {
     id: 'raft-membership-lost-zone-not-restated',
@@ -185,7 +187,7 @@ export const mutants: readonly Mutant[] = [
     find: 'counts, answers)',
     replace: 'counts)',
     breaks: 'The only voter of a needed zone is readmitted after it has lost its disk.',
-    killedBy: [{ file: `${tests}/returning.test.ts`, name: 'only voter of a zone' }],
+    killedBy: [{ file: `${tests}/recovery/returning.test.ts`, name: 'only voter of a zone' }],
   },
   {
     id: 'raft-membership-lost-disk-in-majority',
@@ -193,7 +195,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.matchOf, storedAt)',
     replace: 'storedAt)',
     breaks: 'A voter that lost its disk counts for no majority.',
-    killedBy: [{ file: `${tests}/returning.test.ts`, name: 'but for no majority' }],
+    killedBy: [{ file: `${tests}/recovery/returning.test.ts`, name: 'but for no majority' }],
   },
   {
     id: 'raft-membership-stalled-with-lost-zone',
@@ -202,7 +204,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'reach, (id) => Math.min(reach(id), storedAt(id)))',
     breaks:
       'A leader with a stalled disk is replaced while a needed zone has only a voter that lost its disk.',
-    killedBy: [{ file: `${tests}/returning.test.ts`, name: 'stalled disk' }],
+    killedBy: [{ file: `${tests}/recovery/returning.test.ts`, name: 'stalled disk' }],
   },
   {
     id: 'raft-membership-change-needs-silent-zone',
@@ -220,7 +222,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Math.max(hard.commit, state.snapshot?.index ?? 0, appliedIndex)',
     replace: 'hard.commit',
     breaks: 'The plan for a lost majority counts applied entries as committed.',
-    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'are not undecided' }],
+    killedBy: [{ file: `${tests}/election/quorum-loss.test.ts`, name: 'are not undecided' }],
   },
   {
     id: 'raft-membership-survivor-damaged-before-snapshot',
@@ -228,7 +230,9 @@ export const mutants: readonly Mutant[] = [
     find: 'last > (snapshot?.index ?? 0)',
     replace: 'last > 0',
     breaks: 'Damage before its snapshot does not rule out a survivor.',
-    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'damage before its snapshot' }],
+    killedBy: [
+      { file: `${tests}/election/quorum-loss.test.ts`, name: 'damage before its snapshot' },
+    ],
   },
   {
     id: 'raft-membership-leaves-without-election-quorum',
@@ -236,7 +240,7 @@ export const mutants: readonly Mutant[] = [
     find: '(elects || target.voters.includes(r.id))',
     replace: 'true',
     breaks: 'A leader does not leave voters that cannot elect a successor.',
-    killedBy: [{ file: `${tests}/changes.test.ts`, name: 'elect a successor' }],
+    killedBy: [{ file: `${tests}/membership/changes.test.ts`, name: 'elect a successor' }],
   },
   {
     id: 'raft-membership-zone-waits-for-readmission',
@@ -244,7 +248,7 @@ export const mutants: readonly Mutant[] = [
     find: '(isMissing(id) ? 0 : 1), stores)',
     replace: '(isMissing(id) ? 0 : 1))',
     breaks: 'A voter that lost its disk counts for its zone in a change of members.',
-    killedBy: [{ file: `${tests}/changes.test.ts`, name: 'waits to be readmitted' }],
+    killedBy: [{ file: `${tests}/membership/changes.test.ts`, name: 'waits to be readmitted' }],
   },
   {
     id: 'raft-membership-transfer-without-election-quorum',
@@ -252,7 +256,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.options.commitSlack === 0 || isElectable(r, p)',
     replace: 'true',
     breaks: 'A leader does not give way to a voter that cannot be elected.',
-    killedBy: [{ file: `${tests}/changes.test.ts`, name: 'makes no transfer' }],
+    killedBy: [{ file: `${tests}/membership/changes.test.ts`, name: 'makes no transfer' }],
   },
   {
     id: 'raft-membership-survivor-that-is-leaving',
@@ -260,7 +264,7 @@ export const mutants: readonly Mutant[] = [
     find: '(isVoter(configs.last, id) || isLeaving)',
     replace: 'isVoter(configs.last, id)',
     breaks: 'A voter whose removal is not committed can be the survivor.',
-    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'removal is not committed' }],
+    killedBy: [{ file: `${tests}/election/quorum-loss.test.ts`, name: 'removal is not committed' }],
   },
   {
     id: 'raft-membership-survivor-applied-its-removal',
@@ -268,7 +272,7 @@ export const mutants: readonly Mutant[] = [
     find: 'canCarry(survivor, state, appliedIndex)',
     replace: 'canCarry(survivor, state)',
     breaks: 'A replica that has applied its removal is refused as the survivor.',
-    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'contains the removal' }],
+    killedBy: [{ file: `${tests}/election/quorum-loss.test.ts`, name: 'contains the removal' }],
   },
   {
     id: 'raft-membership-leaving-survivor-wins-tie',
@@ -276,7 +280,7 @@ export const mutants: readonly Mutant[] = [
     find: 'rank(a) - rank(b)',
     replace: '0',
     breaks: 'Of equal logs, that of a voter which stays survives.',
-    killedBy: [{ file: `${tests}/quorum-loss.test.ts`, name: 'loses to an equal log' }],
+    killedBy: [{ file: `${tests}/election/quorum-loss.test.ts`, name: 'loses to an equal log' }],
   },
   {
     id: 'raft-membership-zone-lost-during-catch-up',
@@ -284,7 +288,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (needsSilentZone(r, change.target))',
     replace: 'if (needsSilentZone(r, r.membership))',
     breaks: 'A change enters no joint consensus that needs a zone which was lost meanwhile.',
-    killedBy: [{ file: `${tests}/lost-zone.test.ts`, name: 'while the new voter catches up' }],
+    killedBy: [
+      { file: `${tests}/membership/lost-zone.test.ts`, name: 'while the new voter catches up' },
+    ],
   },
   {
     id: 'raft-membership-priority-without-a-zone',
@@ -292,7 +298,9 @@ export const mutants: readonly Mutant[] = [
     find: 'r.commitIndex >= r.termStart && missesZone(r)',
     replace: 'r.commitIndex < 0',
     breaks: 'A leader that misses a needed zone does not give way to a preferred voter.',
-    killedBy: [{ file: `${tests}/lost-zone.test.ts`, name: 'only once a needed zone is back' }],
+    killedBy: [
+      { file: `${tests}/membership/lost-zone.test.ts`, name: 'only once a needed zone is back' },
+    ],
   },
   {
     id: 'raft-membership-futile-transfer-stops-writes',
@@ -300,7 +308,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.peers.some((p) => isElectable(r, p))',
     replace: 'true',
     breaks: 'A leader begins no transfer by itself while no successor could be elected.',
-    killedBy: [{ file: `${tests}/changes.test.ts`, name: 'stops no writes' }],
+    killedBy: [{ file: `${tests}/membership/changes.test.ts`, name: 'stops no writes' }],
   },
   {
     id: 'raft-membership-witness-relays-votes',
@@ -308,7 +316,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.membership.witnesses.includes(r.id) && !needsWitnessRelay(r)) return',
     replace: '',
     breaks: 'A voter that reaches only a witness does not keep the others from electing a leader.',
-    killedBy: [{ file: `${tests}/witness-relay.test.ts`, name: 'reaches only a witness' }],
+    killedBy: [
+      { file: `${tests}/membership/witness-relay.test.ts`, name: 'reaches only a witness' },
+    ],
   },
   {
     id: 'raft-membership-witness-of-nine-relays-no-votes',
@@ -316,7 +326,9 @@ export const mutants: readonly Mutant[] = [
     find: 'membership.voters.length > 7 || ',
     replace: '',
     breaks: 'A witness relays votes where a candidate and its neighbours are too few to elect it.',
-    killedBy: [{ file: `${tests}/witness-relay.test.ts`, name: 'a witness of nine voters' }],
+    killedBy: [
+      { file: `${tests}/membership/witness-relay.test.ts`, name: 'a witness of nine voters' },
+    ],
   },
   {
     id: 'raft-membership-relay-always-the-same',
@@ -324,7 +336,7 @@ export const mutants: readonly Mutant[] = [
     find: 'length > 1 ? (r.relays[r.random.below(length)] as NodeId) : r.relayedBy',
     replace: 'r.relayedBy',
     breaks: 'Two voters without a quorum do not pass leadership to each other for ever.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'relay for each other' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'relay for each other' }],
   },
   {
     id: 'raft-membership-relay-not-named-with-slack',
@@ -333,7 +345,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'With slack, two voters without a quorum do not name each other as successors for ever.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'with commitSlack' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'with commitSlack' }],
   },
   {
     id: 'raft-membership-chosen-relay-forgotten',
@@ -341,7 +353,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.relayedBy = r.transfer?.to',
     replace: '',
     breaks: 'With slack, the successor is the voter that the leader chose at random.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'last relay' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'last relay' }],
   },
   {
     id: 'raft-membership-relay-of-priority-0-campaigns-once',
@@ -349,7 +361,7 @@ export const mutants: readonly Mutant[] = [
     find: ' || r.transferring',
     replace: '',
     breaks: 'A voter of priority 0 that is asked to lead can be elected by relayed votes.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'a relay of priority 0' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'a relay of priority 0' }],
   },
   {
     id: 'raft-membership-late-relays-ignored',
@@ -357,7 +369,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (m.granted) noteRelay(r, from)',
     replace: "if (m.granted && r.role.endsWith('candidate')) noteRelay(r, from)",
     breaks: 'A vote that comes after the election counts for the next choice of a relay.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'answers only after the election' }],
+    killedBy: [
+      { file: `${tests}/election/relay-choice.test.ts`, name: 'answers only after the election' },
+    ],
   },
   {
     id: 'raft-membership-late-relays-forgotten',
@@ -365,7 +379,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!r.options.checkQuorum) r.relays = []',
     replace: 'r.relays = []',
     breaks: 'A voter whose votes always come after the election can be chosen to lead.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'come after the election' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'come after the election' }],
   },
   {
     id: 'raft-membership-relay-needs-whole-log',
@@ -373,7 +387,7 @@ export const mutants: readonly Mutant[] = [
     find: '(hasWaited ? r.termStart : least)',
     replace: 'least',
     breaks: 'With slack, a leader names its relay as the successor under steady writes too.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'under steady writes' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'under steady writes' }],
   },
   {
     id: 'raft-membership-relays-kept-without-check-quorum',
@@ -382,7 +396,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A leader that never steps down chooses among the voters that answered its last campaign.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'without checkQuorum' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'without checkQuorum' }],
   },
   {
     id: 'raft-membership-relays-kept-after-choice',
@@ -390,7 +404,7 @@ export const mutants: readonly Mutant[] = [
     find: '  r.relays = []\n',
     replace: '',
     breaks: 'Voters that answered before the last choice of a relay do not count for the next.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'before its last choice' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'before its last choice' }],
   },
   {
     id: 'raft-membership-fetch-replaced-by-every-leader',
@@ -398,7 +412,7 @@ export const mutants: readonly Mutant[] = [
     find: ' || fetch.declinedIn !== r.term',
     replace: '',
     breaks: 'Leaders without a quorum do not keep the voter that has one from getting a snapshot.',
-    killedBy: [{ file: `${tests}/relay-choice.test.ts`, name: 'gets a snapshot' }],
+    killedBy: [{ file: `${tests}/election/relay-choice.test.ts`, name: 'gets a snapshot' }],
   },
   {
     id: 'raft-membership-fetch-replaced-by-no-leader',
@@ -406,7 +420,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.fetch = { ...fetch, declinedIn: r.term }',
     replace: '',
     breaks: 'A leader that stays replaces the fetch from a former one, which may be down.',
-    killedBy: [{ file: `${tests}/edges.test.ts`, name: 'being fetched is not given up' }],
+    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'being fetched is not given up' }],
   },
   {
     id: 'raft-membership-zones-of-the-caller',
@@ -422,7 +436,9 @@ export const mutants: readonly Mutant[] = [
     find: 'm.hibernate && r.reads.size === 0',
     replace: 'm.hibernate',
     breaks: 'A read at a follower has a lost leader replaced, also right before hibernation.',
-    killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'whose read waits stays awake' }],
+    killedBy: [
+      { file: `${tests}/replication/sleeping.test.ts`, name: 'whose read waits stays awake' },
+    ],
   },
   {
     id: 'raft-membership-learner-trusts-lost-leader',
@@ -431,7 +447,9 @@ export const mutants: readonly Mutant[] = [
     replace:
       '  if (r.contacts.length > 0) return true\n  if (r.leader !== undefined) return false\n',
     breaks: 'A request at a replica that cannot campaign has a lost leader replaced.',
-    killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'a read at a learner has the lost' }],
+    killedBy: [
+      { file: `${tests}/replication/sleeping.test.ts`, name: 'a read at a learner has the lost' },
+    ],
   },
   {
     id: 'raft-membership-slow-leader-is-woken',
@@ -439,7 +457,9 @@ export const mutants: readonly Mutant[] = [
     find: ' && id !== spared',
     replace: '',
     breaks: 'A learner behind a slow line gets each command once.',
-    killedBy: [{ file: `${tests}/slow-line.test.ts`, name: 'misses heartbeats behind entries' }],
+    killedBy: [
+      { file: `${tests}/replication/slow-line.test.ts`, name: 'misses heartbeats behind entries' },
+    ],
   },
   {
     id: 'raft-membership-repair-spares-leader',
@@ -447,7 +467,7 @@ export const mutants: readonly Mutant[] = [
     find: 'r.contacts.length > 0 ? r.id : r.leader',
     replace: 'r.leader',
     breaks: 'An empty or damaged replica also asks the leader that it knows.',
-    killedBy: [{ file: `${tests}/damage.test.ts`, name: 'after a late heartbeat' }],
+    killedBy: [{ file: `${tests}/recovery/damage.test.ts`, name: 'after a late heartbeat' }],
   },
   {
     id: 'raft-membership-zones-in-a-map',
@@ -463,7 +483,9 @@ export const mutants: readonly Mutant[] = [
     find: 'r.reads.size === 0 && r.refill === undefined',
     replace: 'r.reads.size === 0',
     breaks: 'A refill in an idle group is not rejected while the leader lives.',
-    killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'a refill whose long fetch fails' }],
+    killedBy: [
+      { file: `${tests}/replication/sleeping.test.ts`, name: 'a refill whose long fetch fails' },
+    ],
   },
   {
     id: 'raft-membership-sleeps-through-unknown-candidate',
@@ -471,6 +493,8 @@ export const mutants: readonly Mutant[] = [
     find: 'if (r.hibernating) stirred(r)',
     replace: 'if (r.hibernating && isMember(r.membership, m.candidate)) stirred(r)',
     breaks: 'A leader that was replaced while it slept votes for a member that was added since.',
-    killedBy: [{ file: `${tests}/sleeping.test.ts`, name: 'a candidate that it does not know' }],
+    killedBy: [
+      { file: `${tests}/replication/sleeping.test.ts`, name: 'a candidate that it does not know' },
+    ],
   },
 ]

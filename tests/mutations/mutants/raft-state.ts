@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What is applied never goes back.',
     killedBy: [
       {
-        file: `${tests}/damage.test.ts`,
+        file: `${tests}/recovery/damage.test.ts`,
         name: 'a state that is ahead of a damaged log is not set back by a snapshot of less',
       },
     ],
@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What contradicts a snapshot is removed with it.',
     killedBy: [
       {
-        file: `${tests}/damage.test.ts`,
+        file: `${tests}/recovery/damage.test.ts`,
         name: 'a snapshot that contradicts what is left takes that and the damage behind it away',
       },
     ],
@@ -45,7 +45,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What contradicts a snapshot is removed, also before what is damaged.',
     killedBy: [
       {
-        file: `${tests}/damage.test.ts`,
+        file: `${tests}/recovery/damage.test.ts`,
         name: 'a snapshot that contradicts what is left takes that and the damage behind it away',
       },
     ],
@@ -60,7 +60,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Entries after a snapshot stay only where they follow its last entry.',
     killedBy: [
       {
-        file: `${tests}/damage.test.ts`,
+        file: `${tests}/recovery/damage.test.ts`,
         name: 'a snapshot that contradicts what is left takes that and the damage behind it away',
       },
     ],
@@ -73,7 +73,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot that contradicts what is committed is refused.',
     killedBy: [
       {
-        file: `${tests}/refills.test.ts`,
+        file: `${tests}/recovery/refills.test.ts`,
         name: 'while it waits nothing is applied, and no snapshot of the old state is taken',
       },
     ],
@@ -94,7 +94,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot is acknowledged once it is there.',
     killedBy: [
       {
-        file: `${tests}/damage.test.ts`,
+        file: `${tests}/recovery/damage.test.ts`,
         name: 'a snapshot that contradicts what is left takes that and the damage behind it away',
       },
     ],
@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot of less than is committed is left alone.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a fetched snapshot that entries have overtaken is left alone',
       },
     ],
@@ -120,7 +120,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A snapshot stands for what is applied.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: `a snapshot older than the newest, or of what is not applied, is not made the group's`,
       },
     ],
@@ -133,7 +133,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that takes snapshots faster than they travel still brings one over.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a snapshot being fetched is not given up for a newer one of the same leader',
       },
     ],
@@ -146,7 +146,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What could not be fetched is given up for what is offered next.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a snapshot being fetched is not given up for a newer one of the same leader',
       },
     ],
@@ -159,7 +159,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A founder that lost its disk is told who the members are.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'a founder with nothing is told who the members are, however much is written meanwhile',
       },
     ],
@@ -171,7 +171,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (epoch === undefined || index > r.applied || refilling(r)) {',
     breaks: 'A snapshot never replaces a newer one.',
     killedBy: [
-      { file: `${tests}/known-bugs.test.ts`, name: 'a snapshot never replaces a newer one' },
+      {
+        file: `${tests}/scenarios/known-bugs.test.ts`,
+        name: 'a snapshot never replaces a newer one',
+      },
     ],
   },
   {
@@ -182,7 +185,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Nothing is applied while a replica waits to be refilled.',
     killedBy: [
       {
-        file: `${tests}/refills.test.ts`,
+        file: `${tests}/recovery/refills.test.ts`,
         name: 'leaders, witnesses and those that wait already are refused',
       },
     ],
@@ -197,7 +200,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A refill keeps what the replica acknowledged.',
     killedBy: [
       {
-        file: `${tests}/refills.test.ts`,
+        file: `${tests}/recovery/refills.test.ts`,
         name: 'while it waits nothing is applied, and no snapshot of the old state is taken',
       },
     ],
@@ -222,7 +225,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Entries go on to a replica that is being refilled.',
     killedBy: [
       {
-        file: `${tests}/refills.test.ts`,
+        file: `${tests}/recovery/refills.test.ts`,
         name: 'a leader offers what it has, has a snapshot taken, or appends what one can stand behind',
       },
     ],
@@ -235,7 +238,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A refill is asked for until it is answered.',
     killedBy: [
       {
-        file: `${tests}/refills.test.ts`,
+        file: `${tests}/recovery/refills.test.ts`,
         name: 'leaders, witnesses and those that wait already are refused',
       },
     ],
@@ -249,7 +252,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'No replica leads from a state that is to be replaced.',
     killedBy: [
       {
-        file: `${tests}/refills.test.ts`,
+        file: `${tests}/recovery/refills.test.ts`,
         name: 'a replica that waits to be refilled does not come to lead, and gives up without a leader',
       },
     ],
@@ -262,7 +265,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A refill without a leader to ask fails.',
     killedBy: [
       {
-        file: `${tests}/refills.test.ts`,
+        file: `${tests}/recovery/refills.test.ts`,
         name: 'a replica that waits to be refilled does not come to lead, and gives up without a leader',
       },
     ],
@@ -275,7 +278,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An idle group makes a snapshot that helps.',
     killedBy: [
       {
-        file: `${tests}/refills.test.ts`,
+        file: `${tests}/recovery/refills.test.ts`,
         name: 'leaders, witnesses and those that wait already are refused',
       },
     ],
@@ -288,7 +291,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A state that is to be replaced makes no snapshot.',
     killedBy: [
       {
-        file: `${tests}/refills.test.ts`,
+        file: `${tests}/recovery/refills.test.ts`,
         name: 'while it waits nothing is applied, and no snapshot of the old state is taken',
       },
     ],
@@ -301,7 +304,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A log ends where it is damaged.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a damaged log is filled from peers, and no vote helps a log that lacks what was acknowledged',
       },
     ],
@@ -314,7 +317,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'No vote helps a log that lacks what was acknowledged.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a damaged log is filled from peers, and no vote helps a log that lacks what was acknowledged',
       },
     ],
@@ -326,7 +329,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'const damage = recovered.faulty[0]',
     breaks: 'What is damaged before the snapshot costs nothing.',
     killedBy: [
-      { file: `${tests}/damage.test.ts`, name: 'damage before the snapshot costs nothing' },
+      {
+        file: `${tests}/recovery/damage.test.ts`,
+        name: 'damage before the snapshot costs nothing',
+      },
     ],
   },
   {
@@ -338,7 +344,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What is damaged is cut off before anything is written behind it.',
     killedBy: [
       {
-        file: `${tests}/damage.test.ts`,
+        file: `${tests}/recovery/damage.test.ts`,
         name: 'damage after it, or across its end, is refilled, and what was there counts as acknowledged after',
       },
     ],
@@ -351,7 +357,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A conflict before what is damaged is cut back too.',
     killedBy: [
       {
-        file: `${tests}/damage.test.ts`,
+        file: `${tests}/recovery/damage.test.ts`,
         name: 'a conflict before the damage is cut back, and the damage with it',
       },
     ],
@@ -366,7 +372,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'No vote helps a log that lacks what was acknowledged.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'where the last entry itself is damaged, its term is taken to be the latest seen',
       },
     ],
@@ -386,7 +392,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A group sleeps once every member holds everything and knows it.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a follower that does not know all that is committed does not sleep',
       },
     ],
@@ -399,7 +405,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that cannot campaign finds its leader in a group that sleeps.',
     killedBy: [
       {
-        file: `${tests}/sleeping.test.ts`,
+        file: `${tests}/replication/sleeping.test.ts`,
         name: 'a learner that starts again in a group that sleeps finds its leader',
       },
     ],
@@ -413,7 +419,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A follower that is woken asks its leader.',
     killedBy: [
       {
-        file: `${tests}/sleeping.test.ts`,
+        file: `${tests}/replication/sleeping.test.ts`,
         name: 'a learner that starts again when the leader of a sleeping group has died has one elected',
       },
     ],
@@ -425,7 +431,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (options.commitZones > 0) return index',
     breaks: 'An entry commits once enough zones hold it.',
     killedBy: [
-      { file: `${tests}/scenarios.test.ts`, name: 'an entry commits only once two zones hold it' },
+      {
+        file: `${tests}/scenarios/scenarios.test.ts`,
+        name: 'an entry commits only once two zones hold it',
+      },
     ],
   },
   {
@@ -437,7 +446,7 @@ export const mutants: readonly Mutant[] = [
       'A replica that has lost its state takes for committed only what this leader has shown it.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'a replica that has nothing and was fed by a leader of before does not take it for committed',
       },
     ],
@@ -450,7 +459,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that lost its disk once more is not the incarnation that was readmitted.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'a replica that loses its disk twice is not readmitted as its incarnation in between',
       },
     ],
@@ -463,7 +472,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What was acknowledged before a disk was lost once more proves nothing.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'a replica that loses its disk twice counts again, under the same leader',
       },
     ],
@@ -477,7 +486,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What waits only for a peer that counts again commits as soon as it does.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'what was acknowledged before it was readmitted commits as soon as that counts',
       },
     ],
@@ -490,7 +499,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'However far a peer has driven the terms, there is room to campaign in.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a message of the last term there is leaves room to campaign in',
       },
     ],
@@ -504,7 +513,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Nothing is kept of replicas that are no voters.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a replica that is no voter is not counted, nor kept',
       },
     ],
@@ -517,7 +526,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that gets no answers from another zone stays, and commits nothing.',
     killedBy: [
       {
-        file: `${tests}/connectivity.test.ts`,
+        file: `${tests}/election/connectivity.test.ts`,
         name: 'a leader that gets no answers from another zone transfers leadership',
       },
     ],
@@ -530,7 +539,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Followers probe other zones whenever an entry waits for its commit.',
     killedBy: [
       {
-        file: `${tests}/connectivity.test.ts`,
+        file: `${tests}/election/connectivity.test.ts`,
         name: 'a leader stays while a zone is down, and its followers stop probing once it is back',
       },
     ],

@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Half of an even number of voters is no quorum.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'one change of membership runs at a time, from appended to committed',
       },
     ],
@@ -42,7 +42,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return Math.max(majority(voters), voters + 1 - commitQuorum(voters, options))',
     replace: 'return Math.max(1, voters + 1 - commitQuorum(voters, options) - 1)',
     breaks: 'Every quorum that elects meets every quorum that commits.',
-    killedBy: [{ file: `${tests}/edges.test.ts`, name: 'one voter counts once' }],
+    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'one voter counts once' }],
   },
   {
     id: 'raft-election-slack-unpaid',
@@ -52,7 +52,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'What fewer commit, more elect.',
     killedBy: [
       {
-        file: `${tests}/scenarios.test.ts`,
+        file: `${tests}/scenarios/scenarios.test.ts`,
         name: 'flexible quorums commit with fewer and elect with more',
       },
     ],
@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'One of term and length being worse is enough to be refused.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'where the last entry itself is damaged, its term is taken to be the latest seen',
       },
     ],
@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return lastTerm > thanTerm || (lastTerm === thanTerm && lastIndex >= thanIndex)',
     replace: 'return lastTerm > thanTerm || (lastTerm === thanTerm && lastIndex > thanIndex)',
     breaks: 'Equal logs may elect each other.',
-    killedBy: [{ file: `${tests}/edges.test.ts`, name: 'one voter counts once' }],
+    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'one voter counts once' }],
   },
   {
     id: 'raft-log-not-compared',
@@ -102,7 +102,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'No replica votes for a log that lacks what it holds.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'where the last entry itself is damaged, its term is taken to be the latest seen',
       },
     ],
@@ -115,7 +115,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica votes once in a term.',
     killedBy: [
       {
-        file: `${tests}/returning.test.ts`,
+        file: `${tests}/recovery/returning.test.ts`,
         name: 'a replica that was readmitted does not vote in the term in which it may have voted before',
       },
     ],
@@ -131,7 +131,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A new term begins without a vote.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a damaged log is filled from peers, and no vote helps a log that lacks what was acknowledged',
       },
     ],
@@ -154,7 +154,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'r.out.send(to, reply)',
     breaks: 'A vote leaves once it is durable.',
     killedBy: [
-      { file: `${tests}/damage.test.ts`, name: 'damage before the snapshot costs nothing' },
+      {
+        file: `${tests}/recovery/damage.test.ts`,
+        name: 'damage before the snapshot costs nothing',
+      },
     ],
   },
   {
@@ -183,7 +186,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A candidate counts its own vote once it is durable.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'elected by others before its own vote is durable, it waits for its disk',
       },
     ],
@@ -194,7 +197,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!r.votes.has(m.voter)) r.votes.set(m.voter, m.granted)',
     replace: 'r.votes.set(m.voter, m.granted)',
     breaks: 'A voter counts once, as it answered first.',
-    killedBy: [{ file: `${tests}/edges.test.ts`, name: 'one voter counts once' }],
+    killedBy: [{ file: `${tests}/edges/edges.test.ts`, name: 'one voter counts once' }],
   },
   {
     id: 'raft-vote-counted-for-relay',
@@ -211,7 +214,10 @@ export const mutants: readonly Mutant[] = [
     replace: `if (m.type === 'voteReply' && m.pre) return handleVoteReply(r, from, m)`,
     breaks: 'A refused pre-vote brings the later term.',
     killedBy: [
-      { file: `${tests}/known-bugs.test.ts`, name: 'a refused pre-vote brings the later term' },
+      {
+        file: `${tests}/scenarios/known-bugs.test.ts`,
+        name: 'a refused pre-vote brings the later term',
+      },
     ],
   },
   {
@@ -273,7 +279,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that has no vote does not campaign.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'asked to campaign while it may not, a replica stays where it is',
       },
     ],
@@ -298,7 +304,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A follower of a live leader refuses other candidates.',
     killedBy: [
       {
-        file: `${tests}/scenarios.test.ts`,
+        file: `${tests}/scenarios/scenarios.test.ts`,
         name: 'a leader transfers leadership to a voter that reaches more members',
       },
     ],
@@ -319,7 +325,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A promise that no disk could remember does not leave.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a promise that the disk does not remember yet does not leave',
       },
     ],
@@ -332,7 +338,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A membership of one elects alone only once it is committed.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'a replica that is the only voter elects itself at once only where that is committed',
       },
     ],
@@ -345,7 +351,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Election timeouts are drawn anew.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a damaged log is filled from peers, and no vote helps a log that lacks what was acknowledged',
       },
     ],
@@ -370,7 +376,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A pre-vote raises no term.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'an acknowledgement of more than there is, or of a message never sent, is ignored',
       },
     ],
@@ -391,7 +397,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader whose every tick is late steps down too.',
     killedBy: [
       {
-        file: `${tests}/sleeping.test.ts`,
+        file: `${tests}/replication/sleeping.test.ts`,
         name: 'a leader whose every tick is late steps down once no peer answers',
       },
     ],
@@ -414,7 +420,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader of an earlier term learns that there is a later one.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'an older term is older, however large terms are',
       },
     ],
@@ -429,7 +435,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A later term in an answer ends a leadership.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: `old entries that arrive after the leadership they were read for are dropped`,
       },
     ],
@@ -442,7 +448,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'An acknowledgement of an earlier term proves nothing.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'an acknowledgement that comes late, or of an earlier term, takes nothing back and adds nothing',
       },
     ],
@@ -470,7 +476,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Terms are compared as whole numbers up to 2^53.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'an older term is older, however large terms are',
       },
     ],
@@ -483,7 +489,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A replica that claims to lead a term that another leads is not believed.',
     killedBy: [
       {
-        file: `${tests}/edges.test.ts`,
+        file: `${tests}/edges/edges.test.ts`,
         name: 'a second leader of one term is not believed, nor a message from itself',
       },
     ],
@@ -497,7 +503,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A leader that loses its quorum names an heir.',
     killedBy: [
       {
-        file: `${tests}/connectivity.test.ts`,
+        file: `${tests}/election/connectivity.test.ts`,
         name: 'a leader that loses its quorum names as its heir whom it hears',
       },
     ],
@@ -543,7 +549,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Only who is heard itself is told to lack a leader.',
     killedBy: [
       {
-        file: `${tests}/known-bugs.test.ts`,
+        file: `${tests}/scenarios/known-bugs.test.ts`,
         name: 'only who asks by itself is reported to lack a leader',
       },
     ],
@@ -556,7 +562,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Leadership goes to who reaches more.',
     killedBy: [
       {
-        file: `${tests}/scenarios.test.ts`,
+        file: `${tests}/scenarios/scenarios.test.ts`,
         name: 'a leader transfers leadership to a voter that reaches more members',
       },
     ],
@@ -569,7 +575,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Leadership goes to the highest priority.',
     killedBy: [
       {
-        file: `${tests}/scenarios.test.ts`,
+        file: `${tests}/scenarios/scenarios.test.ts`,
         name: 'leadership moves to the voter of highest priority, and stays',
       },
     ],

@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-bug-says-nothing-happened',
-    file: `${src}/frame.ts`,
+    file: `${src}/rpc/frame.ts`,
     find: "return new QuorateError('OUTCOME_UNKNOWN', message, { cause: error })",
     replace: "return new QuorateError('UNAVAILABLE', message, { cause: error })",
     breaks: 'A handler that threw an error without a code may have done anything before it.',
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-sleeper-not-woken',
-    file: `${src}/replica.ts`,
+    file: `${src}/replica/replica.ts`,
     find: "if (code === 'NOT_LEADER') this.#doubt(leader)",
     replace: '',
     breaks: 'A follower that sleeps wakes by whatever is asked of it in its leader’s place.',
@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-founds-what-it-forgot',
-    file: `${src}/create-host.ts`,
+    file: `${src}/host/create-host.ts`,
     find: 'if (this.#options.rejoin && options.members && options.isNew !== true) {',
     replace: 'if (options.members === null) {',
     breaks: 'A host that has lost its votes founds no group by them.',
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-promise-before-durable',
-    file: `${src}/core-driver.ts`,
+    file: `${src}/replica/core-driver.ts`,
     find: 'if (this.#storage.durableSeq >= seq) this.#send(envelopes)',
     replace: 'if (this.#storage.lastSeq >= seq) this.#send(envelopes)',
     breaks: 'A message that promises something leaves only once the promise is durable.',
@@ -67,7 +67,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-gates-open-out-of-order',
-    file: `${src}/gates.ts`,
+    file: `${src}/lanes/gates.ts`,
     find: 'if (gate.seq > seq) break',
     replace: 'if (gate.seq > seq + 1) break',
     breaks: 'A message waits for its own batch, not for the one before.',
@@ -75,7 +75,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-write-again-after-failed-sync',
-    file: `${src}/storage-lane.ts`,
+    file: `${src}/lanes/storage-lane.ts`,
     find: "if (!isQuorateError(error, 'NO_SPACE')) {",
     replace: 'if (error === undefined) {',
     breaks: 'A failed write ends the replica, and is not tried again.',
@@ -83,7 +83,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-full-disk-reorders',
-    file: `${src}/storage-lane.ts`,
+    file: `${src}/lanes/storage-lane.ts`,
     find: 'if (this.#retry === undefined && !this.#closed) this.#submit(batch)',
     replace: 'if (!this.#closed) this.#submit(batch)',
     breaks: 'Batches keep their order over a full disk.',
@@ -91,7 +91,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-install-before-durable',
-    file: `${src}/apply-lane.ts`,
+    file: `${src}/lanes/apply-lane.ts`,
     find: "if (item.type === 'install' && item.seq > this.#durableSeq) break",
     replace: "if (item.type === 'install' && item.seq < 0) break",
     breaks: 'A state machine is restored only once its snapshot is durably the group’s.',
@@ -99,7 +99,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-snapshot-job-before-install',
-    file: `${src}/apply-lane.ts`,
+    file: `${src}/lanes/apply-lane.ts`,
     find: "this.#queue.push({ type: 'install', snapshot, seq, bytes }, ...jobs)",
     replace: "this.#queue.push(...jobs, { type: 'install', snapshot, seq, bytes })",
     breaks: 'A snapshot says where the state stands that it holds.',
@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-throw-skips-entry',
-    file: `${src}/apply-lane.ts`,
+    file: `${src}/lanes/apply-lane.ts`,
     find: `    } catch (error) {
       this.#fail(error)
     } finally {`,
@@ -119,7 +119,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-read-before-applied',
-    file: `${src}/barriers.ts`,
+    file: `${src}/replica/barriers.ts`,
     find: 'if (index <= applied) for (const waiter of round.waiters) waiter.resolve(applied)',
     replace: 'if (index >= 0) for (const waiter of round.waiters) waiter.resolve(applied)',
     breaks: 'A read waits until what it was promised is applied.',
@@ -127,7 +127,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-rounds-outlive-readers',
-    file: `${src}/barriers.ts`,
+    file: `${src}/replica/barriers.ts`,
     find: '        if (round.waiters.size === 0) round.forget()\n',
     replace: '',
     breaks: 'A round of reads is forgotten with the last of its readers.',
@@ -135,7 +135,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-timeout-says-dropped',
-    file: `${src}/proposals.ts`,
+    file: `${src}/replica/proposals.ts`,
     find: `  return proposal.batch === 0
     ? new QuorateError('PROPOSAL_DROPPED'`,
     replace: `  return proposal.batch >= 0
@@ -145,7 +145,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-lost-connection-says-failed',
-    file: `${src}/calls.ts`,
+    file: `${src}/rpc/calls.ts`,
     find: "call.reject(new QuorateError('OUTCOME_UNKNOWN', `the connection to ${peer} was lost`))",
     replace: "call.reject(new QuorateError('UNAVAILABLE', `the connection to ${peer} was lost`))",
     breaks: 'A call whose connection was lost may have run, and says so.',
@@ -153,7 +153,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-answer-of-a-stranger',
-    file: `${src}/calls.ts`,
+    file: `${src}/rpc/calls.ts`,
     find: 'if (call === undefined || call.to !== from) {',
     replace: 'if (call === undefined) {',
     breaks: 'Only the host that was called answers.',
@@ -161,7 +161,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-call-runs-twice',
-    file: `${src}/calls.ts`,
+    file: `${src}/rpc/calls.ts`,
     find: '    if (!this.#isNew(from, id)) return\n',
     replace: '    this.#isNew(from, id)\n',
     breaks: 'A call runs once, also where its frame comes twice.',
@@ -169,7 +169,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-calls-of-a-new-connection-refused',
-    file: `${src}/calls.ts`,
+    file: `${src}/rpc/calls.ts`,
     find: '    this.#arrivals.delete(peer)\n',
     replace: '',
     breaks: 'A host that was restarted may call again.',
@@ -177,7 +177,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-forward-without-end',
-    file: `${src}/forwarding.ts`,
+    file: `${src}/replica/forwarding.ts`,
     find: 'if (next !== id && hops === HOPS_MAX) throw error',
     replace: 'if (next !== id && hops === 100) throw error',
     breaks: 'A proposal is handed over twice at the most.',
@@ -185,7 +185,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-forward-says-dropped',
-    file: `${src}/forwarding.ts`,
+    file: `${src}/replica/forwarding.ts`,
     find: 'throw isQuorateError(error) && !OUTCOMES.has(error.code) ? dropped(error) : error',
     replace: 'throw isQuorateError(error) ? dropped(error) : error',
     breaks: 'A forwarded proposal whose outcome is unknown is not called dropped.',
@@ -193,7 +193,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-forward-anywhere',
-    file: `${src}/forwarding.ts`,
+    file: `${src}/replica/forwarding.ts`,
     find: "return typeof named === 'string' && isMember(named) ? named : leader()",
     replace: "return typeof named === 'string' ? named : leader()",
     breaks: 'A proposal is handed to members of its group only.',
@@ -201,7 +201,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-full-leader-stays',
-    file: `${src}/room-watch.ts`,
+    file: `${src}/replica/room-watch.ts`,
     find: `        this.#timer = undefined
         this.check()
 `,
@@ -212,7 +212,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-full-leader-for-another',
-    file: `${src}/successor.ts`,
+    file: `${src}/replica/successor.ts`,
     find: "return best('yes') ?? (needsRoom ? undefined : best('cramped'))",
     replace: "return best('yes') ?? best('cramped')",
     breaks: 'Leadership does not wander between members of which none has room.',
@@ -220,7 +220,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-avoids-before-pending-ends',
-    file: `${src}/replica.ts`,
+    file: `${src}/replica/replica.ts`,
     find: 'return !this.leads || (this.#proposals?.size ?? 0) === 0',
     replace: 'return true',
     breaks: 'Leadership leaves a host only once the writes that it has taken have ended.',
@@ -228,7 +228,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-follower-without-room-refuses',
-    file: `${src}/replica.ts`,
+    file: `${src}/replica/replica.ts`,
     find: "if (this.cramped && this.#role === 'leader') {",
     replace: 'if (this.cramped) {',
     breaks: 'A write finds the leader, whose disk has room, also by way of a host that has none.',
@@ -236,7 +236,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-transfer-to-the-unwilling',
-    file: `${src}/replica.ts`,
+    file: `${src}/replica/replica.ts`,
     find: "if (readiness !== 'avoids' &&",
     replace: "if (readiness !== 'no' ||",
     breaks: 'A transfer that is asked for goes to no host that gives leadership away at once.',
@@ -244,7 +244,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-storage-untold',
-    file: `${src}/create-host.ts`,
+    file: `${src}/host/create-host.ts`,
     find: '        ...storage.identity?.(),\n',
     replace: '',
     breaks: 'Peers are told which storage a host has.',
@@ -252,7 +252,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-peer-ends-host',
-    file: `${src}/create-host.ts`,
+    file: `${src}/host/create-host.ts`,
     find: `      this.#meters.malformed.add()
       this.#onMalformed(from, error)
     }
@@ -269,7 +269,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-algorithms-mixed',
-    file: `${src}/create-host.ts`,
+    file: `${src}/host/create-host.ts`,
     find: 'if (replica === undefined || replica.tag !== record.tag) return this.#meters.strays.add()',
     replace: 'if (replica === undefined) return this.#meters.strays.add()',
     breaks: 'A message of another algorithm is kept from a replica.',
@@ -277,7 +277,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-leaks-a-timer',
-    file: `${src}/waiting.ts`,
+    file: `${src}/time/waiting.ts`,
     find: `      open = false
       timer.cancel()`,
     replace: `      open = false`,
@@ -286,7 +286,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-leaks-a-round',
-    file: `${src}/barriers.ts`,
+    file: `${src}/replica/barriers.ts`,
     find: 'round.forget = () => void this.#passed.delete(round)',
     replace: 'round.forget = () => void this.#passed.add(round)',
     breaks: 'A read that has ended leaves nothing behind.',
@@ -294,7 +294,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-timer-for-each-proposal',
-    file: `${src}/proposals.ts`,
+    file: `${src}/replica/proposals.ts`,
     find: 'this.#sweeper ??= clock',
     replace: 'this.#sweeper = clock',
     breaks: 'The proposals of a replica share one timer.',
@@ -302,7 +302,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-timer-outlives-host',
-    file: `${src}/proposals.ts`,
+    file: `${src}/replica/proposals.ts`,
     find: 'this.#sweeper?.cancel()',
     replace: 'void this.#sweeper',
     breaks: 'A closed host leaves no timer behind.',
@@ -310,7 +310,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-truncated-read-stops',
-    file: `${src}/read-back.ts`,
+    file: `${src}/lanes/read-back.ts`,
     find: '&& wasTruncated()',
     replace: '&& !wasTruncated()',
     breaks: 'A replica goes on where it has truncated the entries of a pending read.',
@@ -320,7 +320,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-leaks-a-proposal',
-    file: `${src}/proposals.ts`,
+    file: `${src}/replica/proposals.ts`,
     find: 'if (batch?.last === proposal.id) this.#batches.delete(proposal.batch)',
     replace: 'if (batch?.last === -1) this.#batches.delete(proposal.batch)',
     breaks: 'A proposal that has ended leaves nothing behind.',
@@ -328,7 +328,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-option-ignored',
-    file: `${src}/create-host.ts`,
+    file: `${src}/host/create-host.ts`,
     find: "    rejectUnknownOptions(options, OPTIONS, 'createHost')\n",
     replace: '',
     breaks: 'An option that there is not is refused.',
@@ -336,7 +336,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-asks-for-what-is-gone',
-    file: `${src}/snapshot-exchange.ts`,
+    file: `${src}/snapshot/snapshot-exchange.ts`,
     find: 'else if (gone || ',
     replace: 'else if (',
     breaks: 'A snapshot that its donor has replaced is given up for the newer one.',
@@ -344,7 +344,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-gives-up-what-another-lacks',
-    file: `${src}/snapshot-exchange.ts`,
+    file: `${src}/snapshot/snapshot-exchange.ts`,
     find: 'if (donor === from[0]) gone =',
     replace: 'gone ||=',
     breaks: 'What arrived of a snapshot is not thrown away because another host never had it.',
@@ -352,7 +352,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-arrivals-window-kept',
-    file: `${src}/arrivals.ts`,
+    file: `${src}/rpc/arrivals.ts`,
     find: 'for (let at = Math.max(this.#last + 1, word - WORDS + 1); at <= word; at++)',
     replace: 'for (let at = Math.max(this.#last + 2, word - WORDS + 1); at <= word; at++)',
     breaks: 'A number that has not come yet is new.',
@@ -360,7 +360,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-share-unbounded',
-    file: `${src}/calls.ts`,
+    file: `${src}/rpc/calls.ts`,
     find: 'this.#serving >= pendingCallsMax || share >= Math.ceil(pendingCallsMax / 2)',
     replace: 'this.#serving >= pendingCallsMax',
     breaks: 'One peer leaves room for the calls of others.',
@@ -368,7 +368,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-share-never-given-back',
-    file: `${src}/calls.ts`,
+    file: `${src}/rpc/calls.ts`,
     find: 'if (left > 0) this.#shares.set(from, left)',
     replace: 'if (left >= 0) this.#shares.set(from, left + 1)',
     breaks: 'A call that has ended makes room for another.',
@@ -376,7 +376,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-codes-unchecked',
-    file: `${src}/frame.ts`,
+    file: `${src}/rpc/frame.ts`,
     find: 'if (!/^[A-Z][A-Z_]{0,63}$/.test(code)) {',
     replace: 'if (code === undefined) {',
     breaks: 'A peer puts no text of its choice where a code is kept.',
@@ -384,7 +384,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-readers-stay-open',
-    file: `${src}/snapshot-exchange.ts`,
+    file: `${src}/snapshot/snapshot-exchange.ts`,
     find: 'if (reader.idle) forget(key).catch(ignore)',
     replace: 'if (reader.idle && reader.offset < 0) forget(key).catch(ignore)',
     breaks: 'A snapshot that is no longer read is closed.',
@@ -392,7 +392,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-own-calls-endless',
-    file: `${src}/calls.ts`,
+    file: `${src}/rpc/calls.ts`,
     find: '    const own = to === host ? this.#services.get(service) : undefined\n',
     replace: `    const own = to === host ? this.#services.get(service) : undefined
     if (own !== undefined) {
@@ -429,7 +429,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-snapshot-in-one-turn',
-    file: `${src}/snapshot-taker.ts`,
+    file: `${src}/snapshot/snapshot-taker.ts`,
     find: 'of inTurns(this.#host.clock, captured.chunks))',
     replace: 'of captured.chunks)',
     breaks: 'A large snapshot does not stop the other work of its host.',
@@ -450,7 +450,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-late-refusal-ignored',
-    file: `${src}/storage-lane.ts`,
+    file: `${src}/lanes/storage-lane.ts`,
     find: '(each.seq < seq ? each : { ...each })',
     replace: '({ ...each })',
     breaks: 'A refused batch is written again also if a later one was rejected first.',

@@ -9,7 +9,7 @@ const tests = (name: string): Mutant['killedBy'] => [
 export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-machines-leader-stays',
-    file: `${src}/replica.ts`,
+    file: `${src}/replica/replica.ts`,
     find: 'this.full || this.#driver.stalls.isStalled',
     replace: 'this.full',
     breaks: 'A leader whose state machine has stalled lets another voter lead.',
@@ -17,7 +17,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-reads-unwatched',
-    file: `${src}/stall-watch.ts`,
+    file: `${src}/lanes/stall-watch.ts`,
     find: 'this.#readsBegunAt[0]',
     replace: 'this.#readsBegunAt[-1]',
     breaks: 'A leader whose log answers no read lets another voter lead.',
@@ -25,7 +25,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-slow-reads-discarded',
-    file: `${src}/stall-watch.ts`,
+    file: `${src}/lanes/stall-watch.ts`,
     find: 'readMs - this.#readGraceMs',
     replace: 'readMs',
     breaks: 'A voter catches up if reads of the log take long at all others.',
@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-backlog-unnoticed',
-    file: `${src}/apply-lane.ts`,
+    file: `${src}/lanes/apply-lane.ts`,
     find: '? item.since :',
     replace: '? this.#context.clock.now() :',
     breaks: 'A leader with a long backlog of applies lets another voter lead.',
@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-bursts-keep-leader',
-    file: `${src}/stall-watch.ts`,
+    file: `${src}/lanes/stall-watch.ts`,
     find: 'this.#apply.runningMs',
     replace: 'this.#apply.dueForMs',
     breaks: 'A follower that has worked off a burst takes over from a stalled leader.',
@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-backlog-no-grace',
-    file: `${src}/stall-watch.ts`,
+    file: `${src}/lanes/stall-watch.ts`,
     find: 'BACKLOG_GRACE_MS = 1_000',
     replace: 'BACKLOG_GRACE_MS = 0',
     breaks: 'A follower that works off a backlog just before its leader does not take over.',
@@ -57,7 +57,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-read-hidden',
-    file: `${src}/stall-watch.ts`,
+    file: `${src}/lanes/stall-watch.ts`,
     find: 'this.#readsBegunAt.indexOf(begunAt)',
     replace: '0',
     breaks: 'Reads that end do not hide one that does not.',
@@ -65,7 +65,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-slow-read-forgotten',
-    file: `${src}/stall-watch.ts`,
+    file: `${src}/lanes/stall-watch.ts`,
     find: 'Math.max(this.#readGraceMs, tookMs)',
     replace: 'tookMs',
     breaks: 'A quick read does not shorten the wait for a slow one.',
@@ -73,7 +73,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-takes-over',
-    file: `${src}/replica.ts`,
+    file: `${src}/replica/replica.ts`,
     find: "    if (this.#driver.stalls.isStalled) return 'avoids'\n",
     replace: '',
     breaks: 'A transfer to a replica whose state machine has stalled is refused.',
@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-slow-leader-leaves',
-    file: `${src}/apply-lane.ts`,
+    file: `${src}/lanes/apply-lane.ts`,
     find: '? item.since :',
     replace: '? 0 :',
     breaks: 'A leader whose state machine is always busy, but answers, stays.',
@@ -89,7 +89,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-leader-first',
-    file: `${src}/stall-watch.ts`,
+    file: `${src}/lanes/stall-watch.ts`,
     find: 'LEADER_STALLED_MS = 15_000',
     replace: 'LEADER_STALLED_MS = 10_000',
     breaks: 'A command that takes long at all replicas causes no transfer of leadership.',
@@ -97,7 +97,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'stalled-machines-first-follower-takes-over',
-    file: `${src}/replica.ts`,
+    file: `${src}/replica/replica.ts`,
     find: ' || this.#driver.stalls.wasSlow',
     replace: '',
     breaks: 'A follower that ends a long apply before its leader does not take over at once.',

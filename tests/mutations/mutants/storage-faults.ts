@@ -4,14 +4,14 @@ import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/storage-fs/src'
 const tests = 'packages/storage-fs/test'
-const cut = `${tests}/cut.test.ts`
-const dropped = `${tests}/dropped-group.test.ts`
-const limits = `${tests}/record-limits.test.ts`
-const quiet = `${tests}/quiet-groups.test.ts`
-const reopened = `${tests}/reopened-group.test.ts`
-const salvage = `${tests}/salvage-crash.test.ts`
-const snapshots = `${tests}/snapshot-files.test.ts`
-const starts = `${tests}/unclean-starts.test.ts`
+const cut = `${tests}/repair/cut.test.ts`
+const dropped = `${tests}/log/dropped-group.test.ts`
+const limits = `${tests}/log/record-limits.test.ts`
+const quiet = `${tests}/space/quiet-groups.test.ts`
+const reopened = `${tests}/log/reopened-group.test.ts`
+const salvage = `${tests}/repair/salvage-crash.test.ts`
+const snapshots = `${tests}/snapshots/snapshot-files.test.ts`
+const starts = `${tests}/space/unclean-starts.test.ts`
 
 export const mutants: readonly Mutant[] = [
   {
@@ -28,7 +28,7 @@ export const mutants: readonly Mutant[] = [
     find: "    if (systemCode(error) !== 'EEXIST') throw error\n",
     replace: '    throw error\n',
     breaks: 'Hosts with a directory in common can start at the same time.',
-    killedBy: [{ file: `${tests}/platforms.test.ts`, name: 'at the same time' }],
+    killedBy: [{ file: `${tests}/lifecycle/platforms.test.ts`, name: 'at the same time' }],
   },
   {
     id: 'storage-faults-immutable-segment-ends-log',
@@ -36,15 +36,19 @@ export const mutants: readonly Mutant[] = [
     find: '      if (!isRefused(error)) throw error\n',
     replace: '      throw error\n',
     breaks: 'An old part of the log that cannot be removed does not end the storage.',
-    killedBy: [{ file: `${tests}/collection.test.ts`, name: 'cannot be changed nor removed' }],
+    killedBy: [
+      { file: `${tests}/space/collection.test.ts`, name: 'cannot be changed nor removed' },
+    ],
   },
   {
     id: 'storage-faults-immutable-segment-ends-start',
-    file: `${src}/format/segment-files.ts`,
+    file: `${src}/allocation/segment-files.ts`,
     find: 'if (isLast || !isRefused(error)) throw error',
     replace: 'throw error',
     breaks: 'A host starts with a finished part of the log that is immutable.',
-    killedBy: [{ file: `${tests}/collection.test.ts`, name: 'cannot be changed nor removed' }],
+    killedBy: [
+      { file: `${tests}/space/collection.test.ts`, name: 'cannot be changed nor removed' },
+    ],
   },
   {
     id: 'storage-faults-salvage-forgets-snapshot',
@@ -52,7 +56,7 @@ export const mutants: readonly Mutant[] = [
     find: '    findSnapshots(fs, directory, segments, scan)\n',
     replace: '',
     breaks: 'What is salvaged opens where any sound snapshot is left that the log reaches back to.',
-    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'lets a salvage find' }],
+    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'lets a salvage find' }],
   },
   {
     id: 'storage-faults-moved-whole-or-not',
@@ -88,7 +92,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-faults-entry-unlimited',
-    file: `${src}/log/journal-errors.ts`,
+    file: `${src}/allocation/journal-errors.ts`,
     find: "    else check('an entry', payload.length, PAYLOAD_BYTES_MAX)\n",
     replace: '',
     breaks: 'An entry that no start could read back is refused.',
@@ -120,7 +124,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-faults-segments-untrimmed',
-    file: `${src}/format/segment-files.ts`,
+    file: `${src}/allocation/segment-files.ts`,
     find: 'if (file.size() > end + SEGMENT_HEADER_BYTES) file.truncate(end + FRAME_HEADER_BYTES)',
     replace: 'if (file.size() < end) file.truncate(end + FRAME_HEADER_BYTES)',
     breaks: 'A host that crashes again and again does not fill its disk with empty segments.',
@@ -128,7 +132,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-faults-start-keeps-reserve',
-    file: `${src}/log/ballast.ts`,
+    file: `${src}/allocation/ballast.ts`,
     find: 'if (!isNoSpace(error) || !fs.readdir(directory).includes(BALLAST_FILE)) throw error',
     replace: 'if (!isNoSpace(error) || directory !== BALLAST_FILE) throw error',
     breaks: 'A host that died on a full disk starts again with the reserve.',
@@ -293,7 +297,7 @@ export const mutants: readonly Mutant[] = [
     find: 'refused !== undefined && (await this.#collectsAny())',
     replace: 'refused !== undefined && this.segments.length === 0',
     breaks: 'On a full disk a segment that is not needed makes room for the next.',
-    killedBy: [{ file: `${tests}/space.test.ts`, name: 'has room again' }],
+    killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'has room again' }],
   },
   {
     id: 'storage-faults-no-room-to-compact',
@@ -301,7 +305,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const mayBeLast = !this.#spares.isReady',
     replace: 'const mayBeLast = !this.#spares',
     breaks: 'On a full disk the log can still be compacted.',
-    killedBy: [{ file: `${tests}/space.test.ts`, name: 'has room again' }],
+    killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'has room again' }],
   },
   {
     id: 'storage-faults-segments-without-end',
@@ -309,7 +313,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isKept && !this.#isAdvanced',
     replace: 'isKept',
     breaks: 'A large entry is written where the disk has room for its segment and for no other.',
-    killedBy: [{ file: `${tests}/space.test.ts`, name: 'also behind moved records' }],
+    killedBy: [{ file: `${tests}/space/space.test.ts`, name: 'also behind moved records' }],
   },
   {
     id: 'storage-faults-always-locked',
@@ -317,7 +321,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!lock || !isUsed)',
     replace: 'if (!isUsed)',
     breaks: 'A store can be checked where no lock can be taken.',
-    killedBy: [{ file: `${tests}/inspect.test.ts`, name: 'locks nothing' }],
+    killedBy: [{ file: `${tests}/repair/inspect.test.ts`, name: 'locks nothing' }],
   },
   {
     id: 'storage-faults-salvage-tells-state-once',
@@ -325,7 +329,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const records = this.#group === state.group ? others : [state, ...others]',
     replace: 'const records = others.length > 0 ? others : [state]',
     breaks: 'Each segment of a salvaged log can do without those before it.',
-    killedBy: [`${tests}/salvage-segments.test.ts`],
+    killedBy: [`${tests}/repair/salvage-segments.test.ts`],
   },
   {
     id: 'storage-faults-salvaged-before',
@@ -333,7 +337,7 @@ export const mutants: readonly Mutant[] = [
     find: '    if (this.identity === undefined && this.append(index, epoch, kind, size, position)) return true\n',
     replace: '',
     breaks: 'A log that an earlier version has salvaged opens after its first segment is gone.',
-    killedBy: [`${tests}/replay.test.ts`],
+    killedBy: [`${tests}/recovery/replay.test.ts`],
   },
   {
     id: 'storage-faults-stuck-file-fails-a-drop',
@@ -353,27 +357,29 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-faults-unnamed-segment-stays',
-    file: `${src}/format/segment-files.ts`,
+    file: `${src}/allocation/segment-files.ts`,
     find: 'discard(fs, `${path}.tmp`, file)',
     replace: 'file.close()',
     breaks: 'A start that has no room for the name of a segment tries again without the reserve.',
-    killedBy: [{ file: `${tests}/unclean-starts.test.ts`, name: 'the name of a segment' }],
+    killedBy: [{ file: `${tests}/space/unclean-starts.test.ts`, name: 'the name of a segment' }],
   },
   {
     id: 'storage-faults-failed-close-of-the-reserve',
-    file: `${src}/log/ballast.ts`,
+    file: `${src}/allocation/ballast.ts`,
     find: 'closeQuietly(file)',
     replace: 'file?.close()',
     breaks: 'A reserve that cannot be closed does not end the process.',
-    killedBy: [{ file: `${tests}/unfinished-files.test.ts`, name: 'for the reserve' }],
+    killedBy: [{ file: `${tests}/space/unfinished-files.test.ts`, name: 'for the reserve' }],
   },
   {
     id: 'storage-faults-unknown-reserve',
-    file: `${src}/log/ballast.ts`,
+    file: `${src}/allocation/ballast.ts`,
     find: '[unfinished, this.#path]',
     replace: '[unfinished]',
     breaks: 'A reserve on the disk is given up when the disk is full.',
-    killedBy: [{ file: `${tests}/unfinished-files.test.ts`, name: 'leaves no reserve behind' }],
+    killedBy: [
+      { file: `${tests}/space/unfinished-files.test.ts`, name: 'leaves no reserve behind' },
+    ],
   },
   {
     id: 'storage-faults-scrubber-fails-at-close',
@@ -381,7 +387,7 @@ export const mutants: readonly Mutant[] = [
     find: 'closeQuietly(this.#file)',
     replace: 'this.#file.close()',
     breaks: 'A segment that the scrubber cannot close does not end the process.',
-    killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'after a failed close: seg' }],
+    killedBy: [{ file: `${tests}/scrub/scrub.test.ts`, name: 'after a failed close: seg' }],
   },
   {
     id: 'storage-faults-scrubber-fails-at-close-of-a-snapshot',
@@ -389,7 +395,7 @@ export const mutants: readonly Mutant[] = [
     find: 'close: () => closeQuietly(file)',
     replace: 'close: () => file.close()',
     breaks: 'A snapshot that the scrubber cannot close does not end the process.',
-    killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'after a failed close: snap' }],
+    killedBy: [{ file: `${tests}/scrub/scrub.test.ts`, name: 'after a failed close: snap' }],
   },
   {
     id: 'storage-faults-transfer-resumed-after-failed-sync',
@@ -397,7 +403,9 @@ export const mutants: readonly Mutant[] = [
     find: ' && !hasFooter(file, target.sizeBytes)',
     replace: '',
     breaks: 'A received snapshot is on the disk, also if an earlier sync of its file has failed.',
-    killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'whose sync has failed' }],
+    killedBy: [
+      { file: `${tests}/snapshots/snapshot-files.test.ts`, name: 'whose sync has failed' },
+    ],
   },
   {
     id: 'storage-faults-sound-snapshot-stays-aside',
@@ -406,16 +414,19 @@ export const mutants: readonly Mutant[] = [
     replace: "if (reason !== '') return reason",
     breaks: 'A host starts after reads of its newest snapshot have failed for a while.',
     killedBy: [
-      { file: `${tests}/snapshots-set-aside.test.ts`, name: 'brings a sound snapshot back' },
+      {
+        file: `${tests}/snapshots/snapshots-set-aside.test.ts`,
+        name: 'brings a sound snapshot back',
+      },
     ],
   },
   {
     id: 'storage-faults-reserve-left-for-good',
-    file: `${src}/log/ballast.ts`,
+    file: `${src}/allocation/ballast.ts`,
     find: ' && !this.#isLeft',
     replace: '',
     breaks: 'A reserve that could not be removed once is given up at the next attempt.',
-    killedBy: [{ file: `${tests}/unfinished-files.test.ts`, name: 'at the next attempt' }],
+    killedBy: [{ file: `${tests}/space/unfinished-files.test.ts`, name: 'at the next attempt' }],
   },
   {
     id: 'storage-faults-step-skipped-without-a-descriptor',
@@ -423,7 +434,7 @@ export const mutants: readonly Mutant[] = [
     find: 'ops.slice(from)',
     replace: 'ops.slice(from === 0 ? 0 : -1)',
     breaks: 'A segment has its header and its name before a write to it is acknowledged.',
-    killedBy: [{ file: `${tests}/faults.test.ts`, name: 'skips no step' }],
+    killedBy: [{ file: `${tests}/faults/faults.test.ts`, name: 'skips no step' }],
   },
   {
     id: 'storage-faults-sync-repeated-without-a-descriptor',
@@ -431,7 +442,7 @@ export const mutants: readonly Mutant[] = [
     find: " || step === 'datasync'",
     replace: '',
     breaks: 'A failed sync of a new segment is not repeated.',
-    killedBy: [{ file: `${tests}/faults.test.ts`, name: 'skips no step' }],
+    killedBy: [{ file: `${tests}/faults/faults.test.ts`, name: 'skips no step' }],
   },
   {
     id: 'storage-faults-segment-unlinked-twice',
@@ -439,7 +450,7 @@ export const mutants: readonly Mutant[] = [
     find: "if (stepOf(error) !== 'syncDir') this.removing = undefined",
     replace: 'this.removing = undefined',
     breaks: 'A refused sync after the removal of a segment does not end the storage.',
-    killedBy: [{ file: `${tests}/refused-removal.test.ts`, name: 'could not be synced' }],
+    killedBy: [{ file: `${tests}/space/refused-removal.test.ts`, name: 'could not be synced' }],
   },
   {
     id: 'storage-faults-snapshot-brought-back-without-reserve',
@@ -447,7 +458,9 @@ export const mutants: readonly Mutant[] = [
     find: 'sparingly(fs, directory, () => fs.rename(sound, path))',
     replace: 'fs.rename(sound, path)',
     breaks: 'A host with a snapshot that was set aside starts on a full disk, with its reserve.',
-    killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'no room for its name' }],
+    killedBy: [
+      { file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'no room for its name' },
+    ],
   },
   {
     id: 'storage-faults-fallback-stays-aside',
@@ -457,7 +470,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A sound fallback that was set aside before a restart is not removed for a damaged snapshot.',
     killedBy: [
-      { file: `${tests}/snapshots-set-aside.test.ts`, name: 'before the newest is set aside' },
+      {
+        file: `${tests}/snapshots/snapshots-set-aside.test.ts`,
+        name: 'before the newest is set aside',
+      },
     ],
   },
   {
@@ -466,7 +482,7 @@ export const mutants: readonly Mutant[] = [
     find: 'soundSetAsidePath(fs, directory, owner, meta) !== undefined',
     replace: 'false',
     breaks: 'A check reports no damage for a snapshot that a start brings back.',
-    killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'as a start does' }],
+    killedBy: [{ file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'as a start does' }],
   },
   {
     id: 'storage-faults-brought-back-stays-lost',
@@ -474,7 +490,9 @@ export const mutants: readonly Mutant[] = [
     find: '    await lostSnapshots.recordSound(this.#images.values())\n',
     replace: '',
     breaks: 'A snapshot that was brought back becomes the fallback of the next one.',
-    killedBy: [{ file: `${tests}/snapshots-set-aside.test.ts`, name: 'fallback of the next one' }],
+    killedBy: [
+      { file: `${tests}/snapshots/snapshots-set-aside.test.ts`, name: 'fallback of the next one' },
+    ],
   },
   {
     id: 'storage-faults-start-waits-for-room',
@@ -482,7 +500,7 @@ export const mutants: readonly Mutant[] = [
     find: '      if (this.#isStarting) this.#giveBack()\n',
     replace: '',
     breaks: 'A start does not wait for room in the log.',
-    killedBy: [`${tests}/start-without-room.test.ts`],
+    killedBy: [`${tests}/space/start-without-room.test.ts`],
   },
   {
     id: 'storage-faults-start-never-ends',
@@ -490,7 +508,7 @@ export const mutants: readonly Mutant[] = [
     find: '    journal.started()\n',
     replace: '',
     breaks: 'No part of a batch that was refused returns after a crash.',
-    killedBy: [{ file: `${tests}/start-without-room.test.ts`, name: 'refuses no write' }],
+    killedBy: [{ file: `${tests}/space/start-without-room.test.ts`, name: 'refuses no write' }],
   },
   {
     id: 'storage-faults-header-without-ballast',
@@ -498,7 +516,7 @@ export const mutants: readonly Mutant[] = [
     find: '(await this.#context.ballast.release())',
     replace: 'false',
     breaks: 'The reserve keeps the log writable, also with copy-on-write.',
-    killedBy: [`${tests}/copy-on-write.test.ts`],
+    killedBy: [`${tests}/space/copy-on-write.test.ts`],
   },
   {
     id: 'storage-faults-spare-takes-ballast',
@@ -506,7 +524,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!keepsRoom) this.#spares.prepare()',
     replace: 'this.#spares.prepare()',
     breaks: 'The reserve keeps the log writable, also with copy-on-write.',
-    killedBy: [`${tests}/copy-on-write.test.ts`],
+    killedBy: [`${tests}/space/copy-on-write.test.ts`],
   },
   {
     id: 'storage-faults-close-waits-for-start',
@@ -514,7 +532,7 @@ export const mutants: readonly Mutant[] = [
     find: "    if (this.#status === 'opening') this.#journal?.room.close()\n",
     replace: '',
     breaks: 'A close ends the wait of a start for a file descriptor.',
-    killedBy: [{ file: `${tests}/start-without-room.test.ts`, name: 'closes while' }],
+    killedBy: [{ file: `${tests}/space/start-without-room.test.ts`, name: 'closes while' }],
   },
   {
     id: 'storage-faults-start-waits-after-close',
@@ -522,7 +540,7 @@ export const mutants: readonly Mutant[] = [
     find: "    if (this.#status === 'closing') journal.room.close()\n",
     replace: '',
     breaks: 'A start that is being closed waits for no file descriptor.',
-    killedBy: [{ file: `${tests}/start-without-room.test.ts`, name: 'closes before' }],
+    killedBy: [{ file: `${tests}/space/start-without-room.test.ts`, name: 'closes before' }],
   },
   {
     id: 'storage-faults-close-takes-other-slot',
@@ -530,6 +548,6 @@ export const mutants: readonly Mutant[] = [
     find: '    await this.#slotEnded\n',
     replace: '',
     breaks: 'A close on a full disk leaves one whole slot of `meta`.',
-    killedBy: [`${tests}/close-and-slot.test.ts`],
+    killedBy: [`${tests}/lifecycle/close-and-slot.test.ts`],
   },
 ]

@@ -2,8 +2,8 @@
 import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/storage-fs/src'
-const lock = 'packages/storage-fs/test/lock.test.ts'
-const platforms = 'packages/storage-fs/test/platforms.test.ts'
+const lock = 'packages/storage-fs/test/lifecycle/lock.test.ts'
+const platforms = 'packages/storage-fs/test/lifecycle/platforms.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
@@ -90,7 +90,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A second process changes nothing before it has the lock.',
     killedBy: [
       {
-        file: 'tests/integration/test/sim-files.test.ts',
+        file: 'tests/integration/test/simulation/hosts/files.test.ts',
         name: 'raft on files survives what is hardest',
         env: { SIM_SEEDS: '3', SIM_MINIMISE: '0' },
       },
@@ -98,11 +98,13 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-lock-root-keeps-files',
-    file: `${src}/files/node-fs.ts`,
+    file: `${src}/node-fs.ts`,
     find: '  if ((flags & O_CREAT) !== 0) giveToOwner(fd, path)\n',
     replace: '',
     breaks: 'A store that root repaired can be opened by the user of its host.',
-    killedBy: [{ file: 'packages/storage-fs/test/platforms.test.ts', name: 'that root repairs' }],
+    killedBy: [
+      { file: 'packages/storage-fs/test/lifecycle/platforms.test.ts', name: 'that root repairs' },
+    ],
   },
   {
     id: 'storage-lock-socket-not-asked',

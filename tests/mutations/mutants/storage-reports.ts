@@ -11,7 +11,7 @@ export const mutants: readonly Mutant[] = [
     find: 'append.slice(first - start, until - start + 1)',
     replace: 'append.slice(first - start, last - start + 1)',
     breaks: 'A read returns no entry that a later pending batch has replaced.',
-    killedBy: [{ file: `${tests}/running.test.ts`, name: 'sees pending batches' }],
+    killedBy: [{ file: `${tests}/log/running.test.ts`, name: 'sees pending batches' }],
   },
   {
     id: 'storage-reports-one-epoch-for-lost-entries',
@@ -19,7 +19,7 @@ export const mutants: readonly Mutant[] = [
     find: 'image.epochs.between(first, last)',
     replace: 'image.epochs.between(first, first)',
     breaks: 'A salvage keeps the epoch of each damaged entry.',
-    killedBy: [{ file: `${tests}/tools.test.ts`, name: 'keeps the epoch' }],
+    killedBy: [{ file: `${tests}/repair/tools.test.ts`, name: 'keeps the epoch' }],
   },
   {
     id: 'storage-reports-raw-error-of-tools',
@@ -27,7 +27,7 @@ export const mutants: readonly Mutant[] = [
     find: 'throw toolFailed(path, error)',
     replace: 'throw error',
     breaks: 'A check or a repair on a failing disk ends with a typed error.',
-    killedBy: [{ file: `${tests}/system.test.ts`, name: 'reports EIO' }],
+    killedBy: [{ file: `${tests}/log/system.test.ts`, name: 'reports EIO' }],
   },
   {
     id: 'storage-reports-newer-snapshot-deleted',
@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
     find: '[...this.#finished, ...named]',
     replace: '[...this.#finished, ...named.slice(0, 0)]',
     breaks: 'The file of a snapshot stays while a pending batch names it.',
-    killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'names a second time' }],
+    killedBy: [{ file: `${tests}/snapshots/snapshot-files.test.ts`, name: 'names a second time' }],
   },
   {
     id: 'storage-reports-same-index-kept',
@@ -99,7 +99,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#isOrphaned()) closeQuietly(this.#file)',
     replace: 'if (false) closeQuietly(this.#file)',
     breaks: 'A snapshot writer changes no file when it is closed after its storage.',
-    killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'outlives its storage' }],
+    killedBy: [{ file: `${tests}/snapshots/snapshot-files.test.ts`, name: 'outlives its storage' }],
   },
   {
     id: 'storage-reports-scrub-snapshot-without-memory',
@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
     find: 'unread !== undefined && !isDamage(unread)',
     replace: 'false',
     breaks: 'A snapshot that cannot be read for lack of memory is not set aside.',
-    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'for lack of memory' }],
+    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'for lack of memory' }],
   },
   {
     id: 'storage-reports-scrub-segment-without-memory',
@@ -115,7 +115,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!isDamage(error)) return',
     replace: 'if (false) return',
     breaks: 'The scrubber marks no entry as faulty for lack of memory.',
-    killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'a lack of memory' }],
+    killedBy: [{ file: `${tests}/scrub/scrub.test.ts`, name: 'a lack of memory' }],
   },
   {
     id: 'storage-reports-scrub-damage-codes',
@@ -123,16 +123,16 @@ export const mutants: readonly Mutant[] = [
     find: "!isQuorateError(error, 'STORAGE_VERSION_MISMATCH')",
     replace: "['STORAGE_CORRUPT', 'ENOENT', 'EIO'].includes(systemCode(error))",
     breaks: 'The scrubber reports a snapshot that a start would take for damaged.',
-    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'fails with EBADMSG' }],
+    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'fails with EBADMSG' }],
   },
   {
     id: 'storage-reports-last-snapshot-given-up',
-    file: `${src}/snapshots/lost-snapshots.ts`,
+    file: `${src}/log/lost-snapshots.ts`,
     find: '!isNewest && known === undefined',
     replace: '!isNewest',
     breaks: 'The last snapshot of a group is never set aside.',
     killedBy: [
-      { file: `${tests}/scrub-snapshots.test.ts`, name: 'keeps the spare of a damaged one' },
+      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'keeps the spare of a damaged one' },
     ],
   },
   {
@@ -141,7 +141,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (got === 0 && end - from > 1) return undefined\n',
     replace: '',
     breaks: 'A sector that cannot be read makes only its own entries faulty.',
-    killedBy: [{ file: `${tests}/scrub.test.ts`, name: 'costs only its entry' }],
+    killedBy: [{ file: `${tests}/scrub/scrub.test.ts`, name: 'costs only its entry' }],
   },
   {
     id: 'storage-reports-old-file-judges-new',
@@ -175,7 +175,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isDamage(cause)',
     replace: 'isDamage(cause) || cause !== undefined',
     breaks: 'A salvage records no sound entry as lost for lack of memory.',
-    killedBy: [{ file: `${tests}/salvage.test.ts`, name: 'for lack of memory' }],
+    killedBy: [{ file: `${tests}/repair/salvage.test.ts`, name: 'for lack of memory' }],
   },
   {
     id: 'storage-reports-collection-without-memory',
@@ -183,7 +183,7 @@ export const mutants: readonly Mutant[] = [
     find: "return 'later'",
     replace: "return 'faulty'",
     breaks: 'A collection records no sound entry as lost for lack of memory.',
-    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'delays a collection' }],
+    killedBy: [{ file: `${tests}/faults/lack-of-memory.test.ts`, name: 'delays a collection' }],
   },
   {
     id: 'storage-reports-collection-given-up',
@@ -191,7 +191,9 @@ export const mutants: readonly Mutant[] = [
     find: "if (entry === 'later') return entry",
     replace: "if (entry === 'later') return 'unreadable'",
     breaks: 'A collection below the low-water mark continues after a lack of memory.',
-    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'below the low-water mark' }],
+    killedBy: [
+      { file: `${tests}/faults/lack-of-memory.test.ts`, name: 'below the low-water mark' },
+    ],
   },
   {
     id: 'storage-reports-scrubber-without-memory',
@@ -200,7 +202,9 @@ export const mutants: readonly Mutant[] = [
     replace:
       "if (tryEntry((at) => journal.locate(at), image, index) === 'later') table.markFaulty(index)",
     breaks: 'The scrubber marks no sound entry for lack of memory.',
-    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'that the scrubber examines' }],
+    killedBy: [
+      { file: `${tests}/faults/lack-of-memory.test.ts`, name: 'that the scrubber examines' },
+    ],
   },
   {
     id: 'storage-reports-failed-rewrite-hides-damage',
@@ -241,7 +245,7 @@ export const mutants: readonly Mutant[] = [
     find: 'epochs.put(index, epochs.at(index + 1))',
     replace: 'epochs.put(index, epochs.at(index))',
     breaks: 'A lost entry has no earlier epoch than its own.',
-    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'of the next entry' }],
+    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'of the next entry' }],
   },
   {
     id: 'storage-reports-lost-copy-before-snapshot-epoch',
@@ -250,7 +254,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       'if ((index + 1 === table.first || table.isFaulty(index)) && epochs.at(index) > epoch)',
     breaks: 'A lost entry at the index of a snapshot has its epoch.',
-    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'of the snapshot' }],
+    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'of the snapshot' }],
   },
   {
     id: 'storage-reports-segment-beyond-its-limit',
@@ -258,7 +262,7 @@ export const mutants: readonly Mutant[] = [
     find: 'keptBytes(segmentBytes), SEGMENT_BYTES_MAX)',
     replace: 'keptBytes(segmentBytes), 2 * SEGMENT_BYTES_MAX)',
     breaks: 'A start reads all that was written to a segment.',
-    killedBy: [{ file: `${tests}/segment-chain.test.ts`, name: 'restores no room' }],
+    killedBy: [{ file: `${tests}/log/segment-chain.test.ts`, name: 'restores no room' }],
   },
   {
     id: 'storage-reports-rewritten-snapshot-stays-damaged',
@@ -266,7 +270,9 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#home.snapshotRewritten(image)',
     replace: 'void image',
     breaks: 'A snapshot whose file is sound again is not reported as damaged.',
-    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'only once it is damaged again' }],
+    killedBy: [
+      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'only once it is damaged again' },
+    ],
   },
   {
     id: 'storage-reports-rewritten-snapshot-not-scrubbed',
@@ -274,7 +280,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (image.snapshot !== undefined) yield',
     replace: 'if (image.snapshot !== undefined && !image.snapshotLost) yield',
     breaks: 'A snapshot that was lost and is rewritten is read again.',
-    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'only once it is damaged again' }],
+    killedBy: [
+      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'only once it is damaged again' },
+    ],
   },
   {
     id: 'storage-reports-unreadable-snapshot-as-fallback',
@@ -282,7 +290,9 @@ export const mutants: readonly Mutant[] = [
     find: 'damaged?.(cause.message)',
     replace: 'void damaged',
     breaks: 'A snapshot that a read has found damaged does not replace a sound fallback.',
-    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'does not become the fallback' }],
+    killedBy: [
+      { file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'does not become the fallback' },
+    ],
   },
   {
     id: 'storage-reports-rewritten-snapshot-judged-by-old-read',
@@ -290,7 +300,7 @@ export const mutants: readonly Mutant[] = [
     find: 'damage.meta === image.snapshot',
     replace: 'damage.meta.id === image.snapshot?.id',
     breaks: 'A rewritten snapshot is not set aside for a read of its old file.',
-    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'is a fallback again' }],
+    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'is a fallback again' }],
   },
   {
     id: 'storage-reports-replaced-entry-with-old-epoch',
@@ -299,7 +309,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'image.forgetBefore(0)',
     breaks:
       'A salvaged entry has the epoch of its copy, not that of the entry which it has replaced.',
-    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'the epoch of its copy' }],
+    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'the epoch of its copy' }],
   },
   {
     id: 'storage-reports-replaced-entry-before-copy',
@@ -307,7 +317,7 @@ export const mutants: readonly Mutant[] = [
     find: 'image.forgetBefore(loss.position)',
     replace: 'image.forgetBefore(0)',
     breaks: 'A salvage keeps no replaced entry whose copy is lost too.',
-    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'no replaced entry' }],
+    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'no replaced entry' }],
   },
   {
     id: 'storage-reports-base-of-a-replaced-entry',
@@ -315,7 +325,7 @@ export const mutants: readonly Mutant[] = [
     find: '(doubt.entries || table.isMissing(base))',
     replace: 'table.isMissing(base)',
     breaks: 'A salvaged log does not begin after the epoch of an entry that was replaced.',
-    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'up to a lost entry' }],
+    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'up to a lost entry' }],
   },
   {
     id: 'storage-reports-base-of-a-lost-copy',
@@ -323,7 +333,7 @@ export const mutants: readonly Mutant[] = [
     find: 'doubt.entries || table.isMissing(base)',
     replace: 'doubt.entries',
     breaks: 'A salvaged log does not begin after too early an epoch where the copy there is lost.',
-    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'up to a lost copy' }],
+    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'up to a lost copy' }],
   },
   {
     id: 'storage-reports-lost-copy-with-replaced-epoch',
@@ -331,7 +341,7 @@ export const mutants: readonly Mutant[] = [
     find: 'epochs.put(index, epochs.at(index + 1))',
     replace: 'epochs.put(index, Math.max(epochs.at(index), epochs.at(index + 1)))',
     breaks: 'A lost entry does not keep the later epoch of an entry that it has replaced.',
-    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'an earlier epoch than' }],
+    killedBy: [{ file: `${tests}/repair/salvage-epochs.test.ts`, name: 'an earlier epoch than' }],
   },
   {
     id: 'storage-reports-epochs-after-unrecorded-snapshot',
@@ -339,7 +349,9 @@ export const mutants: readonly Mutant[] = [
     find: 'owner, image)) restoreEpochs(image)',
     replace: 'owner, image)) continue',
     breaks: 'A lost entry has no earlier epoch than its own after a snapshot without a record.',
-    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'a snapshot without a record' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-epochs.test.ts`, name: 'a snapshot without a record' },
+    ],
   },
   {
     id: 'storage-reports-hard-state-of-the-caller',
@@ -347,7 +359,7 @@ export const mutants: readonly Mutant[] = [
     find: 'new Uint8Array(payload)',
     replace: 'payload.slice()',
     breaks: 'A hard state does not change with the buffer that it was written from.',
-    killedBy: [{ file: `${tests}/lifecycle.test.ts`, name: 'its own copy' }],
+    killedBy: [{ file: `${tests}/lifecycle/lifecycle.test.ts`, name: 'its own copy' }],
   },
   {
     id: 'storage-reports-files-of-a-failed-start',
@@ -355,7 +367,7 @@ export const mutants: readonly Mutant[] = [
     find: 'log !== undefined && this.#journal === undefined',
     replace: 'log !== undefined && this.#pipe === undefined',
     breaks: 'A start that fails before it has a journal leaves no thread and no file open.',
-    killedBy: [{ file: `${tests}/lifecycle.test.ts`, name: 'before there is a journal' }],
+    killedBy: [{ file: `${tests}/lifecycle/lifecycle.test.ts`, name: 'before there is a journal' }],
   },
   {
     id: 'storage-reports-vote-of-the-older-slot',
@@ -363,7 +375,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (isCurrent) doubt.hardState',
     replace: 'if (isNewer || isCurrent) doubt.hardState',
     breaks: 'A salvage is uncertain of a vote from before the end of a loss.',
-    killedBy: [{ file: `${tests}/salvage-votes.test.ts`, name: 'uncertain of an earlier vote' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-votes.test.ts`, name: 'uncertain of an earlier vote' },
+    ],
   },
   {
     id: 'storage-reports-log-after-an-estimated-epoch',
@@ -371,7 +385,9 @@ export const mutants: readonly Mutant[] = [
     find: 'table.isFaulty(first - 1) || ',
     replace: '',
     breaks: 'A salvaged log does not begin after an entry whose epoch is an estimate.',
-    killedBy: [{ file: `${tests}/salvage-epochs.test.ts`, name: 'after a lost copy before it' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-epochs.test.ts`, name: 'after a lost copy before it' },
+    ],
   },
   {
     id: 'storage-reports-meta-of-another-store',
@@ -379,7 +395,7 @@ export const mutants: readonly Mutant[] = [
     find: 'Buffer.compare(slot.store, store) === 0',
     replace: 'slot.store.length === store.length',
     breaks: 'A repair takes no vote from the meta of another store.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'takes neither a vote' }],
+    killedBy: [{ file: `${tests}/repair/salvage-doubts.test.ts`, name: 'takes neither a vote' }],
   },
   {
     id: 'storage-reports-segment-of-another-store',
@@ -387,7 +403,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (other === undefined) return first.header',
     replace: 'if (other !== first) return first.header',
     breaks: 'A salvage takes no records from a segment of another store.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'a segment of another store' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'a segment of another store' },
+    ],
   },
   {
     id: 'storage-reports-doubt-of-an-earlier-salvage',
@@ -395,7 +413,7 @@ export const mutants: readonly Mutant[] = [
     find: '    scan.keepDoubts(uncertainGroups(fs, directory))\n',
     replace: '',
     breaks: 'A repeated salvage is uncertain of the groups that the first one was.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'in each repetition' }],
+    killedBy: [{ file: `${tests}/repair/salvage-doubts.test.ts`, name: 'in each repetition' }],
   },
   {
     id: 'storage-reports-end-without-meta',
@@ -403,7 +421,9 @@ export const mutants: readonly Mutant[] = [
     find: 'isOpenEnded || ',
     replace: '',
     breaks: 'Without meta, a salvage is uncertain of the end of a log that was not closed.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'only after a clean close' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'only after a clean close' },
+    ],
   },
   {
     id: 'storage-reports-meta-for-the-old-log',
@@ -411,16 +431,20 @@ export const mutants: readonly Mutant[] = [
     find: '{ store, durable: claimed })',
     replace: '{ store, durable: 0 })',
     breaks: 'An interrupted salvage does not let a log open that has lost its end.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'gives the old log no meta' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'gives the old log no meta' },
+    ],
   },
   {
     id: 'storage-reports-listed-doubts-not-written-again',
-    file: `${src}/repair/repair-mark.ts`,
+    file: `${src}/format/repair-mark.ts`,
     find: 'writeAll(file, new Uint8Array(view.buffer), 0)',
     replace:
       'writeAll(file, new Uint8Array(view.buffer, listed.length * NUMBER_BYTES), listed.length * NUMBER_BYTES)',
     breaks: 'The list of uncertain groups is durable after a salvage that followed a failed sync.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'after a full disk has failed' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'after a full disk has failed' },
+    ],
   },
   {
     id: 'storage-reports-loss-in-a-whole-log',
@@ -428,7 +452,9 @@ export const mutants: readonly Mutant[] = [
     find: 'scan.lost.length > 0 ? durable : 0',
     replace: 'durable',
     breaks: 'A repeated salvage reports no loss in a whole log.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'finds no loss in a whole log' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'finds no loss in a whole log' },
+    ],
   },
   {
     id: 'storage-reports-second-finish-deleted',
@@ -436,7 +462,7 @@ export const mutants: readonly Mutant[] = [
     find: 'each !== own && ',
     replace: 'each !== own && each.id !== id && ',
     breaks: 'The file of a snapshot that was finished twice stays for its second batch.',
-    killedBy: [{ file: `${tests}/snapshot-files.test.ts`, name: 'finished twice' }],
+    killedBy: [{ file: `${tests}/snapshots/snapshot-files.test.ts`, name: 'finished twice' }],
   },
   {
     id: 'storage-reports-second-finish-hides-damage',
@@ -444,7 +470,7 @@ export const mutants: readonly Mutant[] = [
     find: 'each.id === id && !this.#recorded.has(each)',
     replace: 'each.id === id',
     breaks: 'Damage is reported in a snapshot that was finished twice and named once.',
-    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'finished twice' }],
+    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'finished twice' }],
   },
   {
     id: 'storage-reports-end-with-one-slot',
@@ -453,7 +479,9 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'With one slot of meta, a salvage is uncertain of the end of a log that was not closed.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'lost with the newer slot' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'lost with the newer slot' },
+    ],
   },
   {
     id: 'storage-reports-slot-damaged-at-the-renames',
@@ -461,7 +489,9 @@ export const mutants: readonly Mutant[] = [
     find: 'slotsOf(fs, directory).length < 2',
     replace: 'slotsOf(fs, directory).length < 1',
     breaks: 'A repeated salvage reports no loss in a closed log with one slot of meta.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'closed log with one slot' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'closed log with one slot' },
+    ],
   },
   {
     id: 'storage-reports-failed-allocation-is-damage',
@@ -469,7 +499,7 @@ export const mutants: readonly Mutant[] = [
     find: "systemCode(error) === '' || ",
     replace: '',
     breaks: 'A start or a salvage gives up no snapshot for which it cannot allocate a buffer.',
-    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'a failed allocation' }],
+    killedBy: [{ file: `${tests}/faults/lack-of-memory.test.ts`, name: 'a failed allocation' }],
   },
   {
     id: 'storage-reports-count-of-starts-skipped',
@@ -478,7 +508,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       '  const [newest, older] = readSlots(file)\n  return newest && { ...newest, starts: newest.starts + (older ? 0 : 1) }',
     breaks: 'Peers refuse an older copy of a disk, also one with an invalid slot of meta.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'an older copy' }],
+    killedBy: [{ file: `${tests}/repair/salvage-doubts.test.ts`, name: 'an older copy' }],
   },
   {
     id: 'storage-reports-one-slot-unreported',
@@ -486,7 +516,7 @@ export const mutants: readonly Mutant[] = [
     find: 'meta !== undefined && older === undefined',
     replace: 'meta !== undefined && older === slot',
     breaks: 'A check reports a slot of meta that is not valid.',
-    killedBy: [{ file: `${tests}/tools.test.ts`, name: 'finds one slot of meta' }],
+    killedBy: [{ file: `${tests}/repair/tools.test.ts`, name: 'finds one slot of meta' }],
   },
   {
     id: 'storage-reports-slot-ahead-of-its-votes',
@@ -495,7 +525,9 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.durable',
     breaks:
       'A salvage that replaces a damaged vote by an older one reports the group as uncertain.',
-    killedBy: [{ file: `${tests}/salvage-doubts.test.ts`, name: 'before the older slot was made' }],
+    killedBy: [
+      { file: `${tests}/repair/salvage-doubts.test.ts`, name: 'before the older slot was made' },
+    ],
   },
   {
     id: 'storage-reports-unknown-base-epoch',
@@ -503,7 +535,7 @@ export const mutants: readonly Mutant[] = [
     find: '    image.skipUnknownBase()\n',
     replace: '',
     breaks: 'A log has the right epoch before its first entry after damage to a replaced record.',
-    killedBy: [{ file: `${tests}/replay.test.ts`, name: 'begins after a known epoch' }],
+    killedBy: [{ file: `${tests}/recovery/replay.test.ts`, name: 'begins after a known epoch' }],
   },
   {
     id: 'storage-reports-scrubber-without-a-buffer',
@@ -511,7 +543,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!isFailedAllocation(error)) throw error',
     replace: 'if (isFailedAllocation(error)) throw error',
     breaks: 'A buffer that the scrubber cannot allocate ends neither the process nor the scrubber.',
-    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'only delays the scrubber' }],
+    killedBy: [
+      { file: `${tests}/faults/lack-of-memory.test.ts`, name: 'only delays the scrubber' },
+    ],
   },
   {
     id: 'storage-reports-move-without-a-buffer',
@@ -519,15 +553,15 @@ export const mutants: readonly Mutant[] = [
     find: 'isFailedAllocation(cause) ? notRead(cause) : cause',
     replace: 'isFailedAllocation(cause) ? cause : notRead(cause)',
     breaks: 'A collection that has no buffer to read an entry does not fail the storage.',
-    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'delays the move' }],
+    killedBy: [{ file: `${tests}/faults/lack-of-memory.test.ts`, name: 'delays the move' }],
   },
   {
     id: 'storage-reports-both-snapshots-set-aside',
-    file: `${src}/snapshots/lost-snapshots.ts`,
+    file: `${src}/log/lost-snapshots.ts`,
     find: '    this.#givenUp.add(meta)\n',
     replace: '',
     breaks: 'A disk that fails for a while does not cost a group both of its snapshots.',
-    killedBy: [{ file: `${tests}/scrub-snapshots.test.ts`, name: 'loss of its spare' }],
+    killedBy: [{ file: `${tests}/scrub/scrub-snapshots.test.ts`, name: 'loss of its spare' }],
   },
   {
     id: 'storage-reports-refused-read-as-damage',
@@ -535,7 +569,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isDamage(cause)',
     replace: 'isDamage(cause) || isRefused(cause)',
     breaks: 'No sound entry is recorded as lost because the system has refused a read.',
-    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'a lack of permission' }],
+    killedBy: [{ file: `${tests}/faults/lack-of-memory.test.ts`, name: 'a lack of permission' }],
   },
   {
     id: 'storage-reports-snapshot-read-without-a-buffer',
@@ -543,6 +577,6 @@ export const mutants: readonly Mutant[] = [
     find: "(systemCode(cause) === '' && !lacksMemory)",
     replace: "systemCode(cause) === ''",
     breaks: 'A read of a snapshot that has no buffer fails with a code.',
-    killedBy: [{ file: `${tests}/lack-of-memory.test.ts`, name: 'the read of a snapshot' }],
+    killedBy: [{ file: `${tests}/faults/lack-of-memory.test.ts`, name: 'the read of a snapshot' }],
   },
 ]

@@ -22,7 +22,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A host that refuses proposals for lack of space frees the segments that it needs no more.',
-    killedBy: test('space', 'without further writes'),
+    killedBy: test('space/space', 'without further writes'),
   },
   {
     id: 'storage-upkeep-endless-reclaim',
@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
     find: 'oldest < this.#until',
     replace: 'oldest > 0',
     breaks: 'A quiet host on a nearly full disk stops moving records.',
-    killedBy: test('space', 'for ever'),
+    killedBy: test('space/space', 'for ever'),
   },
   {
     id: 'storage-upkeep-endless-round',
@@ -38,7 +38,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#lastSegment === 0) this.#roundEnd =',
     replace: 'this.#roundEnd =',
     breaks: 'Snapshots are read again, also where the log grows faster than it is read.',
-    killedBy: test('scrub', 'reaches the snapshots'),
+    killedBy: test('scrub/scrub', 'reaches the snapshots'),
   },
   {
     id: 'storage-upkeep-faults-under-halt',
@@ -46,7 +46,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#home.checkFaults(image)',
     replace: '',
     breaks: 'A storage that halts on damage loads no group with faulty entries.',
-    killedBy: test('scrub', 'loaded again'),
+    killedBy: test('scrub/scrub', 'loaded again'),
   },
   {
     id: 'storage-upkeep-writes-as-arguments',
@@ -54,7 +54,7 @@ export const mutants: readonly Mutant[] = [
     find: 'for (const write of writes) this.#unanswered.push(write)',
     replace: 'this.#unanswered.push(...writes)',
     breaks: 'One sync answers any number of writes.',
-    killedBy: test('many-entries', 'as many writes'),
+    killedBy: test('log/many-entries', 'as many writes'),
   },
   {
     id: 'storage-upkeep-gap-of-any-length',
@@ -63,7 +63,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'const LOST_ENTRIES_MAX = Number.POSITIVE_INFINITY',
     breaks:
       'A salvage keeps the other groups where one has lost the record of a received snapshot.',
-    killedBy: test('salvage', 'far ahead'),
+    killedBy: test('repair/salvage', 'far ahead'),
   },
   {
     id: 'storage-upkeep-vote-during-a-sync',
@@ -72,7 +72,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'header.durable',
     breaks:
       'A salvage keeps a readable vote that was made during the sync of the one in the meta file.',
-    killedBy: test('salvage', 'made during its sync'),
+    killedBy: test('repair/salvage', 'made during its sync'),
   },
   {
     id: 'storage-upkeep-reclaim-gives-up',
@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
     find: "if (collected === 'done') this.#until = 0",
     replace: "if (collected !== 'more') this.#until = 0",
     breaks: 'Segments are freed once there is room for the records that must move first.',
-    killedBy: test('space', 'once there is room'),
+    killedBy: test('space/space', 'once there is room'),
   },
   {
     id: 'storage-upkeep-reclaim-without-room',
@@ -88,7 +88,7 @@ export const mutants: readonly Mutant[] = [
     find: 'freeBytes + log.segmentBytes',
     replace: 'Math.min(0, freeBytes)',
     breaks: 'A step that found no room is not repeated each second.',
-    killedBy: test('space', 'once there is room'),
+    killedBy: test('space/space', 'once there is room'),
   },
   {
     id: 'storage-upkeep-mended-and-kept',
@@ -96,7 +96,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#journal?.expectGarbage()',
     replace: '',
     breaks: 'The segments that a damaged entry has kept are freed once it is replaced.',
-    killedBy: test('space', 'in its way'),
+    killedBy: test('space/space', 'in its way'),
   },
   {
     id: 'storage-upkeep-no-descriptor-fails',
@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
     find: "['EMFILE', 'ENFILE']",
     replace: "['none']",
     breaks: 'A lack of file descriptors delays writes, and does not fail the storage.',
-    killedBy: test('faults', 'changes the segment later'),
+    killedBy: test('faults/faults', 'changes the segment later'),
   },
   {
     id: 'storage-upkeep-unrecorded-snapshot-unused',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (newest !== undefined) {',
     replace: 'if (newest !== undefined && newest.index < 0) {',
     breaks: 'A store that has lost the record of a received snapshot opens after a salvage.',
-    killedBy: test('salvage-snapshots', 'whose record is lost'),
+    killedBy: test('repair/salvage-snapshots', 'whose record is lost'),
   },
   {
     id: 'storage-upkeep-snapshot-of-another-history',
@@ -120,7 +120,7 @@ export const mutants: readonly Mutant[] = [
     find: 'epochs.at(index) === epoch',
     replace: 'epochs.at(index) >= epoch',
     breaks: 'A salvage puts no snapshot before entries that it has replaced.',
-    killedBy: test('salvage-snapshots', 'another history'),
+    killedBy: test('repair/salvage-snapshots', 'another history'),
   },
   {
     id: 'storage-upkeep-replaced-under-snapshot',
@@ -128,7 +128,7 @@ export const mutants: readonly Mutant[] = [
     find: 'agrees ? covered + 1 : 0',
     replace: 'agrees || covered > 0 ? covered + 1 : 0',
     breaks: 'A salvage keeps no replaced entry under a snapshot that was taken after the loss.',
-    killedBy: test('salvage-snapshots', 'under a later snapshot'),
+    killedBy: test('repair/salvage-snapshots', 'under a later snapshot'),
   },
   {
     id: 'storage-upkeep-replaced-base-epoch',
@@ -143,7 +143,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A salvaged log has the epoch of its snapshot at that index.',
-    killedBy: test('salvage-snapshots', 'under a later snapshot'),
+    killedBy: test('repair/salvage-snapshots', 'under a later snapshot'),
   },
   {
     id: 'storage-upkeep-replaced-before-copy',
@@ -158,7 +158,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A salvage keeps no entry of which a later copy has another epoch.',
-    killedBy: test('salvage-snapshots', 'was moved since'),
+    killedBy: test('repair/salvage-snapshots', 'was moved since'),
   },
   {
     id: 'storage-upkeep-group-without-snapshot-kept',
@@ -166,7 +166,7 @@ export const mutants: readonly Mutant[] = [
     find: '    groups.byNumber.delete(number)\n',
     replace: '',
     breaks: 'A salvaged store opens where a group has no snapshot left.',
-    killedBy: test('salvage-snapshots', 'drops a group'),
+    killedBy: test('repair/salvage-snapshots', 'drops a group'),
   },
   {
     id: 'storage-upkeep-gap-after-snapshot',
@@ -174,7 +174,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (covered + 1 < image.first) return false',
     replace: '',
     breaks: 'A salvaged log begins no later than after its snapshot.',
-    killedBy: test('salvage-snapshots', 'leaves no gap'),
+    killedBy: test('repair/salvage-snapshots', 'leaves no gap'),
   },
   {
     id: 'storage-upkeep-log-ends-before-snapshot',
@@ -182,7 +182,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (covered > image.last) image.compact(covered, covered + 1)',
     replace: '',
     breaks: 'A salvaged log reaches its snapshot.',
-    killedBy: test('salvage-snapshots', 'holds the lost end'),
+    killedBy: test('repair/salvage-snapshots', 'holds the lost end'),
   },
   {
     id: 'storage-upkeep-damaged-snapshot-dropped',
@@ -190,7 +190,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (damaged === undefined) return false',
     replace: 'if (damaged === undefined || files.length > 0) return false',
     breaks: 'A salvage drops no group whose only snapshot is there and damaged.',
-    killedBy: test('salvage-snapshots', 'changes nothing'),
+    killedBy: test('repair/salvage-snapshots', 'changes nothing'),
   },
   {
     id: 'storage-upkeep-dry-run-without-snapshots',
@@ -198,7 +198,7 @@ export const mutants: readonly Mutant[] = [
     find: '    findSnapshots(fs, directory, segments, scan)',
     replace: '    if (!options.dryRun) findSnapshots(fs, directory, segments, scan)',
     breaks: 'A dry run reports what the salvage does.',
-    killedBy: test('salvage-snapshots', 'whose record is lost'),
+    killedBy: test('repair/salvage-snapshots', 'whose record is lost'),
   },
   {
     id: 'storage-upkeep-guessed-start-overlaps',
@@ -206,7 +206,7 @@ export const mutants: readonly Mutant[] = [
     find: 'leastEndOf(before))',
     replace: 'positionAt(before.header, before.file.size()))',
     breaks: 'A salvage keeps the sound entries of a segment whose start is a guess.',
-    killedBy: test('salvage', 'must guess'),
+    killedBy: test('repair/salvage', 'must guess'),
   },
   {
     id: 'storage-upkeep-raised-snapshot-epoch',
@@ -215,7 +215,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A salvaged log has the epoch of a snapshot that was taken of entries which it gives up.',
-    killedBy: test('salvage-snapshots', 'keeps the epoch of a snapshot'),
+    killedBy: test('repair/salvage-snapshots', 'keeps the epoch of a snapshot'),
   },
   {
     id: 'storage-upkeep-unopened-snapshot-damaged',
@@ -223,7 +223,7 @@ export const mutants: readonly Mutant[] = [
     find: 'lacksResources(error)) return false',
     replace: 'lacksResources(error)) return true',
     breaks: 'A sound snapshot that cannot be opened for now is not set aside.',
-    killedBy: test('salvage-snapshots', 'gives up no snapshot'),
+    killedBy: test('repair/salvage-snapshots', 'gives up no snapshot'),
   },
   {
     id: 'storage-upkeep-part-fills-the-disk',
@@ -231,7 +231,7 @@ export const mutants: readonly Mutant[] = [
     find: 'removeParts(fs, directory, lowWaterBytes + segmentBytes)',
     replace: 'removeParts(fs, directory, 0)',
     breaks: 'The part of a snapshot does not keep a disk full after a restart.',
-    killedBy: test('snapshot-files', 'its room back'),
+    killedBy: test('snapshots/snapshot-files', 'its room back'),
   },
   {
     id: 'storage-upkeep-part-checked-at-once',
@@ -239,7 +239,7 @@ export const mutants: readonly Mutant[] = [
     find: 'chunks % CHUNKS_PER_TURN === 0',
     replace: 'chunks < CHUNKS_PER_TURN - 4',
     breaks: 'The check of a large part of a snapshot does not stop the other groups.',
-    killedBy: test('snapshot-files', 'lets other work run'),
+    killedBy: test('snapshots/snapshot-files', 'lets other work run'),
   },
   {
     id: 'storage-upkeep-pause-without-turn',
@@ -247,7 +247,7 @@ export const mutants: readonly Mutant[] = [
     find: 'ops.length === 0 ? setImmediate() : ',
     replace: '',
     breaks: 'Timers run while a large part of a snapshot is checked.',
-    killedBy: test('system', 'ends an empty job'),
+    killedBy: test('log/system', 'ends an empty job'),
   },
   {
     id: 'storage-upkeep-abandoned-part-stays',
@@ -255,7 +255,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#removeAbandoned(freeBytes, context.clock.now())',
     replace: '',
     breaks: 'The part of a snapshot that is not continued gives way when the disk fills.',
-    killedBy: test('snapshot-files', 'goes once the disk'),
+    killedBy: test('snapshots/snapshot-files', 'goes once the disk'),
   },
   {
     id: 'storage-upkeep-continued-part-goes',
@@ -263,7 +263,7 @@ export const mutants: readonly Mutant[] = [
     find: "id !== '' && !fetching.has(group)",
     replace: "id !== ''",
     breaks: 'A transfer that waits for room keeps its part.',
-    killedBy: test('snapshot-files', 'only while it is continued'),
+    killedBy: test('snapshots/snapshot-files', 'only while it is continued'),
   },
   {
     id: 'storage-upkeep-moves-fill-the-last-segment',
@@ -271,7 +271,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const isLast = await log.isLast()',
     replace: 'const isLast = (await log.isLast()) && round < 0',
     breaks: 'A full disk keeps room for votes and for a compaction.',
-    killedBy: test('space', 'keeps the room'),
+    killedBy: test('space/space', 'keeps the room'),
   },
   {
     id: 'storage-upkeep-snapshot-needs-descriptor',
@@ -279,7 +279,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (lacksResources(error)) return true',
     replace: 'if (lacksResources(error)) throw error',
     breaks: 'A batch that names a snapshot is written without a free file descriptor.',
-    killedBy: test('faults', 'has finished'),
+    killedBy: test('faults/faults', 'has finished'),
   },
   {
     id: 'storage-upkeep-newer-snapshot-is-damage',
@@ -287,7 +287,7 @@ export const mutants: readonly Mutant[] = [
     find: "return !isQuorateError(error, 'STORAGE_VERSION_MISMATCH')",
     replace: 'return true',
     breaks: 'A snapshot of a newer format is not given up as damaged.',
-    killedBy: test('salvage-snapshots', 'newer format'),
+    killedBy: test('repair/salvage-snapshots', 'newer format'),
   },
   {
     id: 'storage-upkeep-tool-blames-the-disk',
@@ -295,7 +295,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (lacksResources(cause))',
     replace: 'if (lacksResources(cause) && isRefused(cause))',
     breaks: 'A tool does not blame the disk for a lack of file descriptors.',
-    killedBy: test('tools', 'names the remedy'),
+    killedBy: test('repair/tools', 'names the remedy'),
   },
   {
     id: 'storage-upkeep-lost-entries-uncovered',
@@ -303,7 +303,7 @@ export const mutants: readonly Mutant[] = [
     find: 'coverLostEntries(fs, directory, owner, image)',
     replace: 'if (number < 0) coverLostEntries(fs, directory, owner, image)',
     breaks: 'A salvage keeps a sound snapshot of entries that are lost.',
-    killedBy: test('salvage-snapshots', 'unrecorded snapshot of'),
+    killedBy: test('repair/salvage-snapshots', 'unrecorded snapshot of'),
   },
   {
     id: 'storage-upkeep-quota-without-code',
@@ -311,7 +311,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (QUOTA_ERRNOS.includes(errno))',
     replace: "if (QUOTA_ERRNOS.includes(errno) && code === '')",
     breaks: 'A full quota does not end the storage.',
-    killedBy: test('running', 'the number of its error'),
+    killedBy: test('log/running', 'the number of its error'),
   },
   {
     id: 'storage-upkeep-moves-fill-the-quota',
@@ -319,7 +319,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return (await this.#building) instanceof QuorateError',
     replace: 'return false',
     breaks: 'A full quota keeps room for a compaction.',
-    killedBy: test('space', 'on a full quota'),
+    killedBy: test('space/space', 'on a full quota'),
   },
   {
     id: 'storage-upkeep-ready-segment-unused',
@@ -327,7 +327,7 @@ export const mutants: readonly Mutant[] = [
     find: '!(ready instanceof QuorateError)) return false',
     replace: '!(ready instanceof QuorateError)) return true',
     breaks: 'A refused large write does not end the collection.',
-    killedBy: test('space', 'the segment that is ready'),
+    killedBy: test('space/space', 'the segment that is ready'),
   },
   {
     id: 'storage-upkeep-part-fills-the-quota',
@@ -335,7 +335,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.spaceLow ? Number.POSITIVE_INFINITY : ',
     replace: '',
     breaks: 'An abandoned part of a snapshot gives way in a full quota.',
-    killedBy: test('snapshot-files', 'to the log in a full quota'),
+    killedBy: test('snapshots/snapshot-files', 'to the log in a full quota'),
   },
   {
     id: 'storage-upkeep-part-prevents-start',
@@ -343,7 +343,7 @@ export const mutants: readonly Mutant[] = [
     find: '= recoverWithRoom(recovery)',
     replace: '= sparingly(fs, directory, () => recoverLog(recovery))',
     breaks: 'A host starts in a quota that the part of a snapshot has filled.',
-    killedBy: test('snapshot-files', 'to a start in a full quota'),
+    killedBy: test('snapshots/snapshot-files', 'to a start in a full quota'),
   },
   {
     id: 'storage-upkeep-unreadable-snapshot-ends-salvage',
@@ -351,7 +351,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!isDamage(error)) throw error',
     replace: "if (!isDamage(error) || String(error).includes('EBADMSG')) throw error",
     breaks: 'A salvage succeeds with an older snapshot that cannot be read.',
-    killedBy: test('salvage-snapshots', 'does without an older'),
+    killedBy: test('repair/salvage-snapshots', 'does without an older'),
   },
   {
     id: 'storage-upkeep-discards-previous',
@@ -359,7 +359,7 @@ export const mutants: readonly Mutant[] = [
     find: 'else if (image.previous?.id === id)',
     replace: 'else if (image.previous !== undefined && image.snapshot === undefined)',
     breaks: 'A snapshot that a batch has named is not discarded.',
-    killedBy: test('snapshot-files', 'discards only'),
+    killedBy: test('snapshots/snapshot-files', 'discards only'),
   },
   {
     id: 'storage-upkeep-large-frame-fills-segment',
@@ -367,7 +367,7 @@ export const mutants: readonly Mutant[] = [
     find: 'frame + keptBytes(this.#context.segmentBytes)',
     replace: 'frame',
     breaks: 'A compaction fits behind a large write on a full disk.',
-    killedBy: test('space', 'compaction behind'),
+    killedBy: test('space/space', 'compaction behind'),
   },
   {
     id: 'storage-upkeep-room-behind-large-frame-used',
@@ -375,7 +375,7 @@ export const mutants: readonly Mutant[] = [
     find: '= !this.#spares.isReady',
     replace: '= !this.#spares.isReady && this.#chain.size <= segmentBytes',
     breaks: 'The write after a large one leaves the room for a compaction.',
-    killedBy: test('space', 'compaction behind'),
+    killedBy: test('space/space', 'compaction behind'),
   },
   {
     id: 'storage-upkeep-start-leaves-no-room',
@@ -383,7 +383,7 @@ export const mutants: readonly Mutant[] = [
     find: 'least + 2 * keptBytes(segmentBytes)',
     replace: 'least',
     breaks: 'A start does not use up the disk for a segment that has no room for a compaction.',
-    killedBy: test('space', 'begins no segment after a crash'),
+    killedBy: test('space/space', 'begins no segment after a crash'),
   },
   {
     id: 'storage-upkeep-start-needs-a-segment',
@@ -391,7 +391,7 @@ export const mutants: readonly Mutant[] = [
     find: 'inPlace: true',
     replace: 'inPlace: false',
     breaks: 'A host that crashed on a full disk starts without a reserve.',
-    killedBy: test('unclean-starts', 'can vote and compact'),
+    killedBy: test('space/unclean-starts', 'can vote and compact'),
   },
   {
     id: 'storage-upkeep-start-in-place-unwritten',
@@ -399,7 +399,7 @@ export const mutants: readonly Mutant[] = [
     find: 'subarray(verdict.proven, verdict.cut)',
     replace: 'subarray(0, 0)',
     breaks: 'A start on a full disk makes durable what it has read.',
-    killedBy: test('unclean-starts', 'a failed sync has left'),
+    killedBy: test('space/unclean-starts', 'a failed sync has left'),
   },
   {
     id: 'storage-upkeep-start-in-place-leftovers',
@@ -407,7 +407,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#hasLeftovers) this.#chain.clearRest()',
     replace: '',
     breaks: 'A start on a full disk removes an unfinished write.',
-    killedBy: test('unclean-starts', 'brings back nothing'),
+    killedBy: test('space/unclean-starts', 'brings back nothing'),
   },
   {
     id: 'storage-upkeep-start-in-place-interrupted',
@@ -415,7 +415,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#chain.restoreRoom()',
     replace: '',
     breaks: 'A start on a full disk that is interrupted leaves room for a compaction.',
-    killedBy: test('unclean-starts', 'a start that ended while'),
+    killedBy: test('space/unclean-starts', 'a start that ended while'),
   },
   {
     id: 'storage-upkeep-room-partly-restored',
@@ -423,7 +423,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#size >= enough) return',
     replace: 'if (this.#size >= Math.min(least, enough)) return',
     breaks: 'A start completes the room for a compaction that an earlier one has restored in part.',
-    killedBy: test('unclean-starts', 'only a part of its room'),
+    killedBy: test('space/unclean-starts', 'only a part of its room'),
   },
   {
     id: 'storage-upkeep-unfinished-spare-counted',
@@ -431,7 +431,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return this.#isReady',
     replace: 'return !this.#isMissing',
     breaks: 'The room for a compaction is kept until the next segment is complete.',
-    killedBy: test('space', 'still being made'),
+    killedBy: test('space/space', 'still being made'),
   },
   {
     id: 'storage-upkeep-reserve-not-kept',
@@ -439,7 +439,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const isKept = this.#spares.mayBeMissing && this.#context.expectsCompaction()',
     replace: 'const isKept = false',
     breaks: 'Entries leave the last segment to the compaction of a snapshot in progress.',
-    killedBy: test('reserve', 'is freed behind'),
+    killedBy: test('space/reserve', 'is freed behind'),
   },
   {
     id: 'storage-upkeep-reserve-refuses-compaction',
@@ -447,7 +447,7 @@ export const mutants: readonly Mutant[] = [
     find: 'writes.findLastIndex(compacts) + 1',
     replace: '0',
     breaks: 'The entries before a compaction may use the last segment.',
-    killedBy: test('reserve', 'takes the entries before the compaction'),
+    killedBy: test('space/reserve', 'takes the entries before the compaction'),
   },
   {
     id: 'storage-upkeep-reserve-kept-for-good',
@@ -455,7 +455,7 @@ export const mutants: readonly Mutant[] = [
     find: 'clock.now() + COMPACTION_WAIT_MS',
     replace: 'Number.POSITIVE_INFINITY',
     breaks: 'A snapshot that is never recorded does not keep the last segment.',
-    killedBy: test('reserve', 'has all its room'),
+    killedBy: test('space/reserve', 'has all its room'),
   },
   {
     id: 'storage-upkeep-reserve-burst',
@@ -463,7 +463,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#isDoubtful = !this.#mayFit()',
     replace: '',
     breaks: 'A burst does not use the last segment while the next is attempted.',
-    killedBy: test('reserve', 'entries that wait while it is begun'),
+    killedBy: test('space/reserve', 'entries that wait while it is begun'),
   },
   {
     id: 'storage-upkeep-reserve-not-urgent',
@@ -471,7 +471,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isUrgent: true',
     replace: 'isUrgent: false',
     breaks: 'A full disk collects a log of which less than half is dead.',
-    killedBy: test('reserve', 'less than half of the log'),
+    killedBy: test('space/reserve', 'less than half of the log'),
   },
   {
     id: 'storage-upkeep-reserve-without-memory',
@@ -479,7 +479,7 @@ export const mutants: readonly Mutant[] = [
     find: "=== 'later') break",
     replace: "=== 'later') continue",
     breaks: 'A collection that lacks memory is not repeated without a pause.',
-    killedBy: test('reserve', 'a lack of memory'),
+    killedBy: test('space/reserve', 'a lack of memory'),
   },
   {
     id: 'storage-upkeep-reserve-quota-for-good',
@@ -487,7 +487,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const QUOTA_RETRY_MS = 30_000',
     replace: 'const QUOTA_RETRY_MS = Number.POSITIVE_INFINITY',
     breaks: 'A quota that is raised during a snapshot ends the refusal of entries.',
-    killedBy: test('reserve', 'a quota was last found full'),
+    killedBy: test('space/reserve', 'a quota was last found full'),
   },
   {
     id: 'storage-upkeep-reserve-untried',
@@ -495,7 +495,7 @@ export const mutants: readonly Mutant[] = [
     find: ' || this.#spares.isUntried',
     replace: '',
     breaks: 'An attempt without a descriptor is repeated before entries use the last segment.',
-    killedBy: test('reserve', 'no descriptor to try a next segment'),
+    killedBy: test('space/reserve', 'no descriptor to try a next segment'),
   },
   {
     id: 'storage-upkeep-reserve-forgotten',
@@ -503,7 +503,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#isMissing ||= isFull',
     replace: 'this.#isMissing = isFull',
     breaks: 'A lack of descriptors does not give the last segment to entries.',
-    killedBy: test('reserve', 'cannot be tried again'),
+    killedBy: test('space/reserve', 'cannot be tried again'),
   },
   {
     id: 'storage-upkeep-whole-move-keeps-room',
@@ -511,7 +511,7 @@ export const mutants: readonly Mutant[] = [
     find: 'isLast && log.isUrgent === true ? 0 : waiting',
     replace: 'waiting',
     breaks: 'A segment that is all alive does not keep the dead ones behind it on a full disk.',
-    killedBy: test('reserve', 'behind whole segments'),
+    killedBy: test('space/reserve', 'behind whole segments'),
   },
   {
     id: 'storage-upkeep-close-before-answer',
@@ -519,7 +519,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (answered !== undefined) await answered',
     replace: 'void answered',
     breaks: 'The close of a log resolves after its last write.',
-    killedBy: test('closed-log', 'closes after a vote'),
+    killedBy: test('lifecycle/closed-log', 'closes after a vote'),
   },
   {
     id: 'storage-upkeep-close-during-finish',
@@ -527,7 +527,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#snapshotCalls.add(call)',
     replace: '',
     breaks: 'A snapshot of a closed log does not rename the file of the next log.',
-    killedBy: test('closed-log', 'finished again'),
+    killedBy: test('lifecycle/closed-log', 'finished again'),
   },
   {
     id: 'storage-upkeep-large-batch-refused-early',
@@ -535,6 +535,6 @@ export const mutants: readonly Mutant[] = [
     find: '    this.#apart = write\n',
     replace: '',
     breaks: 'A batch larger than the ring that was refused does not return after a crash.',
-    killedBy: test('closed-log', 'only once it cannot return'),
+    killedBy: test('lifecycle/closed-log', 'only once it cannot return'),
   },
 ]

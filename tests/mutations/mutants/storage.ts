@@ -4,15 +4,15 @@ import type { Mutant } from '../src/mutant.ts'
 
 const src = 'packages/storage-fs/src'
 const tests = 'packages/storage-fs/test'
-const conformance = `${tests}/conformance.test.ts`
-const collection = `${tests}/collection.test.ts`
-const damage = `${tests}/damage.test.ts`
-const faults = `${tests}/faults.test.ts`
-const golden = `${tests}/golden.test.ts`
-const salvage = `${tests}/salvage.test.ts`
-const space = `${tests}/space.test.ts`
+const conformance = `${tests}/log/conformance.test.ts`
+const collection = `${tests}/space/collection.test.ts`
+const damage = `${tests}/recovery/damage.test.ts`
+const faults = `${tests}/faults/faults.test.ts`
+const golden = `${tests}/format/golden.test.ts`
+const salvage = `${tests}/repair/salvage.test.ts`
+const space = `${tests}/space/space.test.ts`
 /** A part of the enumeration is enough for these. */
-const crash = { file: `${tests}/crash.test.ts`, env: { QUORATE_CRASH_STATES: '20000' } }
+const crash = { file: `${tests}/faults/crash.test.ts`, env: { QUORATE_CRASH_STATES: '20000' } }
 
 export const mutants: readonly Mutant[] = [
   {
@@ -33,7 +33,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-low-space-untold',
-    file: `${src}/storage-meters.ts`,
+    file: `${src}/metrics/storage-meters.ts`,
     find: 'return this.#low || !this.#room',
     replace: 'return !this.#room',
     breaks: 'A host whose disk is nearly full knows it before it is full, and lets others lead.',
@@ -218,7 +218,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'storage-segments-in-order-of-text',
-    file: `${src}/format/segment-files.ts`,
+    file: `${src}/allocation/segment-files.ts`,
     find: '    .sort((a, b) => a - b)\n',
     replace: '    .sort()\n',
     breaks: 'Segments are read in the order of their numbers.',
@@ -261,7 +261,7 @@ export const mutants: readonly Mutant[] = [
       },
     ],
     breaks: 'A segment of which nothing is needed any more goes.',
-    killedBy: [{ file: `${tests}/fs-storage.test.ts`, name: 'gives segments back' }],
+    killedBy: [{ file: `${tests}/lifecycle/fs-storage.test.ts`, name: 'gives segments back' }],
   },
   {
     id: 'storage-drop-not-replayed',
@@ -301,7 +301,7 @@ export const mutants: readonly Mutant[] = [
     find: '      if (this.#unlock === undefined) {',
     replace: "      if (this.#unlock === undefined && this.directory === '') {",
     breaks: 'One process at a time uses a directory.',
-    killedBy: [`${tests}/fs-storage.test.ts`],
+    killedBy: [`${tests}/lifecycle/fs-storage.test.ts`],
   },
   {
     id: 'storage-snapshot-footer-unchecked',
@@ -381,7 +381,7 @@ export const mutants: readonly Mutant[] = [
     find: '      if (!records.every((record) => payloadIsSound(bytes, record))) break\n',
     replace: '',
     breaks: 'The scrubber notices a damaged payload.',
-    killedBy: [`${tests}/scrub.test.ts`],
+    killedBy: [`${tests}/scrub/scrub.test.ts`],
   },
   {
     id: 'storage-scrub-skips-snapshots',
@@ -389,7 +389,7 @@ export const mutants: readonly Mutant[] = [
     find: '    const { value: next } = this.#snapshots.next()\n',
     replace: '    const next = undefined as KeptSnapshot | undefined\n',
     breaks: 'Snapshots are read again in the background.',
-    killedBy: [`${tests}/scrub-snapshots.test.ts`],
+    killedBy: [`${tests}/scrub/scrub-snapshots.test.ts`],
   },
   {
     id: 'storage-scrub-trusts-snapshots',
@@ -397,7 +397,7 @@ export const mutants: readonly Mutant[] = [
     find: 'return length === chunk.length && isSound(header, chunk, owner, at) ? chunk : undefined',
     replace: 'return length === chunk.length ? chunk : undefined',
     breaks: 'A snapshot that rots while it is in use is noticed.',
-    killedBy: [`${tests}/scrub-snapshots.test.ts`],
+    killedBy: [`${tests}/scrub/scrub-snapshots.test.ts`],
   },
   {
     id: 'storage-damaged-snapshot-as-spare',
@@ -405,7 +405,7 @@ export const mutants: readonly Mutant[] = [
     find: 'snapshotLost || next.id === snapshot?.id',
     replace: '(snapshotLost && false) || next.id === snapshot?.id',
     breaks: 'A snapshot that is known to be damaged never becomes the one in reserve.',
-    killedBy: [`${tests}/scrub-snapshots.test.ts`],
+    killedBy: [`${tests}/scrub/scrub-snapshots.test.ts`],
   },
   {
     id: 'storage-lost-snapshot-forgotten',
@@ -413,15 +413,15 @@ export const mutants: readonly Mutant[] = [
     find: 'snapshotLost: (has & SNAPSHOT_LOST) !== 0,',
     replace: 'snapshotLost: false,',
     breaks: 'Collection keeps what is known of a damaged snapshot.',
-    killedBy: [`${tests}/scrub-snapshots.test.ts`],
+    killedBy: [`${tests}/scrub/scrub-snapshots.test.ts`],
   },
   {
     id: 'storage-last-snapshot-set-aside',
-    file: `${src}/snapshots/lost-snapshots.ts`,
+    file: `${src}/log/lost-snapshots.ts`,
     find: '    if (used !== undefined) this.#giveUp(image, meta)\n',
     replace: '    this.#giveUp(image, meta)\n',
     breaks: 'A damaged snapshot that nothing stands in for stays where a person finds it.',
-    killedBy: [`${tests}/scrub-snapshots.test.ts`],
+    killedBy: [`${tests}/scrub/scrub-snapshots.test.ts`],
   },
   {
     id: 'storage-names-taken-for-durable',
@@ -429,7 +429,7 @@ export const mutants: readonly Mutant[] = [
     find: '  fs.syncDir(directory)\n  fs.syncDir(`${directory}/${LOG_DIRECTORY}`)\n',
     replace: '',
     breaks: 'A start makes the names durable that a process left which was killed.',
-    killedBy: [`${tests}/kill-and-cut.test.ts`],
+    killedBy: [`${tests}/faults/kill-and-cut.test.ts`],
   },
   {
     id: 'storage-home-taken-for-durable',
@@ -437,7 +437,7 @@ export const mutants: readonly Mutant[] = [
     find: '  if (parent !== path) syncWhereAllowed(fs, parent)\n',
     replace: '  if (!isThere(fs, path)) syncWhereAllowed(fs, parent)\n',
     breaks: 'A start makes the directory durable that a process left which was killed.',
-    killedBy: [`${tests}/kill-and-cut.test.ts`],
+    killedBy: [`${tests}/faults/kill-and-cut.test.ts`],
   },
   {
     id: 'storage-slot-taken-for-durable',
@@ -445,24 +445,26 @@ export const mutants: readonly Mutant[] = [
     find: '    settleSlot(metaFile, meta)\n',
     replace: '',
     breaks: 'The slot before is not written over before the newest is on the disk.',
-    killedBy: [{ file: `${tests}/kill-and-cut.test.ts`, name: 'the last durable slot' }],
+    killedBy: [{ file: `${tests}/faults/kill-and-cut.test.ts`, name: 'the last durable slot' }],
   },
   {
     id: 'storage-open-follows-links',
-    file: `${src}/files/node-fs.ts`,
+    file: `${src}/node-fs.ts`,
     find: 'const fd = openSync(path, flags | OWN_FILE, 0o600)',
     replace: 'const fd = openSync(path, flags | (O_NONBLOCK ?? 0), 0o600)',
     breaks: 'A link in the place of a file of the store is refused.',
-    killedBy: [{ file: `${tests}/fs-storage.test.ts`, name: 'is refused, and not waited for' }],
+    killedBy: [
+      { file: `${tests}/lifecycle/fs-storage.test.ts`, name: 'is refused, and not waited for' },
+    ],
   },
   {
     id: 'storage-close-error-lost',
-    file: `${src}/format/segment-files.ts`,
+    file: `${src}/allocation/segment-files.ts`,
     find: '    } catch (error) {\n      failures.push(error)\n    }\n',
     replace: '    } finally {\n    }\n',
     breaks:
       'A file that cannot be closed is told as a failure of the storage, and the others are closed.',
-    killedBy: [{ file: `${tests}/faults.test.ts`, name: 'close' }],
+    killedBy: [{ file: `${tests}/faults/faults.test.ts`, name: 'close' }],
   },
   {
     id: 'storage-ballast-kept',
