@@ -14,7 +14,7 @@ const folder = join(root, 'tests', 'mutations', 'mutants')
  * @typedef {import('./mutant.ts').Edit} Edit
  * @typedef {import('./mutant.ts').Killer} Killer
  * @typedef {import('./mutant.ts').NotApplicable} NotApplicable
- * @typedef {{ name: string, mutants: readonly Mutant[], notApplicable: readonly NotApplicable[] }} List
+ * @typedef {{ name: string, folder: string, mutants: readonly Mutant[], notApplicable: readonly NotApplicable[] }} List
  */
 
 function findRoot() {
@@ -32,11 +32,11 @@ function findRoot() {
 }
 
 /**
- * Every list, by the name of its file.
+ * Every list, with the names of its file and folder.
  * @returns {Promise<List[]>}
  */
 export async function readLists() {
-  const files = readdirSync(folder)
+  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts'))
     .toSorted()
   const { outputFiles } = await build({
@@ -54,6 +54,7 @@ export async function readLists() {
       const module = await import(`data:text/javascript;base64,${code}`)
       return {
         name: basename(path, '.js'),
+        folder: basename(dirname(path)),
         mutants: module.mutants ?? [],
         notApplicable: module.notApplicable ?? [],
       }

@@ -7,7 +7,7 @@ import { tryKiller } from './trial.mjs'
 
 const usage = `usage: npm run mutants -- [options]
   --only ID[,ID]      these mutants
-  --package NAME      the mutants of one list, such as raft
+  --package NAME      the mutants of one folder or list, such as raft or raft-log
   --sample N          so many, drawn at random
   --budget SECONDS    run them in random order until this time is used up
   --seed TEXT         decides what is drawn (default: 1)
@@ -96,7 +96,7 @@ async function main() {
   const chosen = all.filter(
     ({ list, mutant }) =>
       (only === undefined || only.includes(mutant.id)) &&
-      (values.package === undefined || list.name === values.package),
+      (values.package === undefined || [list.folder, list.name].includes(values.package)),
   )
   if (chosen.length === 0) throw new Error(`there are no mutants of ${values.package}`)
   const stale = reportStale(chosen)

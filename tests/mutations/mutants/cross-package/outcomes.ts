@@ -1,0 +1,64 @@
+// Wrong answers to membership changes and to reads with a bound, and faults that show only with options.
+import type { Mutant } from '../../src/mutant.ts'
+
+const simulated = (name: string) => ({
+  file: 'tests/integration/test/simulation/hosts/options.test.ts',
+  name,
+  env: { SIM_MINIMISE: '0' },
+})
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'outcomes-later-members',
+    file: 'packages/paxos/src/follower/become-follower.ts',
+    find: 'r.out.complete(change.id, change.target)',
+    replace: 'r.out.complete(change.id)',
+    breaks: 'A membership change resolves with its own members.',
+    killedBy: ['packages/paxos/test/membership/change-outcome.test.ts'],
+  },
+  {
+    id: 'outcomes-members-read-late',
+    file: 'packages/runtime/src/replica/replica.ts',
+    find: 'return this.#callsOf().changeMembership(target, options)',
+    replace: `await this.#callsOf().changeMembership(target, options)
+    return this.consensus().membership`,
+    breaks: 'A membership change does not resolve with one that began after it.',
+    killedBy: [
+      { file: 'packages/runtime/test/replica/driver.test.ts', name: 'a change of membership' },
+    ],
+  },
+  {
+    id: 'outcomes-complete-while-joint',
+    file: 'packages/raft/src/leader/membership.ts',
+    find: `      r.mark('raft/membership/leave-joint')`,
+    replace: `      if (change !== undefined) r.out.complete(change.id)`,
+    breaks: 'A membership change resolves only once it is final.',
+    killedBy: [simulated('raft keeps its promises in groups of commit slack\\.')],
+  },
+  {
+    id: 'outcomes-always-fresh',
+    file: 'packages/raft/src/leader/reads.ts',
+    find: 'r.now - r.fresh.at',
+    replace: '(r.now - r.fresh.at) / 10',
+    breaks: 'A read with `maxStalenessMs` returns no older state.',
+    killedBy: [simulated('raft keeps its promises in groups of majorities\\.')],
+  },
+  {
+    id: 'outcomes-slack-without-larger-elections',
+    file: 'packages/raft/src/state/quorums.ts',
+    find: 'Math.max(majority(voters), voters + 1 - commitQuorum(voters, options))',
+    replace: 'Math.min(majority(voters), voters + 1 - commitQuorum(voters, options))',
+    breaks: 'Every quorum that elects meets every quorum that commits.',
+    killedBy: [simulated('raft keeps its promises in groups of commit slack\\.')],
+  },
+  {
+    id: 'outcomes-details-throw',
+    file: 'packages/runtime/src/rpc/frame.ts',
+    find: "    // They hold a bigint or a cycle.\n    return '{}'",
+    replace: "    throw new TypeError('no JSON')",
+    breaks: 'The error of a handler reaches the caller, whatever its details are.',
+    killedBy: [
+      { file: 'packages/runtime/test/replica/promises.test.ts', name: 'details are no JSON' },
+    ],
+  },
+]

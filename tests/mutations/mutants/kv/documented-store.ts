@@ -1,0 +1,232 @@
+// Bugs that each break one documented promise of the store and the ring.
+// They were written from the documents and the sources, without reading the tests.
+
+import type { Mutant } from '../../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'documented-store-ring-lease-released-twice',
+    file: 'packages/ring/src/algorithms/load-tracker.ts',
+    find: 'held = false',
+    replace: 'held = this.load(id) > 1',
+    breaks:
+      'Releasing a load lease a second time takes away the load of another lease on that member.',
+    killedBy: [
+      {
+        file: 'packages/ring/test/bounded-loads.test.ts',
+        name: 'a load tracker keeps every member within its bound over 100000 random operations',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-ring-byte-tag-closes-early',
+    file: 'packages/ring/src/key.ts',
+    find: 'key.indexOf(CLOSE, open + 1)',
+    replace: 'key.indexOf(CLOSE)',
+    breaks: 'For keys given as bytes, a closing brace before the opening one hides the hash tag.',
+    killedBy: [
+      {
+        file: 'packages/ring/test/options.test.ts',
+        name: 'as text and as bytes, where they are on',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-ring-racks-of-regions-confused',
+    file: 'packages/ring/src/zones.ts',
+    find: 'member.zone.slice(0, level + 1)',
+    replace: 'member.zone.slice(level, level + 1)',
+    breaks: 'Racks of the same name in different regions count as one zone.',
+    killedBy: [
+      {
+        file: 'packages/ring/test/zone-safety.test.ts',
+        name: 'zone safety holds level by level: regions first, then racks',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-snapshot-sees-later-answers',
+    file: 'packages/kv/src/machine/sessions.ts',
+    find: 'answers: new Map(found.answers)',
+    replace: 'answers: found.answers',
+    breaks: 'A snapshot that is being written sees session answers of commands after its position.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/machine/snapshot.test.ts',
+        name: 'a snapshot does not show what is applied while it is read',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-deleted-key-visible-in-transaction',
+    file: 'packages/kv/src/machine/keyspace.ts',
+    find: 'staged.has(key) ? staged.get(key) : this.entries.get(key)',
+    replace: 'staged.get(key) ?? this.entries.get(key)',
+    breaks: 'Later steps of a transaction still see a key that an earlier step deleted.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/machine/model.test.ts',
+        name: 'the state machine of a shard does what a map does, transaction by transaction',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-watch-skips-restored-changes',
+    file: 'packages/kv/src/machine/history.ts',
+    find: 'pages[0]?.after ?? at',
+    replace: 'pages[0]?.after ?? compacted',
+    breaks: 'After a restore from a snapshot, a replica claims to hold changes from before it.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/watch/history.test.ts',
+        name: 'history begins anew at a snapshot',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-refused-retry-reported-as-not-done',
+    file: 'packages/kv/src/routing/routed-call.ts',
+    find: 'if (!this.#mayHaveRun) return refused',
+    replace: 'if (this.#waiting === undefined) return refused',
+    breaks:
+      'A write whose retry is refused rejects with that refusal although an earlier attempt may have been applied.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/routing/router.test.ts',
+        name: 'the router a refusal of one attempt does not speak for those before it',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-full-window-never-drains',
+    file: 'packages/kv/src/routing/session.ts',
+    find: 'if (wishes.size > 0) drain()',
+    replace: 'if (wishes.size > 0 && current === undefined) drain()',
+    breaks:
+      'Writes that wait for room in the window of their session are not woken when answers arrive.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/routing/routes.test.ts',
+        name: 'a session has 4,096 commands from the oldest one without an answer',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-scan-omits-shards-past-32',
+    file: 'packages/kv/src/operations/scan.ts',
+    find: 'cursors.slice(at, at + FETCHES_MAX)',
+    replace: 'cursors.slice(at, FETCHES_MAX)',
+    breaks: 'A scan leaves out all shards after the first 32.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/operations/scan-shard.test.ts',
+        name: '70 shards are merged in order, 32 asked at a time, reverse: false',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-key-watch-is-prefix-watch',
+    file: 'packages/kv/src/operations/watch.ts',
+    find: 'exact: true, before',
+    replace: 'exact: false, before',
+    breaks: 'A watch of one key also shows longer keys that begin with it.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/operations/operations.test.ts',
+        name: 'a watch of one key polls its hash slot alone',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-increment-needs-no-read',
+    file: 'packages/kv/src/access/demands.ts',
+    find: "increment: ['read', 'write']",
+    replace: "increment: ['write']",
+    breaks: 'A user with only the right to write can read a counter by incrementing it.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/access/rights.test.ts',
+        name: 'a user on a host increment',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-in-flight-bytes-leak',
+    file: 'packages/kv/src/server/serve.ts',
+    find: 'this.#inFlightBytes -= bytes',
+    replace: 'if (reply.ok) this.#inFlightBytes -= bytes',
+    breaks: 'The bytes of requests that end in an error count against a connection for ever.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/embedded/promises.test.ts',
+        name: 'answered requests do not count for inFlightBytesMax, also if they were refused',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-failed-renewal-not-repeated',
+    file: 'packages/kv/src/locks/kept-key.ts',
+    find: 'clock.setTimer(RETRY_MS, () => this.#renew())',
+    replace: 'clock.setTimer(RETRY_MS, () => this.#check())',
+    breaks: 'One failed renewal loses a lock, since no further one is tried.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/locks/lifetimes.test.ts',
+        name: 'a lock is renewed after each third of its lifetime, and soon again after a failure',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-repairs-safest-shards-first',
+    file: 'packages/kv/src/placement/plan/planner.ts',
+    find: 'a.left - b.left ||',
+    replace: 'b.left - a.left ||',
+    breaks: 'Repair begins with the shards that have the most replicas left.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/moves/planner.test.ts',
+        name: 'the planner replaces a host that has failed, those most at risk first',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-flush-does-not-wait',
+    file: 'packages/kv/src/disk/disk-shard.ts',
+    find: 'this.#commit()\n    await this.#records.writing',
+    replace: 'this.#commit()',
+    breaks:
+      'A flush of a shard on disk resolves before its commit is durable, so the log is truncated too early.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/disk/shard.test.ts',
+        name: 'history it outlives a restart, and each of its records is written once',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-median-sorted-as-text',
+    file: 'packages/kv/src/time/median.ts',
+    find: 'known.toSorted((a, b) => a - b)',
+    replace: 'known.toSorted()',
+    breaks: 'The median of the clocks is taken from readings that are sorted as text.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/time/cluster-time.test.ts',
+        name: 'a median is between its bounds, whatever the readings are that are missing',
+      },
+    ],
+  },
+  {
+    id: 'documented-store-kv-restore-hides-last-failure',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: 'await Promise.all(this.#underWay)\n    this.#check()',
+    replace: 'this.#check()\n    await Promise.all(this.#underWay)',
+    breaks: 'A restore resolves although one of its last batches failed.',
+    killedBy: [
+      {
+        file: 'packages/kv/test/backup/streams.test.ts',
+        name: 'a restore after UNAVAILABLE, 3 times, has made 3 attempts',
+      },
+    ],
+  },
+]

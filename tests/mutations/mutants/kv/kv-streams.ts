@@ -1,0 +1,127 @@
+// Bugs of streams: those of changes on an engine, and those that a restore reads.
+import type { Mutant } from '../../src/mutant.ts'
+
+const feeds = 'packages/kv/src/engine/feeds.ts'
+const engine = 'packages/kv/test/engine/engine.test.ts'
+const streams = 'packages/kv/test/backup/streams.test.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'kv-streams-ended-while-polled',
+    file: feeds,
+    find: '      feed.unpark?.()\n',
+    replace: '      this.#parked.delete(feed)\n',
+    breaks: 'A watch on an engine goes on for any time.',
+    killedBy: [{ file: engine, name: 'goes on for minutes' }],
+  },
+  {
+    id: 'kv-streams-change-between-polls',
+    file: feeds,
+    find: '      if (result.done !== true) return result.value',
+    replace: '      this.advance()\n      if (result.done !== true) return result.value',
+    breaks: 'A watch on an engine shows every change.',
+    killedBy: [{ file: engine, name: 'keeps a change that comes meanwhile' }],
+  },
+  {
+    id: 'kv-streams-end-unchecked',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: 'bytes: block.bytes, shards: whole.length }\n',
+    replace: 'bytes: block.bytes, shards: whole.length }\n      break\n',
+    breaks: 'Nothing is written of a backup that is refused.',
+    killedBy: [{ file: streams, name: 'more bytes after its end' }],
+  },
+  {
+    id: 'kv-streams-source-left-open',
+    file: 'packages/kv/src/backup/format.ts',
+    find: '    await bytes.close()\n',
+    replace: '',
+    breaks: 'A restore closes the files that its source has opened.',
+    killedBy: [{ file: streams, name: 'ends each stream of its source' }],
+  },
+  {
+    id: 'kv-streams-kept-after-close',
+    file: feeds,
+    find: '    if (this.#closed) feed.end()\n',
+    replace: '',
+    breaks: 'A closed store on an engine leaves no stream and no timer.',
+    killedBy: [{ file: engine, name: 'on its way to the poll' }],
+  },
+  {
+    id: 'kv-streams-restore-ends-with-session',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: 'error.retryable || isUncertain(error)',
+    replace: "error.retryable || error.code === 'OUTCOME_UNKNOWN'",
+    breaks: 'A restore repeats a batch whose session has expired.',
+    killedBy: [{ file: streams, name: 'after SESSION_EXPIRED' }],
+  },
+  {
+    id: 'kv-streams-restore-writes-after-rejection',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: '    await writes.settled()\n',
+    replace: '',
+    breaks: 'A restore that has rejected sends no more batches.',
+    killedBy: [{ file: streams, name: 'rejects only when no batch' }],
+  },
+  {
+    id: 'kv-streams-restore-writes-last-batch-after-rejection',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: '    await writes.end()\n',
+    replace: '    return writes.end().then(() => done)\n',
+    breaks: 'A restore that notices a failure at its last batch waits for the batches under way.',
+    killedBy: [{ file: streams, name: 'of 2 batches rejects only when no batch' }],
+  },
+  {
+    id: 'kv-streams-restore-hides-unknown-outcome',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: 'throw writes.reported(error)',
+    replace: 'throw error',
+    breaks: 'A restore of which a batch may still be applied rejects with OUTCOME_UNKNOWN.',
+    killedBy: [{ file: streams, name: 'where its repetition is aborted' }],
+  },
+  {
+    id: 'kv-streams-restore-shares-sessions',
+    file: 'packages/kv/src/operations/operations.ts',
+    find: '{ ...this.#context, sessions: new Map() }',
+    replace: '{ ...this.#context }',
+    breaks: 'A late batch of a restore overwrites no later write, also behind an older call.',
+    killedBy: [
+      { file: 'packages/kv/test/backup/late-batches.test.ts', name: 'overwrites no later write' },
+    ],
+  },
+  {
+    id: 'kv-streams-restores-share-sessions',
+    file: 'packages/kv/src/operations/operations.ts',
+    find: 'sessions: new Map()',
+    replace:
+      'sessions: ((this as { shared?: Map<never, never> }).shared ??= new Map<never, never>())',
+    breaks: 'A late batch of a restore overwrites no later write, also behind another restore.',
+    killedBy: [
+      { file: 'packages/kv/test/backup/late-batches.test.ts', name: 'while another restore' },
+    ],
+  },
+  {
+    id: 'kv-streams-restore-repeats-at-once',
+    file: 'packages/kv/src/backup/backup.ts',
+    find: '        await Promise.allSettled(this.#attempts)\n',
+    replace: '',
+    breaks: 'The repetition of a batch raises the floor of its session past the failed attempt.',
+    killedBy: [{ file: streams, name: 'repeats a batch only after' }],
+  },
+  {
+    id: 'kv-streams-left-at-a-change',
+    file: feeds,
+    find: '    this.#changes.return?.().catch(() => {})\n',
+    replace: '',
+    breaks: 'A watch on an engine that is left at a change keeps no memory.',
+    killedBy: [{ file: engine, name: 'release what it holds' }],
+  },
+  {
+    id: 'kv-streams-batch-goes-on-after-a-failed-part',
+    file: 'packages/kv/src/operations/operations.ts',
+    find: '      if (!(cause instanceof QuorateError)) continue\n',
+    replace: '      if (cause !== undefined) continue\n',
+    breaks:
+      'A write that a batch reports as done is not overwritten by an earlier one of that batch.',
+    killedBy: ['packages/kv/test/engine/batch-parts.test.ts'],
+  },
+]
