@@ -228,6 +228,13 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/kv/src/embedded/fixed-placement.ts',
     find: 'membership?.version !== 1',
     replace: 'membership === undefined',
+    also: [
+      {
+        file: 'packages/kv/src/embedded/fixed-placement.ts',
+        find: 'layout === undefined && ',
+        replace: '',
+      },
+    ],
     breaks: 'A host starts after the recovery from a lost majority has left a shard one voter.',
     killedBy: [
       { file: 'packages/kv/test/placement/bootstrap/founding.test.ts', name: 'the only voter' },
