@@ -1,12 +1,12 @@
 // The report of one host about its replicas, and the status that is built from the reports of all
 // hosts. Reports are JSON, for readers and dashboards.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
-import type { NodeId, ShardId } from '@quorate/core'
+import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { dataBytes } from '../machine/growth.ts'
 import { rangeJson } from '../machine/key-range.ts'
+import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { Route } from '../routing/routes.ts'
 import type { HostStatus, KvStatus, MapStatus, ShardReplicaStatus, ShardStatus } from '../kv.ts'
-import type { ShardReplica } from './shard-replica.ts'
 
 /** The state of one replica in its host's report. */
 export interface ReplicaReport extends ShardReplicaStatus {
@@ -49,11 +49,17 @@ export interface HostReport {
   readonly spaceLow?: boolean | undefined
 }
 
+interface ReportedReplica {
+  readonly replica: Replica
+  readonly machine: ReplicaMachine
+  readonly requests: number
+}
+
 /** The report of a host's replica of a shard. */
 export function replicaReport(
   host: NodeId,
   shard: ShardId,
-  { replica, machine, requests }: ShardReplica,
+  { replica, machine, requests }: ReportedReplica,
 ): ReplicaReport {
   const status = replica.consensus()
   const { role, leader, appliedIndex, commitIndex, lastIndex, membership } = status
