@@ -142,8 +142,11 @@ else {
     if (measure === undefined)
       throw new Error(`--rows must name small, large or rate, got "${name}"`)
     const directory = await mkdtemp(join(values.dir, 'quorate-bench-'))
-    const result = await measure(directory).finally(() => rm(directory, { recursive: true }))
-    console.log(name, result)
+    try {
+      console.log(name, await measure(directory))
+    } finally {
+      await rm(directory, { recursive: true })
+    }
     record(`disk-writes-${name}`, { seed, ...result })
   }
 }

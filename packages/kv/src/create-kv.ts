@@ -452,8 +452,16 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
 
   close(options?: AbortOptions): Promise<void> {
     this.#stopping ??= this.#close(options)
-    this.#closing ??= this.#stopping.finally(() => this.identity.close())
+    this.#closing ??= this.#closeIdentity()
     return this.#closing
+  }
+
+  async #closeIdentity(): Promise<void> {
+    try {
+      await this.#stopping
+    } finally {
+      await this.identity.close()
+    }
   }
 
   /** Closes all but the identity, which keeps reporting the reason in the host's health. */

@@ -89,7 +89,7 @@ export class CheckedDatabase {
     const first = await this.keys(gte, lt, 1).catch(() => undefined)
     if (first?.length === 0) return
     await this.clear(gte, lt)
-    void this.compact(gte, lt)
+    this.compact(gte, lt).catch(() => undefined)
   }
 
   /** Every batch is synced: after a loss of power LevelDB can have a synced one and lack an earlier one that was not. */

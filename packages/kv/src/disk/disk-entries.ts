@@ -106,7 +106,7 @@ export class DiskEntries implements EntryMap {
     let scans = 0
     let isReleased = false
     const closeIfUnused = (): void => {
-      if (isReleased && scans === 0) void snapshot.close()
+      if (isReleased && scans === 0) snapshot.close().catch(() => undefined)
     }
     const pageFrom = async (start: RawKey): Promise<TablePage> => {
       if (last !== undefined && holds(last.range, start)) return last.page

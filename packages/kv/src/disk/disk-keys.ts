@@ -85,7 +85,8 @@ export class DiskKeys {
   compact(): void {
     this.#compacting.push(this.#peakBytes)
     this.#peakBytes = this.#liveBytes
-    void this.#records.compact().then(() => this.#compacting.shift())
+    const dequeue = (): void => void this.#compacting.shift()
+    this.#records.compact().then(dequeue, dequeue)
   }
 
   /** Takes the unwritten changes. */

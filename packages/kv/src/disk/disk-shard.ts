@@ -207,7 +207,7 @@ export class DiskShard extends Machine {
     const keys = this.#keys
     const isEnough = (): boolean =>
       keys.isFull || keys.expiries.needsLoad || this.outgoing !== undefined
-    const apply = (some: readonly Command[]): void => {
+    const apply = (some: readonly Command[]): undefined => {
       for (const result of this.applyUntil(some, isEnough)) {
         const { index, payload } = commands[results.push(result) - 1] as Command
         this.#index = index
@@ -216,11 +216,11 @@ export class DiskShard extends Machine {
       }
     }
     const range = this.outgoing
-    if (range === undefined) return void apply(commands.slice(results.length))
+    if (range === undefined) return apply(commands.slice(results.length))
     // Only `forget` scans, and visits one more entry than it deletes.
     const next = commands[results.length] as Command
     const command = orElse(() => decodeCommand(next.payload), undefined)
-    if (command?.type !== 'forget') return void apply([next])
+    if (command?.type !== 'forget') return apply([next])
     return keys.entries.withRange({ range }, command.max + 1, () => apply([next]))
   }
 

@@ -208,7 +208,7 @@ export class Records {
     this.#committed = generation
     const purge = (): void => this.#queue(() => this.database.purge(this.prefix, generation.prefix))
     if (this.#snapshots.size === 0) purge()
-    else void Promise.all(this.#snapshots.values()).then(purge)
+    else Promise.all(this.#snapshots.values()).then(purge, purge)
   }
 
   /** Reclaims the disk space of what the writes so far delete, once no snapshot needs it. It never rejects. */

@@ -45,9 +45,12 @@ export class TableWindow {
       if (this.rest === undefined || this.#table.isReplaced) return
       const { read, snapshot } = this.#table.capture()
       const missed = (this.#missed = new Map<RawKey, Uint8Array | undefined>())
-      const page = await read(this.rest, reverse, Math.min(limit, READ_ROWS_MAX)).finally(() =>
-        snapshot.close(),
-      )
+      let page
+      try {
+        page = await read(this.rest, reverse, Math.min(limit, READ_ROWS_MAX))
+      } finally {
+        await snapshot.close()
+      }
       this.#missed = undefined
       this.rest = page.rest
       page.rows.scan('', undefined, (key, value) => {

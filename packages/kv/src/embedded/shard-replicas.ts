@@ -96,7 +96,11 @@ export class ShardReplicas {
         snapshots: { initial: store.routes.ranged },
       }
       const onDisk = await store.host.createReplica({ ...group, stateMachine })
-      await onDisk.takeSnapshot().finally(() => onDisk.close())
+      try {
+        await onDisk.takeSnapshot()
+      } finally {
+        await onDisk.close()
+      }
       // The database may be the only copy, so it stays until a replica has started without it.
       const inMemory = shardMachine(this.#machineOptions(machine.shard, false))
       await (await store.host.createReplica({ ...group, stateMachine: inMemory })).close()

@@ -148,7 +148,7 @@ export class HostIdentity implements KvIdentity {
   async start(startReplicas: () => Promise<void>): Promise<void> {
     const { clock } = this.#context.store.host
     for (let turn = 0; turn < CONNECT_TURNS && this.record.state === 'new'; turn++) {
-      await new Promise<void>((resolve) => void clock.defer(resolve))
+      await new Promise<void>((resolve) => clock.defer(resolve))
     }
     this.#startReplicas = startReplicas
     this.#sinceMs = clock.now()

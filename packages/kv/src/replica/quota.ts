@@ -88,7 +88,7 @@ export class Quota {
     const usages = this.#usages()
     const hasPolled = this.#quotas.size > 1 || this.#context.hosts().length === 1
     const pollBytes = hasPolled ? Math.min(...this.#quotas.values()) / 16 : POLL_FROM_BYTES
-    if (this.#unpolledBytes >= pollBytes) void this.refresh()
+    if (this.#unpolledBytes >= pollBytes) this.refresh().catch(() => undefined)
     const headroom = Math.min(...usages.map(freeBytes)) - this.#inflightBytes - payload.length
     this.#creditBytes = Math.min(POLL_FROM_BYTES, headroom * CREDIT_RATIO)
     const { members } = this.#usageOf(machine.shard)
@@ -191,7 +191,7 @@ export class Quota {
     const isNear = this.#usages().some(
       (usage) => usage.usedBytes >= usage.quotaBytes * WARNING_RATIO,
     )
-    if (isWritten || isNear || this.#lackedRoom) void this.refresh()
+    if (isWritten || isNear || this.#lackedRoom) this.refresh().catch(() => undefined)
     this.#lackedRoom = false
   }
 

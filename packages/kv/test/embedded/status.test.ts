@@ -50,8 +50,8 @@ describe('the status of reports', () => {
     const found = status([b, a, report('d', 1, { requests: undefined })])
     const host = { reachable: true, suspect: false, replicas: 1 }
     expect(found).toEqual({
-replicationFactor: 3,
-failuresTolerated: 0,
+      replicationFactor: 3,
+      failuresTolerated: 0,
       name: 'kv',
       cluster: 'x',
       mapVersion: 7,

@@ -73,7 +73,8 @@ export async function startHost<Served extends object>(
     }
     const kv = await state.createKv({ host, ...plan.kv })
     open.push(kv)
-    void kv.identity.refused.then((error) => fail(error))
+    const onRefused = (error: unknown): void => fail(error)
+    kv.identity.refused.then(onRefused, onRefused)
     const whenStarted: HostParts['whenStarted'] = (step) =>
       afterDecision(kv.identity, open, step, (error) => {
         host.logger.error({ error }, 'the host could not complete its start')

@@ -159,7 +159,7 @@ test.each([
   ['disk', 'memory'],
 ] as const)('a switch from %s to %s is refused without space for a copy', async (from, to) => {
   await (await start({ state: from })).close()
-  const full = { ...fs.statfsSync(data), bavail: 0 }
+  const full = Object.assign(fs.statfsSync(data), { bavail: 0 })
   const statfs = vi.spyOn(fs, 'statfsSync').mockReturnValue(full)
   await expect(start({ state: to }).finally(() => statfs.mockRestore())).rejects.toThrow(
     /needs about \d+ free bytes/,

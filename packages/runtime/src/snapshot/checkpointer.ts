@@ -90,7 +90,7 @@ export class Checkpointer {
   async compact(): Promise<void> {
     while (this.#running !== undefined) await this.#running
     if (!this.#stopped) this.#begin(() => this.#flushNow())
-    await this.#running
+    return this.#running
   }
 
   #begin(flush: Flush): void {

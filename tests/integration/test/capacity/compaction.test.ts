@@ -116,7 +116,8 @@ function cluster(consensus: ConsensusFactory, sizes: number[], groups: number, i
       for (let refused = 0; refused < 20;) {
         const outcome = await write(op)
         refused = isQuorateError(outcome, 'NO_SPACE') ? refused + 1 : 0
-        if (outcome === 'ok') expect(++accepted).toBeLessThan(400)
+        if (outcome === 'ok') accepted++
+        expect(accepted).toBeLessThan(400)
       }
       return accepted
     },

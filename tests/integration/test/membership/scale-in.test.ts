@@ -51,7 +51,11 @@ test(
     await run('drain', 'c', '--wait')
     // The command completes a removal that has reached only the shard map.
     const client = await cluster.client()
-    await client.admin.leave('c').finally(() => client.close())
+    try {
+      await client.admin.leave('c')
+    } finally {
+      await client.close()
+    }
     await run('members', 'leave', 'c')
     await expect(cluster.join('c')).rejects.toThrow(/host c has left the cluster/)
 

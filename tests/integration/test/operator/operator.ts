@@ -3,7 +3,7 @@
 import type { NodeId } from '@quorate/core'
 import { createRandom, isQuorateError } from '@quorate/core'
 import type { KvClient, ShardMap } from '@quorate/kv'
-import { expect } from 'vitest'
+import { assert } from 'vitest'
 import type { Driver, Workload } from './driver.ts'
 import { pause, withClient } from './driver.ts'
 import { keyWorkload } from './key-workload.ts'
@@ -177,8 +177,9 @@ class Operator {
       await admin.pause()
       const { shards } = await admin.placement()
       if (shards.some(({ voters, move }) => move === undefined && voters.includes(host))) {
-        expect(await this.#driver.leave(host, this.members), `${host} has left with replicas`).toBe(
-          false,
+        assert.isFalse(
+          await this.#driver.leave(host, this.members),
+          `${host} has left with replicas`,
         )
       }
       await admin.resume()
@@ -222,7 +223,7 @@ class Operator {
       if (state !== 'refused') continue
       // The command of a sole initial member names no other host, so it may be refused on an empty disk.
       const needsJoin = this.#initial.join() === host && this.#wiped.delete(host)
-      expect(needsJoin, `${host} is refused with its usual command`).toBe(true)
+      assert.isTrue(needsJoin, `${host} is refused with its usual command`)
       await this.#driver.wipe(host)
       this.#driver.start(host, 'join')
     }

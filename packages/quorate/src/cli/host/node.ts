@@ -207,7 +207,8 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
     !['default', undefined].includes(command.getOptionValueSource(name))
   // Without a quorum of the shard map, joining takes a minute to fail.
   const stopping = new AbortController()
-  void stopped.then(() => stopping.abort())
+  const abort = (): void => stopping.abort()
+  stopped.then(abort, abort)
   let host: RunningHost
   try {
     host = await runHost(options, logger, { isGiven, signal: stopping.signal })
@@ -233,7 +234,7 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
   if (failure === undefined) return closing
   // What fails now fails for the same reason.
   await closing.catch(() => undefined)
-  throw failure
+  throw await host.failed
 }
 
 /** Once the storage is closed, a socket that is still open must not keep the process. */

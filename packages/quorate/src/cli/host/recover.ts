@@ -37,7 +37,10 @@ export function addRecover(program: Command): void {
     .option(
       '--lost <hosts>',
       'the permanently lost hosts, separated by commas',
-      (text, earlier: string[] = []) => [...earlier, ...text.split(',').map((id) => id.trim())],
+      (text, earlier: string[] | undefined) => [
+        ...(earlier ?? []),
+        ...text.split(',').map((id) => id.trim()),
+      ],
     )
     .option('--dry-run', 'show what may be lost, and change nothing')
     .option('--allow-empty', 'start shards and partitions that have no surviving replica empty')
