@@ -142,8 +142,10 @@ else {
     if (measure === undefined)
       throw new Error(`--rows must name small, large or rate, got "${name}"`)
     const directory = await mkdtemp(join(values.dir, 'quorate-bench-'))
+    let result
     try {
-      console.log(name, await measure(directory))
+      result = await measure(directory)
+      console.log(name, result)
     } finally {
       await rm(directory, { recursive: true })
     }
