@@ -180,6 +180,7 @@ describe('the table of rules', () => {
       revision: 1,
       session: 1,
       user: 'x',
+      host: 'a',
     }
     const payload = encodeAdmin(filled as unknown as AdminRequest)
     const demand = demandOf({ kind: 'admin', timeoutMs: 1, payload })

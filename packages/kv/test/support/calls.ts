@@ -91,6 +91,7 @@ export const adminCalls: Readonly<Record<string, Call>> = {
   merge: ['admin', ({ admin }) => admin.merge(key, order())],
   transferLeader: ['admin', ({ admin }) => admin.transferLeader(0, 'gone', { timeoutMs: 200 })],
   compareReplicas: ['admin', ({ admin }) => admin.compareReplicas({ restore: false })],
+  setReplicas: ['admin', ({ admin }) => admin.setReplicas(3, order())],
   pause: ['admin', ({ admin }) => admin.pause()],
   resume: ['admin', ({ admin }) => admin.resume()],
   users: ['admin', ({ admin }) => admin.users()],

@@ -528,6 +528,8 @@ test('a state that was held before a restart is not taken for one that is held a
   }
   const capture = await hold(new Leader({ 500: 1 }))
   const restarted = new Leader({ 900: 1 })
+  // The seed is the same at both starts; only the wall clock differs.
+  restarted.clock.suspendedMs = 1_000
   await hold(restarted)
   const late = restarted.admin({ op: 'captured', shard: 0, capture, range: { start: '' } })
   await expect(late).rejects.toMatchObject({ code: 'COMPACTED' })

@@ -210,10 +210,12 @@ describe('the metrics', () => {
     const { watch, storage } = await filled()
     expect([...watch.kinds].sort(([a], [b]) => (a < b ? -1 : 1))).toEqual([
       ['quorate_storage_ballast_bytes', 'gauge'],
+      ['quorate_storage_capacity_bytes', 'gauge'],
       ['quorate_storage_damage_total', 'counter'],
       ['quorate_storage_faulty_entries', 'gauge'],
       ['quorate_storage_faulty_snapshots', 'gauge'],
       ['quorate_storage_free_bytes', 'gauge'],
+      ['quorate_storage_low_water_bytes', 'gauge'],
       ['quorate_storage_scrubbed_bytes_total', 'counter'],
       ['quorate_storage_sync_seconds', 'histogram'],
       ['quorate_storage_sync_writes', 'histogram'],
