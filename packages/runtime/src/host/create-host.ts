@@ -486,6 +486,7 @@ class RunningHost implements Host {
       return await done
     } finally {
       this.#busy.delete(group)
+      if (!this.#replicas.has(group)) this.#guards.leave(group)
     }
   }
 

@@ -68,7 +68,7 @@ export class Guards {
     return members
   }
 
-  /** The replica of a group has closed. */
+  /** The replica of a group has closed, or has failed to open. */
   leave(group: GroupId): void {
     this.#byGroup.delete(group)
     this.#unguarded.delete(group)
