@@ -158,7 +158,8 @@ export function unsealed(key: string, sealed: Uint8Array): Uint8Array {
 
 /** The error for a record that is not as it was written. */
 export function damaged(key: string, what: string): QuorateError {
-  const remedy = 'delete the database and the log of this host, and let it rejoin'
+  const remedy =
+    'delete the database and the log of this host, and restart it to recover from its peers'
   return new QuorateError('STORAGE_CORRUPT', `record ${key} of the database ${what}: ${remedy}`)
 }
 

@@ -13,7 +13,7 @@ import { Records, clearOtherShards, rootPrefix } from './records.ts'
 const CACHE_BYTES = 134_217_728
 /** Lets a caller that knows the directory name it. */
 const MISSING = { details: { database: 'missing' } }
-const REJOIN = "or delete this host's log and database and start it with rejoin"
+const REJOIN = "or delete this host's log and database and restart it to recover from its peers"
 
 /** What the shards in a database need of their store. */
 export interface DiskShardsContext {

@@ -170,6 +170,17 @@ describe('a database and a log that do not belong together', () => {
     await expectKeys((await cluster.start('c')).kv)
   })
 
+  test('a host whose log and database were deleted recovers without rejoin', async () => {
+    const { cluster, databases } = await onDisk()
+    await cluster.kill('c')
+    databases.set('c', new FakeDatabase())
+    await expect(cluster.start('c')).rejects.toThrow('restart it to recover from its peers')
+    cluster.replaceDisk('c')
+    await expectKeys((await cluster.start('c')).kv)
+    const [compared] = await cluster.kv('a').admin.compareReplicas(patient)
+    expect(compared?.replicas.map(({ result }) => result)).toEqual(['equal', 'equal', 'equal'])
+  })
+
   test('without its log a database is kept, unless the host rejoins', async () => {
     const { cluster, databases } = await onDisk()
     await cluster.kill('c')

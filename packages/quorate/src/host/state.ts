@@ -56,7 +56,7 @@ export async function stateOf(options: StartOptions): Promise<HostState> {
             ? ' If the host has used kv.database, pass that option again.'
             : ''
         throw invalid(
-          `host ${idOf(options)} has its keys in a database, but ${directory} is missing or empty: put it back. If it is lost, delete ${join(data, idOf(options))} and restore the host from its peers with ${wording.option('rejoin', true)}.${own}`,
+          `host ${idOf(options)} has its keys in a database, but ${directory} is missing or empty: put it back. If it is lost, delete ${join(data, idOf(options))} and restart the host: it recovers from its peers. A store without other replicas needs a backup.${own}`,
         )
       })
       if (leaveDatabase) {
