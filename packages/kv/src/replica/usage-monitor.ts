@@ -75,7 +75,7 @@ export class UsageMonitor {
       this.#level = levelOf(ratio)
       const message = quotaMessage({ host: this.#host.id, usedBytes, quotaBytes })
       this.#host.logger[LEVELS[this.#level] ?? 'error'](
-        { store: this.#store, usedBytes, quotaBytes },
+        { alarm: 'quota', store: this.#store, usedBytes, quotaBytes },
         message,
       )
     }

@@ -2,11 +2,16 @@
 import type { Logger } from '@quorate/core'
 import { silentLogger } from '@quorate/core'
 
-/** Prints errors to standard error, and drops all other levels. */
+/** Prints errors, and warnings with the field `alarm` (the quota or the disk is nearly full), to standard error. */
 export function errorLogger(host: string): Logger {
+  // Unlike a write to the stream, the console survives a closed pipe.
+  const print: Logger['error'] = (fields, message) =>
+    console.error('quorate: host %s: %s %O', host, message, fields)
   return {
     ...silentLogger,
-    // Unlike a write to the stream, the console survives a closed pipe.
-    error: (fields, message) => console.error('quorate: host %s: %s %O', host, message, fields),
+    warn(fields, message) {
+      if ('alarm' in fields) print(fields, message)
+    },
+    error: print,
   }
 }

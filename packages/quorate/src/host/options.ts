@@ -68,7 +68,7 @@ export interface StoreOptions {
   readonly transport?: Transport | undefined
   /** Places keys on shards and shards on hosts. Default `hashRing`, over the hosts in `peers`. */
   readonly partitioner?: Partitioner | undefined
-  /** Further options of `createHost`: `cluster`, `logger`, `metrics`, `limits` … Without a `logger`, errors go to standard error. */
+  /** Further options of `createHost`: `cluster`, `logger`, `metrics`, `limits` … Without a `logger`, errors and capacity warnings go to standard error. */
   readonly host?: Omit<HostOptions, 'id' | 'transport' | 'storage' | 'rejoin'> | undefined
   /** Further options of `createKv`. Default `{ managed: {} }`: the store places its shards itself. */
   readonly kv?: Omit<KvOptions, 'host' | 'consensus' | 'partitioner' | 'rejoin'> | undefined

@@ -49,7 +49,7 @@ it.each([
   },
 )
 
-it('prints only errors, and nothing if the caller passes a logger', () => {
+it('prints errors but not ordinary warnings, and nothing if the caller passes a logger', () => {
   const print = vi.spyOn(console, 'error').mockReturnValue()
   onTestFinished(() => print.mockRestore())
   for (const host of [undefined, { logger: silentLogger }]) {

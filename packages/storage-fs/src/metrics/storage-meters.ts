@@ -148,7 +148,8 @@ export class StorageMeters {
       this.#lowWater.set(this.#lowWaterBytes + this.reservedBytes)
       this.#measured(freeBytes)
       const low = freeBytes < this.#lowWaterBytes + this.reservedBytes
-      if (low && !this.#low) this.#context.logger.warn({ freeBytes }, 'the disk is nearly full')
+      if (low && !this.#low)
+        this.#context.logger.warn({ alarm: 'disk', freeBytes }, 'the disk is nearly full')
       this.#low = low
       // The next attempt to create a segment shows whether one fits.
       if (!low && retries) this.#room = true
