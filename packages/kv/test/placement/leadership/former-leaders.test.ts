@@ -20,8 +20,8 @@ test('two former leaders do not redirect a call to each other for ever', async (
   } as const
   const start = (id: string): Promise<Kv> => still.store(id, { partitioner, managed })
   const { admin } = await start('e')
-  await still.run(admin.pause())
   const [a, b, c] = [await start('a'), await start('b'), await start('c'), await start('d')]
+  await still.run(admin.pause())
   for (const [from, to] of ['ac', 'bd', 'ce']) {
     await still.run(admin.move(1, from as string, to as string))
     do await pass(still.clock, 500, 50)
