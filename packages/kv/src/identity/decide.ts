@@ -13,6 +13,8 @@ export interface StartFacts {
   readonly legacy: readonly { readonly host: NodeId; readonly hasData: boolean }[]
   /** A host that sent no record, but has data of a cluster in which this host took part. */
   readonly claimedBy?: { readonly host: NodeId; readonly cluster?: string | undefined } | undefined
+  /** A peer that refuses connections because it does not list this host. */
+  readonly unlistedBy?: NodeId | undefined
   /** The option `rejoin`. */
   readonly rejoin: boolean
   /** The option `bootstrap`. */
@@ -160,6 +162,13 @@ function decideNewCluster(facts: StartFacts, peers: readonly Hello[]): Decision 
   const { members } = own.options
   if (!facts.mayBootstrap)
     return wait('a host of the existing cluster, since bootstrap is disabled')
+  // Removed initial members can be a majority of the initial members, and must not bootstrap a second cluster.
+  if (hasWaited && facts.unlistedBy !== undefined) {
+    return refuse(
+      'INVALID_OPTIONS',
+      `host ${facts.unlistedBy} does not list it as a peer: if it was removed from the cluster, start it with --join ADDRESS; otherwise give all initial members the same peers`,
+    )
+  }
   const empty = peers.filter(
     ({ host, record }) =>
       members.includes(host) && record.state === 'new' && diskOf(record, own.host) !== undefined,

@@ -91,6 +91,7 @@ export class HostIdentity implements KvIdentity {
   #timer: Timer | undefined
   #obstacle: string | undefined
   #claimedBy: StartFacts['claimedBy']
+  readonly #unlistedBy = new Set<NodeId>()
   #hasWarned = false
   /** Whether the host has had all of its replicas since this start. */
   #isComplete = false
@@ -123,6 +124,7 @@ export class HostIdentity implements KvIdentity {
         this.#claimedBy = { host, cluster }
         this.#evaluate()
       },
+      onUnlisted: (peer) => void this.#unlistedBy.add(peer),
       obstacle: () => this.#obstacle,
     })
     this.#loaded = this.#load()
@@ -260,6 +262,7 @@ export class HostIdentity implements KvIdentity {
         contacts.flatMap(([host, { legacy }]) => (legacy?.sharesData ? { host } : []))[0],
       rejoin,
       mayBootstrap,
+      unlistedBy: [...this.#unlistedBy].find((peer) => !this.#context.store.host.reachable(peer)),
       hasWaited: this.#waitedMs >= GRACE_MS,
       mayLackMap: mayLackMap && this.#starting === undefined,
     }

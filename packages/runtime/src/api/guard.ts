@@ -15,6 +15,8 @@ export interface GroupGuard {
   isolates?(peer: NodeId): boolean
   /** An authenticated host that is not a peer remembers this host. Its connection was refused. */
   onUnknownPeer(peer: NodeId, cluster: string): void
+  /** A peer has refused a connection because this host is not among its peers. */
+  onUnlisted?(peer: NodeId): void
   /** Why the service does not serve, for `Host.health`; `undefined` if it does. */
   obstacle(): string | undefined
 }

@@ -291,6 +291,7 @@ class RunningHost implements Host {
         // Handled in the next turn with all other input; frames and peer events keep their order.
         onFrame: (from, frame) => this.clock.defer(() => this.#onFrame(from, frame)),
         onPeer: (peer, state) => this.clock.defer(() => this.#onPeer(peer, state)),
+        onUnlisted: (peer) => this.clock.defer(() => guards.onUnlisted(peer)),
         onUnknownPeer: (peer, stores) => this.clock.defer(() => guards.onUnknownPeer(peer, stores)),
       },
     )

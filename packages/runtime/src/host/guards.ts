@@ -95,6 +95,10 @@ export class Guards {
     }
   }
 
+  onUnlisted(peer: NodeId): void {
+    for (const guard of this.#guards) guard.onUnlisted?.(peer)
+  }
+
   obstacles(): readonly string[] {
     return [...this.#guards].flatMap((guard) => guard.obstacle() ?? [])
   }

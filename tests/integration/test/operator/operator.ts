@@ -75,7 +75,8 @@ class Operator {
   members: readonly NodeId[]
   readonly #driver: Driver
   readonly #initial: readonly NodeId[]
-  readonly #wiped = new Set<NodeId>()
+  /** A removed or sole initial member may be refused on an empty disk, until it is given a join address. */
+  readonly #mayNeedJoin = new Set<NodeId>()
   #factor = REPLICAS
 
   constructor(driver: Driver, initial: readonly NodeId[]) {
@@ -212,7 +213,11 @@ class Operator {
   async #wipe(host: NodeId): Promise<void> {
     await this.#driver.kill(host)
     await this.#driver.wipe(host)
-    this.#wiped.add(host)
+    if (
+      this.#initial.includes(host) &&
+      (this.#initial.length === 1 || !this.members.includes(host))
+    )
+      this.#mayNeedJoin.add(host)
   }
 
   /** Restarts members that have exited, as systemd does. */
@@ -221,8 +226,7 @@ class Operator {
       const state = this.#driver.state(host)
       if (state === 'unavailable') this.#driver.start(host)
       if (state !== 'refused') continue
-      // The command of a sole initial member names no other host, so it may be refused on an empty disk.
-      const needsJoin = this.#initial.join() === host && this.#wiped.delete(host)
+      const needsJoin = this.#mayNeedJoin.delete(host)
       assert.isTrue(needsJoin, `${host} is refused with its usual command`)
       await this.#driver.wipe(host)
       this.#driver.start(host, 'join')
