@@ -147,7 +147,12 @@ function decideEmpty(facts: StartFacts): Decision {
   if (counted !== undefined) return { action: 'bootstrap', cluster: counted.record.cluster }
   const [latest] = established.toSorted((a, b) => b.mapVersion - a.mapVersion)
   if (latest !== undefined && peers.some((peer) => knowsOtherDisk(peer, facts.own))) {
-    return { action: 'rejoin' }
+    const [conflict] = established
+      .filter((peer) => peer.lacksMapSnapshot)
+      .flatMap((peer) => bootstrapConflict(options, peer.options, `host ${peer.host}`) ?? [])
+    return conflict === undefined
+      ? { action: 'rejoin' }
+      : wait(`the first snapshot of the shard map; ${conflict}`)
   }
   if (!options.members.includes(host)) {
     const isFound = latest !== undefined || facts.legacy.length > 0

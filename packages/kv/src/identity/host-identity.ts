@@ -239,12 +239,17 @@ export class HostIdentity implements KvIdentity {
 
   #hello(record: HostRecord): Hello {
     const { store, options, hosts } = this.#context
+    const map = store.host
+      .replicas()
+      .find(({ group }) => group === `${store.name}-map`)
+      ?.consensus()
     return {
       host: store.host.id,
       record,
       options,
       hosts: hosts(),
       mapVersion: store.routes.version,
+      lacksMapSnapshot: map?.firstIndex === 1 && map.isJoining !== true,
     }
   }
 

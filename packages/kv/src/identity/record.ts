@@ -56,6 +56,8 @@ export interface Hello {
   /** The current hosts of the store, as of `mapVersion`. */
   readonly hosts: readonly NodeId[]
   readonly mapVersion: number
+  /** Whether its shard map has no snapshot yet, so that a new replica would derive the first map from its own options. */
+  readonly lacksMapSnapshot?: boolean | undefined
 }
 
 /** What a record knows about the disk of a host. */

@@ -14,3 +14,6 @@ describe.each(['raft', 'paxos'] as const)(
     )
   },
 )
+
+test('a host that rejoins with wrong peers before the first map snapshot gets the same map', () =>
+  runInSimulator('paxos', scheduleOf(29, INCIDENTS)))
