@@ -22,7 +22,7 @@ test('an empty majority of initial members is refused if the remaining host does
   await open('a', { a })
   await Promise.all(
     ['b', 'c'].map((id) =>
-      expect(open(id, { a, b, c }).then(({ kv }) => kv.identity.decided)).rejects.toThrow(
+      expect(open(id, { a, b, c }).then(({ kv }) => kv.identity?.decided)).rejects.toThrow(
         /host a does not list it.*--join/,
       ),
     ),
