@@ -227,6 +227,10 @@ importers:
       oxc-transform:
         specifier: 0.158.0
         version: 0.158.0
+    optionalDependencies:
+      classic-level:
+        specifier: 3.0.0
+        version: 3.0.0
 
   apps/bench:
     devDependencies:

@@ -36,14 +36,17 @@ function isSame(one: unknown, other: unknown): boolean {
 export function rootManifestProblems({ root, quorate, lock, workspace }: RootFiles): Problem[] {
   const wrong: string[] = []
   const catalog = catalogOf(workspace)
-  const { dependencies = {}, devDependencies = {} } = root
-  for (const [name, version] of Object.entries({ ...dependencies, ...devDependencies })) {
+  const { dependencies = {}, devDependencies = {}, optionalDependencies = {} } = root
+  const all = { ...dependencies, ...devDependencies, ...optionalDependencies }
+  for (const [name, version] of Object.entries(all)) {
     const wanted = catalog.get(name)
     if (version !== wanted)
       wrong.push(`has ${name} ${version}, the catalog ${wanted ?? 'has none'}`)
   }
   if (!isSame(Object.keys(dependencies), Object.keys(quorate.dependencies ?? {})))
     wrong.push('has other dependencies than packages/quorate')
+  if (!isSame(Object.keys(optionalDependencies), Object.keys(quorate.optionalDependencies ?? {})))
+    wrong.push('has other optional dependencies than packages/quorate')
   if (root.version !== quorate.version) wrong.push(`is not at ${quorate.version}`)
   const { './package.json': self, ...entries } = quorate.exports ?? {}
   const expected = Object.entries(entries).map(([key, target]) => [key, seenFromRoot(target)])
@@ -54,6 +57,7 @@ export function rootManifestProblems({ root, quorate, lock, workspace }: RootFil
   if (
     locked?.version !== root.version ||
     !isSame(locked?.dependencies, root.dependencies) ||
+    !isSame(locked?.optionalDependencies, root.optionalDependencies) ||
     !isSame(locked?.devDependencies, root.devDependencies)
   )
     wrong.push(

@@ -94,6 +94,11 @@ export interface KvOptions {
    */
   readonly bootstrap?: boolean | undefined
   /**
+   * How long the only initial member waits before it creates a cluster on an empty disk, in milliseconds. Set it above the
+   * longest reconnect delay of the transport, so that the hosts of an existing cluster can object. Default 0.
+   */
+  readonly bootstrapDelayMs?: number | undefined
+  /**
    * How often this host compares the replicas of the shards that it leads, in milliseconds, and restores those
    * that differ; see {@link KvAdmin.compareReplicas}. A shard without writes since then is left out. Default
    * 3,600,000 (an hour); `Infinity`: never.
@@ -166,6 +171,7 @@ const OPTIONS: OptionNames<KvOptions> = {
   managed: true,
   rejoin: true,
   bootstrap: true,
+  bootstrapDelayMs: true,
   compareEveryMs: true,
   database: true,
   databaseCacheBytes: true,
@@ -212,6 +218,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     const message = `compareEveryMs is a time from 1, or Infinity, not ${String(compareEveryMs)}`
     throw new QuorateError('INVALID_OPTIONS', message)
   }
+  const bootstrapDelayMs = bootstrapDelayOf(options)
   const { suspectAfterMs } = options.managed ?? {}
   const starting = new StartingAdministration(host.id)
   const administration = options.managed === undefined ? placedOnce : () => starting
@@ -228,6 +235,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     version,
     suspectAfterMs,
     quotaBytes: quotaOf(options),
+    onDisk: options.database !== undefined && options.leaveDatabase !== true,
     unlistedHosts: () => managed?.unlistedHosts() ?? [],
     rejects: (peer) => identity.rejects(peer),
     administration,
@@ -238,6 +246,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     hosts: () => [...new Set([...store.hosts, ...(managed?.unlistedHosts() ?? mapHosts)])],
     rejoin: options.rejoin === true,
     mayBootstrap: options.bootstrap !== false,
+    bootstrapDelayMs,
     mayLackMap: mayLackMap(store, options.consensus, mapHosts),
   })
   const shards = new ShardReplicas(store, options)
@@ -316,6 +325,12 @@ function checkDatabase({ database, databaseCacheBytes: bytes }: KvOptions): void
   }
   if (bytes === undefined || (database !== undefined && bytes >= 0)) return
   const message = `databaseCacheBytes is a number from 0 and needs a database, got ${String(bytes)}`
+  throw new QuorateError('INVALID_OPTIONS', message)
+}
+
+function bootstrapDelayOf({ bootstrapDelayMs = 0 }: KvOptions): number {
+  if (Number.isFinite(bootstrapDelayMs) && bootstrapDelayMs >= 0) return bootstrapDelayMs
+  const message = `bootstrapDelayMs must be a finite number of at least 0, got ${String(bootstrapDelayMs)}`
   throw new QuorateError('INVALID_OPTIONS', message)
 }
 

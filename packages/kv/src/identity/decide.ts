@@ -167,6 +167,12 @@ function decideNewCluster(facts: StartFacts, peers: readonly Hello[]): Decision 
   const { members } = own.options
   if (!facts.mayBootstrap)
     return wait('a host of the existing cluster, since bootstrap is disabled')
+  if (facts.claimedBy !== undefined && members.length === 1) {
+    return refuseFinally(
+      `its disk is empty, but host ${facts.claimedBy.host} knows it as a member of an existing cluster: ${EMPTY_IT} ` +
+        'with --join ADDRESS (createKv: with bootstrap: false and its peers)',
+    )
+  }
   // Removed initial members can be a majority of the initial members, and must not bootstrap a second cluster.
   if (hasWaited && facts.unlistedBy !== undefined) {
     return refuse(

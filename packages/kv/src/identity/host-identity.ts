@@ -65,6 +65,8 @@ export interface IdentityContext extends Pick<
 > {
   readonly store: Store
   readonly options: Layout
+  /** The option `bootstrapDelayMs`. */
+  readonly bootstrapDelayMs: number
   /** The current hosts of the store. */
   hosts(): readonly NodeId[]
 }
@@ -152,6 +154,8 @@ export class HostIdentity implements KvIdentity {
     for (let turn = 0; turn < CONNECT_TURNS && this.record.state === 'new'; turn++) {
       await new Promise<void>((resolve) => clock.defer(resolve))
     }
+    const delayMs = this.#startDelayMs()
+    if (delayMs > 0) await new Promise<void>((resolve) => void clock.setTimer(delayMs, resolve))
     this.#startReplicas = startReplicas
     this.#sinceMs = clock.now()
     this.#exchange.broadcast()
@@ -205,6 +209,13 @@ export class HostIdentity implements KvIdentity {
 
   get #waitedMs(): number {
     return this.#context.store.host.clock.now() - this.#sinceMs
+  }
+
+  /** The only initial member has no peer to ask whether its cluster exists, so it waits to be dialed. */
+  #startDelayMs(): number {
+    const { options, bootstrapDelayMs } = this.#context
+    const isAlone = options.members.length === 1
+    return isAlone && decideStart(this.#facts()).action === 'bootstrap' ? bootstrapDelayMs : 0
   }
 
   async #load(): Promise<void> {
@@ -341,6 +352,7 @@ export class HostIdentity implements KvIdentity {
   async #begin(start: Start): Promise<void> {
     const { host, name } = this.#context.store
     const wasEmpty = this.record.state === 'new'
+    const isExpected = this.#context.rejoin || this.#wasRemoved()
     if (start.action === 'rejoin') this.#reportLoss()
     this.#recordStart(start)
     // A host with data must start on a full disk too.
@@ -349,7 +361,7 @@ export class HostIdentity implements KvIdentity {
     if (this.#isStopped) return
     this.#obstacle = undefined
     const fields = { store: name, start: start.action, ...this.status() }
-    if (wasEmpty && start.action === 'rejoin' && !this.#context.rejoin) {
+    if (wasEmpty && start.action === 'rejoin' && !isExpected) {
       host.logger.warn(
         fields,
         'this host has lost its data: it rejoins, and votes once it has caught up; a shard that has lost its majority needs ' +
@@ -357,6 +369,13 @@ export class HostIdentity implements KvIdentity {
       )
     } else host.logger.debug(fields, 'the store has started')
     this.#decided.resolve(start.action)
+  }
+
+  /** Whether the peers with data agree that this host is no longer in the store. */
+  #wasRemoved(): boolean {
+    const { own, peers } = this.#facts()
+    const established = peers.filter(({ record }) => isEstablished(record))
+    return established.length > 0 && established.every(({ hosts }) => !hosts.includes(own.host))
   }
 
   #reportLoss(): void {

@@ -43,6 +43,8 @@ export interface HostReport {
   readonly votesInMap?: boolean | undefined
   /** Its quota; absent if it has none. */
   readonly quotaBytes?: number | undefined
+  /** Set if it keeps its keys on disk. */
+  readonly onDisk?: boolean | undefined
   /** How far its clock is ahead of the median of all hosts, in milliseconds, if known. */
   readonly clockOffsetMs?: number | undefined
   /** Whether its disk is full or nearly full. */
@@ -140,6 +142,7 @@ export function statusOf(parts: StatusParts): KvStatus {
       ...(report?.services === undefined ? {} : { services: report.services }),
       ...(report?.clockOffsetMs === undefined ? {} : { clockOffsetMs: report.clockOffsetMs }),
       ...(report?.spaceLow === true && { spaceLow: true }),
+      ...(report?.onDisk === true && { onDisk: true }),
     }
   })
   const map = mapStatus(parts)

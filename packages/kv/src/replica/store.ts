@@ -70,6 +70,8 @@ export interface StoreContext {
   readonly suspectAfterMs?: number | undefined
   /** The most data on this host, in bytes. Default: no limit. */
   readonly quotaBytes?: number | undefined
+  /** Whether this host keeps its keys on disk. */
+  readonly onDisk?: boolean | undefined
   /** The hosts that hold only the map now. Their features are learned like those of the others. */
   readonly unlistedHosts: () => readonly NodeId[]
   /** Whether a peer's data belongs to another cluster, or to a retired disk. */
@@ -110,6 +112,7 @@ export class Store {
   readonly #failed = new Map<ShardId, Replica>()
   readonly #addresses = new Map<NodeId, string>()
   #hosts: readonly NodeId[]
+  readonly #onDisk: boolean
   readonly #administration: Administration
   readonly #rejects: StoreContext['rejects']
   readonly #time: ClusterTime
@@ -121,6 +124,7 @@ export class Store {
 
   constructor(context: StoreContext) {
     const { host, name, partitioner, version, suspectAfterMs, administration } = context
+    this.#onDisk = context.onDisk === true
     this.host = host
     this.name = name
     this.#rejects = context.rejects
@@ -375,6 +379,7 @@ export class Store {
       votesInMap,
       address,
       quotaBytes,
+      onDisk: this.#onDisk || undefined,
       services,
       replicas,
       clockOffsetMs,

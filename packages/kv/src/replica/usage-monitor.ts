@@ -23,7 +23,7 @@ export function quotaMessage({ host, usedBytes, quotaBytes }: Usage): string {
   const holds = `host ${host} holds ${mebibytes(usedBytes)} of its ${mebibytes(quotaBytes)} quota`
   if (usedBytes < quotaBytes * WARNING_RATIO) return holds
   const state = usedBytes < quotaBytes ? 'quota nearly reached: ' : QUOTA_EXCEEDED
-  return `${state}${holds}; delete keys, add hosts, keep keys on disk (--state disk), or restart the host with more memory and a higher quotaBytes (--quota-bytes)`
+  return `${state}${holds}; delete keys, add hosts, or restart the host with more memory and a higher quotaBytes (--quota-bytes); a host with keys on disk (--state disk) has no quota once that option is removed`
 }
 
 function mebibytes(bytes: number): string {

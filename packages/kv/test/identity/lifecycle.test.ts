@@ -254,6 +254,35 @@ test('the wiped first host of a grown cluster stops at first contact, and stays 
   expect([await fleet.decided('a'), await fleet.read('a')]).toEqual(['rejoin', 'old'])
 })
 
+test('the wiped first host does not bootstrap if a peer connects within the bootstrap delay', async () => {
+  const fleet = await running('a', {
+    ...placed('a'),
+    managed: { intervalMs: 100 },
+    bootstrapDelayMs: 1_500,
+  })
+  await fleet.start('b')
+  await fleet.run(fleet.kv('a').admin.join('b'))
+  await fleet.pass(2_000)
+  await fleet.wipe('a')
+  fleet.network.cut('a')
+  fleet.clock.setTimer(1_000, () => fleet.network.heal())
+  await fleet.start('a')
+  expect(await fleet.decided('a')).toBe('rejoin')
+})
+
+test('a removed host that returns with an empty disk reports no data loss', async () => {
+  const fleet = await running('a', { ...placed('a', 1), managed: { intervalMs: 100 } })
+  await fleet.start('b')
+  for (const step of ['join', 'drain', 'leave'] as const) {
+    await fleet.run<unknown>(fleet.kv('a').admin[step]('b'))
+    await fleet.pass(5_000)
+  }
+  await fleet.wipe('b')
+  await fleet.start('b')
+  expect(await fleet.decided('b')).toBe('rejoin')
+  expect(fleet.lines.join()).not.toMatch(/lost its data/)
+})
+
 test('other groups of a host that has rejoined ignore their members', async () => {
   const fleet = await running('abc', {})
   await fleet.wipe('b')

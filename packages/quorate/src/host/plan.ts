@@ -22,6 +22,10 @@ export interface StorePlan {
   readonly kv: Omit<KvOptions, 'host'>
 }
 
+/** Hosts redial a lost peer at least once a second, so that they reach it within its bootstrap delay. */
+export const PEER_BACKOFF: { readonly maxMs: number } = { maxMs: 1_000 }
+const BOOTSTRAP_DELAY_MS = PEER_BACKOFF.maxMs + 500
+
 /** With a database, the log of 16 shards must not take the memory that it saves. */
 const DATABASE_LIMITS = {
   logWindowBytesMax: 2_097_152,
@@ -44,6 +48,7 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
   // `managed: undefined` is no choice: a store that has moved shards would look for them where they began.
   const managed = options.kv?.managed ?? {}
   const hasDatabase = options.kv?.database !== undefined && options.kv.leaveDatabase !== true
+  const hasPeerPort = options.transport === undefined && options.peers !== undefined
   return {
     host: {
       ...options.host,
@@ -60,6 +65,7 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
       ...(options.quotaBytes !== undefined && { quotaBytes: options.quotaBytes }),
       ...(hasDatabase && { snapshots: withDefaults(options.kv?.snapshots, DATABASE_SNAPSHOTS) }),
       ...(layout?.exists === true && { bootstrap: false }),
+      ...(hasPeerPort && { bootstrapDelayMs: options.kv?.bootstrapDelayMs ?? BOOTSTRAP_DELAY_MS }),
       managed,
       consensus,
       partitioner,
@@ -109,5 +115,5 @@ function transportOf(options: StartOptions, layout: Layout | undefined): Transpo
     ...Object.fromEntries(known.map((entry) => [entry.id, entry.peer])),
   }
   const others = Object.entries(addresses).filter(([name]) => name !== id)
-  return webSockets({ listen, peers: Object.fromEntries(others), secret })
+  return webSockets({ listen, peers: Object.fromEntries(others), secret, backoff: PEER_BACKOFF })
 }

@@ -1,4 +1,5 @@
 // Decides where a host keeps its keys: the option `state`, or else where they are already.
+import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { HostedKv, KvOptions } from '@quorate/kv'
@@ -41,7 +42,9 @@ export async function stateOf(options: StartOptions): Promise<HostState> {
   }
   const directory = join(data, idOf(options), 'state')
   const previous = hasStateDatabase(directory) ? 'disk' : 'memory'
-  if (state !== undefined && state !== previous) checkConversionSpace(dirname(directory), state)
+  const isSwitch = state !== undefined && state !== previous
+  const hasLog = existsSync(join(dirname(directory), 'log'))
+  if (isSwitch) checkConversionSpace(dirname(directory), state)
   const isOnDisk = state === 'disk' || previous === 'disk'
   const database = isOnDisk ? new StateDatabase(directory, await loadLevel()) : undefined
   const leaveDatabase = state === 'memory'
@@ -67,6 +70,8 @@ export async function stateOf(options: StartOptions): Promise<HostState> {
           )
         })
       }
+      if (isSwitch && hasLog)
+        planned.host.logger.warn({ from: previous, to: state }, 'the state mode has changed')
       return created
     },
     close: async () => database?.close(),

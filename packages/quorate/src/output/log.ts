@@ -8,6 +8,8 @@ export const logLevels = ['silent', 'error', 'warn', 'info', 'debug'] as const
 export type LogLevel = (typeof logLevels)[number]
 
 const FIELD_CHARACTERS_MAX = 256
+/** A message ends with its remedy. */
+const MESSAGE_CHARACTERS_MAX = 1_024
 
 /** Makes a logger that writes what is at `level` or more urgent. */
 export function createLogger(
@@ -27,10 +29,10 @@ export function createLogger(
 }
 
 /** Errors become their code and message, long texts are cut; JSON escapes what could forge a line. */
-function shorten(_key: string, value: unknown): unknown {
+function shorten(key: string, value: unknown): unknown {
   if (value instanceof Error)
     return { code: (value as { code?: unknown }).code, message: value.message, cause: value.cause }
-  if (typeof value === 'string' && value.length > FIELD_CHARACTERS_MAX)
-    return `${value.slice(0, FIELD_CHARACTERS_MAX)}…`
+  const limit = key === 'message' ? MESSAGE_CHARACTERS_MAX : FIELD_CHARACTERS_MAX
+  if (typeof value === 'string' && value.length > limit) return `${value.slice(0, limit)}…`
   return typeof value === 'bigint' ? value.toString() : value
 }

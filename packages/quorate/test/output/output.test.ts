@@ -101,6 +101,13 @@ describe('output', () => {
     expect(JSON.parse(line)).toMatchObject({ key })
   })
 
+  it('logs the remedy at the end of a long message', () => {
+    const message = `${'cause '.repeat(80)}remedy`
+    let line = ''
+    createLogger('warn', {}, (written) => void (line = written)).warn({}, message)
+    expect(JSON.parse(line)).toMatchObject({ message })
+  })
+
   it('logs one line of JSON, with errors by code and long texts cut', () => {
     const lines: string[] = []
     const logger = createLogger('info', { host: 'a' }, (line) => void lines.push(line))

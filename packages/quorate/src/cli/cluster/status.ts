@@ -63,7 +63,11 @@ function standing({ reachable, suspect, spaceLow }: KvStatus['hosts'][number]): 
 function exceededQuotas({ hosts }: KvStatus): string | undefined {
   const full = hosts.filter(({ usedBytes = 0, quotaBytes = Infinity }) => usedBytes >= quotaBytes)
   if (full.length === 0) return undefined
-  return `quota exceeded on ${full.map(({ id }) => id).join(', ')}: writes that add data are refused; delete keys, add hosts, use --state disk, or raise memory and --quota-bytes`
+  return `quota exceeded on ${full.map(({ id }) => id).join(', ')}: writes that add data are refused; delete keys, add hosts, raise memory and --quota-bytes, or use --state disk without --quota-bytes`
+}
+
+function stateOf(host: KvStatus['hosts'][number]): string {
+  return [host.onDisk === true ? 'keys on disk' : '', quotaOf(host)].filter(Boolean).join(', ')
 }
 
 function quotaOf({ usedBytes = 0, quotaBytes }: KvStatus['hosts'][number]): string {
@@ -105,7 +109,7 @@ export function statusText(status: KvStatus): string {
     host.id,
     standing(host),
     ...(host.reachable
-      ? [`leads ${host.leads}`, counted(host.replicas, 'replica'), quotaOf(host), clockOf(host)]
+      ? [`leads ${host.leads}`, counted(host.replicas, 'replica'), stateOf(host), clockOf(host)]
       : []),
   ])
   const lacking = status.hosts.every(({ reachable }) => reachable) ? 'none' : 'unknown'

@@ -54,7 +54,7 @@ export async function openClientPorts(
   const view = createClusterView(host, kv, { consensus: plan.consensus, storage })
   const names = [...(flags.httpNames ?? []), advertise].map((name) => name.toLowerCase())
   const monitor = {
-    readiness: () => readinessOf(host, kv),
+    readiness: () => readinessOf(host, kv, directory),
     metrics: () => measured.text(host, kv, directory),
   }
   const recoveryFile = recoveryFileOf(data, host.id)

@@ -4,6 +4,7 @@ import type { AbortOptions, Logger } from '@quorate/core'
 import { webSockets } from '@quorate/transport-ws'
 import type { NodeOptions } from '../../config/host-options.ts'
 import { choose, consensusChoices, storageChoices } from '../../host/choices.ts'
+import { PEER_BACKOFF } from '../../host/plan.ts'
 import type { HostParts, StartedHost } from '../../host/start-host.ts'
 import { startHost } from '../../host/start-host.ts'
 import type { PartFactories } from '../../host/start-options.ts'
@@ -101,7 +102,8 @@ function chosenParts(
       const peers = Object.fromEntries(
         Object.entries(recorded).map(([id, address]) => [id, address.replace(/^wss?:/, scheme)]),
       )
-      return (transport = webSockets({ listen: { port, host: flags.bind }, peers, ...credentials }))
+      const listen = { port, host: flags.bind }
+      return (transport = webSockets({ listen, peers, backoff: PEER_BACKOFF, ...credentials }))
     },
     reload: (next) => transport?.reload(next),
   }

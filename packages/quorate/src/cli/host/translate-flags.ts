@@ -56,6 +56,8 @@ export async function translateFlags(
 function kvOptions(flags: NodeOptions): StartOptions['kv'] {
   return {
     bootstrap: flags.bootstrap,
+    // No host of an earlier cluster dials a port that was only just chosen.
+    bootstrapDelayMs: flags.peerPort === 0 ? 0 : undefined,
     history: flags.watchHistory === undefined ? undefined : { bytesMax: flags.watchHistory },
     managed: {
       suspectAfterMs: flags.suspectAfter,

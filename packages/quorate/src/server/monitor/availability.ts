@@ -19,8 +19,14 @@ export function isAvailable(host: Host, replica: Replica): boolean {
   return isLed && reachesQuorum(host, replica)
 }
 
+/** Whether the host has been removed from its cluster. */
+export function hasLeft(host: Host, directory?: Pick<HostDirectory, 'hosts'>): boolean {
+  return directory?.hosts.some(({ id, gone }) => id === host.id && gone === true) === true
+}
+
 /** The other hosts: those of the address table, or without one the members of this host's groups. */
 export function peersOf(host: Host, directory?: Pick<HostDirectory, 'hosts'>): readonly NodeId[] {
+  if (hasLeft(host, directory)) return []
   const all =
     directory === undefined
       ? host.replicas().flatMap((replica) => membersOf(replica.consensus().membership))

@@ -73,7 +73,7 @@ export function hostMetrics(): HostMetrics {
       quorum.set(replicas.filter((replica) => !reachesQuorum(host, replica)).length)
       unavailable.set(replicas.filter((replica) => !isAvailable(host, replica)).length)
       unreachable.set(peersOf(host, directory).filter((id) => !host.reachable(id)).length)
-      ready.set(readinessOf(host, kv).ready ? 1 : 0)
+      ready.set(readinessOf(host, kv, directory).ready ? 1 : 0)
       heap.set(getHeapStatistics().used_heap_size)
       memory.set(process.memoryUsage.rss())
       const { user, system } = process.cpuUsage()

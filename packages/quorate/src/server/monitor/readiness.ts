@@ -3,8 +3,9 @@
 import { isQuorateError } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
 import type { HealthReason, Host } from '@quorate/runtime'
+import type { HostDirectory } from '../../membership/host-directory.ts'
 import { LOG_NAME } from '../topics/names.ts'
-import { isAvailable, reachesQuorum } from './availability.ts'
+import { hasLeft, isAvailable, reachesQuorum } from './availability.ts'
 
 /** A full disk still serves reads. */
 const HARMLESS: ReadonlySet<Obstacle['code']> = new Set(['DISK_FULL', 'SPACE_LOW'])
@@ -12,7 +13,7 @@ const REASONS_MAX = 100
 
 /** Why a host cannot serve some or all requests. */
 interface Obstacle {
-  readonly code: HealthReason['code'] | 'NO_QUORUM'
+  readonly code: HealthReason['code'] | 'NO_QUORUM' | 'REMOVED'
   /** The shard or the shard map; `undefined` if the whole host is affected. */
   readonly group?: string | undefined
   readonly message: string
@@ -26,7 +27,15 @@ export interface Readiness {
 }
 
 /** A host is ready if nothing affects it as a whole, and at least one of its shards is available. */
-export function readinessOf(host: Host, kv: Pick<Kv, 'name' | 'access'>): Readiness {
+export function readinessOf(
+  host: Host,
+  kv: Pick<Kv, 'name' | 'access'>,
+  directory?: Pick<HostDirectory, 'hosts'>,
+): Readiness {
+  if (hasLeft(host, directory)) {
+    const message = 'this host has left the cluster: stop it'
+    return { ready: false, reasons: [{ code: 'REMOVED', message }] }
+  }
   const isOfStore = new RegExp(`^${kv.name}-(\\d+|map)$`)
   const replicas = host.replicas().filter(({ group }) => isOfStore.test(group))
   const reasons: Obstacle[] = replicas

@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { defined, silentLogger } from '@quorate/core'
 import type { Log } from '@quorate/log'
+import { statusText } from '../../../src/cli/cluster/status.ts'
 import type { RunningHost } from '../../../src/cli/host/run-host.ts'
 import { runHost } from '../../../src/cli/host/run-host.ts'
 import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
@@ -100,6 +101,45 @@ it('the StatefulSet loses a volume, and scales from 3 to 4, 1 and 4', async () =
     .poll(async () => (await kv.admin.placement()).shards[0]?.voters, PATIENCE)
     .toHaveLength(3)
   for (const n of [1, 2, 3]) expect((await pod(n).kv.get('key'))?.text()).toBe('value')
+})
+
+it('the wiped first host of a grown cluster is refused before it serves, and rejoins with --join', async () => {
+  await writeFile(join(root, 'quorate.yaml'), 'replicas: 3')
+  await start(0)
+  await pod(0).kv.put('key', 'value')
+  for (const n of [1, 2]) await start(n, '--join', pod(0).clientAddress)
+  await expect.poll(async () => (await pod(1).kv.status()).failuresTolerated, PATIENCE).toBe(1)
+  await stop(0)
+  await wipe(0)
+  await expect(start(0)).rejects.toThrow(/its disk is empty, but host .* --join/)
+  await wipe(0)
+  await start(0, '--join', pod(1).clientAddress)
+  expect((await pod(0).kv.get('key', { timeoutMs: 60_000 }))?.text()).toBe('value')
+})
+
+it('a removed host reports its removal in /readyz', async () => {
+  await writeFile(join(root, 'quorate.yaml'), 'replicas: 1')
+  await start(0)
+  const { kv, clientAddress } = pod(0)
+  await start(1, '--join', clientAddress)
+  await kv.admin.drain('quorate-1')
+  await vi.waitFor(() => kv.admin.leave('quorate-1'), PATIENCE)
+  await tellOfLeaving([clientAddress], 'quorate-1')
+  const response = await fetch(`${pod(1).dashboard}/readyz`)
+  expect(response.status).toBe(503)
+  expect(await response.text()).toContain('REMOVED')
+})
+
+it('a switch to memory counts keys that are only in the log against the quota', async () => {
+  await writeFile(join(root, 'quorate.yaml'), 'replicas: 1')
+  await start(0, '--state', 'disk')
+  for (let at = 0; at < 15; at++) await pod(0).kv.put(`key ${at}`, 'x'.repeat(100_000))
+  await stop(0)
+  const refused = start(0, '--state', 'memory', '--quota-bytes', '1048576')
+  await expect(refused).rejects.toThrow(/exceed its quota/)
+  await start(0)
+  expect((await pod(0).kv.get('key 14'))?.text()).toHaveLength(100_000)
+  expect(statusText(await pod(0).kv.status())).toContain('keys on disk')
 })
 
 it('the only topic host cannot leave, running or not, until its topics are deleted', async () => {
