@@ -33,6 +33,8 @@ import type { Generation, Records } from './records.ts'
  */
 const COMMIT_COMMANDS = 4_096
 const COMMIT_BYTES = 8_388_608
+/** Fewer bytes of commands are not worth a synced write at shutdown. */
+const SHUTDOWN_COMMIT_BYTES = 65_536
 
 /** A shard on disk. */
 export class DiskShard extends Machine {
@@ -49,6 +51,8 @@ export class DiskShard extends Machine {
   /** Whether the root still names the pages that the state was copied from. */
   #isMigrating = false
   #snapshot: CapturedBlocks | undefined
+  /** Whether the state is exactly that of `#index`: no apply or restore has begun since the last complete apply. */
+  #isConsistent = false
   #closed = false
 
   private constructor(options: ShardMachineOptions, records: Records, cache: EntryCache) {
@@ -125,9 +129,22 @@ export class DiskShard extends Machine {
   /** Builds the new state beside the old one, which answers queries until then and survives a crash. */
   override async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     this.#isMigrating = false
+    this.#isConsistent = false
     this.#switchTo(
       await decodeSnapshot(this.#paced(chunks), (range) => this.#beginFill(range).keyspace),
     )
+  }
+
+  /** Commits what its closed replica has applied. A failure loses nothing: the log has these commands. */
+  async commitBuffered(): Promise<void> {
+    if (this.#bytesSince < SHUTDOWN_COMMIT_BYTES) return
+    await this.#records.writing
+    if (!this.#isConsistent || this.#isMigrating || this.isSpaceLow()) return
+    orElse(() => {
+      this.#records.check()
+      this.#commit()
+    }, undefined)
+    await this.#records.writing
   }
 
   /** Ends its use of the database. */
@@ -179,12 +196,14 @@ export class DiskShard extends Machine {
 
   /** Applies the commands that have no result yet. They wait only for a range, or while two writes are needed. */
   #applyInTurn(commands: readonly Command[], results: Uint8Array[]): MaybePromise<Uint8Array[]> {
+    this.#isConsistent = false
     for (;;) {
       this.#records.check()
       const isDone = results.length === commands.length
       const waiting =
         this.#prepare(isDone) ?? (isDone ? undefined : this.#applySome(commands, results))
       if (waiting !== undefined) return waiting.then(() => this.#applyInTurn(commands, results))
+      this.#isConsistent = isDone
       if (isDone) return results
     }
   }

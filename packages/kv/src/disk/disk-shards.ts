@@ -156,6 +156,11 @@ export class DiskShards {
     return opened
   }
 
+  /** Commits buffered writes at a clean shutdown, so that the quota check of a switch to memory counts them. */
+  async commitAll(): Promise<void> {
+    await Promise.all([...this.#open.values()].map((shard) => shard.commitBuffered()))
+  }
+
   /** Ends the use of a shard's state, after its replica. */
   async close(shard: ShardId): Promise<void> {
     await this.#open.get(shard)?.close()

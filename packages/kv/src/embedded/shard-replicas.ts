@@ -81,40 +81,29 @@ export class ShardReplicas {
     const store = this.#store
     const machines: DiskShard[] = []
     for (const shard of shards) machines.push(await disk.open(this.#machineOptions(shard, false)))
-    this.#checkQuota(machines.reduce((sum, machine) => sum + dataBytes(machine.info()), 0))
-    let replayedBytes = 0
+    const bytes = machines.reduce((sum, machine) => sum + dataBytes(machine.info()), 0)
+    if (bytes > store.quota.bytes) {
+      const message = `host ${store.host.id} cannot move its keys into memory: ${bytes} bytes exceed its quota of ${store.quota.bytes}; keep them on disk, delete keys, or raise the quota`
+      throw new QuorateError('INVALID_OPTIONS', message)
+    }
     for (const machine of machines) {
       const stateMachine = machine.durable()
-      const isAllInLog = stateMachine.appliedIndex === 0
-      // Only the shard map knows with which keys a range begins.
-      if (isAllInLog && store.routes.ranged) continue
+      // The log has everything already.
+      if (stateMachine.appliedIndex === 0) continue
       const group = {
         group: store.group(machine.shard),
         consensus: this.#options.consensus,
         snapshots: { initial: store.routes.ranged },
       }
-      if (!isAllInLog) {
-        const onDisk = await store.host.createReplica({ ...group, stateMachine })
-        try {
-          await onDisk.takeSnapshot()
-        } finally {
-          await onDisk.close()
-        }
+      const onDisk = await store.host.createReplica({ ...group, stateMachine })
+      try {
+        await onDisk.takeSnapshot()
+      } finally {
+        await onDisk.close()
       }
       // The database may be the only copy, so it stays until a replica has started without it.
       const inMemory = shardMachine(this.#machineOptions(machine.shard, false))
       await (await store.host.createReplica({ ...group, stateMachine: inMemory })).close()
-      replayedBytes += dataBytes(inMemory.info())
-    }
-    // The latest writes were only in the logs.
-    this.#checkQuota(replayedBytes)
-  }
-
-  #checkQuota(bytes: number): void {
-    const store = this.#store
-    if (bytes > store.quota.bytes) {
-      const message = `host ${store.host.id} cannot move its keys into memory: ${bytes} bytes exceed its quota of ${store.quota.bytes}; keep them on disk, delete keys, or raise the quota`
-      throw new QuorateError('INVALID_OPTIONS', message)
     }
   }
 
@@ -175,6 +164,7 @@ export class ShardReplicas {
 
   /** Ends the use of the database, after the replicas are closed. */
   async close(): Promise<void> {
+    if (this.#store.host.status === 'open') await this.#disk?.commitAll()
     await this.#disk?.closeAll()
   }
 

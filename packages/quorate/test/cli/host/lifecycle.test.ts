@@ -130,7 +130,7 @@ it('a removed host reports its removal in /readyz', async () => {
   expect(await response.text()).toContain('REMOVED')
 })
 
-it('a switch to memory counts keys that are only in the log against the quota', async () => {
+it('a switch to memory counts the latest writes against the quota', async () => {
   await writeFile(join(root, 'quorate.yaml'), 'replicas: 1')
   await start(0, '--state', 'disk')
   for (let at = 0; at < 15; at++) await pod(0).kv.put(`key ${at}`, 'x'.repeat(100_000))
