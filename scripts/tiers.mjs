@@ -29,9 +29,9 @@ export const longTests = [
   'packages/kv/test/contract/contract.test.ts',
   'packages/kv/test/contract/ranges.test.ts',
   'packages/kv/test/disk/bounds.test.ts',
+  'packages/kv/test/disk/leaving.test.ts',
   'packages/kv/test/disk/model.test.ts',
   'packages/kv/test/disk/store.test.ts',
-  'packages/quorate/test/state/open-store.test.ts',
   'packages/kv/test/embedded/faults.test.ts',
   'packages/kv/test/identity/lifecycle.test.ts',
   'packages/kv/test/locks/semaphore.test.ts',
@@ -54,6 +54,7 @@ export const longTests = [
   'packages/kv/test/watch/watch-slow-line.test.ts',
   'packages/linearizability/test/brute-force.test.ts',
   'packages/log/test/crashes.test.ts',
+  'packages/log/test/disk-space.test.ts',
   'packages/log/test/processes.test.ts',
   'packages/paxos/test/conformance.test.ts',
   'packages/paxos/test/formats/codec.test.ts',
@@ -67,6 +68,7 @@ export const longTests = [
   'packages/quorate/test/cli/host/lifecycle.test.ts',
   'packages/quorate/test/dev/chaos/hosts.test.ts',
   'packages/quorate/test/host/open-store-grow.test.ts',
+  'packages/quorate/test/state/open-store.test.ts',
   'packages/raft/test/conformance.test.ts',
   'packages/raft/test/election/connectivity.test.ts',
   'packages/raft/test/marks.test.ts',
@@ -75,6 +77,7 @@ export const longTests = [
   'packages/raft/test/simulation/explore-changes.test.ts',
   'packages/raft/test/simulation/explore-elections.test.ts',
   'packages/resp/test/connect-redis.test.ts',
+  'packages/resp/test/tools.test.ts',
   'packages/ring/test/conformance.test.ts',
   'packages/ring/test/determinism.test.ts',
   'packages/ring/test/move-plan.test.ts',
@@ -83,6 +86,7 @@ export const longTests = [
   'packages/ring/test/zone-safety.test.ts',
   'packages/runtime/test/rpc/fuzz.test.ts',
   'packages/sim/test/explore.test.ts',
+  'packages/sim/test/hash.test.ts',
   'packages/sim/test/simulate.test.ts',
   'packages/sim/test/watched-storage.test.ts',
   'packages/storage-fs/test/faults/crash.test.ts',
@@ -90,13 +94,16 @@ export const longTests = [
   'packages/storage-fs/test/faults/faults.test.ts',
   'packages/storage-fs/test/faults/kill-and-cut.test.ts',
   'packages/storage-fs/test/faults/strace.test.ts',
+  'packages/storage-fs/test/lifecycle/fs-storage.test.ts',
   'packages/storage-fs/test/lifecycle/lock.test.ts',
   'packages/storage-fs/test/log/conformance.test.ts',
   'packages/storage-fs/test/log/many-entries.test.ts',
+  'packages/storage-fs/test/log/record-limits.test.ts',
   'packages/storage-fs/test/recovery/damage.test.ts',
   'packages/storage-fs/test/repair/salvage-crash.test.ts',
   'packages/storage-fs/test/repair/salvage.test.ts',
   'packages/storage-fs/test/space/collection.test.ts',
+  'packages/storage-fs/test/space/fallback.test.ts',
   'packages/transport-ws/test/fuzz.test.ts',
   'packages/transport-ws/test/identity.test.ts',
   'packages/transport-ws/test/soak.test.ts',
@@ -110,7 +117,7 @@ export const longTests = [
 ]
 
 /** The main job on real processes, which `npm test` runs although it takes longer. */
-export const mainJobTests = ['tests/integration/test/recovery/load-and-kill.test.ts']
+export const mainJobTests = ['tests/integration/test/recovery/failover.test.ts']
 
 /** The sizes of sweeps in `npm test` and CI. The soak run, and a file that is named, use the full sizes. */
 export const sampleSizes = {
