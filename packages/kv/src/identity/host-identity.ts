@@ -1,6 +1,6 @@
 // Gathers the facts for `decideStart`, carries out its decisions, and keeps the host record current while the store runs.
 import { QuorateError, isQuorateError } from '@quorate/core'
-import type { NodeId, Timer } from '@quorate/core'
+import type { NodeId, Replica, Timer } from '@quorate/core'
 import type { GuardHandle } from '@quorate/runtime'
 import type { Store } from '../replica/store.ts'
 import { decideStart, relationOf } from './decide.ts'
@@ -174,8 +174,9 @@ export class HostIdentity implements KvIdentity {
     // A store becomes managed only once its shard map has had a quorum.
     const layout =
       options.managed && this.record.layout?.managed === false ? options : this.record.layout
-    this.#writer.latest = { ...this.record, state: 'member', layout, heldShards }
+    this.#writer.latest = { ...this.record, layout, heldShards }
     this.#isComplete = true
+    this.#becomeMember()
     this.#matchesData ||= confirmsLayout
     this.#recordLayout()
     this.#schedule()
@@ -454,21 +455,38 @@ export class HostIdentity implements KvIdentity {
   /** The timer runs only while the record is unfinished. */
   #schedule(): void {
     const { host } = this.#context.store
-    const { generation, cluster } = this.record
-    const isSettled = generation !== undefined && cluster.length > 0 && !this.#writer.isDirty
+    const { generation, cluster, state } = this.record
+    const isPending = this.#writer.isDirty || (this.#isComplete && state !== 'member')
+    const isSettled = generation !== undefined && cluster.length > 0 && !isPending
     if (isSettled || this.#isStopped || this.#timer !== undefined) return
     this.#timer = host.clock.setTimer(TICK_MS, () => {
       this.#timer = undefined
       if (host.status !== 'open' || this.#isStopped) return this.#stalled.resolve()
       if (this.#starting === undefined) this.#exchange.broadcast()
+      if (this.#isComplete) this.#becomeMember()
       if (this.#hasCaughtUp()) this.#settle()
       this.#evaluate()
     })
   }
 
+  #replicas(): readonly Replica[] {
+    return this.#context.store.host.replicas().filter(({ group }) => this.#groups.test(group))
+  }
+
+  /** A member takes a missing shared group for lost, but a new group may store nothing before its first election. */
+  #becomeMember(): void {
+    const { host } = this.#context.store
+    const { state } = this.record
+    const isUnstored = (replica: Replica): boolean =>
+      !host.stores(replica.group) && replica.consensus().membership.voters.length > 1
+    if (state === 'member' || (state === 'bootstrapping' && this.#replicas().some(isUnstored)))
+      return
+    this.#writer.latest = { ...this.record, state: 'member' }
+  }
+
   #hasCaughtUp(): boolean {
     if (!this.#isComplete) return false
-    const own = this.#context.store.host.replicas().filter(({ group }) => this.#groups.test(group))
+    const own = this.#replicas()
     const states = own.map((replica) => replica.consensus())
     return own.length > 0 && states.every(({ leader, commitIndex }) => leader && commitIndex > 0)
   }

@@ -43,6 +43,21 @@ describe.each([
     expect(fleet.lines).toEqual([])
   })
 
+  test('hosts that stop before their first election keep their votes', async () => {
+    const fleet = new Fleet(options)
+    await fleet.start('abc', {
+      consensus: raft({ electionTimeoutMs: 60_000, heartbeatIntervalMs: 100 }),
+    })
+    for (const id of 'abc') await fleet.decided(id)
+    expect(fleet.hosts.get('c')?.stores('kv-0')).toBe(false)
+    await fleet.stop('abc')
+    await fleet.start('abc')
+    await fleet.write('a', 'v')
+    await fleet.pass(3_000)
+    expect(await fleet.read('c')).toBe('v')
+    expect(fleet.kv('c').identity.status().state).toBe('member')
+  })
+
   test('a late initial member creates the shards that only it holds', async () => {
     const fleet = new Fleet({ ...options, ...placed('abc', 1, 8) })
     await fleet.start('ab')

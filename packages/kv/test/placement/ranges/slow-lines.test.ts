@@ -106,9 +106,9 @@ test('a host learns a map of 300 kB, and reads it again only after a change', as
     if (Buffer.from(request).includes('{"op":"placement"}')) reads++
   })
   const a = await still.store('a', { ...options, host })
+  const b = await still.store('b', options)
   // It keeps the map, and gets no shard.
   await still.run(a.admin.cordon('a'))
-  const b = await still.store('b', options)
   await pass(still.clock, 6_000, 100)
   expect([b.replica(0) !== undefined, reads]).toEqual([true, 1])
   await still.run(a.admin.pause())
@@ -129,8 +129,8 @@ test('a host answers with its routes after a split while a large map is still on
     if (Buffer.from(request).includes('{"op":"placement"}')) await pause(still.clock, delayMs)
   })
   const a = await still.store('a', { ...options, host })
-  await still.run(a.admin.cordon('a'))
   const b = storeOf(await still.store('b', options))
+  await still.run(a.admin.cordon('a'))
   await still.run(a.admin.split('m'))
   while (b.replica(8) === undefined) await pass(still.clock, 100)
   delayMs = 10_000
@@ -182,8 +182,8 @@ describe('the administration of a host, with a map that takes three seconds', ()
       await pause(still.clock, line.losses-- > 0 ? 600_000 : 2_600)
     })
     const a = await still.store('a', { ...options, host })
-    await still.run(a.admin.cordon('a'))
     const b = await still.store('b', options)
+    await still.run(a.admin.cordon('a'))
     await pass(still.clock, 4_000, 100)
     await still.run(a.admin.pause())
     return { still, b, line }
