@@ -3,20 +3,21 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { root } from './setup.mjs'
 import { shuffled } from './shuffled.mjs'
-import { sampleSizes, testFiles } from './tiers.mjs'
+import { sampleSizes, soakTests, testFiles } from './tiers.mjs'
 
 /** @typedef {{ file: string, name?: string, env?: NodeJS.ProcessEnv }} Job */
 
 const hosts = 'tests/integration/test/simulation/hosts'
 
 /**
- * Sweeps whose assertions about coverage hold only at these settings.
+ * Larger sweeps than the files run by default. Some assertions about coverage hold only at these settings.
  * @type {readonly Job[]}
  */
 const coverageJobs = [
   { file: `${hosts}/raft.test.ts`, name: 'survives every fault', env: { SIM_SEEDS: '1000' } },
   { file: `${hosts}/paxos.test.ts`, name: 'survives every fault', env: { SIM_SEEDS: '1000' } },
   { file: `${hosts}/distant.test.ts`, name: 'store over', env: { SIM_KV_SEEDS: '4' } },
+  { file: 'tests/integration/test/operator/simulated.test.ts', env: { OPERATOR_SEEDS: '200' } },
   { file: `${hosts}/options.test.ts`, env: { SOAK_SEED: undefined } },
 ]
 
@@ -24,7 +25,8 @@ const varies = new RegExp(['_SEED\\b', 'fc\\.assert', ...Object.keys(sampleSizes
 
 /** @param {string} file */
 function isSweep(file) {
-  if (/\/(?:simulation|operator)\//.test(file)) return true
+  if (soakTests.includes(file) || /\/(?:simulation\/|operator\/|composition\/matrix)/.test(file))
+    return true
   return !file.startsWith('scripts/') && varies.test(readFileSync(join(root, file), 'utf8'))
 }
 

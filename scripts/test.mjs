@@ -1,4 +1,4 @@
-// `npm test`: installs, builds the command, and runs the quick tests. `--long` runs the others and `--all` both, with a
+// `npm test`: installs, builds the command, and runs the quick tests. `--long` runs the others of CI and `--all` every file, with a
 // sample of each sweep. Other arguments go to vitest, as in `npm test -- packages/raft`, and then sweeps have their full
 // size. TEST_REPORT names a file for the results in JSON.
 import { spawnSync } from 'node:child_process'

@@ -14,7 +14,6 @@ export const longTests = [
   'examples/test/webdav.test.ts',
   'examples/test/wide-column.test.ts',
   'packages/blobs/test/crashes.test.ts',
-  'packages/blobs/test/processes.test.ts',
   'packages/conformance/test/clients.test.ts',
   'packages/conformance/test/consensus-guide.test.ts',
   'packages/conformance/test/partitioner.test.ts',
@@ -92,21 +91,17 @@ export const longTests = [
   'packages/storage-fs/test/faults/crash.test.ts',
   'packages/storage-fs/test/faults/failing-calls.test.ts',
   'packages/storage-fs/test/faults/faults.test.ts',
-  'packages/storage-fs/test/faults/kill-and-cut.test.ts',
-  'packages/storage-fs/test/faults/strace.test.ts',
   'packages/storage-fs/test/lifecycle/fs-storage.test.ts',
   'packages/storage-fs/test/lifecycle/lock.test.ts',
   'packages/storage-fs/test/log/conformance.test.ts',
   'packages/storage-fs/test/log/many-entries.test.ts',
   'packages/storage-fs/test/log/record-limits.test.ts',
   'packages/storage-fs/test/recovery/damage.test.ts',
-  'packages/storage-fs/test/repair/salvage-crash.test.ts',
   'packages/storage-fs/test/repair/salvage.test.ts',
   'packages/storage-fs/test/space/collection.test.ts',
   'packages/storage-fs/test/space/fallback.test.ts',
   'packages/transport-ws/test/fuzz.test.ts',
   'packages/transport-ws/test/identity.test.ts',
-  'packages/transport-ws/test/soak.test.ts',
   'packages/transport-ws/test/tls-files.test.ts',
   'packages/transport-ws/test/tls.test.ts',
   'scripts/test/api-compatible.test.ts',
@@ -114,6 +109,20 @@ export const longTests = [
   'tests/integration/',
   'tests/specification/test/recorded.test.ts',
   'tests/specification/test/simulated.test.ts',
+]
+
+/** Endurance and crash tests that only the soak run executes. CI has a smaller test of each subject. */
+export const soakTests = [
+  'packages/blobs/test/processes.test.ts',
+  'packages/storage-fs/test/faults/kill-and-cut.test.ts',
+  'packages/storage-fs/test/faults/strace.test.ts',
+  'packages/storage-fs/test/repair/salvage-crash.test.ts',
+  'packages/transport-ws/test/soak.test.ts',
+  'tests/integration/test/capacity/runtime-soak.test.ts',
+  'tests/integration/test/capacity/small-volumes.test.ts',
+  'tests/integration/test/composition/ranges-matrix.test.ts',
+  'tests/integration/test/operator/processes.test.ts',
+  'tests/integration/test/recovery/load-and-kill.test.ts',
 ]
 
 /** The main job on real processes, which `npm test` runs although it takes longer. */
@@ -154,7 +163,7 @@ export const seedVariables = [
 
 /**
  * The test files of a tier, as paths from the root.
- * @param {string} [tier] `quick`, `long` or `all`
+ * @param {string} [tier] `quick`, `long`, `soak` or `all`
  */
 export function testFiles(tier = 'all') {
   const workspaces = ['packages', 'apps', 'tests'].flatMap((group) =>
@@ -175,6 +184,7 @@ export function testFiles(tier = 'all') {
 
 /** @param {string} file */
 function tierOf(file) {
+  if (soakTests.includes(file)) return 'soak'
   return longTests.some((path) => file.startsWith(path)) && !mainJobTests.includes(file)
     ? 'long'
     : 'quick'

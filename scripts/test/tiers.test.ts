@@ -4,14 +4,16 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { root } from '../setup.mjs'
 import { commandOf, parseBudget, soakJobs } from '../soak-jobs.mjs'
-import { longTests, mainJobTests, testFiles } from '../tiers.mjs'
+import { longTests, mainJobTests, soakTests, testFiles } from '../tiers.mjs'
 
-it.each([...longTests, ...mainJobTests])('%s exists', (path) => {
+it.each([...longTests, ...mainJobTests, ...soakTests])('%s exists', (path) => {
   expect(existsSync(join(root, path))).toBe(true)
 })
 
-it('each test file is either quick or long', () => {
-  expect([...testFiles('quick'), ...testFiles('long')].toSorted()).toEqual(testFiles())
+it('each test file is in one tier', () => {
+  expect([...testFiles('quick'), ...testFiles('long'), ...soakTests].toSorted()).toEqual(
+    testFiles(),
+  )
 })
 
 const packagesOf = (tier: string) =>
@@ -34,6 +36,7 @@ const orderOf = (seed: number) => soakJobs(seed, []).map(({ file }) => file)
 
 it('the soak run takes existing files in the order of its seed', () => {
   expect(testFiles()).toEqual(expect.arrayContaining(orderOf(1)))
+  expect(orderOf(1)).toEqual(expect.arrayContaining(soakTests))
   expect(orderOf(1)).toEqual(orderOf(1))
   expect(orderOf(2)).not.toEqual(orderOf(1))
 })

@@ -23,7 +23,7 @@ export interface StoredPartition {
 export interface LogRecoveryPlan {
   /** All hosts of the log. */
   readonly catalog: readonly NodeId[]
-  /** All partitions. */
+  /** The partitions of every topic, with their hosts after recovery. */
   readonly partitions: readonly StoredPartition[]
 }
 

@@ -93,7 +93,7 @@ export async function connected(hosts: readonly Host[]): Promise<void> {
   await eventually(() => hosts.every((host) => hosts.every(({ id }) => host.reachable(id))))
 }
 
-/** Calls what is given for every combination of parts, with its name. */
+/** Calls `use` for every combination of parts. CI samples half of them, in which every two parts still meet. */
 export function eachComposition(
   use: (
     name: string,
@@ -104,9 +104,11 @@ export function eachComposition(
     },
   ) => void,
 ): void {
-  for (const [consensusName, consensus] of Object.entries(consensuses)) {
-    for (const [storageName, storage] of Object.entries(storages)) {
-      for (const [networkName, network] of Object.entries(networks)) {
+  for (const [consensusAt, [consensusName, consensus]] of Object.entries(consensuses).entries()) {
+    for (const [storageAt, [storageName, storage]] of Object.entries(storages).entries()) {
+      for (const [networkAt, [networkName, network]] of Object.entries(networks).entries()) {
+        if (process.env.SIM_SAMPLE === '1' && (consensusAt + storageAt + networkAt) % 2 === 1)
+          continue
         use(`${consensusName} over ${storageName} and ${networkName}`, {
           consensus: (timing = {}) => consensus(timing),
           storages: storage,

@@ -1,4 +1,4 @@
-// replicas: shows or changes the replication factor.
+// `quorate replicas`: shows or changes the replication factor of a running cluster.
 import type { KvClient } from '@quorate/kv'
 import type { Command } from 'commander'
 import { counted, printResult } from '../../output/report.ts'
