@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { connect as connectSecurely } from 'node:tls'
 import { promisify } from 'node:util'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { runCommand } from '../support/processes.ts'
+import { freePort, runCommand } from '../support/processes.ts'
 import type { ServedHosts } from '../support/served-hosts.ts'
 import { servedHosts } from '../support/served-hosts.ts'
 
@@ -50,7 +50,8 @@ it('serves Redis clients', async () => {
 })
 
 it('shards by slot with --redis-slots, for all clients and hosts, and keeps that choice', async () => {
-  const first = await hosts.serve('--shards', '4', '--redis-slots')
+  const settings = ['--shards', '4', '--peer-port', String(await freePort())]
+  const first = await hosts.serve(...settings, '--redis-slots')
   const port = await redisPort('--id', 'b', '--join', first.clientAddress)
   // One slot, and two shards by the default hash.
   const replies = await talkUntilServed(port, 'MSET k0 v k12773 w\r\nQUIT\r\n')
@@ -58,7 +59,14 @@ it('shards by slot with --redis-slots, for all clients and hosts, and keeps that
   const read = await runCommand('get', 'k12773', '--connect', first.clientAddress)
   expect(read.out.trim()).toBe('w')
   await first.stop()
-  await expect(hosts.serve('--shards', '4')).rejects.toThrow('--redis-slots')
+  const restarted = await redisPort(...settings)
+  const again = await talkUntilServed(restarted, 'MGET k0 k12773\r\nQUIT\r\n')
+  expect(again).toBe('*2\r\n$1\r\nv\r\n$1\r\nw\r\n+OK\r\n')
+})
+
+it('refuses --redis-slots for a store that was created without it', async () => {
+  await (await hosts.serve('--shards', '4')).stop()
+  await expect(hosts.serve('--redis-slots')).rejects.toThrow('created with no --redis-slots')
 })
 
 it.each([
