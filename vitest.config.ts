@@ -9,6 +9,9 @@ const mutant = process.env.QUORATE_MUTANT
 const tier = process.env.QUORATE_TESTS
 const seed = process.env.SOAK_SEED
 
+// Node parses these certificates at every start, and tests start thousands of processes that need none of them.
+delete process.env.NODE_EXTRA_CA_CERTS
+
 const defaults = [
   ...(tier === undefined ? [] : Object.entries(sampleSizes)),
   ...(seed === undefined ? [] : seedVariables.map((name) => [name, seed] as const)),
