@@ -5,7 +5,6 @@ import { root } from './setup.mjs'
 
 /** Files and folders that `npm test` leaves to CI: those that take more than about three seconds. */
 export const longTests = [
-  'apps/lab/test/endings.test.ts',
   'apps/lab/test/engine.test.ts',
   'apps/lab/test/lessons.test.ts',
   'apps/lab/test/page.test.ts',
@@ -97,7 +96,6 @@ export const longTests = [
   'packages/storage-fs/test/log/many-entries.test.ts',
   'packages/storage-fs/test/log/record-limits.test.ts',
   'packages/storage-fs/test/recovery/damage.test.ts',
-  'packages/storage-fs/test/repair/salvage.test.ts',
   'packages/storage-fs/test/space/collection.test.ts',
   'packages/storage-fs/test/space/fallback.test.ts',
   'packages/transport-ws/test/fuzz.test.ts',
@@ -113,16 +111,22 @@ export const longTests = [
 
 /** Endurance and crash tests that only the soak run executes. CI has a smaller test of each subject. */
 export const soakTests = [
+  'apps/lab/test/endings.test.ts',
   'packages/blobs/test/processes.test.ts',
   'packages/storage-fs/test/faults/kill-and-cut.test.ts',
   'packages/storage-fs/test/faults/strace.test.ts',
   'packages/storage-fs/test/repair/salvage-crash.test.ts',
+  'packages/storage-fs/test/repair/salvage.test.ts',
   'packages/transport-ws/test/soak.test.ts',
   'tests/integration/test/capacity/runtime-soak.test.ts',
+  'tests/integration/test/capacity/small-heaps.test.ts',
   'tests/integration/test/capacity/small-volumes.test.ts',
   'tests/integration/test/composition/ranges-matrix.test.ts',
+  'tests/integration/test/membership/heals-itself.test.ts',
   'tests/integration/test/operator/processes.test.ts',
   'tests/integration/test/recovery/load-and-kill.test.ts',
+  'tests/integration/test/recovery/recover-store.test.ts',
+  'tests/integration/test/simulation/store/silence.test.ts',
 ]
 
 /** The main job on real processes, which `npm test` runs although it takes longer. */

@@ -15,6 +15,14 @@ export interface StoredReplicaStatus {
   readonly lacksEntries: boolean
 }
 
+/** The result of {@link ConsensusRecovery.forceCommit}. */
+export interface ForcedCommit {
+  /** The epoch that the appended entries must carry. */
+  readonly epoch: Epoch
+  /** Replaces the stored hard state. */
+  readonly hardState: Uint8Array
+}
+
 /** Reads and rewrites an algorithm's hard state offline. */
 export interface ConsensusRecovery {
   /** Describes the replica of host `id`. `state` must have a hard state. */
@@ -25,9 +33,5 @@ export interface ConsensusRecovery {
    *
    * @param initial - the first membership, if the group has no hard state yet
    */
-  forceCommit(
-    state: DurableState,
-    index: LogIndex,
-    initial: Membership,
-  ): { readonly epoch: Epoch; readonly hardState: Uint8Array }
+  forceCommit(state: DurableState, index: LogIndex, initial: Membership): ForcedCommit
 }

@@ -3,6 +3,7 @@
 // SIM_SEEDS and SIM_FIRST_SEED choose more, or other, runs; a failure prints what it was.
 import { describe, expect, it } from 'vitest'
 import { failureReport, simulate } from '@quorate/sim'
+import { sampled } from '../sample.ts'
 import { directed, directions } from './directed.ts'
 import { storages } from './storage.ts'
 import type { AlgorithmName } from './sweep.ts'
@@ -12,7 +13,7 @@ const names: readonly AlgorithmName[] = ['raft', 'paxos']
 
 describe.each(names)('%s', (name) => {
   it.each(directions)('survives %s', { timeout: 3_600_000 }, async (direction) => {
-    const seeds = Number(process.env.SIM_SEEDS ?? (direction === 'many-groups' ? 1 : 3))
+    const seeds = Number(process.env.SIM_SEEDS ?? (direction === 'many-groups' ? 1 : sampled(3)))
     let tried = 0
     let failure = ''
     let answered = 0
