@@ -410,8 +410,8 @@ describe('free space', () => {
     await after(1000, 20_000)
     expect(lows).toEqual([false, true, true, false, true])
     expect(one.logged('warn', /nearly full/)).toEqual([
-      { freeBytes: 40_000 },
-      { freeBytes: 20_000 },
+      { alarm: 'disk', freeBytes: 40_000 },
+      { alarm: 'disk', freeBytes: 20_000 },
     ])
   })
 

@@ -13,7 +13,7 @@ const REASONS_MAX = 100
 
 /** Why a host cannot serve some or all requests. */
 interface Obstacle {
-  readonly code: HealthReason['code'] | 'NO_QUORUM' | 'REMOVED'
+  readonly code: HealthReason['code'] | 'NO_QUORUM' | 'REMOVED' | 'JOINING'
   /** The shard or the shard map; `undefined` if the whole host is affected. */
   readonly group?: string | undefined
   readonly message: string
@@ -29,7 +29,7 @@ export interface Readiness {
 /** A host is ready if nothing affects it as a whole, and at least one of its shards is available. */
 export function readinessOf(
   host: Host,
-  kv: Pick<Kv, 'name' | 'access'>,
+  kv: Pick<Kv, 'name' | 'access' | 'identity'>,
   directory?: Pick<HostDirectory, 'hosts'>,
 ): Readiness {
   if (hasLeft(host, directory)) {
@@ -42,6 +42,15 @@ export function readinessOf(
     .filter((replica) => !reachesQuorum(host, replica))
     .map(({ group }) => noQuorum('this host does not reach a majority of its voters', group))
   reasons.push(...host.health().reasons.filter(matters))
+  // A host with a new disk can forward requests, but a rolling restart must wait until it votes again.
+  if (kv.identity?.status().state === 'joining')
+    reasons.push({
+      code: 'JOINING',
+      group: `${kv.name}-map`,
+      message: 'this host does not have all of its replicas yet',
+    })
+  for (const { group } of replicas.filter((replica) => replica.consensus().isJoining === true))
+    reasons.push({ code: 'JOINING', group, message: 'this replica has not been admitted yet' })
   if (!knowsUsers(kv)) reasons.unshift(noQuorum('users cannot be checked without the shard map'))
   // A new or drained host forwards all requests.
   if (replicas.length === 0 && host.reachablePeers?.().length === 0)

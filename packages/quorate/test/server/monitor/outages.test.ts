@@ -41,7 +41,15 @@ async function cluster(members: string[], shards: number) {
   await clock.advance(6_000)
   const { host, kv } = defined(stores.get('a'), 'host a')
   const readiness = () => readinessOf(host, kv)
-  return { clock, network, lines, start, readiness, metrics: () => hostMetrics().text(host, kv) }
+  return {
+    clock,
+    network,
+    lines,
+    start,
+    stores,
+    readiness,
+    metrics: () => hostMetrics().text(host, kv),
+  }
 }
 
 it('with two of five hosts lost, a survivor stays ready and logs each event once', async () => {
@@ -86,4 +94,16 @@ it('a host that has the shard map but no available shard is not ready', async ()
   await clock.advance(1_000)
   expect(readiness().ready).toBe(false)
   expect(readiness().reasons.map(({ group }) => group)).not.toContain('kv-map')
+})
+
+it('a host with a new disk fails the strict check until its replicas are admitted', async () => {
+  const { clock, network, start, stores } = await cluster(['a', 'b', 'c'], 1)
+  network.cut('c')
+  await start('b', true)
+  const { host, kv } = defined(stores.get('b'), 'host b')
+  await clock.advance(3_000)
+  expect(readinessOf(host, kv).reasons.map(({ code }) => code)).toContain('JOINING')
+  network.heal()
+  await clock.advance(20_000)
+  expect(readinessOf(host, kv)).toEqual({ ready: true, reasons: [] })
 })
