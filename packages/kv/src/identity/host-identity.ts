@@ -479,8 +479,14 @@ export class HostIdentity implements KvIdentity {
     const { state } = this.record
     const isUnstored = (replica: Replica): boolean =>
       !host.stores(replica.group) && replica.consensus().membership.voters.length > 1
-    if (state === 'member' || (state === 'bootstrapping' && this.#replicas().some(isUnstored)))
-      return
+    try {
+      if (state === 'member' || (state === 'bootstrapping' && this.#replicas().some(isUnstored)))
+        return
+    } catch (error) {
+      // A failed storage cannot list its groups. The replicas report that failure.
+      if (isQuorateError(error)) return
+      throw error
+    }
     this.#writer.latest = { ...this.record, state: 'member' }
   }
 
