@@ -5,7 +5,7 @@ import { createServer } from 'node:net'
 import { delimiter } from 'node:path'
 
 /** How long an installation or a start may take before it counts as one that hangs. */
-const TIMEOUT_MS = 120_000
+const TIMEOUT_MS = 400_000
 
 /** The environment of a terminal outside of this repository: no settings and no tools of the npm that runs this. */
 const environment = Object.fromEntries(
