@@ -87,6 +87,8 @@ export class Channel {
       session.once('error', fail)
       session.once('close', fail)
       session.once('connect', () => {
+        // A refused certificate can end the session before this event. Its `close` rejects the attempt.
+        if (session.destroyed) return
         signal.removeEventListener('abort', stop)
         session.off('close', fail)
         resolve(new Channel(address, session))
