@@ -6,6 +6,8 @@ import { QuorateError } from './errors.ts'
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const SPLIT = 0x100000000
+/** Up to this length, a loop copies faster than a call into the engine. */
+const LOOP_BYTES_MAX = 24
 
 /** Appends to a buffer that grows; reuse one by {@link ByteWriter.reset}. */
 export class ByteWriter {
@@ -31,13 +33,15 @@ export class ByteWriter {
   #grow(count: number): number {
     const start = this.#length
     const needed = start + count
-    if (needed > this.#bytes.length) {
-      const larger = new Uint8Array(Math.max(needed, this.#bytes.length * 2))
-      larger.set(this.#bytes.subarray(0, start))
-      this.#bytes = larger
-    }
+    if (needed > this.#bytes.length) this.#enlarge(needed)
     this.#length = needed
     return start
+  }
+
+  #enlarge(needed: number): void {
+    const larger = new Uint8Array(Math.max(needed, this.#bytes.length * 2))
+    larger.set(this.view())
+    this.#bytes = larger
   }
 
   /** One byte, 0 to 255. */
@@ -69,10 +73,11 @@ export class ByteWriter {
 
   /** One to eight bytes, LEB128, an integer from 0 to 2^53 − 1. */
   varint(value: number): void {
+    if (value === (value & 0x7f)) return this.uint8(value)
     checkUint53(value)
     let rest = value
     while (rest >= 0x80) {
-      this.uint8((rest % 0x80) | 0x80)
+      this.uint8((rest & 0x7f) | 0x80)
       rest = Math.floor(rest / 0x80)
     }
     this.uint8(rest)
@@ -81,7 +86,9 @@ export class ByteWriter {
   /** The bytes as they are, without their length. */
   raw(bytes: Uint8Array): void {
     const at = this.#grow(bytes.length)
-    this.#bytes.set(bytes, at)
+    const target = this.#bytes
+    if (bytes.length > LOOP_BYTES_MAX) target.set(bytes, at)
+    else for (let from = 0; from < bytes.length; from++) target[at + from] = bytes[from] as number
   }
 
   /** The length as a varint, then the bytes. */
@@ -104,7 +111,10 @@ export class ByteWriter {
 
   /** A copy of what was written. */
   finish(): Uint8Array {
-    return this.#bytes.slice(0, this.#length)
+    if (this.#length > LOOP_BYTES_MAX) return this.#bytes.slice(0, this.#length)
+    const copy = new Uint8Array(this.#length)
+    for (let at = 0; at < copy.length; at++) copy[at] = this.#bytes[at] as number
+    return copy
   }
 
   /** A view of what was written, valid until the next write or reset. */

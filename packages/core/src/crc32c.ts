@@ -4,49 +4,38 @@
 const POLYNOMIAL = 0x82f63b78
 /** From this length, reading words saves more than making a view costs. */
 const WORDS_FROM_BYTES = 512
+/** Eight tables of 256 words in one array, which takes one register and one type check instead of eight. */
 const TABLES = makeTables()
-const [T0, T1, T2, T3, T4, T5, T6, T7] = TABLES as [
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-  Int32Array,
-]
 
-function makeTables(): Int32Array[] {
-  const tables = Array.from({ length: 8 }, () => new Int32Array(256))
+function makeTables(): Int32Array {
+  const tables = new Int32Array(8 * 256)
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte
     for (let bit = 0; bit < 8; bit++) crc = crc & 1 ? (crc >>> 1) ^ POLYNOMIAL : crc >>> 1
-    ;(tables[0] as Int32Array)[byte] = crc
+    tables[byte] = crc
   }
-  for (let table = 1; table < 8; table++) {
-    for (let byte = 0; byte < 256; byte++) {
-      const previous = (tables[table - 1] as Int32Array)[byte] as number
-      ;(tables[table] as Int32Array)[byte] =
-        (previous >>> 8) ^ ((tables[0] as Int32Array)[previous & 0xff] as number)
-    }
+  for (let at = 256; at < tables.length; at++) {
+    const previous = tables[at - 256] as number
+    tables[at] = (previous >>> 8) ^ (tables[previous & 0xff] as number)
   }
   return tables
 }
 
 function ofWords(initial: number, view: DataView): number {
-  let crc = initial
+  const tables = TABLES
+  let crc = initial | 0
   for (let at = 0, end = view.byteLength; at < end; at += 8) {
     const low = crc ^ view.getInt32(at, true)
     const high = view.getInt32(at + 4, true)
     crc =
-      (T7[low & 0xff] as number) ^
-      (T6[(low >>> 8) & 0xff] as number) ^
-      (T5[(low >>> 16) & 0xff] as number) ^
-      (T4[low >>> 24] as number) ^
-      (T3[high & 0xff] as number) ^
-      (T2[(high >>> 8) & 0xff] as number) ^
-      (T1[(high >>> 16) & 0xff] as number) ^
-      (T0[high >>> 24] as number)
+      (tables[0x700 + (low & 0xff)] as number) ^
+      (tables[0x600 + ((low >>> 8) & 0xff)] as number) ^
+      (tables[0x500 + ((low >>> 16) & 0xff)] as number) ^
+      (tables[0x400 + (low >>> 24)] as number) ^
+      (tables[0x300 + (high & 0xff)] as number) ^
+      (tables[0x200 + ((high >>> 8) & 0xff)] as number) ^
+      (tables[0x100 + ((high >>> 16) & 0xff)] as number) ^
+      (tables[high >>> 24] as number)
   }
   return crc
 }
@@ -58,6 +47,7 @@ function ofWords(initial: number, view: DataView): number {
  * @param seed - the CRC of the preceding bytes; default 0
  */
 export function crc32c(bytes: Uint8Array, seed = 0, start = 0, end: number = bytes.length): number {
+  const tables = TABLES
   let crc = ~seed
   let at = start
   if (end - start >= WORDS_FROM_BYTES) {
@@ -71,17 +61,17 @@ export function crc32c(bytes: Uint8Array, seed = 0, start = 0, end: number = byt
       ((bytes[at + 2] as number) << 16) |
       ((bytes[at + 3] as number) << 24)
     crc =
-      (T7[crc & 0xff] as number) ^
-      (T6[(crc >>> 8) & 0xff] as number) ^
-      (T5[(crc >>> 16) & 0xff] as number) ^
-      (T4[crc >>> 24] as number) ^
-      (T3[bytes[at + 4] as number] as number) ^
-      (T2[bytes[at + 5] as number] as number) ^
-      (T1[bytes[at + 6] as number] as number) ^
-      (T0[bytes[at + 7] as number] as number)
+      (tables[0x700 + (crc & 0xff)] as number) ^
+      (tables[0x600 + ((crc >>> 8) & 0xff)] as number) ^
+      (tables[0x500 + ((crc >>> 16) & 0xff)] as number) ^
+      (tables[0x400 + (crc >>> 24)] as number) ^
+      (tables[0x300 + (bytes[at + 4] as number)] as number) ^
+      (tables[0x200 + (bytes[at + 5] as number)] as number) ^
+      (tables[0x100 + (bytes[at + 6] as number)] as number) ^
+      (tables[bytes[at + 7] as number] as number)
   }
   for (; at < end; at++) {
-    crc = (crc >>> 8) ^ (T0[(crc ^ (bytes[at] as number)) & 0xff] as number)
+    crc = (crc >>> 8) ^ (tables[(crc ^ (bytes[at] as number)) & 0xff] as number)
   }
   return ~crc >>> 0
 }
