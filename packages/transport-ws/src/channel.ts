@@ -2,6 +2,7 @@
 // bulk lane out of the fast lane's way, and notices when the other side has gone silent.
 import type { Socket } from 'node:net'
 import {
+  BytePool,
   isQuorateError,
   QuorateError,
   type Lane,
@@ -25,6 +26,8 @@ const SOCKET_BYTES_MAX = 1_048_576
  * pending confirmations.
  */
 const CONFIRMATIONS_MAX = 8
+/** Messages up to this size share buffers. */
+const POOLED_BYTES_MAX = 4_096
 
 /** The callbacks of a channel. */
 export interface ChannelOwner {
@@ -69,7 +72,7 @@ export class Channel {
     this.#owner = owner
     const { sendQueueBytesMax } = owner.limits
     // The queue of a busy link is never empty: a large frame must not have to wait for that.
-    this.#queue = new SendQueue(sendQueueBytesMax, unfilled, sendQueueBytesMax / 2)
+    this.#queue = new SendQueue(sendQueueBytesMax, messageMemory(), sendQueueBytesMax / 2)
     this.#tagBytes = peer.seals === undefined ? 0 : TAG_BYTES
     ws.on('message', this.#onMessage)
     ws.on('close', this.#onClose)
@@ -214,9 +217,13 @@ export class Channel {
   }
 }
 
-/** Memory as it comes, not from the pool: a message waits in the socket, and would keep a whole page. */
-function unfilled(bytes: number): Uint8Array<ArrayBuffer> {
-  return Buffer.allocUnsafeSlow(bytes)
+/** Not from Node's shared pool: a message waits in the socket, and would keep a whole page of other data. */
+function messageMemory(): (bytes: number) => Uint8Array<ArrayBuffer> {
+  const pool = new BytePool()
+  return (bytes) =>
+    bytes > POOLED_BYTES_MAX
+      ? Buffer.allocUnsafeSlow(bytes)
+      : (pool.allocate(bytes) as Uint8Array<ArrayBuffer>)
 }
 
 function malformed(what: string): QuorateError {

@@ -55,6 +55,11 @@ export function wrapCommand(
   return payload
 }
 
+/** Whether a payload has a batch of operations. */
+export function hasBatch(payload: Uint8Array): boolean {
+  return payload[0] === BATCH_VERSION
+}
+
 /** What an entry's payload holds. */
 export interface Unwrapped {
   /** The sequence number where `origin` proposed it, otherwise −1. */
@@ -72,7 +77,7 @@ export interface Unwrapped {
  * would make replicas differ
  */
 export function unwrapCommand(origin: Origin | undefined, payload: Uint8Array): Unwrapped {
-  const isBatch = payload[0] === BATCH_VERSION
+  const isBatch = hasBatch(payload)
   if ((payload[0] !== VERSION && !isBatch) || payload.length <= HEADER_BYTES) {
     throw new QuorateError(
       'STATE_MACHINE_FAILED',

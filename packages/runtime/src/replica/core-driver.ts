@@ -5,6 +5,7 @@ import type {
   ConsensusCore,
   ConsensusStatus,
   Effects,
+  Entry,
   Envelope,
   GroupId,
   Input,
@@ -23,6 +24,7 @@ import type { ApplyLaneHandlers } from '../lanes/apply-lane.ts'
 import { ApplyLane } from '../lanes/apply-lane.ts'
 import type { CheckpointerContext } from '../snapshot/checkpointer.ts'
 import { Checkpointer } from '../snapshot/checkpointer.ts'
+import { hasBatch } from '../lanes/envelope.ts'
 import type { Origin } from '../lanes/envelope.ts'
 import { Exclusive } from '../time/exclusive.ts'
 import { Gates } from '../lanes/gates.ts'
@@ -43,6 +45,12 @@ import { ignore } from '../time/waiting.ts'
 const DEFAULT_POLICY: SnapshotPolicy = {}
 /** The least pause after a snapshot for a peer that did not fit on the disk. */
 const FULL_PAUSE_MS = 5_000
+/** From this size, applying a batch takes longer than sending a message. */
+const LARGE_BATCH_BYTES = 8_192
+
+function isLargeBatch({ kind, payload }: Entry): boolean {
+  return payload.length >= LARGE_BATCH_BYTES && kind === 'command' && hasBatch(payload)
+}
 
 /** The replica around a core: it answers its callers with what the core and the lanes report. */
 export interface CoreDriverOwner extends HostedReplica {
@@ -304,6 +312,7 @@ export class CoreDriver
       this.checkpointer?.recorded(effects.persist.snapshot)
     }
     if (effects.install !== undefined) this.#install(effects.install)
+    if (effects.apply.some(isLargeBatch) && this.#owner.leads) this.#context.sendNoticesSoon()
     this.#apply.apply(effects.apply)
     // The state machine may have thrown: nothing would end what the rest of the step begins.
     if (!this.running) return

@@ -1,11 +1,14 @@
 // Gathers what leaves for each peer during a turn and hands it to the transport as one frame a
 // lane: the cost of a frame is paid once for all groups.
 import type { Lane, Limits, NodeId, SendOutcome, Transport } from '@quorate/core'
-import { ByteWriter } from '@quorate/core'
+import { BytePool, ByteWriter } from '@quorate/core'
 import { FRAME_VERSION } from './frame.ts'
 import { Piggyback } from './piggyback.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { Turns } from '../time/turns.ts'
+
+/** A response passes a server and its connection, each in a turn of its own. */
+const RESPONSE_TURNS = 2
 
 /** Collects records for peers. */
 export interface Outbox {
@@ -21,6 +24,11 @@ export interface Outbox {
     write: (writer: ByteWriter) => void,
     mayWait?: boolean,
   ): SendOutcome
+  /**
+   * Sends the commit notices of this turn right after its responses to clients. Followers then apply a large batch while
+   * the client prepares the next one, and not before they acknowledge that one.
+   */
+  sendNoticesSoon(): void
   /** Sends the records that wait, and lets none wait from now on. */
   drain(): void
 }
@@ -29,6 +37,8 @@ interface Pending {
   readonly to: NodeId
   readonly lane: Lane
   readonly writer: ByteWriter
+  /** One for each lane, or a frame that waits for a slow peer would keep those of others in memory. */
+  readonly pool: BytePool
   readonly piggyback: Piggyback
   /** Whether it has a record that must leave in this turn. */
   isUrgent: boolean
@@ -45,6 +55,7 @@ export function createOutbox(
   const dirty = new Set<Pending>()
   let deferred = false
   let isDraining = false
+  let areNoticesScheduled = false
   // A transport may refuse a frame that is larger than its lane's share of the queue, each time it is repeated.
   const gatheredBytesMax = Math.min(limits.frameBytesMax, limits.sendQueueBytesMax / 2)
 
@@ -52,7 +63,8 @@ export function createOutbox(
     deferred = false
     for (const frame of dirty) {
       if (frame.isUrgent) frame.piggyback.followed()
-      if (frame.isUrgent || isDraining || !frame.piggyback.hold()) send(frame)
+      if (frame.isUrgent || isDraining || !(areNoticesScheduled || frame.piggyback.hold()))
+        send(frame)
     }
     dirty.clear()
   }
@@ -63,7 +75,7 @@ export function createOutbox(
   const send = (frame: Pending): void => {
     frame.isUrgent = false
     if (frame.writer.length === 0) return
-    hand(frame.to, frame.lane, frame.writer.finish())
+    hand(frame.to, frame.lane, frame.pool.copy(frame.writer.view()))
     frame.writer.reset()
   }
   const frameOf = (to: NodeId, lane: Lane): Pending => {
@@ -71,7 +83,14 @@ export function createOutbox(
     if (pair === undefined) {
       const make = (of: Lane): Pending => {
         const piggyback = new Piggyback(turns.clock, () => send(frame))
-        const frame = { to, lane: of, writer: new ByteWriter(1_024), piggyback, isUrgent: false }
+        const frame = {
+          to,
+          lane: of,
+          writer: new ByteWriter(1_024),
+          pool: new BytePool(),
+          piggyback,
+          isUrgent: false,
+        }
         return frame
       }
       pair = { fast: make('fast'), bulk: make('bulk') }
@@ -80,7 +99,20 @@ export function createOutbox(
     return pair[lane]
   }
 
+  const sendNoticesAfter = (turnsLeft: number): void => {
+    turns.clock.defer(() => {
+      if (turnsLeft > 0) return sendNoticesAfter(turnsLeft - 1)
+      areNoticesScheduled = false
+      for (const { fast } of frames.values()) if (!fast.isUrgent) send(fast)
+    })
+  }
+
   return {
+    sendNoticesSoon() {
+      if (areNoticesScheduled || isDraining || frames.size === 0) return
+      areNoticesScheduled = true
+      sendNoticesAfter(RESPONSE_TURNS)
+    },
     drain() {
       isDraining = true
       for (const { fast } of frames.values()) {

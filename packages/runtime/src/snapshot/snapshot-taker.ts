@@ -20,6 +20,8 @@ import { ignore } from '../time/waiting.ts'
 const RETRY_MS = 5_000
 /** The least time between two replacements of an unreadable snapshot: the disk may damage each one. */
 const REPLACE_MS = 30_000
+/** By default, the number of entries causes a snapshot only once they have this many times the bytes of the last one. */
+const LOG_RATIO_MIN = 2
 
 /** What a taker needs of its replica. */
 export interface SnapshotTakerContext {
@@ -89,6 +91,7 @@ export class SnapshotTaker {
   /** The index of the group's snapshot. One that the core has ignored, as during a refill, can be taken again. */
   #lastIndex: LogIndex
   #lastId: string | undefined
+  #lastBytes: number
   /** Whether the group's snapshot is to be replaced, even at the same index. */
   #mustReplace = false
   #replaceAt = -Infinity
@@ -110,6 +113,7 @@ export class SnapshotTaker {
     this.#policy = policy
     this.#lastIndex = newest?.index ?? 0
     this.#lastId = newest?.id
+    this.#lastBytes = newest?.sizeBytes ?? 0
     this.#isFirstDue = policy.initial === true && this.#lastIndex === 0
   }
 
@@ -126,7 +130,9 @@ export class SnapshotTaker {
   /** Whether the policy requires a snapshot that has not begun. */
   get isDue(): boolean {
     if (this.#taking !== undefined || this.#entriesSince === 0) return false
-    return isSnapshotDue(this.#policy, this.#entriesSince, this.#bytesSince)
+    const isEarly =
+      this.#policy.everyEntries === undefined && this.#bytesSince < LOG_RATIO_MIN * this.#lastBytes
+    return isSnapshotDue(this.#policy, isEarly ? 0 : this.#entriesSince, this.#bytesSince)
   }
 
   /**
@@ -144,9 +150,10 @@ export class SnapshotTaker {
   }
 
   /** The core has made a snapshot the group's. */
-  recorded({ index, id }: SnapshotMeta): void {
+  recorded({ index, id, sizeBytes }: SnapshotMeta): void {
     this.#lastIndex = index
     this.#lastId = id
+    this.#lastBytes = sizeBytes
     this.#mustReplace = false
   }
 

@@ -29,9 +29,10 @@ export function watchSuspensions(clock: Clock): Suspensions {
   let lastMs = -Infinity
 
   const totalMs = (): number => {
+    const wallMs = clock.wallNow()
     const now = clock.now()
     const toleranceMs = TOLERANCE_MS + (now - lookedMs) * DRIFT
-    let found = read()
+    let found = wallMs - now
     if (found < aheadMs - toleranceMs) found = Math.max(found, read())
     if (found > aheadMs + toleranceMs) {
       total += Math.ceil((found - aheadMs) / GRID_MS) * GRID_MS

@@ -48,3 +48,10 @@ it.each(['timeout', 'drain'])(
     expect([frames.splice(0), await append(NOTICE)]).toEqual([['0'], ['0']])
   },
 )
+
+it('sends the notice of a large batch without waiting for a message', async () => {
+  const { outbox, append } = await busyLink()
+  await append(MESSAGE)
+  outbox.sendNoticesSoon()
+  expect([await append(NOTICE), await append(NOTICE)]).toEqual([['0'], []])
+})

@@ -4,6 +4,7 @@ import type { DurableStateMachine, SnapshotMeta, StateMachine } from '@quorate/c
 import { ByteWriter, crc32c, encodeUtf8, membershipOf, snapshotId } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import { describe, expect, it } from 'vitest'
+import { wrapCommand } from '../../src/lanes/envelope.ts'
 import { CHECKPOINT_TEXT, isCheckpoint } from '../../src/snapshot/checkpoint.ts'
 import { SNAPSHOT_SERVICE } from '../../src/snapshot/snapshot-exchange.ts'
 import { compactionIndex } from '../../src/snapshot/retention.ts'
@@ -579,4 +580,17 @@ describe('a replica that fetches', () => {
     await clock.advance(60_000)
     expect([taken.state, a.storage.snapshots.size]).toEqual(['CLOSED', 0])
   })
+})
+
+it.each([
+  [{}, ['full 3', 'full 9']],
+  [{ everyEntries: 100_000 }, ['full 3', 'full 6', 'full 9']],
+])('only by default, a snapshot also waits for twice its bytes: %j', async (policy, expected) => {
+  const a = await alone(policy)
+  a.machine.snapshot = () => [new Uint8Array(3_000)]
+  for (let count = 0; count < 9; count++) {
+    a.commitPayloads([wrapCommand({ high: 1, low: 2 }, 1, new Uint8Array(1_000), 40_000)])
+    await a.clock.settle()
+  }
+  expect(recorded(a)).toEqual(expected)
 })
