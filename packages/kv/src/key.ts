@@ -72,10 +72,16 @@ export function checkedValue(
   )
 }
 
+/** An argument list for each length of a short key: engines spread an array much faster than bytes. */
+const argumentLists = Array.from({ length: 65 }, (_, length) => [...new Uint8Array(length)])
+
 /** One character for each byte. */
 export function rawKey(bytes: Uint8Array): RawKey {
+  const codes = bytes.length < argumentLists.length ? argumentLists[bytes.length] : undefined
   // A key has at most 4,096 bytes, well below what engines allow as arguments.
-  return String.fromCharCode.apply(null, bytes as unknown as number[])
+  if (codes === undefined) return String.fromCharCode.apply(null, bytes as unknown as number[])
+  for (let at = 0; at < codes.length; at++) codes[at] = bytes[at] as number
+  return String.fromCharCode.apply(null, codes)
 }
 
 /** A prefix or a bound of a range as a raw key: one that is longer than any key orders like its first bytes. */

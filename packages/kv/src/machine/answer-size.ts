@@ -16,7 +16,8 @@ export const ANSWER_TOO_LONG: string = `a transaction answers with at most ${kvL
  * releases must apply a log alike, so {@link readsTooMuchOfItself} has to keep it out of the log.
  */
 export function readsTooMuch(body: TransactionBody, storedBytes: (key: RawKey) => number): boolean {
-  return exceeds(body, storedBytes, false)
+  const reads = body.success.some(isGet) || body.failure.some(isGet)
+  return reads && exceeds(body, storedBytes, false)
 }
 
 /** Whether the values that a transaction writes and then reads exceed the limit, in any state. */

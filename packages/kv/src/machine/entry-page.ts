@@ -7,6 +7,8 @@ import type { Stored } from './stored.ts'
 /** The size of a page. Two of the largest records must fit, so that splitting always makes room. */
 export const PAGE_BYTES = 12_288
 
+/** How many slots from that of the last write a search tries first. */
+const GUESSES = 2
 const KEY_AT = 2
 const SLOT_BYTES = 2
 const FIRST_SLOT = PAGE_BYTES / SLOT_BYTES - 1
@@ -26,6 +28,8 @@ export class EntryPage {
   /** From the end of the buffer downward: where each record starts, then where the last record ends. */
   readonly #offsets = new Uint16Array(this.#bytes.buffer)
   #count = 0
+  /** The slot of the last write. Keys often ascend, and each step of a search is a cache miss, so searches start here. */
+  #hint = 0
 
   constructor(generation: number, bound: RawKey) {
     this.generation = generation
@@ -55,12 +59,16 @@ export class EntryPage {
 
   /** The slot of a key. If the key is absent, the complement (`~`) of the slot where it belongs. */
   find(key: RawKey): number {
-    let [low, high] = [0, this.count]
+    let low = 0
+    let high = this.#count
     const bytes = this.#bytes
     // All keys between two probes start with the prefix that both share with `key`.
-    let [lowShared, highShared] = [0, 0]
+    let lowShared = 0
+    let highShared = 0
+    let guess = this.#hint
+    const guessEnd = guess + GUESSES
     while (low < high) {
-      const slot = (low + high) >>> 1
+      const slot = guess < guessEnd && guess < high ? guess++ : (low + high) >>> 1
       const start = this.#offset(slot) + KEY_AT
       const length = this.#keyEnd(slot) - start
       const end = Math.min(length, key.length)
@@ -106,6 +114,7 @@ export class EntryPage {
     let at = this.#offset(slot)
     const growth = recordBytes(key, stored) - (found < 0 ? 0 : this.#offset(slot + 1) - at)
     if (this.usedBytes + growth + SLOT_BYTES > PAGE_BYTES) return false
+    this.#hint = slot
     if (found < 0) this.#shift(slot, 1, growth)
     else if (growth !== 0) this.#shift(slot + 1, 0, growth)
     const bytes = this.#bytes
@@ -138,7 +147,8 @@ export class EntryPage {
   /** Moves all records from a slot onward by a number of slots and of bytes. */
   #shift(slot: number, slots: number, bytes: number): void {
     const offsets = this.#offsets
-    const [low, high] = [FIRST_SLOT - this.#count, FIRST_SLOT - slot]
+    const low = FIRST_SLOT - this.#count
+    const high = FIRST_SLOT - slot
     this.#bytes.copyWithin(
       this.#offset(slot) + bytes,
       this.#offset(slot),

@@ -1,12 +1,13 @@
 // The recent changes of a shard, for watches. Each replica has them in memory, within a limit; they
 // are not part of the replicated state. A request for older changes is refused.
 import type { Change } from './change.ts'
+import { OpenPage } from './open-page.ts'
 import { PackedHistory, groupsOf, pageOf, withoutBefore } from './packed-history.ts'
 import type { HistoryPage } from './packed-history.ts'
 import { valueLength } from './stored.ts'
 
-/** Of a long history, the newest changes are kept as they are: most watches want only these. */
-const RECENT = { changesMax: 256, bytesMax: 1_048_576 }
+/** A history within one of these limits drops single commands, a longer one whole pages. */
+const SHORT = { changesMax: 256, bytesMax: 1_048_576 }
 const PAGE_BYTES = 65_536
 
 /** How much history a replica keeps. */
@@ -47,6 +48,79 @@ export interface History {
 
 /** Makes a history that begins after `revision`. */
 export function changeHistory(limits: HistoryLimits, revision = 0): History {
+  const isLong = limits.bytesMax > SHORT.bytesMax && limits.changesMax > SHORT.changesMax
+  return isLong ? new PagedHistory(limits, revision) : shortHistory(limits, revision)
+}
+
+class PagedHistory implements History {
+  readonly #limits: HistoryLimits
+  readonly #older = new PackedHistory()
+  readonly #open = new OpenPage()
+
+  constructor(limits: HistoryLimits, revision: number) {
+    this.#limits = limits
+    this.#open.reset(revision)
+  }
+
+  get compacted(): number {
+    return (this.#older.pages[0] ?? this.#open).after
+  }
+
+  get bare(): number {
+    return this.#older.bare ?? this.compacted
+  }
+
+  add(group: readonly Change[]): void {
+    const open = this.#open
+    const bytes = sizeOf(group) + oldSizeOf(group)
+    if (open.changes > 0 && !this.#fits(group, bytes)) {
+      this.#older.add(open.copy())
+      open.reset(open.last)
+    }
+    if (this.#fits(group, bytes)) open.add(group)
+    else this.#addAlone(group)
+    const { changesMax, bytesMax } = this.#limits
+    this.#older.trim({
+      changesMax: changesMax - open.changes,
+      bytesMax: bytesMax - (open.length - open.oldBytes),
+      oldBytesMax: bytesMax - open.oldBytes,
+    })
+  }
+
+  #fits(group: readonly Change[], bytes: number): boolean {
+    const { length, changes } = this.#open
+    return length + bytes <= PAGE_BYTES && changes + group.length <= SHORT.changesMax
+  }
+
+  /** One command can remove or touch gigabytes of values: what exceeds the limit is not copied first. */
+  #addAlone(group: readonly Change[]): void {
+    const older = this.#older
+    const { after } = this.#open
+    const [bytes, oldBytes] = [sizeOf(group), oldSizeOf(group)]
+    if (bytes > this.#limits.bytesMax) older.restore([])
+    else if (oldBytes > this.#limits.bytesMax)
+      older.restore([...older.pages.map(withoutBefore), pageOf(after, [group], false)])
+    else older.add(pageOf(after, [group], true, bytes + oldBytes))
+    this.#open.reset(revisionOf(group))
+  }
+
+  reset(revision: number, pages: readonly HistoryPage[] = []): void {
+    this.#older.restore(pages)
+    this.#open.reset(pages.at(-1)?.last ?? revision)
+  }
+
+  capture(isKnown?: (page: HistoryPage) => boolean): Iterable<HistoryPage> {
+    const newest = this.#open.copy()
+    return captured(this.#older.pages.slice(), newest.after, groupsOf(newest), isKnown)
+  }
+
+  read(after: number, visit: (changes: readonly Change[]) => boolean): void {
+    if (after < this.#open.after && !this.#older.read(after, visit)) return
+    if (after < this.#open.last) visitAfter(this.#open.groups(), 0, after, visit)
+  }
+}
+
+function shortHistory(limits: HistoryLimits, revision: number): History {
   let groups: (readonly Change[])[] = []
   let first = 0
   let compacted = revision
@@ -56,8 +130,6 @@ export function changeHistory(limits: HistoryLimits, revision = 0): History {
   let oldBytes = 0
   let whole = 0
   let bare = revision
-  const isLong = limits.bytesMax > RECENT.bytesMax && limits.changesMax > RECENT.changesMax
-  const older = new PackedHistory()
 
   /** Few watches ask for what keys held before: no change is dropped for its sake. */
   const strip = (): void => {
@@ -83,29 +155,12 @@ export function changeHistory(limits: HistoryLimits, revision = 0): History {
       first = 0
     }
   }
-  /** Moves the oldest changes to the older ones. */
-  const pack = (): void => {
-    const after = compacted
-    const packed: (readonly Change[])[] = []
-    const enough = Math.max(0, bytes - PAGE_BYTES)
-    const [bytesBefore, oldBytesBefore] = [bytes, oldBytes]
-    do {
-      packed.push(groups[first] as readonly Change[])
-      drop()
-    } while (bytes > enough && first < groups.length)
-    // One command can remove or touch gigabytes of values: what exceeds the limit is not copied first.
-    if (bytesBefore - bytes > limits.bytesMax) older.restore([])
-    else if (oldBytesBefore - oldBytes > limits.bytesMax) {
-      older.restore([...older.pages.map(withoutBefore), pageOf(after, packed, false)])
-    } else older.add(pageOf(after, packed, true, bytesBefore - bytes + oldBytesBefore - oldBytes))
-  }
 
   return {
     get compacted() {
-      return older.pages[0]?.after ?? compacted
+      return compacted
     },
     get bare() {
-      if (older.pages.length > 0) return older.bare ?? this.compacted
       return Math.max(bare, compacted)
     },
     add(group) {
@@ -113,52 +168,44 @@ export function changeHistory(limits: HistoryLimits, revision = 0): History {
       changes += group.length
       bytes += sizeOf(group)
       oldBytes += oldSizeOf(group)
-      if (isLong) {
-        while (changes > RECENT.changesMax || Math.max(bytes, oldBytes) > RECENT.bytesMax) pack()
-        older.trim({
-          changesMax: limits.changesMax - changes,
-          bytesMax: limits.bytesMax - bytes,
-          oldBytesMax: limits.bytesMax - oldBytes,
-        })
-        return
-      }
       while (oldBytes > limits.bytesMax) strip()
       while (changes > limits.changesMax || bytes > limits.bytesMax) drop()
     },
     reset(at, pages = []) {
-      older.restore(isLong ? pages : [])
       groups = []
       first = 0
       bare = pages.at(-1)?.last ?? at
-      compacted = isLong ? bare : (pages[0]?.after ?? at)
+      compacted = pages[0]?.after ?? at
       changes = 0
       bytes = 0
       oldBytes = 0
       whole = 0
-      if (isLong) return
-      // A short history has no pages.
       for (const page of pages) for (const group of groupsOf(page)) this.add(group)
     },
-    capture(isKnown) {
-      return captured(older.pages.slice(), compacted, groups.slice(first), isKnown)
-    },
-    read(after, visit) {
-      if (after < compacted && !older.read(after, visit)) return
-      for (let at = lowerBound(groups, first, after); at < groups.length; at++) {
-        if (!visit(groups[at] as readonly Change[])) return
-      }
-    },
+    capture: () => captured([], compacted, groups.slice(first)),
+    read: (after, visit) => visitAfter(groups, first, after, visit),
   }
 }
 
 function* captured(
   older: readonly HistoryPage[],
   after: number,
-  recent: readonly (readonly Change[])[],
+  recent: Iterable<readonly Change[]>,
   isKnown?: (page: HistoryPage) => boolean,
 ): Generator<HistoryPage> {
   for (const page of older) yield isKnown?.(page) === true ? page : withoutBefore(page)
   yield pageOf(after, recent, false)
+}
+
+function visitAfter(
+  groups: readonly (readonly Change[])[],
+  first: number,
+  after: number,
+  visit: (changes: readonly Change[]) => boolean,
+): void {
+  for (let at = lowerBound(groups, first, after); at < groups.length; at++) {
+    if (!visit(groups[at] as readonly Change[])) return
+  }
 }
 
 function lowerBound(groups: readonly (readonly Change[])[], first: number, after: number): number {

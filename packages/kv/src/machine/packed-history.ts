@@ -9,6 +9,8 @@ import { valueLength } from './stored.ts'
 /** Pages up to this size are built in one reused buffer. */
 const SCRATCH_BYTES_MAX = 262_144
 let scratch = new ByteWriter()
+/** Watches that keep up all read the newest pages, so this many are decoded only once. */
+const DECODED_PAGES = 4
 
 /** The changes of some commands in a row. */
 export interface HistoryPage {
@@ -57,16 +59,16 @@ export function withoutBefore(page: HistoryPage): HistoryPage {
 }
 
 /** The changes of a page, together where one command made them. */
-export function* groupsOf({ bytes }: HistoryPage): Generator<readonly Change[]> {
+export function* groupsOf({ bytes }: Pick<HistoryPage, 'bytes'>): Generator<readonly Change[]> {
   const reader = new ByteReader(bytes)
   let group: Change[] = []
   while (reader.remaining > 0) {
-    const { key, before, ...rest } = readChange(reader)
-    if (group[0] !== undefined && group[0].revision !== rest.revision) {
+    const { revision, key, value, before, handover } = readChange(reader)
+    if (group[0] !== undefined && group[0].revision !== revision) {
       yield group
       group = []
     }
-    group.push({ ...rest, key: rawKey(key), before: before ?? undefined })
+    group.push({ revision, key: rawKey(key), value, before: before ?? undefined, handover })
   }
   if (group.length > 0) yield group
 }
@@ -88,6 +90,7 @@ export class PackedHistory {
   #oldBytes = 0
   /** How many pages have lost what keys held before. */
   #bare = 0
+  readonly #decoded = new Map<HistoryPage, readonly (readonly Change[])[]>()
 
   /** The pages, the oldest first. */
   get pages(): readonly HistoryPage[] {
@@ -101,6 +104,7 @@ export class PackedHistory {
 
   /** Adds the next page. */
   add(page: HistoryPage): void {
+    this.#decoded.clear()
     this.#pages.push(page)
     this.#changes += page.changes
     this.#bytes += page.bytes.length - page.oldBytes
@@ -117,6 +121,7 @@ export class PackedHistory {
 
   /** Replaces all pages by others, which do not have what keys held before. */
   restore(pages: readonly HistoryPage[]): void {
+    this.#decoded.clear()
     this.#pages = []
     this.#changes = 0
     this.#bytes = 0
@@ -130,7 +135,7 @@ export class PackedHistory {
   read(after: number, visit: (changes: readonly Change[]) => boolean): boolean {
     for (const page of this.#pages) {
       if (page.last <= after) continue
-      for (const group of groupsOf(page)) {
+      for (const group of this.#groupsOf(page)) {
         const isLater = (group[0] as Change).revision > after
         if (isLater && !visit(group)) return false
       }
@@ -138,9 +143,17 @@ export class PackedHistory {
     return true
   }
 
+  #groupsOf(page: HistoryPage): Iterable<readonly Change[]> {
+    if (!this.#pages.includes(page, -DECODED_PAGES)) return groupsOf(page)
+    const groups = this.#decoded.get(page) ?? [...groupsOf(page)]
+    this.#decoded.set(page, groups)
+    return groups
+  }
+
   #strip(): void {
     const page = this.#pages[this.#bare] as HistoryPage
     const bare = withoutBefore(page)
+    this.#decoded.delete(page)
     this.#pages[this.#bare++] = bare
     this.#oldBytes -= page.oldBytes
     this.#bytes += bare.bytes.length - (page.bytes.length - page.oldBytes)
@@ -148,6 +161,7 @@ export class PackedHistory {
 
   #drop(): void {
     const page = this.#pages.shift() as HistoryPage
+    this.#decoded.delete(page)
     this.#changes -= page.changes
     this.#bytes -= page.bytes.length - page.oldBytes
     this.#oldBytes -= page.oldBytes

@@ -117,7 +117,7 @@ export function phaseResult(
   holds = false,
   branches: readonly { readonly results: readonly OpResult[]; readonly error?: string }[] = [],
 ): Uint8Array {
-  const results = branches.flatMap((branch) => branch.results)
+  const results = ([] as OpResult[]).concat(...branches.map((branch) => branch.results))
   const writer = beginResult(revision, holds, results.length)
   for (const result of results) writeOpResult(writer, result)
   writer.uint8(VOTES.indexOf(status))
@@ -169,8 +169,9 @@ export function decodeResult(bytes: Uint8Array): KvResult {
   const revision = reader.varint()
   const count = reader.count(1)
   if (count > kvLimits.opsMax) throw malformed(`more than ${kvLimits.opsMax} results`)
-  const results: OpResult[] = []
-  for (let at = 0; at < count; at++) results.push(readOpResult(reader))
+  // Most have one result, and the first `push` would make room for seventeen.
+  const results: OpResult[] = count === 0 ? [] : [readOpResult(reader)]
+  for (let at = 1; at < count; at++) results.push(readOpResult(reader))
   reader.end()
   return { ok: true, revision, succeeded: status === 1, results }
 }

@@ -199,7 +199,8 @@ function block(type: number, content: ByteWriter): Uint8Array {
   writer.uint32(content.length)
   writer.raw(content.view())
   writer.uint32(crc32c(writer.view()))
-  return writer.finish()
+  // The buffer has exactly this size.
+  return writer.view()
 }
 
 /** A shard's state, as it was read. */

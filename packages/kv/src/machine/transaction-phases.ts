@@ -76,7 +76,8 @@ function prepare(
   const failure = keys.stage(part.failure, revision, timeMs)
   // A short command can touch gigabytes of values.
   let bytes = 0
-  for (const [, stored] of [...success.writes, ...failure.writes]) bytes += valueLength(stored)
+  for (const { writes } of [success, failure])
+    for (const stored of writes.values()) bytes += valueLength(stored)
   if (bytes > kvLimits.transactionBytesMax) {
     const message = `a transaction across shards must touch at most ${kvLimits.transactionBytesMax} bytes of a shard, got ${bytes}; split it`
     return errorResult('LIMIT_EXCEEDED', message, shard.epoch)

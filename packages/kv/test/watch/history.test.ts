@@ -130,3 +130,15 @@ describe('history', () => {
     await cluster.close()
   })
 })
+
+test('a watch that keeps up gets every change once, and its values outlast their page', () => {
+  const history = changeHistory({ changesMax: Infinity, bytesMax: 4_194_304 })
+  const [added, seen]: [Change[], Change[]] = [[], []]
+  for (let revision = 1; revision <= 700; revision++) {
+    const value = new Uint8Array(revision === 400 ? 70_000 : 10).fill(revision)
+    added.push({ revision, key: 'k', value })
+    history.add(added.slice(-1))
+    if (revision % 7 === 0) history.read(revision - 7, (changes) => seen.push(...changes) > 0)
+  }
+  expect(seen).toEqual(added)
+})
