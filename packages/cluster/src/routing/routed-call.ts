@@ -146,6 +146,7 @@ export class RoutedCall<T, Request> implements Expiring {
   readonly #settle: (error: QuorateError | KeysMovedError | undefined, value: T | undefined) => void
   readonly #signal: AbortSignal | undefined
   readonly #timeoutMs: number
+  #abortListener: (() => void) | undefined
   #attempt = 0
   /** The attempt that is waited for. */
   #waiting: { readonly target: NodeId; readonly sentMs: number; looks: number } | undefined
@@ -181,16 +182,21 @@ export class RoutedCall<T, Request> implements Expiring {
   }
 
   /** Begins. What must happen before the first attempt goes into `prepare`. */
-  start(prepare: Prepare = (ready) => ready()): void {
+  start(prepare?: Prepare): void {
     if (this.#signal?.aborted === true) {
       this.#attempts.hasEnded = true
       return this.#settle(abortError(this.#signal, this.#spec.what), undefined)
     }
-    if (this.#signal !== undefined) onAbort(this.#signal, this.#onAbort)
-    prepare(
-      () => this.#try(),
-      (error) => this.#end(error),
-    )
+    if (this.#signal !== undefined) {
+      this.#abortListener = () => this.#onAbort()
+      onAbort(this.#signal, this.#abortListener)
+    }
+    if (prepare === undefined) this.#try()
+    else
+      prepare(
+        () => this.#try(),
+        (error) => this.#end(error),
+      )
     // An attempt has its own deadline, and is nearly always made at once.
     if (this.#waiting === undefined && !this.#attempts.hasEnded) this.#context.deadlines.add(this)
   }
@@ -244,7 +250,7 @@ export class RoutedCall<T, Request> implements Expiring {
     }
   }
 
-  readonly #onAbort = (): void => {
+  #onAbort(): void {
     const signal = this.#signal as AbortSignal
     if (!this.#unknown()) return this.#end(abortError(signal, this.#spec.what))
     const message = `${this.#spec.what} was aborted; it may have been done`
@@ -260,7 +266,7 @@ export class RoutedCall<T, Request> implements Expiring {
     this.#attempts.hasEnded = true
     this.#timer?.cancel()
     this.#context.deadlines.remove(this)
-    if (this.#signal !== undefined) offAbort(this.#signal, this.#onAbort)
+    if (this.#signal && this.#abortListener) offAbort(this.#signal, this.#abortListener)
     this.#settle(error, value)
   }
 

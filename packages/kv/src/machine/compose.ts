@@ -12,37 +12,39 @@ import type { CommandHeader, SessionStep, TransactionBody } from './command.ts'
 
 const writer = new ByteWriter(4096)
 
-/** A transaction that is sent, perhaps several times. */
-export interface SentTransaction {
-  /** Whether hosts of the first release refuse it. */
-  readonly isNewer: boolean
-  /** The bytes of the command. */
-  encode(header: CommandHeader, step: SessionStep): Uint8Array
-}
+/** A transaction that is sent, perhaps several times; nothing may change the bytes of its body. */
+export class SentTransaction {
+  readonly #body: TransactionBody
+  readonly #version: number
+  #first: Uint8Array | undefined
+  #bodyAt = 0
 
-/** Prepares a transaction to be sent; nothing else may change the bytes of its body. */
-export function sentTransaction(body: TransactionBody): SentTransaction {
-  let first: Uint8Array | undefined
-  let bodyAt = 0
-  const version = transactionVersion(body)
-  return {
-    isNewer: version > 1,
-    encode(header, step) {
-      writer.reset()
-      writeCommandHeader(writer, 'transaction', header, version)
-      writer.varint(step.session)
-      writer.varint(step.seq)
-      writer.varint(step.seq - step.floor)
-      if (first !== undefined) {
-        writer.raw(first.subarray(bodyAt))
-        return transientBytes.copy(writer.view())
-      }
-      // The first attempt encodes the whole command; later ones reuse its body.
-      bodyAt = writer.length
-      writeTransaction(writer, body)
-      first = transientBytes.copy(writer.view())
-      return first
-    },
+  constructor(body: TransactionBody) {
+    this.#body = body
+    this.#version = transactionVersion(body)
+  }
+
+  /** Whether hosts of the first release refuse it. */
+  get isNewer(): boolean {
+    return this.#version > 1
+  }
+
+  /** The bytes of the command. */
+  encode(header: CommandHeader, step: SessionStep): Uint8Array {
+    writer.reset()
+    writeCommandHeader(writer, 'transaction', header, this.#version)
+    writer.varint(step.session)
+    writer.varint(step.seq)
+    writer.varint(step.seq - step.floor)
+    if (this.#first !== undefined) {
+      writer.raw(this.#first.subarray(this.#bodyAt))
+      return transientBytes.copy(writer.view())
+    }
+    // The first attempt encodes the whole command; later ones reuse its body.
+    this.#bodyAt = writer.length
+    writeTransaction(writer, this.#body)
+    this.#first = transientBytes.copy(writer.view())
+    return this.#first
   }
 }
 

@@ -7,6 +7,9 @@ import type { KvReply, KvRequest } from './wire.ts'
 
 type Respond = (reply: KvReply) => void
 
+/** A request with a command, or with a batch of them. */
+export type CommandRequest = KvRequest & { readonly kind: 'command' }
+
 const writer = new ByteWriter(4_096)
 const errorWriter = new ByteWriter()
 
@@ -17,10 +20,10 @@ const errorWriter = new ByteWriter()
  * @throws QuorateError `MALFORMED` before any command is handled
  */
 export function answerBatch(
-  { payload: batch, timeoutMs }: KvRequest & { readonly kind: 'command' },
+  { payload: batch, timeoutMs }: CommandRequest,
   bytesMax: number,
-  handle: (request: KvRequest, respond: Respond) => void,
-  respond: Respond,
+  handle: (request: CommandRequest, respond: Respond) => void,
+  respond: (reply: KvReply, parts: readonly KvReply[]) => void,
 ): void {
   const { payloads } = decodeBatch(batch)
   if (payloads.some(isBatch))
@@ -30,7 +33,8 @@ export function answerBatch(
   payloads.forEach((payload, at) => {
     handle({ kind: 'command', timeoutMs, payload, isBatched: true }, (reply) => {
       replies[at] = reply
-      if (--left === 0) respond(okReply(reply.mapVersion, encodeReplies(replies, bytesMax)))
+      if (--left === 0)
+        respond(okReply(reply.mapVersion, encodeReplies(replies, bytesMax)), replies)
     })
   })
 }

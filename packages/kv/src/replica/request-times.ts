@@ -42,11 +42,25 @@ export class RequestTimes {
     if (histogram === undefined) return respond
     const beganMs = this.#clock.now()
     return (reply) => {
-      const seconds = (this.#clock.now() - beganMs) / 1_000
-      if (reply.ok) for (let left = calls; left > 0; left--) histogram.record(seconds)
-      else if (reply.error.leader === undefined && !ROUTINE.has(reply.error.code))
-        this.#errors?.add(calls)
+      this.#record(histogram, reply, this.#clock.now() - beganMs, calls)
       respond(reply)
     }
+  }
+
+  /** Starts to measure a batch of commands; the result takes their responses. */
+  ofBatch(): ((replies: readonly KvReply[]) => void) | undefined {
+    const histogram = this.#histograms?.command
+    if (histogram === undefined) return undefined
+    const beganMs = this.#clock.now()
+    return (replies) => {
+      const ms = this.#clock.now() - beganMs
+      for (const reply of replies) this.#record(histogram, reply, ms, 1)
+    }
+  }
+
+  #record(histogram: Histogram, reply: KvReply, ms: number, calls: number): void {
+    if (reply.ok) for (let left = calls; left > 0; left--) histogram.record(ms / 1_000)
+    else if (reply.error.leader === undefined && !ROUTINE.has(reply.error.code))
+      this.#errors?.add(calls)
   }
 }

@@ -196,18 +196,23 @@ export class ShardReplica {
     if (key !== undefined) this.#samples[sample % SAMPLES] = hexOf(rawKey(key))
   }
 
-  /** Proposes a command in its own memory. */
+  /**
+   * Proposes a command in its own memory.
+   *
+   * @param nowMs - {@link nowMs}, if the caller has just read it
+   */
   command(
     payload: Uint8Array,
     epoch: number,
     timeoutMs: number,
     respond: Respond,
     isBatched = false,
+    nowMs?: number,
   ): void {
     this.#count('command', payload)
     const call = { epoch, timeoutMs, respond, isBatched }
     const needed = hasNewerVersion(payload) ? this.#context.featureOf(payload) : undefined
-    if (needed === undefined && this.#gate.isOpen) return this.#take(payload, call)
+    if (needed === undefined && this.#gate.isOpen) return this.#take(payload, call, nowMs)
     this.#withFeature(needed, timeoutMs, respond, () =>
       this.#gate.admit(payload, (admitted) => this.#takeAdmitted(admitted, call), !isBatched),
     )

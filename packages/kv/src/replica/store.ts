@@ -30,6 +30,7 @@ import type { KvEvents, KvStatus } from '../kv.ts'
 import { isBatch } from '../machine/command-batch.ts'
 import { keyCountOfGet } from '../machine/query.ts'
 import { answerBatch } from '../protocol/batch-reply.ts'
+import type { CommandRequest } from '../protocol/batch-reply.ts'
 import { peekHeader } from '../machine/command.ts'
 import { rangeOfBytes } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
@@ -522,13 +523,7 @@ export class Store implements PlacedStore {
     const { timeoutMs } = request
     switch (request.kind) {
       case 'command': {
-        if (isBatch(request.payload))
-          return answerBatch(
-            request,
-            this.commandBytesMax,
-            (one, then) => this.handle(one, then),
-            respond,
-          )
+        if (isBatch(request.payload)) return this.#dispatchBatch(request, respond)
         const { shard, epoch } = peekHeader(request.payload)
         const timed = this.#times.timed('command', respond)
         return this.#served(shard).command(
@@ -566,6 +561,29 @@ export class Store implements PlacedStore {
           (error: unknown) => respond(errorReply(this.routes.version, error)),
         )
     }
+  }
+
+  /** The commands of a batch arrive together, so they share one log time and one latency measurement. */
+  #dispatchBatch(batch: CommandRequest, respond: Respond): void {
+    let served: ShardReplica | undefined
+    let timeMs: number | undefined
+    const handle = ({ payload, timeoutMs }: CommandRequest, then: Respond): void => {
+      try {
+        const { shard, epoch } = peekHeader(payload)
+        if (served?.machine.shard !== shard) {
+          served = this.#served(shard)
+          timeMs = served.nowMs
+        }
+        served.command(payload, epoch, timeoutMs, then, true, timeMs)
+      } catch (error) {
+        then(errorReply(this.routes.version, error))
+      }
+    }
+    const measure = this.#times.ofBatch()
+    answerBatch(batch, this.commandBytesMax, handle, (reply, replies) => {
+      if (served !== undefined) measure?.(replies)
+      respond(reply)
+    })
   }
 
   async #reportOf(host: NodeId, timeoutMs: number): Promise<HostReport | undefined> {

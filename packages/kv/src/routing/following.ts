@@ -62,7 +62,19 @@ export function following<T, Options extends CallOptions>(
   what: string,
   attempt: (left: Options) => Promise<T>,
 ): Promise<T> {
-  if (router.ranged) return followingRanges(router, options, what, attempt)
+  if (!router.ranged) return attempted(attempt, options)
+  const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
+  const deadline = router.clock.now() + timeoutMs
+  // Keys rarely move, so the first attempt does without the loop.
+  return attempted(attempt, timeoutMs >= 1 ? options : { ...options, timeoutMs: 1 }).catch(
+    (error: unknown) => retryMoved(router, options, what, attempt, { error, deadline }),
+  )
+}
+
+function attempted<T, Options>(
+  attempt: (left: Options) => Promise<T>,
+  options: Options,
+): Promise<T> {
   try {
     return attempt(options)
   } catch (error) {
@@ -70,39 +82,36 @@ export function following<T, Options extends CallOptions>(
   }
 }
 
-async function followingRanges<T, Options extends CallOptions>(
+async function retryMoved<T, Options extends CallOptions>(
   router: Router,
   options: Options,
   what: string,
   attempt: (left: Options) => Promise<T>,
+  { error, deadline }: { readonly error: unknown; readonly deadline: number },
 ): Promise<T> {
   const { clock } = router
-  const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
-  const deadline = clock.now() + timeoutMs
   let wait = WAIT_MIN_MS
-  for (let turn = 0; ; turn++) {
+  for (let turn = 0; error instanceof KeysMovedError; turn++) {
+    // The error for moved keys includes their new place.
+    if (error instanceof KeysInTransitError || turn >= TURNS_MAX) {
+      if (options.signal?.aborted === true) throw abortError(options.signal, what)
+      if (router.closed.aborted) throw new QuorateError('CLOSED', 'the store is closed')
+      if (clock.now() + wait >= deadline) {
+        const message = `${what} was not done within ${options.timeoutMs ?? DEFAULT_TIMEOUT_MS} ms: its keys are being moved`
+        throw new QuorateError('TIMEOUT', message)
+      }
+      await relearnWithin(router, deadline - clock.now() - wait, options.signal)
+      const delay = wait
+      wait = Math.min(WAIT_MAX_MS, wait * 2)
+      await new Promise<void>((resolve) => void clock.setTimer(delay, resolve))
+    }
     try {
-      return await attempt(
-        turn === 0 && timeoutMs >= 1
-          ? options
-          : { ...options, timeoutMs: Math.max(1, deadline - clock.now()) },
-      )
-    } catch (error) {
-      if (!(error instanceof KeysMovedError)) throw error
-      // The error for moved keys includes their new place.
-      if (!(error instanceof KeysInTransitError) && turn < TURNS_MAX) continue
+      return await attempt({ ...options, timeoutMs: Math.max(1, deadline - clock.now()) })
+    } catch (next) {
+      error = next
     }
-    if (options.signal?.aborted === true) throw abortError(options.signal, what)
-    if (router.closed.aborted) throw new QuorateError('CLOSED', 'the store is closed')
-    if (clock.now() + wait >= deadline) {
-      const message = `${what} was not done within ${timeoutMs} ms: its keys are being moved`
-      throw new QuorateError('TIMEOUT', message)
-    }
-    await relearnWithin(router, deadline - clock.now() - wait, options.signal)
-    const delay = wait
-    wait = Math.min(WAIT_MAX_MS, wait * 2)
-    await new Promise<void>((resolve) => void clock.setTimer(delay, resolve))
   }
+  throw error
 }
 
 /** Waits for the map no longer than the caller does: the host that is asked may not answer. */

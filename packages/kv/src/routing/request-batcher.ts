@@ -15,6 +15,7 @@ import { decodeReplies, omittedReply } from '../protocol/batch-reply.ts'
 import { okReply } from '../protocol/wire.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import type { Exchange } from './call-types.ts'
+import { WriteRounds } from './write-rounds.ts'
 
 /** How long a host that could not read a batch gets single commands. It may have been upgraded by then. */
 const UNBATCHED_MS = 60_000
@@ -105,6 +106,7 @@ export interface RequestBatcherContext {
 export class RequestBatcher implements Exchange {
   readonly #context: RequestBatcherContext
   readonly #bytesMax: number
+  readonly #rounds: WriteRounds
   #writes = new Map<ShardId, Batch>()
   #reads = new Map<ShardId, Batch>()
   /** Until when each host of an earlier release gets single commands. */
@@ -114,6 +116,7 @@ export class RequestBatcher implements Exchange {
   constructor(context: RequestBatcherContext) {
     this.#context = context
     this.#bytesMax = Math.min(BATCH_BYTES_MAX, context.commandBytesMax)
+    this.#rounds = new WriteRounds(context.clock, () => this.#schedule())
   }
 
   nearest(hosts: readonly NodeId[]): NodeId | undefined {
@@ -138,11 +141,33 @@ export class RequestBatcher implements Exchange {
 
   /** Sends all open batches now. */
   readonly flush = (): void => {
+    this.#sendWrites()
+    this.#sendReads()
+  }
+
+  #schedule(): void {
+    if (!this.#isScheduled) this.#context.clock.defer(this.#endTurn)
+    this.#isScheduled = true
+  }
+
+  readonly #endTurn = (): void => {
     this.#isScheduled = false
-    const [writes, reads] = [this.#writes, this.#reads]
+    if (!this.#rounds.holds(this.#writes)) this.#sendWrites()
+    this.#sendReads()
+  }
+
+  #sendWrites(): void {
+    const writes = this.#writes
+    const onAnswered = this.#rounds.begin(writes)
+    if (writes.size === 0) return
     this.#writes = new Map()
+    for (const batch of writes.values()) this.#send(batch, onAnswered)
+  }
+
+  #sendReads(): void {
+    const reads = this.#reads
+    if (reads.size === 0) return
     this.#reads = new Map()
-    for (const batch of writes.values()) this.#send(batch)
     for (const batch of reads.values()) this.#send(batch)
   }
 
@@ -159,8 +184,7 @@ export class RequestBatcher implements Exchange {
     const batch = new Batch(to, call.request)
     batch.add(call)
     open.set(shard, batch)
-    if (!this.#isScheduled) this.#context.clock.defer(this.flush)
-    this.#isScheduled = true
+    this.#schedule()
     // Last, because an immediate response may start other calls.
     if (before !== undefined) this.#send(before)
   }
@@ -172,10 +196,19 @@ export class RequestBatcher implements Exchange {
     this.#send(batch)
   }
 
-  #send(batch: Batch): void {
-    const { to, calls } = batch
-    if (calls.length === 1) return this.#sendAlone(to, calls[0] as Call)
-    this.#context.exchange.send(to, batch.request(), (reply) => this.#onReply(batch, reply), batch)
+  #send(batch: Batch, onAnswered?: () => void): void {
+    const only = batch.calls.length === 1 ? batch.calls[0] : undefined
+    const respond = (reply: KvReply): void => {
+      onAnswered?.()
+      if (only === undefined) this.#onReply(batch, reply)
+      else only.respond(reply)
+    }
+    this.#context.exchange.send(
+      batch.to,
+      only?.request ?? batch.request(),
+      respond,
+      only?.attempts ?? batch,
+    )
   }
 
   #sendAlone(to: NodeId, { request, respond, attempts }: Call): void {

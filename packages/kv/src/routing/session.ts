@@ -31,6 +31,8 @@ export interface SessionPlace {
 
 /** The session of one store with one shard, through all its renewals. */
 export interface ShardSession {
+  /** A place, if one is free and no earlier call waits for it. */
+  tryAcquire(): SessionPlace | undefined
   /**
    * Calls back with a place as soon as there is one, or with an error. The returned function
    * cancels the request.
@@ -124,11 +126,15 @@ export function shardSession(
       drain()
     }, oldest.timeoutMs)
   }
+  const tryAcquire = (): SessionPlace | undefined =>
+    current !== undefined && wishes.size === 0 && hasRoom(current) ? place(current) : undefined
 
   return {
+    tryAcquire,
     acquire(onPlace, onRefused, timeoutMs) {
-      if (current !== undefined && wishes.size === 0 && hasRoom(current)) {
-        onPlace(place(current))
+      const free = tryAcquire()
+      if (free !== undefined) {
+        onPlace(free)
         return () => {}
       }
       wishes.set(onPlace, { onRefused, timeoutMs })

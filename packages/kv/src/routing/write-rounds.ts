@@ -1,0 +1,54 @@
+// Keeps the writes of a busy client together (ADR 66). Shards respond at slightly different times. If the next writes
+// left after each response, they would spread over all shards again, and batches would shrink to one or two calls.
+import type { Clock, ShardId, Timer } from '@quorate/core'
+
+/** The longest wait for the previous round, which may include an unavailable shard. */
+const WAIT_MS = 5
+/** With fewer calls in two consecutive rounds, nothing waits. */
+const BUSY_CALLS = 16
+
+type Batches = ReadonlyMap<ShardId, { readonly calls: readonly unknown[] }>
+
+/** A round is the batches for several shards that leave in one turn. */
+export class WriteRounds {
+  readonly #clock: Pick<Clock, 'setTimer'>
+  readonly #wake: () => void
+  #round = { calls: 0, unanswered: 0 }
+  #timer: Timer | undefined
+
+  /** @param wake - called when batches that were held may leave */
+  constructor(clock: Pick<Clock, 'setTimer'>, wake: () => void) {
+    this.#clock = clock
+    this.#wake = wake
+  }
+
+  /** Whether batches wait for the responses to the previous round. The batch of a single shard never does. */
+  holds(batches: Batches): boolean {
+    const round = this.#round
+    if (batches.size < 2 || round.unanswered <= 0) return false
+    if (round.calls + callsOf(batches) < BUSY_CALLS) return false
+    this.#timer ??= this.#clock.setTimer(WAIT_MS, () => {
+      round.unanswered = 0
+      this.#wake()
+    })
+    return true
+  }
+
+  /** Notes that all open batches leave. If they form a round, returns what to call for each response. */
+  begin(batches: Batches): (() => void) | undefined {
+    this.#timer?.cancel()
+    this.#timer = undefined
+    if (batches.size < 2) return undefined
+    const round = { calls: callsOf(batches), unanswered: batches.size }
+    this.#round = round
+    return () => {
+      if (--round.unanswered === 0 && this.#timer !== undefined) this.#wake()
+    }
+  }
+}
+
+function callsOf(batches: Batches): number {
+  let count = 0
+  for (const { calls } of batches.values()) count += calls.length
+  return count
+}

@@ -1,0 +1,69 @@
+// A busy client keeps its writes to several shards together, but never delays a lone write or waits long.
+import { expect, test } from 'vitest'
+import { encodeCommand } from '../../src/machine/command.ts'
+import { okReply } from '../../src/protocol/wire.ts'
+import type { KvReply } from '../../src/protocol/wire.ts'
+import { RequestBatcher } from '../../src/routing/request-batcher.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+
+const EMPTY = {
+  timeMs: 0,
+  epoch: 1,
+  session: 1,
+  seq: 1,
+  floor: 1,
+  comparisons: [],
+  success: [],
+  failure: [],
+}
+
+/** A batcher with an unanswered write to each of `shards` shards. */
+function inFlight(shards: number) {
+  const clock = new ManualClock()
+  const sent: ((reply: KvReply) => void)[] = []
+  const batcher = new RequestBatcher({
+    clock,
+    commandBytesMax: 65_536,
+    exchange: { send: (_to, _request, respond) => void sent.push(respond), nearest: () => 'a' },
+  })
+  const write = (...targets: number[]): void => {
+    for (const shard of targets) {
+      const payload = encodeCommand({ ...EMPTY, type: 'transaction', shard })
+      const attempts = { untilMs: 1_000, isRetry: false, unanswered: [] }
+      batcher.send('a', { kind: 'command', timeoutMs: 1_000, payload }, () => {}, attempts)
+    }
+    clock.advance(0)
+  }
+  write(...Array.from({ length: shards }).keys())
+  return { clock, batcher, write, earlier: sent.splice(0), sent }
+}
+
+test.each(['the last response', '5 ms', 'a flush'])(
+  'writes of several turns leave as one request per shard after %s',
+  (cause) => {
+    const { clock, batcher, write, earlier, sent } = inFlight(16)
+    const reply = okReply(1, new Uint8Array(1))
+    for (const respond of earlier.slice(1)) {
+      respond(reply)
+      write(0, 1)
+    }
+    expect(sent).toHaveLength(0)
+    if (cause === '5 ms') clock.advance(5)
+    else if (cause === 'a flush') batcher.flush()
+    else earlier[0]?.(reply)
+    clock.advance(0)
+    expect(sent).toHaveLength(2)
+  },
+)
+
+test('a lone write of a busy client leaves in its turn', () => {
+  const { write, sent } = inFlight(16)
+  write(0)
+  expect(sent).toHaveLength(1)
+})
+
+test('a client with few calls never waits', () => {
+  const { write, sent } = inFlight(4)
+  write(0, 1, 2, 3)
+  expect(sent).toHaveLength(4)
+})
