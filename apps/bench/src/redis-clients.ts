@@ -1,7 +1,7 @@
 // What Redis clients get: redis-benchmark's SET and GET through `quorate serve --redis`, beside a Redis that
 // syncs every write as well. One process and one disk each, in turn in one run. `--requests` counts pipelines.
 //
-//   bench redis-clients [--requests 5000] [--rounds 3] [--port 17600] [--dir DIRECTORY]
+//   bench redis-clients [--requests 15000] [--rounds 3] [--port 17600] [--dir DIRECTORY]
 import type { ChildProcess } from 'node:child_process'
 import { execFile, fork, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -15,7 +15,7 @@ import { median, record, round } from './record.ts'
 
 const { values } = parseArgs({
   options: {
-    requests: { type: 'string', default: '5000' },
+    requests: { type: 'string', default: '15000' },
     rounds: { type: 'string', default: '3' },
     port: { type: 'string', default: '17600' },
     dir: { type: 'string', default: tmpdir() },
@@ -65,16 +65,6 @@ async function measure(start: (directory: string) => Promise<ChildProcess>): Pro
   const child = await start(directory)
   try {
     const target = ['-p', String(port), '-r', '10000', '-d', '256', '--csv']
-    // Creates the keys, and warms up the JIT compiler.
-    await promisify(execFile)('redis-benchmark', [
-      ...target,
-      '-t',
-      'set',
-      '-n',
-      '60000',
-      '-P',
-      '16',
-    ])
     const rates: Rates[] = []
     for (const pipeline of PIPELINES) {
       const load = [
@@ -86,6 +76,8 @@ async function measure(start: (directory: string) => Promise<ChildProcess>): Pro
         String(pipeline),
       ]
       const options = [...target, '-t', 'set,get']
+      // The first run creates the keys and warms up the JIT compiler.
+      await promisify(execFile)('redis-benchmark', [...options, ...load])
       const { stdout } = await promisify(execFile)('redis-benchmark', [...options, ...load])
       const rate = (name: string): number =>
         Number(new RegExp(`"${name}","([\\d.]+)"`).exec(stdout)?.[1])

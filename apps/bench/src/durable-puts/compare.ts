@@ -11,15 +11,15 @@ import { startQuorate } from './quorate.ts'
 
 /** The size of each value. */
 export const VALUE_BYTES = 256
-/** etcd has no code to compile. */
-const ETCD_WARM_UP_SECONDS = 2
+/** With etcd, only the client has code to compile. */
+const ETCD_WARM_UP_SECONDS = 6
 
 /** The options of a comparison, for `parseArgs`. */
 export const comparisonOptions = {
   seconds: { type: 'string', default: '8' },
-  'warm-up': { type: 'string', default: '6' },
+  'warm-up': { type: 'string', default: '20' },
   rounds: { type: 'string', default: '3' },
-  clients: { type: 'string', default: '64,256,1' },
+  clients: { type: 'string', default: '64,1,256' },
   consensus: { type: 'string', default: 'raft' },
   shards: { type: 'string', default: '16' },
   connections: { type: 'string', default: '1' },
