@@ -19,6 +19,7 @@ export const RELEASED_COMMITS = [
   '7ee736471f99db6fe855dd928efbd443f5a2cba5',
   V0_1_0,
   'aec223b3914dc45043f8a5f11d7eba25e85dcb82',
+  '2562ad3cd8a48b717fce82adf7eb04a95b06ab42',
 ] as const
 /** Where releases have their command. */
 const COMMANDS = ['packages/quorate/src/cli.ts', 'apps/playground/src/cli.ts']

@@ -12,7 +12,7 @@ const IDS = ['a', 'b', 'c']
 /** Requests of each client that have to be answered in every mix of versions. */
 const PHASE_REQUESTS = 200
 const WORKERS = 4
-const [FIRST, SECOND, , LATEST] = RELEASED_COMMITS
+const [FIRST, SECOND, , FOURTH, LATEST] = RELEASED_COMMITS
 
 const released = await hasRelease()
 // Without the released commit there is nothing to upgrade from: a shallow clone has only the newest.
@@ -132,8 +132,10 @@ describe.skipIf(!released)('a cluster that is upgraded host by host', () => {
         ['raft', SECOND],
         ['paxos', V0_1_0],
         ['raft', LATEST],
+        ['raft', FOURTH],
+        ['paxos', FOURTH],
       ],
-      3,
+      2,
     ),
   )(
     'answers every request of clients of both versions (%s, from %s)',
