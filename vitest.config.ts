@@ -38,6 +38,8 @@ export default defineConfig({
   test: {
     include: testFiles(tier),
     env: Object.fromEntries(defaults.map(([name, value]) => [name, process.env[name] ?? value])),
+    // For the slowest tests of a file that otherwise runs in CI.
+    tags: [{ name: 'soak', skip: tier === 'quick' || tier === 'long' }],
     setupFiles: ['scripts/seed-properties.mjs'],
     // It is published as TypeScript.
     server: { deps: { inline: ['connect-redis'] } },
@@ -47,6 +49,8 @@ export default defineConfig({
     maxWorkers: availableParallelism() + (tier === 'long' ? 1 : 0),
     // Files share their worker and the modules it has loaded: loading them anew for each takes a third of the time.
     isolate: false,
+    // Short tests spend a third of their processor time in the optimizing compiler, much of it on inlining.
+    execArgv: tier === 'quick' ? ['--no-turbo-inlining'] : [],
     // Saves the transformation of every source at each start. A mutant must not enter the cache.
     experimental: { fsModuleCache: mutant === undefined },
     // Ends a test that hangs; no test may depend on the speed of the machine.

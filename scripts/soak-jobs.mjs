@@ -22,7 +22,9 @@ const coverageJobs = [
 ]
 
 const varies = new RegExp(
-  ['_SEED\\b', 'fc\\.assert', 'sampledCases', ...Object.keys(sampleSizes)].join('|'),
+  ['_SEED\\b', 'fc\\.assert', 'sampledCases', "tags: 'soak'", ...Object.keys(sampleSizes)].join(
+    '|',
+  ),
 )
 
 /** @param {string} file */

@@ -23,14 +23,18 @@ it('the quick tier covers every package that has tests', () => {
   expect(packagesOf('quick')).toEqual(packagesOf('all'))
 })
 
-it.each(['explore-elections', 'explore-duels', 'faults/crash', 'rpc/fuzz', 'store/moves'])(
-  'the soak run includes %s',
-  (name) => {
-    expect(soakJobs(7, [`/${name}.test.ts`]).map(commandOf)).toEqual([
-      expect.stringMatching(/^SOAK_SEED=7 npm test -- \S+$/),
-    ])
-  },
-)
+it.each([
+  'explore-elections',
+  'explore-duels',
+  'faults/crash',
+  'rpc/fuzz',
+  'store/moves',
+  'demo-command',
+])('the soak run includes %s', (name) => {
+  expect(soakJobs(7, [`/${name}.test.ts`]).map(commandOf)).toEqual([
+    expect.stringMatching(/^SOAK_SEED=7 npm test -- \S+$/),
+  ])
+})
 
 const orderOf = (seed: number) => soakJobs(seed, []).map(({ file }) => file)
 

@@ -60,7 +60,7 @@ describe('the guide', () => {
     await expect(survives(10)).resolves.toBeUndefined()
   })
 
-  it('tells of reads that are not fresh', async () => {
+  it('tells of reads that are not fresh', { tags: 'soak' }, async () => {
     const stale = await load(code.replace('Math.max(r.commit, r.lastAtStart)', 'r.commit'))
     const consensus = stale.primary()
     const workload = registerWorkload()

@@ -21,7 +21,7 @@ function elect(group: CoreCluster<ToyMessage>): void {
 }
 
 describe('exploration', () => {
-  it('sees every state within the bounds', () => {
+  it('sees every state within the bounds', { tags: 'soak' }, () => {
     const result = run(undefined, { timeouts: 1, proposals: 1, persistAtOnce: true })
     expect(result).toMatchObject({
       complete: true,

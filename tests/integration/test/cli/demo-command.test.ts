@@ -89,7 +89,7 @@ describe('the demo', () => {
     expect(() => process.kill(host, 0)).toThrow(/ESRCH/)
   })
 
-  it('starts a host again until it starts', async () => {
+  it('starts a host again until it starts', { tags: 'soak' }, async () => {
     const demo = await startDemo()
     expect(demo.output()).not.toContain('"level"')
     process.kill(await pidOf('b'), 'SIGKILL')

@@ -82,7 +82,7 @@ describe('quorate sim', () => {
     expect(await readFile(picture, 'utf8')).toContain('<svg')
   })
 
-  it('runs many seeds and counts what went wrong on the way', async () => {
+  it('runs many seeds and counts what went wrong on the way', { tags: 'soak' }, async () => {
     const { code, out } = await runCommand('sim', 'run', '--seeds', '5', '--seed', '1', '--json')
     expect(code).toBe(0)
     const result = JSON.parse(out) as {

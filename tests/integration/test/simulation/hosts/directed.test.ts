@@ -28,7 +28,7 @@ describe.each(sampledCases(names))('%s', (name) => {
     expect(answered).toBeGreaterThan(tried)
   })
 
-  it('loses nothing in a rolling restart on files', async () => {
+  it('loses nothing in a rolling restart on files', { tags: 'soak' }, async () => {
     const options = { ...directed('rolling-restart', name, firstSeed), storage: storages.fs }
     const result = await simulate(options)
     expect(result.failure === undefined ? '' : failureReport(result)).toBe('')

@@ -1,7 +1,7 @@
 // Quorums, zones, witnesses, priorities and the other options in combination, on whole hosts with changes, transfers and restarts.
 // SIM_SEEDS and SIM_FIRST_SEED choose more, or other, runs for each shape of group.
 import { describe, expect, it } from 'vitest'
-import { sampled } from '../sample.ts'
+import { sampled, sampledCases } from '../sample.ts'
 import type { Drawn } from './options.ts'
 import { drawnOptions, settingsOfShape, shapes } from './options.ts'
 import { sweepOf } from './sweep.ts'
@@ -19,7 +19,7 @@ function pairsOf(values: readonly (readonly [string, unknown])[]): string[] {
   )
 }
 
-describe.each(['raft', 'paxos'] as const)('%s', (algorithm) => {
+describe.each(sampledCases(['raft', 'paxos'] as const))('%s', (algorithm) => {
   const values = Object.entries<readonly unknown[]>(drawnOptions[algorithm]).flatMap(
     ([name, all]) => all.map((value) => [name, value] as const),
   )

@@ -2,6 +2,7 @@
 // shards move away and made anew as they come, under every fault of disks and hosts.
 // SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more schedules, or other ones.
 import { describe, expect, it } from 'vitest'
+import { sampledCases } from '../sample.ts'
 import { storages } from '../hosts/storage.ts'
 import type { AlgorithmName } from './plan.ts'
 import { kvSweep } from './sweep.ts'
@@ -9,7 +10,7 @@ import { kvSweep } from './sweep.ts'
 const SCHEDULES = 20
 const names: readonly AlgorithmName[] = ['raft', 'paxos']
 
-describe.each(names)('the store over %s on files', (name) => {
+describe.each(sampledCases(names))('the store over %s on files', (name) => {
   it('keeps its promises while shards move', { timeout: 3_600_000 }, async () => {
     const result = await kvSweep(name, 'slots', SCHEDULES, storages.fs)
     for (const failure of result.failures) console.error(failure)
