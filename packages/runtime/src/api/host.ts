@@ -102,7 +102,7 @@ export interface ReplicaOptions {
 export interface SnapshotPolicy {
   /** After this many applied payload bytes. Default 67,108,864 (64 MiB). */
   readonly everyBytes?: number | undefined
-  /** After this many applied entries. Default: 100,000, once they also have twice the bytes of the last snapshot. */
+  /** After this many applied entries. Default: 100,000, or up to 250,000 until they have twice the bytes of the last snapshot. */
   readonly everyEntries?: number | undefined
   /**
    * This many entries before a snapshot are kept for followers that lag a little, unless disk space is short. Default:

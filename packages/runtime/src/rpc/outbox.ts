@@ -1,7 +1,7 @@
 // Gathers what leaves for each peer during a turn and hands it to the transport as one frame a
 // lane: the cost of a frame is paid once for all groups.
 import type { Lane, Limits, NodeId, SendOutcome, Transport } from '@quorate/core'
-import { BytePool, ByteWriter } from '@quorate/core'
+import { ByteWriter } from '@quorate/core'
 import { FRAME_VERSION } from './frame.ts'
 import { Piggyback } from './piggyback.ts'
 import type { Meters } from '../metrics/metrics.ts'
@@ -37,8 +37,6 @@ interface Pending {
   readonly to: NodeId
   readonly lane: Lane
   readonly writer: ByteWriter
-  /** One for each lane, or a frame that waits for a slow peer would keep those of others in memory. */
-  readonly pool: BytePool
   readonly piggyback: Piggyback
   /** Whether it has a record that must leave in this turn. */
   isUrgent: boolean
@@ -75,7 +73,8 @@ export function createOutbox(
   const send = (frame: Pending): void => {
     frame.isUrgent = false
     if (frame.writer.length === 0) return
-    hand(frame.to, frame.lane, frame.pool.copy(frame.writer.view()))
+    // Not from a pool: the transport owns the frame's memory, and may transfer it to a thread.
+    hand(frame.to, frame.lane, frame.writer.finish())
     frame.writer.reset()
   }
   const frameOf = (to: NodeId, lane: Lane): Pending => {
@@ -83,14 +82,7 @@ export function createOutbox(
     if (pair === undefined) {
       const make = (of: Lane): Pending => {
         const piggyback = new Piggyback(turns.clock, () => send(frame))
-        const frame = {
-          to,
-          lane: of,
-          writer: new ByteWriter(1_024),
-          pool: new BytePool(),
-          piggyback,
-          isUrgent: false,
-        }
+        const frame = { to, lane: of, writer: new ByteWriter(1_024), piggyback, isUrgent: false }
         return frame
       }
       pair = { fast: make('fast'), bulk: make('bulk') }

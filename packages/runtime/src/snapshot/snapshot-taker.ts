@@ -22,6 +22,8 @@ const RETRY_MS = 5_000
 const REPLACE_MS = 30_000
 /** By default, the number of entries causes a snapshot only once they have this many times the bytes of the last one. */
 const LOG_RATIO_MIN = 2
+/** That delay ends at this many entries, which a restart has to replay. */
+const DELAYED_ENTRIES_MAX = 250_000
 
 /** What a taker needs of its replica. */
 export interface SnapshotTakerContext {
@@ -131,7 +133,9 @@ export class SnapshotTaker {
   get isDue(): boolean {
     if (this.#taking !== undefined || this.#entriesSince === 0) return false
     const isEarly =
-      this.#policy.everyEntries === undefined && this.#bytesSince < LOG_RATIO_MIN * this.#lastBytes
+      this.#policy.everyEntries === undefined &&
+      this.#entriesSince < DELAYED_ENTRIES_MAX &&
+      this.#bytesSince < LOG_RATIO_MIN * this.#lastBytes
     return isSnapshotDue(this.#policy, isEarly ? 0 : this.#entriesSince, this.#bytesSince)
   }
 

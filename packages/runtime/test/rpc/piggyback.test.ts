@@ -12,6 +12,8 @@ async function busyLink() {
   const frames: string[] = []
   const send = (_: string, frame: Uint8Array): 'queued' => {
     frames.push(frame.subarray(1).join(''))
+    // As a transport between threads does.
+    structuredClone(frame, { transfer: [frame.buffer as ArrayBuffer] })
     return 'queued'
   }
   const counter = { add() {} }

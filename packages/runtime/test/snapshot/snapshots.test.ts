@@ -583,14 +583,18 @@ describe('a replica that fetches', () => {
 })
 
 it.each([
-  [{}, ['full 3', 'full 9']],
-  [{ everyEntries: 100_000 }, ['full 3', 'full 6', 'full 9']],
-])('only by default, a snapshot also waits for twice its bytes: %j', async (policy, expected) => {
-  const a = await alone(policy)
-  a.machine.snapshot = () => [new Uint8Array(3_000)]
-  for (let count = 0; count < 9; count++) {
-    a.commitPayloads([wrapCommand({ high: 1, low: 2 }, 1, new Uint8Array(1_000), 40_000)])
-    await a.clock.settle()
-  }
-  expect(recorded(a)).toEqual(expected)
-})
+  [{}, 3_000, ['full 3', 'full 9']],
+  [{}, 30_000, ['full 3', 'full 10']],
+  [{ everyEntries: 100_000 }, 3_000, ['full 3', 'full 6', 'full 9']],
+])(
+  'only by default, a large snapshot delays the next: %j, %i bytes',
+  async (policy, bytes, expected) => {
+    const a = await alone(policy)
+    a.machine.snapshot = () => [new Uint8Array(bytes)]
+    for (let count = 0; count < 10; count++) {
+      a.commitPayloads([wrapCommand({ high: 1, low: 2 }, 1, new Uint8Array(1_000), 40_000)])
+      await a.clock.settle()
+    }
+    expect(recorded(a)).toEqual(expected)
+  },
+)
