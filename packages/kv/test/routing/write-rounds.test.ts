@@ -1,9 +1,12 @@
 // A busy client keeps its writes to several shards together, but never delays a lone write or waits long.
+import { createRandom } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { encodeCommand } from '../../src/machine/command.ts'
 import { okReply } from '../../src/protocol/wire.ts'
 import type { KvReply } from '../../src/protocol/wire.ts'
 import { RequestBatcher } from '../../src/routing/request-batcher.ts'
+import { createRouter } from '../../src/routing/router.ts'
+import { routeTable } from '../../src/routing/routes.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
 const EMPTY = {
@@ -35,13 +38,22 @@ function inFlight(shards: number) {
     clock.advance(0)
   }
   write(...Array.from({ length: shards }).keys())
-  return { clock, batcher, write, earlier: sent.splice(0), sent }
+  const routes = routeTable({ version: 1, ranged: false, shards: [], addresses: new Map() })
+  const router = createRouter({
+    clock,
+    random: createRandom(1),
+    exchange: batcher,
+    routes,
+    shardOf: () => 0,
+    refresh() {},
+  })
+  return { clock, close: () => router.close(), write, earlier: sent.splice(0), sent }
 }
 
-test.each(['the last response', '5 ms', 'a flush'])(
+test.each(['the last response', '5 ms', 'close'])(
   'writes of several turns leave as one request per shard after %s',
   (cause) => {
-    const { clock, batcher, write, earlier, sent } = inFlight(16)
+    const { clock, close, write, earlier, sent } = inFlight(16)
     const reply = okReply(1, new Uint8Array(1))
     for (const respond of earlier.slice(1)) {
       respond(reply)
@@ -49,7 +61,7 @@ test.each(['the last response', '5 ms', 'a flush'])(
     }
     expect(sent).toHaveLength(0)
     if (cause === '5 ms') clock.advance(5)
-    else if (cause === 'a flush') batcher.flush()
+    else if (cause === 'close') close()
     else earlier[0]?.(reply)
     clock.advance(0)
     expect(sent).toHaveLength(2)
