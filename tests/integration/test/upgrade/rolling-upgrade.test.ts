@@ -125,13 +125,13 @@ describe.skipIf(!released)('a cluster that is upgraded host by host', () => {
   it.each(
     sampledCases<[string, string]>(
       [
-        ['raft', V0_1_0],
-        ['paxos', LATEST],
+        ['paxos', V0_1_0],
+        ['raft', LATEST],
         ['raft', FIRST],
         ['paxos', FIRST],
         ['raft', SECOND],
-        ['paxos', V0_1_0],
-        ['raft', LATEST],
+        ['raft', V0_1_0],
+        ['paxos', LATEST],
         ['raft', FOURTH],
         ['paxos', FOURTH],
       ],
