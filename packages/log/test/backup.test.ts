@@ -175,3 +175,19 @@ it('a producer does not append to another topic that a restore onto fixed hosts 
       details: { missing: 'topic' },
     })
   }))
+
+it.each([true, false])(
+  'a backup does not warn of the groups of topics (managed: %s)',
+  async (isManaged) => {
+    const setup = { hosts: ['a'], isManaged: true, unmigrated: isManaged ? [] : ['a'] }
+    await simulated(setup, async ({ log, members }) => {
+      await log.createTopic('t')
+      await log.append('t', [{ value: 'x' }])
+      const chunks = members.get('a')!.backup({
+        compress: false,
+        onProgress: ({ warnings }) => expect(warnings).toBeUndefined(),
+      })
+      for await (const chunk of chunks) expect(chunk.length).toBeGreaterThan(0)
+    })
+  },
+)

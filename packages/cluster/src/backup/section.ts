@@ -30,7 +30,10 @@ export interface SectionKeys {
 export interface BackupSection {
   /** Identifies the section in the file, in listings and in `skip`, such as `topics` or `store-counters`. */
   readonly name: string
-  /** The cluster kinds or services whose data it exports. A backup fails if no section covers one. Default: `name`. */
+  /**
+   * The cluster kinds or services whose data it exports. A backup fails if no section covers one. Default: `name`.
+   * Also list any group of `replicate` or `createReplica` that it exports, so that backups do not warn of that group.
+   */
   readonly covers?: string | readonly string[] | undefined
   /** Keys that `import` recreates. Backups omit them, and a restore never overwrites them. */
   readonly keys?: SectionKeys | undefined

@@ -1,11 +1,13 @@
 // Backup and restore of a cluster that has no key-value store, from the sections on the calling host.
 import type { Cluster } from '../api/cluster.ts'
+import { withMapHosts } from '../map/map-group.ts'
 import { checkOptionNames } from '../options.ts'
 import type { OptionNames } from '../options.ts'
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from './api.ts'
 import { writeBackup } from './backup.ts'
 import { kindsWithData, uncoveredKinds } from './coverage.ts'
 import { BackupJob } from './job.ts'
+import { omittedGroups, warnOfOmittedGroups } from './omitted-groups.ts'
 import { restoreBackup, verifyBackup } from './restore.ts'
 import { backupSections } from './section.ts'
 
@@ -25,7 +27,9 @@ export async function* backUpCluster(
 ): AsyncGenerator<Uint8Array> {
   checkOptionNames('backup', options, BACKUP)
   const job = new BackupJob(options)
-  const kinds = kindsWithData(await admin.placement(job.call))
+  const map = await admin.placement(job.call)
+  warnOfOmittedGroups(job, await omittedGroups({ host, name }, withMapHosts(map), job.call))
+  const kinds = kindsWithData(map)
   const sections = backupSections(host)
   const origin = { cluster: host.cluster, store: name, shards: 0 }
   yield* writeBackup({ origin, sections, required: uncoveredKinds(kinds, sections) }, job)

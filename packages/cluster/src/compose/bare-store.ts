@@ -2,6 +2,7 @@
 import { QuorateError } from '@quorate/core'
 import type { NodeId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { serveOmittedGroups } from '../backup/omitted-groups.ts'
 import type { Administration } from '../hosts/administration.ts'
 import { HostFeatures } from '../hosts/features.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
@@ -46,6 +47,7 @@ export class BareStore implements PlacedStore {
   readonly dropped: PlacedStore['dropped'] = noShard
   readonly #suspicion: Suspicion
   readonly #time: ClusterTime
+  readonly #stopServing: Unsubscribe
   readonly #stopLearning: Unsubscribe
 
   constructor({
@@ -82,6 +84,7 @@ export class BareStore implements PlacedStore {
       clock: host.clock,
       suspicion: this.#suspicion,
     })
+    this.#stopServing = serveOmittedGroups({ host, name })
     this.#stopLearning = this.features.learnEarly({ host, hosts })
   }
 
@@ -133,6 +136,7 @@ export class BareStore implements PlacedStore {
 
   close(reason: QuorateError): void {
     this.router.close(reason)
+    this.#stopServing()
     this.#stopLearning()
     this.#suspicion.close()
     this.#time.close()

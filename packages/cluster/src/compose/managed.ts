@@ -3,6 +3,7 @@
 import { QuorateError, isId, membersOf } from '@quorate/core'
 import type { AbortOptions, CallOptions, ConsensusFactory, NodeId, Replica } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
+import { createStoreReplica } from '../backup/omitted-groups.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
 import type { StartingAdministration } from '../hosts/administration.ts'
@@ -197,7 +198,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
     machine.onChange(() => {
       if (isResizing(machine.placement) || machine.placement.kinds) identity.excludeLegacyHosts()
     })
-    const replica = await host.createReplica({
+    const replica = await createStoreReplica(host, {
       group,
       consensus,
       stateMachine: machine,

@@ -2,6 +2,7 @@
 // stored as a group with one member.
 import { crc32c, decodeUtf8, encodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
+import { createStoreReplica } from '../backup/omitted-groups.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 
@@ -88,7 +89,7 @@ export class HostMark {
     const stateMachine = new KnownHosts()
     const members = { voters: [host.id] }
     const consensus = this.#consensus
-    const replica = await host.createReplica({
+    const replica = await createStoreReplica(host, {
       group: this.#group,
       consensus,
       stateMachine,

@@ -2,6 +2,7 @@
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { AbortOptions, CallOptions, NodeId, Replica, ShardId } from '@quorate/core'
 import type { SetShard, ShardKind } from '../api/sets.ts'
+import { createStoreReplica } from '../backup/omitted-groups.ts'
 import {
   groupOfShard,
   indexInSet,
@@ -165,7 +166,7 @@ export class SetReplicas extends LocalReplicas {
               `the shards of "${kind.name}" must use the cluster's algorithm, ${consensus.name}`,
             )
           }
-          created = await store.host.createReplica({ consensus, ...options, ...own })
+          created = await createStoreReplica(store.host, { consensus, ...options, ...own })
           return created
         },
       })

@@ -1,6 +1,11 @@
 // Backs up a cluster through its key-value store: the keys of each shard, the users, and the sections of other services.
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from '@quorate/cluster'
-import { BackupJob, uncoveredKinds, writeBackup } from '@quorate/cluster/internal'
+import {
+  BackupJob,
+  uncoveredKinds,
+  warnOfOmittedGroups,
+  writeBackup,
+} from '@quorate/cluster/internal'
 import type { BackupWriter } from '@quorate/cluster/internal'
 import { ByteWriter } from '@quorate/core'
 import type { Router } from '../routing/router.ts'
@@ -60,6 +65,7 @@ export async function* backUp(
       `the backup lacks any service that ran only on the unreachable hosts ${cluster.unreachable.join(', ')}`,
     )
   }
+  warnOfOmittedGroups(job, found?.omittedGroups ?? [])
   const sections = [
     ...(cluster?.hasUsers === true ? [usersSection(router, job, commandBytesMax)] : []),
     ...(cluster?.sections ?? []),

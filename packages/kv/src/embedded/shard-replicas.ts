@@ -1,5 +1,5 @@
 // Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
-import { HostMark } from '@quorate/cluster/internal'
+import { HostMark, createStoreReplica } from '@quorate/cluster/internal'
 import type { HostIdentity } from '@quorate/cluster/internal'
 import { QuorateError, defaultLimits } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
@@ -104,7 +104,7 @@ export class ShardReplicas {
         consensus: this.#options.consensus,
         snapshots: { initial: store.routes.ranged },
       }
-      const onDisk = await store.host.createReplica({ ...group, stateMachine })
+      const onDisk = await createStoreReplica(store.host, { ...group, stateMachine })
       try {
         await onDisk.takeSnapshot()
       } finally {
@@ -112,7 +112,7 @@ export class ShardReplicas {
       }
       // The database may be the only copy, so it stays until a replica has started without it.
       const inMemory = shardMachine(this.#machineOptions(machine.shard, false))
-      await (await store.host.createReplica({ ...group, stateMachine: inMemory })).close()
+      await (await createStoreReplica(store.host, { ...group, stateMachine: inMemory })).close()
     }
   }
 
@@ -157,7 +157,7 @@ export class ShardReplicas {
     if (onDisk !== undefined)
       onDisk.isSpaceLow = () => store.host.health().reasons.some(({ code }) => code === 'SPACE_LOW')
     const machine = onDisk ?? shardMachine(options)
-    const replica = await store.host.createReplica({
+    const replica = await createStoreReplica(store.host, {
       group: store.group(shard),
       consensus,
       stateMachine: onDisk?.durable() ?? machine,

@@ -2,7 +2,7 @@
 import type { BackupSection } from '@quorate/cluster'
 import { isSectionRequest } from '@quorate/cluster/internal'
 import type { SectionRequest } from '@quorate/cluster/internal'
-import type { NodeId, ShardId } from '@quorate/core'
+import type { GroupId, NodeId, ShardId } from '@quorate/core'
 import type { RangeJson } from '../machine/key-range.ts'
 
 /** A request of a backup or restore, to any host. */
@@ -44,6 +44,8 @@ export interface Inventory {
   /** Hosts that run a release without sections. */
   readonly outdated: readonly NodeId[]
   readonly unreachable: readonly NodeId[]
+  /** The first groups that applications run outside any store. Absent from `host-inventory` and in release 0.2.0. */
+  readonly omittedGroups?: readonly GroupId[] | undefined
 }
 
 /** Whether a decoded value is a {@link BackupRequest}. */

@@ -1,6 +1,12 @@
 // A host's side of backup and restore: it lists and streams sections, and fences the shards it leads.
 import { backupSections } from '@quorate/cluster'
-import { SectionServer, fromJson, kindsWithData } from '@quorate/cluster/internal'
+import {
+  SectionServer,
+  fromJson,
+  kindsWithData,
+  omittedGroups,
+  withMapHosts,
+} from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import { encodeCommand } from '../machine/command.ts'
 import { rangeJson } from '../machine/key-range.ts'
@@ -79,7 +85,12 @@ async function clusterInventory(store: Store, timeoutMs: number): Promise<Invent
       if (reply.ok) return fromJson(reply.body) as Inventory
       return { ...own, [reply.error.code === 'MALFORMED' ? 'outdated' : 'unreachable']: [host] }
     })
-  const all = [own, ...(await Promise.all(others))]
+  const hosts = store.placement === undefined ? store.hosts : withMapHosts(store.placement)
+  const [groups, inventories] = await Promise.all([
+    omittedGroups(store, hosts, { timeoutMs }),
+    Promise.all(others),
+  ])
+  const all = [own, ...inventories]
   const sections = all.flatMap((one) => one.sections)
   return {
     sections: sections.filter(
@@ -90,6 +101,7 @@ async function clusterInventory(store: Store, timeoutMs: number): Promise<Invent
     hasUsers: all.some(({ hasUsers }) => hasUsers),
     outdated: all.flatMap(({ outdated }) => outdated),
     unreachable: all.flatMap(({ unreachable }) => unreachable),
+    omittedGroups: groups,
   }
 }
 

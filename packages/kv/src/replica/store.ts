@@ -9,6 +9,7 @@ import {
   foreignHost,
   isCutOff,
   isRanged,
+  serveOmittedGroups,
   watchRedundancy,
 } from '@quorate/cluster/internal'
 import type { Administration, PlacedStore } from '@quorate/cluster/internal'
@@ -226,6 +227,7 @@ export class Store implements PlacedStore {
       // The prefix of its service differs from those of all stores, whatever their names.
       this.#time = new ClusterTime({ host, store: name, service: `kvtime-${name}`, hosts })
       this.#cleanup.push(() => this.#time.close())
+      this.#cleanup.push(serveOmittedGroups({ host, name }))
       this.quota = new Quota({
         host,
         store: name,

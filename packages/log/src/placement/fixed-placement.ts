@@ -1,4 +1,5 @@
 // Topics on a fixed list of hosts, with a catalog group of their own: logs without a cluster, and those not migrated yet.
+import { createStoreReplica } from '@quorate/cluster/internal'
 import type { NodeId } from '@quorate/core'
 import { isQuorateError, membersOf, QuorateError } from '@quorate/core'
 import { guardLeave } from '@quorate/runtime'
@@ -30,7 +31,7 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
     const { host, name, consensus, snapshots } = context
     const { disk, rejoined } = await identify(context, rejoin)
     const catalog = new Catalog()
-    const catalogReplica = await host.createReplica({
+    const catalogReplica = await createStoreReplica(host, {
       group: catalogGroupOf(name),
       consensus,
       stateMachine: catalog,

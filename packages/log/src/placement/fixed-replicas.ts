@@ -1,4 +1,5 @@
 // Keeps this host's replicas in line with the catalog of a log on fixed hosts, and balances their leaders.
+import { createStoreReplica } from '@quorate/cluster/internal'
 import type { Replica } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import type { Topic } from '../log.ts'
@@ -157,7 +158,7 @@ export class FixedReplicas {
       if (this.#running.has(key) || this.#failures.has(key)) return
       const members = founds ? { voters } : undefined
       const opened = await Partition.open(this.#context, address, topic, (options) =>
-        host.createReplica({ ...options, group, consensus, members, isNew: founds }),
+        createStoreReplica(host, { ...options, group, consensus, members, isNew: founds }),
       )
       this.#running.set(key, opened)
     } catch (error) {

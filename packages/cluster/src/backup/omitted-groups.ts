@@ -1,0 +1,88 @@
+// Finds the groups that an application runs outside any store, so that a backup can warn that it omits them.
+import { compareIds, sharedState } from '@quorate/core'
+import type { CallOptions, GroupId, NodeId, Replica, Unsubscribe } from '@quorate/core'
+import type { Host, ReplicaOptions } from '@quorate/runtime'
+import type { PlacedStore } from '../hosts/placed-store.ts'
+import type { BackupJob } from './job.ts'
+import { fromJson, toJson } from './section-protocol.ts'
+import { backupSections } from './section.ts'
+
+const NAMES_MAX = 10
+const ASK_TIMEOUT_MS = 3_000
+
+type NamedStore = Pick<PlacedStore, 'host' | 'name'>
+
+interface StoreReplicas {
+  /** A host lists a replica before `createReplica` resolves. */
+  readonly opening: Set<ReplicaOptions>
+  readonly opened: WeakSet<Replica>
+}
+
+function storeReplicas(): StoreReplicas {
+  return sharedState<StoreReplicas>('cluster/store-replicas', () => ({
+    opening: new Set(),
+    opened: new WeakSet(),
+  }))
+}
+
+/** Stores must create their replicas with this function. Backups take any other replica for an application's. */
+export function createStoreReplica(host: Host, options: ReplicaOptions): Promise<Replica> {
+  const { opening, opened } = storeReplicas()
+  const created = host.createReplica(options)
+  const settled = (): void => void opening.delete(options)
+  opening.add(options)
+  created.then((replica) => opened.add(replica)).then(settled, settled)
+  return created
+}
+
+/** Responds to {@link omittedGroups} until the returned function is called. */
+export function serveOmittedGroups({ host, name }: NamedStore): Unsubscribe {
+  return host.serve(serviceOf(name), () => {
+    const { opening, opened } = storeReplicas()
+    const known = new Set([
+      ...[...opening].map(({ group }) => group),
+      // A section's name does not count: an application may call its group "topics".
+      ...backupSections(host).flatMap(({ covers = [] }) => covers),
+    ])
+    const omitted = host.replicas().filter((each) => !opened.has(each) && !known.has(each.group))
+    return toJson(firstNames(omitted.map(({ group }) => group)))
+  })
+}
+
+/** The first omitted groups of this host and of `hosts`. Hosts that are down or run 0.2.0 or earlier report none. */
+export async function omittedGroups(
+  { host, name }: NamedStore,
+  hosts: readonly NodeId[],
+  { signal, timeoutMs = ASK_TIMEOUT_MS }: CallOptions,
+): Promise<readonly GroupId[]> {
+  const options = { signal, timeoutMs: Math.min(timeoutMs, ASK_TIMEOUT_MS) }
+  async function ask(id: NodeId): Promise<GroupId[]> {
+    try {
+      return fromJson(await host.call(id, serviceOf(name), new Uint8Array(0), options)) as GroupId[]
+    } catch (error) {
+      host.logger.debug({ peer: id, error }, 'a host did not list its groups for a backup')
+      return []
+    }
+  }
+  const reachable = [...new Set([host.id, ...hosts])].filter((id) => host.reachable(id))
+  return firstNames((await Promise.all(reachable.map(ask))).flat())
+}
+
+/** Adds one warning for all `groups`, if there are any. */
+export function warnOfOmittedGroups(job: BackupJob, groups: readonly GroupId[]): void {
+  if (groups.length === 0) return
+  const names =
+    groups.slice(0, NAMES_MAX).join(', ') + (groups.length > NAMES_MAX ? ' and more' : '')
+  job.warn(
+    `the backup omits groups created with replicate or createReplica (${names}): use shardedStore for state that needs backups`,
+  )
+}
+
+/** Keeps one name more than the warning shows, to signal that there are more. */
+function firstNames(groups: readonly GroupId[]): readonly GroupId[] {
+  return [...new Set(groups)].sort(compareIds).slice(0, NAMES_MAX + 1)
+}
+
+function serviceOf(store: string): string {
+  return `kvgroups-${store}`
+}
