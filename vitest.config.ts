@@ -45,8 +45,8 @@ export default defineConfig({
     server: { deps: { inline: ['connect-redis'] } },
     // Imports behave as in Node. The default wraps each CommonJS module in a slow proxy.
     deps: { interopDefault: false },
-    // Long tests often wait for processes and disks, so one more worker keeps the cores busy.
-    maxWorkers: availableParallelism() + (tier === 'long' ? 1 : 0),
+    // Tests often wait for processes and disks, so one more worker keeps the cores busy.
+    maxWorkers: availableParallelism() + (tier === 'quick' || tier === 'long' ? 1 : 0),
     // Files share their worker and the modules it has loaded: loading them anew for each takes a third of the time.
     isolate: false,
     // Short tests spend a third of their processor time in the optimizing compiler, much of it on inlining.

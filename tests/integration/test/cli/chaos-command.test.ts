@@ -24,23 +24,27 @@ async function chaos(flags: string): Promise<CommandResult> {
 }
 
 describe('chaos', () => {
-  it('kills all hosts, blocks a link and replaces a host with seed 1, and finds no violation', async () => {
-    const result = await chaos('--seed 1 --seconds 12 --recovery 400 --json')
-    const { findings, faults } = JSON.parse(result.out) as Report
-    expect(findings.flatMap(({ violations }) => violations)).toEqual([])
-    // A slow machine may leave a guarantee without a call to check.
-    expect([0, 5]).toContain(result.code)
-    expect(findings).toContainEqual(
-      expect.objectContaining({
-        guarantee: 'transactions are strictly serializable',
-        verdict: 'holds',
-      }),
-    )
-    const healed = faults.filter(({ endMs }) => endMs !== undefined).map(({ kind }) => kind)
-    expect(healed).toEqual(expect.arrayContaining(['kill-all', 'one-way', 'replace']))
-    expect(await readFile(join(out, 'report.html'), 'utf8')).toContain('replace c with new-1')
-    expect(await runCommand('check', join(out, 'history.ndjson'))).toMatchObject({ code: 0 })
-  })
+  it(
+    'kills all hosts, blocks a link and replaces a host with seed 1, and finds no violation',
+    { tags: 'soak' },
+    async () => {
+      const result = await chaos('--seed 1 --seconds 12 --recovery 400 --json')
+      const { findings, faults } = JSON.parse(result.out) as Report
+      expect(findings.flatMap(({ violations }) => violations)).toEqual([])
+      // A slow machine may leave a guarantee without a call to check.
+      expect([0, 5]).toContain(result.code)
+      expect(findings).toContainEqual(
+        expect.objectContaining({
+          guarantee: 'transactions are strictly serializable',
+          verdict: 'holds',
+        }),
+      )
+      const healed = faults.filter(({ endMs }) => endMs !== undefined).map(({ kind }) => kind)
+      expect(healed).toEqual(expect.arrayContaining(['kill-all', 'one-way', 'replace']))
+      expect(await readFile(join(out, 'report.html'), 'utf8')).toContain('replace c with new-1')
+      expect(await runCommand('check', join(out, 'history.ndjson'))).toMatchObject({ code: 0 })
+    },
+  )
 
   it.each([
     ['--faults kill,fire', 2, 'It takes some of kill,'],

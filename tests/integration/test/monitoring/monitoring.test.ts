@@ -62,8 +62,6 @@ describe('metrics', () => {
   )
 
   it('have everything that alerts and the dashboard ask for', async () => {
-    const { body } = await ask('/metrics')
-    const names = new Set([...body.matchAll(/^# TYPE (\w+)/gm)].map(([, name]) => name))
     const rules = await readFile(join(DEPLOY, 'prometheus/quorate.rules.yaml'), 'utf8')
     const text = [rules.replaceAll(/^ +- alert:.*$/gm, ''), ...(await dashboardExpressions())].join(
       '\n',
@@ -72,7 +70,12 @@ describe('metrics', () => {
       name.replace(/_bucket$/, ''),
     )
     expect(asked.length).toBeGreaterThan(20)
-    expect(asked.filter((name) => !names.has(name))).toEqual([])
+    const missing = async (): Promise<string[]> => {
+      const { body } = await ask('/metrics')
+      return asked.filter((name) => !body.includes(`# TYPE ${name} `))
+    }
+    // Some gauges appear only once the host has read the shard map.
+    await expect.poll(missing, { timeout: 120_000, interval: 250 }).toEqual([])
   })
 })
 

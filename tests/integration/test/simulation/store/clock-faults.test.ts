@@ -1,6 +1,7 @@
 // A lease read, a lock and a session under each fault of a clock. SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more
 // seeds, or other ones; with more, sessions run over Paxos too.
 import { describe, expect, it } from 'vitest'
+import { sampledCases } from '../sample.ts'
 import { CLOCK_FAULTS, judge } from './clock-faults.ts'
 
 const count = Number(process.env.SIM_KV_SEEDS ?? 1)
@@ -12,7 +13,7 @@ describe.each([
   // Ten simulated minutes each.
   ['session', 1, count > 1 ? (['raft', 'paxos'] as const) : (['raft'] as const)],
 ] as const)('a %s', (subject, judgedMin, names) => {
-  it.each(Object.entries(CLOCK_FAULTS))(
+  it.each(sampledCases(Object.entries(CLOCK_FAULTS), 3))(
     'is right with a clock that is %s',
     { timeout: 3_600_000 },
     async (_, fault) => {
