@@ -104,7 +104,7 @@ describe('a host that cannot join', () => {
     })
   })
 
-  it('is not one that has lost its data, with or without --rejoin', { tags: 'soak' }, async () => {
+  it('is not one that has lost its data, with or without --rejoin', async () => {
     await cluster.join('m', ['--storage', 'memory'])
     await cluster.kill('m')
     await cluster.join('m', ['--storage', 'memory'])
