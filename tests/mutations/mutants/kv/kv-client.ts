@@ -98,7 +98,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-attempts-bounded',
-    file: `${routing}/routed-call.ts`,
+    file: 'packages/cluster/src/routing/routed-call.ts',
     find: 'if (remaining <= 0) return this.#timeOut()',
     replace: 'if (remaining <= 0 || this.#delays > 256) return this.#timeOut()',
     breaks: 'A call is tried as long as its caller allows.',
@@ -106,7 +106,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-waits-for-frozen-leader',
-    file: `${routing}/routed-call.ts`,
+    file: 'packages/cluster/src/routing/routed-call.ts',
     find: 'const givenUp = ++waiting.looks > 1 && silent && this.#spec.polls !== true',
     replace: 'const givenUp = ++waiting.looks > 1000 && silent',
     breaks: 'A leader that answers nothing is left within three seconds.',
@@ -114,7 +114,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-returns-to-frozen-leader',
-    file: `${routing}/routed-call.ts`,
+    file: 'packages/cluster/src/routing/routed-call.ts',
     find: '      if (silent) this.#distrust(waiting.target)\n',
     replace: '',
     breaks: 'Calls with short deadlines leave a leader that answers nothing.',
@@ -122,7 +122,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-leaves-slow-leader',
-    file: `${routing}/routed-call.ts`,
+    file: 'packages/cluster/src/routing/routed-call.ts',
     find: 'silence.answered(target)',
     replace: '',
     breaks: 'A leader that is slow and answers others is not left.',
@@ -130,7 +130,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-late-answer-lost',
-    file: `${routing}/routed-call.ts`,
+    file: 'packages/cluster/src/routing/routed-call.ts',
     find: "if ('value' in read) this.#end(undefined, read.value)",
     replace: "if ('value' in read && read.value === undefined) this.#end(undefined, read.value)",
     breaks: 'What an attempt has done after it was given up is done.',
@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-renews-without-pause',
-    file: `${routing}/routed-call.ts`,
+    file: 'packages/cluster/src/routing/routed-call.ts',
     find: '    this.#renewed = true\n',
     replace: '',
     breaks: 'A shard that forgets every session is not asked without a pause.',
@@ -298,7 +298,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-waits-in-a-full-session',
-    file: `${routing}/routed-call.ts`,
+    file: 'packages/cluster/src/routing/routed-call.ts',
     find: 'const isStuck = ++this.#fullCount > FULL_MAX',
     replace: 'const isStuck = ++this.#fullCount < 0',
     breaks: 'One call that never gets its answer holds up no others of its client.',
@@ -338,7 +338,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-oldest-stays-in-full-session',
-    file: 'packages/kv/src/routing/router.ts',
+    file: 'packages/kv/src/routing/session-write.ts',
     find: 'wasOldest = step.floor === seq',
     replace: 'wasOldest = step.floor > seq',
     breaks: 'A write that lost its first attempt is done, also if later answers fill its session.',
@@ -346,9 +346,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-uncertain-write-leaves-full-session',
-    file: 'packages/kv/src/routing/router.ts',
-    find: 'wasOldest: () => wasOldest,',
-    replace: 'wasOldest: () => true,',
+    file: 'packages/kv/src/routing/session-write.ts',
+    find: 'return this.#wasOldest',
+    replace: 'return true',
     breaks: 'A write that may still be applied in a full session is not repeated in another.',
     killedBy: [{ file: 'packages/kv/test/routing/session.test.ts', name: 'in a full session' }],
   },
