@@ -122,7 +122,7 @@ export function checkCondition(given: object): void {
 
 /** Throws unless what a compare-and-set expects has its fields alone; see {@link checkStep}. */
 export function checkExpected(given: object): void {
-  checkObject('what compareAndSet expects', given)
+  checkObject('what compareAndSet expects, such as { version } or { value },', given)
   checkFields('what compareAndSet expects', given, EXPECTED)
 }
 

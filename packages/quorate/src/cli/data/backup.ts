@@ -28,8 +28,9 @@ export function addBackup(program: Command): void {
     .addHelpText(
       'after',
       `
-The file contains keys, users, topics with consumer offsets, blobs and custom stores. It is compressed and
-checksummed, has mode 0600, and gets its name once it is complete.`,
+The file contains keys, users, topics with consumer offsets, blobs and custom sharded stores,
+but no groups of replicate or createReplica. It is compressed and checksummed, has mode 0600,
+and gets its name once it is complete.`,
     )
     .action(backUpTo)
   withClient(
