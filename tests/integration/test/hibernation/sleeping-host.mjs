@@ -1,12 +1,12 @@
 // One host of a cluster whose groups fall asleep soon, as a process of its own: asked over its parent's
 // channel, it says how many frames it has sent to other hosts so far.
-import { createKv, serveKv } from '@quorate/kv'
-import { paxos } from '@quorate/paxos'
-import { raft } from '@quorate/raft'
-import { hashRing } from '@quorate/ring'
-import { createHost, prometheusMetrics } from '@quorate/runtime'
-import { fsStorage } from '@quorate/storage-fs'
-import { webSocketListener, webSockets } from '@quorate/transport-ws'
+import { createKv, serveKv } from 'quorate/kv'
+import { paxos } from 'quorate/paxos'
+import { raft } from 'quorate/raft'
+import { hashRing } from 'quorate/ring'
+import { createHost, prometheusMetrics } from 'quorate/runtime'
+import { fsStorage } from 'quorate/storage-fs'
+import { webSocketListener, webSockets } from 'quorate/transport-ws'
 
 const { id, algorithm, shards, hibernateAfterMs, directory, ports } = JSON.parse(process.argv[2])
 const members = Object.keys(ports)
