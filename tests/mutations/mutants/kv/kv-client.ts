@@ -7,7 +7,6 @@ const owned = 'packages/kv/test/operations/owned-bytes.test.ts'
 const backup = 'packages/kv/test/backup/backup.test.ts'
 const many = 'packages/kv/test/operations/get-many.test.ts'
 const router = 'packages/kv/test/routing/router.test.ts'
-const routing = 'packages/kv/src/routing'
 
 export const mutants: readonly Mutant[] = [
   {
