@@ -152,11 +152,12 @@ test.concurrent('clients are checked, and a repaired or an empty disk opens noth
 })
 
 test.concurrent('a range without a snapshot waits for the map, since the options may name other keys for it', async () => {
+  let isFull = true
   await using cluster = await testCluster({
     kv: { partitioner, managed },
     fault(host, operation) {
       const isRefused = operation.type === 'snapshot-write' && operation.group === 'kv-1'
-      return host === 'b' && isRefused ? 'NO_SPACE' : undefined
+      return isFull && host === 'b' && isRefused ? 'NO_SPACE' : undefined
     },
   })
   await cluster.kv('a').put('z', 'v', patient)
@@ -172,6 +173,8 @@ test.concurrent('a range without a snapshot waits for the map, since the options
   // It asks others for their routes after it has opened what it can.
   await eventually(() => storeOf(kv).routes.route(1).epoch > 1)
   expect([0, 1].map((shard) => kv.replica(shard) !== undefined)).toEqual([true, false])
+  // If it missed the first entry of the range, it can catch up only from a snapshot.
+  isFull = false
   await cluster.start('a')
   await eventually(() => storeOf(kv).replica(1)?.machine.range?.start === 'm')
 })
