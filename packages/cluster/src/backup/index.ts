@@ -3,12 +3,7 @@ export { writeBackup } from './backup.ts'
 export { kindsWithData, uncoveredKinds } from './coverage.ts'
 export { BackupWriter, readBlocks } from './format.ts'
 export { BackupJob } from './job.ts'
-export {
-  createStoreReplica,
-  omittedGroups,
-  serveOmittedGroups,
-  warnOfOmittedGroups,
-} from './omitted-groups.ts'
+export { omittedGroups, serveOmittedGroups, warnOfOmittedGroups } from './omitted-groups.ts'
 export { remoteSection } from './remote-section.ts'
 export { restoreBackup, verifyBackup } from './restore.ts'
 export { fromJson, isSectionRequest, toJson } from './section-protocol.ts'

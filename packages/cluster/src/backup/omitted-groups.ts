@@ -1,8 +1,8 @@
 // Finds the groups that an application runs outside any store, so that a backup can warn that it omits them.
-import { compareIds, sharedState } from '@quorate/core'
-import type { CallOptions, GroupId, NodeId, Replica, Unsubscribe } from '@quorate/core'
-import type { Host, ReplicaOptions } from '@quorate/runtime'
+import { compareIds } from '@quorate/core'
+import type { CallOptions, GroupId, NodeId, Unsubscribe } from '@quorate/core'
 import type { PlacedStore } from '../hosts/placed-store.ts'
+import { storeReplicas } from '../hosts/store-groups.ts'
 import type { BackupJob } from './job.ts'
 import { fromJson, toJson } from './section-protocol.ts'
 import { backupSections } from './section.ts'
@@ -11,29 +11,6 @@ const NAMES_MAX = 10
 const ASK_TIMEOUT_MS = 3_000
 
 type NamedStore = Pick<PlacedStore, 'host' | 'name'>
-
-interface StoreReplicas {
-  /** A host lists a replica before `createReplica` resolves. */
-  readonly opening: Set<ReplicaOptions>
-  readonly opened: WeakSet<Replica>
-}
-
-function storeReplicas(): StoreReplicas {
-  return sharedState<StoreReplicas>('cluster/store-replicas', () => ({
-    opening: new Set(),
-    opened: new WeakSet(),
-  }))
-}
-
-/** Stores must create their replicas with this function. Backups take any other replica for an application's. */
-export function createStoreReplica(host: Host, options: ReplicaOptions): Promise<Replica> {
-  const { opening, opened } = storeReplicas()
-  const created = host.createReplica(options)
-  const settled = (): void => void opening.delete(options)
-  opening.add(options)
-  created.then((replica) => opened.add(replica)).then(settled, settled)
-  return created
-}
 
 /** Responds to {@link omittedGroups} until the returned function is called. */
 export function serveOmittedGroups({ host, name }: NamedStore): Unsubscribe {

@@ -3,7 +3,7 @@
 import { QuorateError, isId, membersOf } from '@quorate/core'
 import type { AbortOptions, CallOptions, ConsensusFactory, NodeId, Replica } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
-import { createStoreReplica } from '../backup/omitted-groups.ts'
+import { createStoreReplica } from '../hosts/store-groups.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
 import type { StartingAdministration } from '../hosts/administration.ts'

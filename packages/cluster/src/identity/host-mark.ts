@@ -2,7 +2,7 @@
 // stored as a group with one member.
 import { crc32c, decodeUtf8, encodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
-import { createStoreReplica } from '../backup/omitted-groups.ts'
+import { createStoreReplica } from '../hosts/store-groups.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 

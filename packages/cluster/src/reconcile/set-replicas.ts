@@ -2,7 +2,7 @@
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { AbortOptions, CallOptions, NodeId, Replica, ShardId } from '@quorate/core'
 import type { SetShard, ShardKind } from '../api/sets.ts'
-import { createStoreReplica } from '../backup/omitted-groups.ts'
+import { createStoreReplica } from '../hosts/store-groups.ts'
 import {
   groupOfShard,
   indexInSet,
