@@ -6,6 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { FrameWriter, eachRecord, readHello, readReplyRecord } from '../../src/client/frames.ts'
 import { readRequestRecord, readWelcome } from '../../src/client/frames.ts'
 import { decodeCommand, encodeCommand, peekHeader } from '../../src/machine/command.ts'
+import { decodeBatchResults, isBatch } from '../../src/machine/command-batch.ts'
 import { decodeAnswer, decodeQuery, encodeQuery } from '../../src/machine/query.ts'
 import { beginResult, decodeResult, errorResult, writeOpResult } from '../../src/machine/result.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
@@ -284,24 +285,32 @@ describe('decoders', () => {
 })
 
 describe('a state machine', () => {
-  test(`answers whatever stands in its log, and a replica does the same, seed ${seed}`, async () => {
-    const random = createRandom(seed)
-    const log = new Log(shardMachine({ shard: 3, epoch: 2 }))
-    log.epoch = 2
-    const payloads = Array.from({ length: 15_000 }, (_, at) =>
-      at < 4
-        ? (commands[0] as Uint8Array)
-        : random.below(10) === 0
-          ? Uint8Array.from({ length: random.below(30) }, () => random.below(256))
-          : mutated(random, commands[random.below(commands.length)] as Uint8Array),
-    )
-    for (const payload of payloads) decodeResult(log.raw(payload))
-    const other = shardMachine({ shard: 3, epoch: 2 })
-    other.apply(payloads.map((payload, at) => ({ index: at + 1, payload })))
-    const image = await snapshotBytes(log.machine)
-    expect(equalBytes(await snapshotBytes(other), image)).toBe(true)
-    const restored = shardMachine({ shard: 3 })
-    await restored.restore(inChunks(image, 4_096))
-    expect(equalBytes(await snapshotBytes(restored), image)).toBe(true)
-  })
+  // The second seed turns a command into a valid batch.
+  test.each([seed, 767_950_212])(
+    'answers whatever stands in its log, and a replica does the same, seed %i',
+    async (own) => {
+      const random = createRandom(own)
+      const log = new Log(shardMachine({ shard: 3, epoch: 2 }))
+      log.epoch = 2
+      const payloads = Array.from({ length: 15_000 }, (_, at) =>
+        at < 4
+          ? (commands[0] as Uint8Array)
+          : random.below(10) === 0
+            ? Uint8Array.from({ length: random.below(30) }, () => random.below(256))
+            : mutated(random, commands[random.below(commands.length)] as Uint8Array),
+      )
+      for (const payload of payloads) {
+        const result = log.raw(payload)
+        const results = isBatch(payload) && isBatch(result) ? decodeBatchResults(result) : [result]
+        for (const one of results) decodeResult(one)
+      }
+      const other = shardMachine({ shard: 3, epoch: 2 })
+      other.apply(payloads.map((payload, at) => ({ index: at + 1, payload })))
+      const image = await snapshotBytes(log.machine)
+      expect(equalBytes(await snapshotBytes(other), image)).toBe(true)
+      const restored = shardMachine({ shard: 3 })
+      await restored.restore(inChunks(image, 4_096))
+      expect(equalBytes(await snapshotBytes(restored), image)).toBe(true)
+    },
+  )
 })
