@@ -84,12 +84,15 @@ class Process implements HostScope {
 
   /** Pauses the host; events during this time are handled afterwards, in order. */
   pause(forMs: number): void {
-    this.pausedUntilMs = Math.max(this.pausedUntilMs, this.#timeline.nowMs + forMs)
-    this.#timeline.after(forMs, () => this.#resume())
+    const untilMs = this.#timeline.nowMs + forMs
+    this.pausedUntilMs = Math.max(this.pausedUntilMs, untilMs)
+    this.#timeline.after(forMs, () => this.#resume(untilMs))
   }
 
-  #resume(): void {
-    if (this.over || this.#timeline.nowMs < this.pausedUntilMs) return
+  #resume(untilMs: number): void {
+    if (this.over || untilMs < this.pausedUntilMs) return
+    // The time of this event can be a rounding error before `untilMs`.
+    this.pausedUntilMs = Math.min(untilMs, this.#timeline.nowMs)
     const held = this.#held
     this.#held = []
     for (const run of held) this.#timeline.after(0, () => this.enter(run))

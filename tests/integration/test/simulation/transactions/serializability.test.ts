@@ -19,6 +19,10 @@ test.each(algorithms)(
   60_000 + 5_000 * seeds.length,
 )
 
+test('a paused host gets its timers back although the end of the pause is rounded', async () => {
+  expect((await runSchedule(drawSchedule('paxos', 767_950_400))).problems).toEqual([])
+})
+
 test('a seed replays the same schedule', async () => {
   expect(await runSchedule(drawSchedule('raft', 1))).toEqual(
     await runSchedule(drawSchedule('raft', 1)),
