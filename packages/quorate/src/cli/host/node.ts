@@ -11,7 +11,7 @@ import { printResult } from '../../output/report.ts'
 import { isWebSocketUrl } from '../../net/address.ts'
 import type { RunningHost } from './run-host.ts'
 import { runHost } from './run-host.ts'
-import { tuneGarbageCollector } from '../../process/tune-gc.ts'
+import { tuneV8 } from '../../process/tune-v8.ts'
 import { untilStopped } from '../../process/until-stopped.ts'
 import { SIGN_IN_TTL_MS } from '../../server/auth/sign-in.ts'
 import { integer, integerOr, withOutput } from '../options/options.ts'
@@ -236,7 +236,7 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
       `host ${options.id} accepts clients at ${clientAddress}, dashboard ${dashboard}${redis === undefined ? '' : `, Redis clients at ${redis}`}`,
   )
   // After the start, because a changed flag invalidates Node's cache of compiled modules.
-  tuneGarbageCollector()
+  tuneV8()
   process.send?.({ type: 'ready', clientAddress, dashboard })
   const failure = await Promise.race([stopped, host.failed])
   const closing = closeHost(host)
