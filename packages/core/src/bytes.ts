@@ -6,6 +6,8 @@ import { QuorateError } from './errors.ts'
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const SPLIT = 0x100000000
+/** Varints of up to four bytes need only integer arithmetic. */
+const SMALL_MAX = 0xfffffff
 /** Up to this length, a loop copies faster than a call into the engine. */
 const LOOP_BYTES_MAX = 24
 
@@ -73,13 +75,18 @@ export class ByteWriter {
 
   /** One to eight bytes, LEB128, an integer from 0 to 2^53 − 1. */
   varint(value: number): void {
-    if (value === (value & 0x7f)) return this.uint8(value)
+    if (value !== (value & SMALL_MAX)) return this.#largeVarint(value)
+    let at = this.#grow(value < 0x80 ? 1 : value < 0x4000 ? 2 : value < 0x200000 ? 3 : 4)
+    const bytes = this.#bytes
+    let rest = value
+    for (; rest >= 0x80; rest >>= 7) bytes[at++] = rest | 0x80
+    bytes[at] = rest
+  }
+
+  #largeVarint(value: number): void {
     checkUint53(value)
     let rest = value
-    while (rest >= 0x80) {
-      this.uint8((rest & 0x7f) | 0x80)
-      rest = Math.floor(rest / 0x80)
-    }
+    for (; rest >= 0x80; rest = Math.floor(rest / 0x80)) this.uint8((rest & 0x7f) | 0x80)
     this.uint8(rest)
   }
 
@@ -144,9 +151,9 @@ export class ByteReader {
   }
 
   #take(count: number): number {
-    if (count > this.remaining) throw malformed(`${count} bytes expected, ${this.remaining} left`)
     const start = this.#at
-    this.#at += count
+    if (count > this.#bytes.length - start) throw tooShort(count, this.remaining)
+    this.#at = start + count
     return start
   }
 
@@ -178,6 +185,21 @@ export class ByteReader {
 
   /** A LEB128 varint of at most 2^53 − 1, in its shortest form. */
   varint(): number {
+    const bytes = this.#bytes
+    let value = 0
+    for (let at = this.#at, shift = 0; at < bytes.length && shift < 28; shift += 7) {
+      const byte = bytes[at++] as number
+      value |= (byte & 0x7f) << shift
+      if (byte >= 0x80) continue
+      if (byte === 0 && shift > 0) break
+      this.#at = at
+      return value
+    }
+    return this.#largeVarint()
+  }
+
+  /** Reads a varint of any size, and reports what is wrong with one. */
+  #largeVarint(): number {
     let value = 0
     let scale = 1
     for (let count = 0; count < 8; count++) {
@@ -294,6 +316,10 @@ function checkUint53(value: number): void {
 function isAscii(text: string): boolean {
   for (let at = 0; at < text.length; at++) if (text.charCodeAt(at) > 0x7f) return false
   return true
+}
+
+function tooShort(count: number, left: number): QuorateError {
+  return malformed(`${count} bytes expected, ${left} left`)
 }
 
 function malformed(what: string): QuorateError {

@@ -84,6 +84,16 @@ describe('ByteWriter and ByteReader', () => {
     expect(() => reader[kind]()).toThrow(expect.objectContaining({ code: 'MALFORMED' }))
   })
 
+  it.each([1, 2, 3, 4, 5, 6, 7])('end varints of %i bytes at a power of 128', (length) => {
+    const values = [128 ** length - 1, 128 ** length]
+    const writer = new ByteWriter(0)
+    for (const value of values) writer.varint(value)
+    const ones = Array.from({ length: length - 1 }, () => 0xff)
+    expect([...writer.view()]).toEqual([...ones, 0x7f, ...ones.map(() => 0x80), 0x80, 1])
+    const reader = new ByteReader(writer.finish())
+    expect([reader.varint(), reader.varint(), reader.remaining]).toEqual([...values, 0])
+  })
+
   it('accept the largest varint', () => {
     const writer = new ByteWriter()
     writer.varint(Number.MAX_SAFE_INTEGER)

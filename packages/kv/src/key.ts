@@ -1,7 +1,7 @@
 // Keys are bytes, ordered as unsigned bytes. Inside a shard a key is a string with one character
 // for each byte: engines compare such strings natively, in exactly the order of the bytes.
 import { QuorateError, decodeUtf8, encodeUtf8, isBytes } from '@quorate/core'
-import type { Key } from '@quorate/core'
+import type { ByteWriter, Key } from '@quorate/core'
 import { kvLimits } from './limits.ts'
 import { transientBytes } from './transient-bytes.ts'
 
@@ -94,6 +94,12 @@ export function rawKeyBytes(key: RawKey): Uint8Array {
   const bytes = new Uint8Array(key.length)
   for (let at = 0; at < key.length; at++) bytes[at] = key.charCodeAt(at)
   return bytes
+}
+
+/** Appends the length and the bytes of a key. */
+export function writeRawKey(writer: ByteWriter, key: RawKey): void {
+  writer.varint(key.length)
+  for (let at = 0; at < key.length; at++) writer.uint8(key.charCodeAt(at))
 }
 
 /**

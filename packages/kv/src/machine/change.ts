@@ -2,6 +2,7 @@
 // snapshots.
 import { QuorateError } from '@quorate/core'
 import type { ByteReader, ByteWriter } from '@quorate/core'
+import { writeRawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { FoundValue } from './result.ts'
 
@@ -44,8 +45,7 @@ export interface ReadChange {
 export function writeChange(writer: ByteWriter, change: Change, hasBefore: boolean): void {
   const { revision, key, value, before, handover } = change
   writer.varint(revision)
-  writer.varint(key.length)
-  for (let at = 0; at < key.length; at++) writer.uint8(key.charCodeAt(at))
+  writeRawKey(writer, key)
   if (handover === undefined) {
     const plain = value === undefined ? 0 : 1
     writer.uint8(hasBefore ? plain + WITH_BEFORE : plain)

@@ -13,7 +13,7 @@ import type { Phase } from './phase.ts'
 /** The version byte of commands that every release knows. */
 const COMMAND_VERSION = 1
 /**
- * The version byte of transactions that {@link setsLifetimes | set lifetimes}. Hosts of the first release
+ * The version byte of transactions with a `rewrite` or a `touch`. Hosts of the first release
  * refuse it before they propose it, so it is in a log only where a newer leader has put it.
  */
 const LIFETIME_VERSION = 2
@@ -166,6 +166,7 @@ const RANGE_TRANSFER_AT = KINDS.indexOf('yield')
 const OPS = ['put', 'delete', 'get', 'increment', 'rewrite', 'touch', 'renew'] as const
 /** Added to the code of an operation that is followed by an absolute expiry. */
 const ABSOLUTE = 128
+const NONE: readonly never[] = []
 const RELATIONS: readonly Relation[] = ['=', '!=', '<', '>']
 
 /** Appends a command. */
@@ -203,16 +204,29 @@ function versionOf(command: KvCommand): number {
 
 /** The lowest version of commands that has all of a transaction; 1 for those that every release knows. */
 export function transactionVersion(body: TransactionBody): number {
-  if (needsPhaseVersion(body)) return PHASE_VERSION
-  if (longestValue(body) > kvLimits.valueBytesMax) return LONG_VALUE_VERSION
-  return setsLifetimes(body) ? LIFETIME_VERSION : COMMAND_VERSION
+  const { phase, ranges, comparisons, success, failure } = body
+  if (phase !== undefined || (ranges?.length ?? 0) > 0) return PHASE_VERSION
+  let version = COMMAND_VERSION
+  for (const comparison of comparisons) version = Math.max(version, comparisonVersion(comparison))
+  for (const op of success) version = Math.max(version, opVersion(op))
+  for (const op of failure) version = Math.max(version, opVersion(op))
+  return version
 }
 
-function needsPhaseVersion(body: TransactionBody): boolean {
-  const { phase, ranges, comparisons, success, failure } = body
-  if (success.some(isAbsolute) || failure.some(isAbsolute)) return true
-  if (phase !== undefined || (ranges?.length ?? 0) > 0) return true
-  return comparisons.some(comparesIntegers) || renewsLease(body)
+function comparisonVersion(comparison: Comparison): number {
+  if (comparesIntegers(comparison)) return PHASE_VERSION
+  return comparison.on === 'value' ? valueVersion(comparison.value) : COMMAND_VERSION
+}
+
+function opVersion(op: Op): number {
+  if (isAbsolute(op) || isRenewal(op)) return PHASE_VERSION
+  if (op.type === 'put') return valueVersion(op.value)
+  if (op.type === 'rewrite') return Math.max(LIFETIME_VERSION, valueVersion(op.value))
+  return op.type === 'touch' ? LIFETIME_VERSION : COMMAND_VERSION
+}
+
+function valueVersion(value: Uint8Array): number {
+  return value.length > kvLimits.valueBytesMax ? LONG_VALUE_VERSION : COMMAND_VERSION
 }
 
 /** Whether a transaction has a touch that keeps the version. */
@@ -225,7 +239,7 @@ function isRenewal(op: Op): boolean {
 }
 
 function isAbsolute(op: Op): op is Op & { readonly expiresAtMs: number } {
-  return 'expiresAtMs' in op && op.expiresAtMs !== undefined
+  return (op.type === 'put' || op.type === 'touch') && op.expiresAtMs !== undefined
 }
 
 /** Whether a comparison is numeric. */
@@ -247,12 +261,6 @@ function longestOf(items: readonly (Op | Comparison)[]): number {
   let bytes = 0
   for (const item of items) if ('value' in item) bytes = Math.max(bytes, item.value.length)
   return bytes
-}
-
-/** Whether a transaction has an operation that hosts of the first release do not know. */
-function setsLifetimes({ success, failure }: TransactionBody): boolean {
-  const isNewer = ({ type }: Op): boolean => type === 'rewrite' || type === 'touch'
-  return success.some(isNewer) || failure.some(isNewer)
 }
 
 /** Whether hosts of the first release refuse the bytes of a command. */
@@ -278,7 +286,7 @@ export function writeTransaction(writer: ByteWriter, body: TransactionBody): voi
     writer.varint(ops.length)
     for (const op of ops) writeOp(writer, op)
   }
-  if (!needsPhaseVersion(body)) return
+  if (transactionVersion(body) !== PHASE_VERSION) return
   writeEach(writer, body.ranges ?? [], ({ start, end, revision, count }) => {
     writer.bytes(start)
     writer.bytes(end)
@@ -442,10 +450,10 @@ function readList<T>(
   reader: ByteReader,
   itemBytesMin: number,
   read: (reader: ByteReader) => T,
-): T[] {
+): readonly T[] {
   const count = reader.count(itemBytesMin)
   if (count > kvLimits.opsMax) throw malformed(`more than ${kvLimits.opsMax} items`)
-  if (count === 0) return []
+  if (count === 0) return NONE
   // Most lists have one item, and the first `push` would make room for seventeen.
   const items = [read(reader)]
   for (let at = 1; at < count; at++) items.push(read(reader))

@@ -42,6 +42,12 @@ export interface OrderedView<V> {
   scanReverse(from: string, to: string | undefined, visit: Visit<V>): void
 }
 
+/** A view that also finds the next entry without a scan. */
+export interface TreeView<V> extends OrderedView<V> {
+  /** The value of the least key that is not below `key`. */
+  ceiling(key: string): V | undefined
+}
+
 /** A map as it was at one time. */
 export interface CapturedView<V> extends OrderedView<V> {
   /** Ends its use. */
@@ -60,8 +66,13 @@ export interface OrderedMap<V> extends OrderedView<V> {
   clear(): void
 }
 
+/** An ordered map that, like its captures, is a {@link TreeView}. */
+export interface OrderedTree<V> extends OrderedMap<V>, TreeView<V> {
+  capture(): CapturedView<V> & TreeView<V>
+}
+
 /** Makes an ordered map, from entries in strictly ascending order where some are given. */
-export function orderedMap<V>(entries: Iterable<readonly [string, V]> = []): OrderedMap<V> {
+export function orderedMap<V>(entries: Iterable<readonly [string, V]> = []): OrderedTree<V> {
   const tree = new Tree<V>(emptyLeaf(), 0)
   let last: string | undefined
   for (const [key, value] of entries) {
@@ -78,7 +89,7 @@ function emptyLeaf<V>(): Leaf<V> {
   return { leaf: true, owner: {}, keys: [], values: [] }
 }
 
-class View<V> implements OrderedView<V> {
+class View<V> implements TreeView<V> {
   protected root: TreeNode<V>
   protected count: number
 
@@ -98,6 +109,10 @@ class View<V> implements OrderedView<V> {
     return node.keys[at] === key ? node.values[at] : undefined
   }
 
+  ceiling(key: string): V | undefined {
+    return ceilingBelow(this.root, key)
+  }
+
   scan(from: string, to: string | undefined, visit: Visit<V>): void {
     ascend(this.root, from, to, visit)
   }
@@ -107,11 +122,11 @@ class View<V> implements OrderedView<V> {
   }
 }
 
-class Tree<V> extends View<V> implements OrderedMap<V> {
+class Tree<V> extends View<V> implements OrderedTree<V> {
   #owner: object = {}
   #before: V | undefined
 
-  capture(): CapturedView<V> {
+  capture(): CapturedView<V> & TreeView<V> {
     this.#owner = {}
     const view = new View(this.root, this.count)
     return Object.assign(view, { release: ignore })
@@ -262,7 +277,19 @@ function lowerBound(keys: readonly string[], key: string): number {
 /** The child below which `key` belongs. */
 function childAt<V>(branch: Branch<V>, key: string): number {
   const at = lowerBound(branch.keys, key)
-  return branch.keys[at] === key ? at + 1 : at
+  return at < branch.keys.length && branch.keys[at] === key ? at + 1 : at
+}
+
+function ceilingBelow<V>(node: TreeNode<V>, key: string): V | undefined {
+  if (node.leaf) {
+    const at = lowerBound(node.keys, key)
+    return at < node.values.length ? node.values[at] : undefined
+  }
+  for (let at = childAt(node, key); at < node.children.length; at++) {
+    const found = ceilingBelow(child(node, at), key)
+    if (found !== undefined) return found
+  }
+  return undefined
 }
 
 function ascend<V>(

@@ -5,7 +5,14 @@ import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { EntryPage, PAGE_BYTES } from './entry-page.ts'
 import { orderedMap } from './ordered-map.ts'
-import type { CapturedView, OrderedMap, OrderedView, Visit } from './ordered-map.ts'
+import type {
+  CapturedView,
+  OrderedMap,
+  OrderedTree,
+  OrderedView,
+  TreeView,
+  Visit,
+} from './ordered-map.ts'
 import { INLINE_BYTES_MAX } from './stored.ts'
 import type { Stored } from './stored.ts'
 
@@ -28,7 +35,7 @@ export function packedMap(): PackedMap {
 }
 
 class View<
-  Pages extends OrderedView<EntryPage>,
+  Pages extends TreeView<EntryPage>,
   Long extends OrderedView<Stored>,
 > implements OrderedView<Stored> {
   /** The pages by their bounds. */
@@ -76,12 +83,7 @@ class View<
 
   /** The page in which a key belongs. */
   protected pageOf(key: RawKey): EntryPage | undefined {
-    let found: EntryPage | undefined
-    this.pages.scan(key, undefined, (_, page) => {
-      found = page
-      return false
-    })
-    return found
+    return this.pages.ceiling(key)
   }
 
   #read(page: EntryPage, slot: number, key: RawKey): Stored {
@@ -90,7 +92,7 @@ class View<
   }
 }
 
-class Entries extends View<OrderedMap<EntryPage>, OrderedMap<Stored>> implements PackedMap {
+class Entries extends View<OrderedTree<EntryPage>, OrderedMap<Stored>> implements PackedMap {
   /** For replaced values, which the recent history keeps. */
   readonly #pool = new BytePool()
   #generation = 0

@@ -1,7 +1,7 @@
 // A shard's state as a stream of checksummed blocks, created while commands are applied, and
 // verified completely before it is used.
 import { ByteReader, ByteWriter, QuorateError, assert, crc32c } from '@quorate/core'
-import { rawKey, rawKeyBytes } from '../key.ts'
+import { rawKey, writeRawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import { kvLimits } from '../limits.ts'
 import { readChange } from './change.ts'
@@ -136,7 +136,7 @@ function* encodeEntries(entries: ScannedEntries): Generator<EncodingStep> {
         next = key
         return false
       }
-      writer.bytes(rawKeyBytes(key))
+      writeRawKey(writer, key)
       writer.varint(stored.version)
       writer.varint(stored.expiresMs)
       writer.bytes(stored.value)

@@ -32,6 +32,17 @@ const sorted = (model: Map<string, number>): [string, number][] =>
   [...model].toSorted(([a], [b]) => (a < b ? -1 : 1))
 
 describe('ordered map', () => {
+  test('finds the next value across leaves, also in a capture', () => {
+    const all = Array.from({ length: 5_000 }, (_, at) => at)
+    const map = orderedMap(all.map((at) => [key(at), at] as const))
+    const captured = map.capture()
+    for (const at of all) if (at % 3 > 0) map.delete(key(at))
+    expect(all.map((at) => captured.ceiling(key(at)))).toEqual(all)
+    expect(all.map((at) => map.ceiling(key(at)))).toEqual(
+      all.map((at) => (at > 4_998 ? undefined : Math.ceil(at / 3) * 3)),
+    )
+  })
+
   test('answers like a sorted map, and captures never change', () => {
     fc.assert(
       fc.property(fc.array(step, { maxLength: 1_200, size: 'max' }), keys, keys, (steps, a, b) => {
