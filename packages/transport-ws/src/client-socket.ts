@@ -9,8 +9,9 @@ import { PartialMessage } from './partial-message.ts'
 import type { WaitingBudget } from './waiting-budget.ts'
 import { printable } from './wire.ts'
 
-// Read when the module is loaded: a test that replaces the timers later does not delay frames.
-const soon = setImmediate
+// Callers have gathered a turn's frames already, so another turn would only add latency. Bound when the module is
+// loaded: a test that replaces the timers later does not delay frames.
+const soon = process.nextTick.bind(process)
 
 /** A connection, and what its owner must call and do. */
 export interface NodeConnection {

@@ -371,7 +371,8 @@ export class Link {
     if (this.#out.length >= FRAME_TARGET_BYTES) return this.#flush()
     if (this.#flushing) return
     this.#flushing = true
-    this.#context.clock.defer(() => this.#flush())
+    // The batcher has waited for the end of the turn already.
+    queueMicrotask(() => this.#flush())
   }
 
   #flush(): void {

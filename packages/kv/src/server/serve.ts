@@ -443,10 +443,11 @@ class ClientConnection implements ConnectionHandlers {
     if (this.#out.length >= FRAME_TARGET_BYTES) this.#flush()
     if (this.#flushing) return
     this.#flushing = true
-    this.#clock.defer(() => {
+    // The answers of a turn come from promises that resolve together.
+    queueMicrotask(() => {
       this.#flushing = false
       this.#flush()
-      this.#resume()
+      if (this.#postponed.length > 0) this.#clock.defer(() => this.#resume())
     })
   }
 

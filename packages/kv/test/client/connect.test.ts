@@ -230,7 +230,7 @@ describe('a lost host', () => {
     const opening = await hosts.next()
     opening.reply(result(100))
     if (when === 'by a full queue') hosts.outcome = 'dropped'
-    if (when !== 'before it was sent') hosts.clock.advance(0)
+    if (when !== 'before it was sent') await pass(hosts.clock, 0)
     if (when !== 'by a full queue') hosts.open.get('a')?.()
     hosts.outcome = 'queued'
     hosts.requests.length = 0

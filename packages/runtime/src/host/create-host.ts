@@ -236,6 +236,7 @@ class RunningHost implements Host {
       closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', 5_000),
       reachable: (peer) => this.reachable(peer),
       peers: () => this.#reachable,
+      beforeEnd: (job) => turns.beforeEnd(job),
       sendNoticesSoon: () => this.#outbox.sendNoticesSoon(),
       send: messageSender(this.#outbox, clock, limits, logger),
       onFailed: (group, error) => this.#events.emit('replicaFailed', { group, error }),

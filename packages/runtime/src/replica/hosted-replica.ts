@@ -76,6 +76,8 @@ export interface ReplicaContext {
   peers(): Iterable<NodeId>
   /** Sends a message of a group's core. */
   send(from: HostedReplica, to: NodeId, message: unknown): void
+  /** As `Turns.beforeEnd`. */
+  beforeEnd(job: () => void): void
   /** As `Outbox.sendNoticesSoon`. */
   sendNoticesSoon(): void
   /** A replica has stopped for good. */

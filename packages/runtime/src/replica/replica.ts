@@ -468,7 +468,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   #flushSoon(): void {
     if (this.#flushing) return
     this.#flushing = true
-    this.#context.clock.defer(() => {
+    this.#context.beforeEnd(() => {
       this.#flushing = false
       const driver = this.#driver
       if (!driver.running) return

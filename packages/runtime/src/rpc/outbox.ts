@@ -7,9 +7,6 @@ import { Piggyback } from './piggyback.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { Turns } from '../time/turns.ts'
 
-/** A response passes a server and its connection, each in a turn of its own. */
-const RESPONSE_TURNS = 2
-
 /** Collects records for peers. */
 export interface Outbox {
   /**
@@ -25,8 +22,8 @@ export interface Outbox {
     mayWait?: boolean,
   ): SendOutcome
   /**
-   * Sends the commit notices of this turn right after its responses to clients. Followers then apply a large batch while
-   * the client prepares the next one, and not before they acknowledge that one.
+   * Sends the commit notices of this turn in the next one, after its responses to clients. Followers then apply a large batch
+   * while the client prepares the next one, and not before they acknowledge that one.
    */
   sendNoticesSoon(): void
   /** Sends the records that wait, and lets none wait from now on. */
@@ -91,19 +88,16 @@ export function createOutbox(
     return pair[lane]
   }
 
-  const sendNoticesAfter = (turnsLeft: number): void => {
-    turns.clock.defer(() => {
-      if (turnsLeft > 0) return sendNoticesAfter(turnsLeft - 1)
-      areNoticesScheduled = false
-      for (const { fast } of frames.values()) if (!fast.isUrgent) send(fast)
-    })
+  const sendNotices = (): void => {
+    areNoticesScheduled = false
+    for (const { fast } of frames.values()) if (!fast.isUrgent) send(fast)
   }
 
   return {
     sendNoticesSoon() {
       if (areNoticesScheduled || isDraining || frames.size === 0) return
       areNoticesScheduled = true
-      sendNoticesAfter(RESPONSE_TURNS)
+      turns.clock.defer(sendNotices)
     },
     drain() {
       isDraining = true

@@ -6,6 +6,8 @@ import type { Clock } from '@quorate/core'
 export interface Turns {
   /** The clock that it was made with, except that what is deferred on it runs in these turns. */
   readonly clock: Clock
+  /** Runs `job` once, after the deferred jobs of the current turn, or of the next one. Its messages leave in that turn. */
+  beforeEnd(job: () => void): void
   /**
    * Runs `job` once, at the end of the current turn, or of the next one. The messages of a turn are
    * sent from here.
@@ -16,9 +18,10 @@ export interface Turns {
 /** Makes the turns of a host. What is deferred during a turn belongs to the next one. */
 export function createTurns(clock: Clock): Turns {
   let jobs: (() => void)[] = []
+  let late: (() => void)[] = []
   let last: (() => void)[] = []
   let scheduled = false
-  let running = false
+  let phase: 'idle' | 'jobs' | 'late' = 'idle'
 
   const schedule = (): void => {
     if (scheduled) return
@@ -27,13 +30,23 @@ export function createTurns(clock: Clock): Turns {
   }
   const run = (): void => {
     scheduled = false
-    running = true
+    phase = 'jobs'
     const due = jobs
     jobs = []
     try {
       all(due)
     } finally {
-      running = false
+      runLate()
+    }
+  }
+  const runLate = (): void => {
+    phase = 'late'
+    const due = late
+    late = []
+    try {
+      all(due)
+    } finally {
+      phase = 'idle'
       const closing = last
       last = []
       all(closing)
@@ -50,9 +63,13 @@ export function createTurns(clock: Clock): Turns {
         schedule()
       },
     },
+    beforeEnd(job) {
+      late.push(job)
+      if (phase !== 'jobs') schedule()
+    },
     atEnd(job) {
       last.push(job)
-      if (!running) schedule()
+      if (phase === 'idle') schedule()
     },
   }
 }

@@ -49,6 +49,22 @@ describe('the turns of a host', () => {
     expect(seen).toEqual(['later'])
   })
 
+  it('run a late job of a turn before its end, and one that it adds in the next turn', () => {
+    const { turns, seen, deferred, turn, note } = setUp()
+    turns.clock.defer(() =>
+      turns.beforeEnd(() => {
+        seen.push('late')
+        turns.atEnd(note('end'))
+        turns.beforeEnd(note('next'))
+      }),
+    )
+    turns.clock.defer(note('other'))
+    turn()
+    expect(seen).toEqual(['other', 'late', 'end'])
+    turn()
+    expect([seen.slice(3), deferred]).toEqual([['next'], []])
+  })
+
   it('go on after a job that throws, and tell of it', () => {
     const { turns, seen, turn, note } = setUp()
     turns.clock.defer(() => {
