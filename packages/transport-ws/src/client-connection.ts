@@ -1,5 +1,5 @@
 // One end of a client's connection, the same in a server, in a program and in a browser: frames
-// of one turn travel in one message, and everything that waits is bounded.
+// of one callback travel in one message, and everything that waits is bounded.
 import {
   isQuorateError,
   type Connection,
@@ -34,7 +34,7 @@ export interface ClientSocket {
    */
   send(message: Uint8Array<ArrayBuffer>, written: () => boolean): void
   close(code: number, reason: string): void
-  /** Runs `flush` at the end of this turn. */
+  /** Runs `flush` when the current callback has ended. */
   defer(flush: () => void): void
 }
 

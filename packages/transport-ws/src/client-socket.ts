@@ -9,7 +9,7 @@ import { PartialMessage } from './partial-message.ts'
 import type { WaitingBudget } from './waiting-budget.ts'
 import { printable } from './wire.ts'
 
-// Callers have gathered a turn's frames already, so another turn would only add latency. Bound when the module is
+// Frames leave when the current callback ends: waiting for another turn would add latency. Bound when the module is
 // loaded: a test that replaces the timers later does not delay frames.
 const soon = process.nextTick.bind(process)
 

@@ -128,7 +128,7 @@ describe('a connection', () => {
     const peer = dial().hello()
     peer.outcome = 'dropped'
     peer.send({ kind: 'report', timeoutMs: 1 })
-    clock.advance(0)
+    await pass(clock, 0)
     expect([peer.isClosed, server.connections]).toEqual([true, 0])
   })
 
@@ -185,7 +185,7 @@ describe('limits', () => {
     const peers = [dial().hello(), dial().hello()]
     for (let round = 0; round < 2; round++) {
       for (const peer of peers) peer.send(waiting(100), 4)
-      clock.advance(0)
+      await pass(clock, 0)
       expect(server.inFlight).toBe(2 * most)
       expect(peers[0]?.refusals.at(-1)).toMatchObject(FULL)
       clock.advance(100)
