@@ -6,6 +6,8 @@ import type { EngineCall } from '@quorate/kv/engine'
 import { CallFailure, UNAVAILABLE } from './channel.ts'
 
 const TIMEOUT_MS = 10_000
+/** Without a reason, `abort` creates an exception for every call. */
+const ENDED = new Error('the call has ended')
 const clock = systemClock()
 
 /** The time that a call has. */
@@ -77,8 +79,9 @@ export class CallTime {
     return new QuorateError('TIMEOUT', `${what} was not done ${this.#reason()}${why}`, { cause })
   }
 
-  /** Releases the timer and listeners. */
+  /** Releases the timer and listeners. Requests that are still running stop, since nothing else would stop them. */
   end(): void {
+    this.#stop.abort(ENDED)
     this.#timer?.cancel()
     offAbort(this.#closed, this.#onStop)
     if (this.#call.signal !== undefined) offAbort(this.#call.signal, this.#onStop)

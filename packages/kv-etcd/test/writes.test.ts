@@ -3,8 +3,10 @@ import { getEventListeners } from 'node:events'
 import type { ServerHttp2Stream } from 'node:http2'
 import { describe, expect, test } from 'vitest'
 import { CallTime } from '../src/call-time.ts'
+import { Client } from '../src/client.ts'
 import { connect } from '../src/index.ts'
 import { txnResponse } from '../src/messages.ts'
+import { MEMBERS } from '../src/methods.ts'
 import { header, member, reply } from './support/member.ts'
 
 const refuse = (stream: ServerHttp2Stream, status: number, message: string): void =>
@@ -100,6 +102,20 @@ test('status rejects with UNAUTHORIZED if members report it to admins only', asy
   await expect(store.status()).rejects.toMatchObject({ code: 'UNAUTHORIZED' })
   await store.close()
   strict.close()
+})
+
+test('a call that fails stops the requests that it has sent in parallel', async () => {
+  const silent = await member(() => {})
+  const client = new Client({ addresses: [silent.address], tls: {} })
+  const parallel: Promise<unknown>[] = []
+  const failed = client.within({ what: 'status' }, (time) => {
+    parallel.push(client.call(MEMBERS, {}, time))
+    return Promise.all([...parallel, Promise.reject(new Error('refused'))])
+  })
+  await expect(failed).rejects.toThrow('refused')
+  await client.close()
+  silent.close()
+  await expect(Promise.all(parallel)).rejects.toMatchObject({ name: 'QuorateError' })
 })
 
 test.each([null, 'abort', {}])('a call with the signal %o leaves no listener', (none) => {
