@@ -22,16 +22,16 @@ it.each(['POST', 'DELETE'] as const)('sends what a %s carries', async (method) =
   expect(answer).toEqual({ status: 200, body: { id: 'bär' }, text: '{"id":"bär"}' })
 })
 
-/** A host that reads the shard map for 20 seconds before it answers. A shorter time limit ends when it is asked. */
+/** A host that reads the shard map for 20 seconds before it answers. A shorter time limit ends at once. */
 async function slowHost(status: number, body: object): Promise<string> {
-  let last = { limitMs: 0, abort: new AbortController() }
   const timeout = vi.spyOn(AbortSignal, 'timeout').mockImplementation((limitMs) => {
-    last = { limitMs, abort: new AbortController() }
-    return last.abort.signal
+    const limit = new AbortController()
+    if (limitMs < 20_000)
+      queueMicrotask(() => limit.abort(new DOMException('too late', 'TimeoutError')))
+    return limit.signal
   })
   const server = createServer((_, response) => {
-    if (last.limitMs < 20_000) last.abort.abort(new DOMException('too late', 'TimeoutError'))
-    else response.writeHead(status).end(JSON.stringify(body))
+    response.writeHead(status).end(JSON.stringify(body))
   }).listen(0, '127.0.0.1')
   onTestFinished(() => {
     timeout.mockRestore()
