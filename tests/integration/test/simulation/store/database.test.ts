@@ -3,7 +3,8 @@
 // SIM_KV_SEEDS and SIM_KV_FIRST_SEED choose more schedules, or other ones.
 import { describe, expect, it } from 'vitest'
 import { storages } from '../hosts/storage.ts'
-import { kvSweep } from './sweep.ts'
+import { runSchedule } from './run.ts'
+import { draw, kvSweep, report } from './sweep.ts'
 
 const SCHEDULES = 6
 
@@ -20,4 +21,9 @@ describe.each(['raft', 'paxos'] as const)('the store over %s in databases', (nam
       for (const kind of ['crash', 'moved']) expect(result.happened).toHaveProperty([kind])
     },
   )
+})
+
+it('survives seed 273680614, which found: a joining host whose disk has failed is never restarted', async () => {
+  const result = await runSchedule(draw('raft', 'ranges', 273_680_614), storages.fs, true)
+  expect(report('raft', result, 'database')).toBe('')
 })

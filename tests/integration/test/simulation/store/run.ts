@@ -65,17 +65,43 @@ export async function runSchedule(
   // Not in all, so that seeds that once found something still do the same.
   const compareEveryMs = hasDatabases || schedule.seed % 3 === 0 ? COMPARE_EVERY_MS : undefined
   const differing: string[] = []
-  const loggerOf = (): Logger => comparisonLogger(marks, differing)
+  const loggerOf = (host: NodeId): Logger =>
+    onFailedOpen(comparisonLogger(marks, differing), () => restart(store, host))
   const options = { algorithm, storage, balanceLeaders: true, compareEveryMs, loggerOf }
   const hosts = [...schedule.members, ...schedule.spares]
   const databases = hasDatabases ? drawDatabases(schedule.seed, hosts) : undefined
-  const store = await simKv({ ...schedule, ...options, databases })
+  const store: SimKv = await simKv({ ...schedule, ...options, databases })
   const result = await new Run(store, schedule, marks).run()
   if (result.failure !== undefined || differing.length === 0) return result
   return {
     ...result,
     failure: { error: new Error(differing.join('\n')), atMs: result.simulatedMs },
   }
+}
+
+/**
+ * A host whose disk fails before it runs a replica reports that only in its log, and gets no replicas until it
+ * restarts. The simulator itself restarts only hosts on which a running replica fails.
+ */
+function onFailedOpen(logger: Logger, react: () => void): Logger {
+  return {
+    ...logger,
+    warn(fields, message) {
+      logger.warn(fields, message)
+      const isOpen = message === 'a replica does not match the shard map yet'
+      if (isOpen && isQuorateError(fields['error'], 'STORAGE_FAILED')) react()
+    },
+  }
+}
+
+/** Restarts a host, unless its process ends within a second anyway. */
+function restart({ cluster }: SimKv, id: NodeId): void {
+  const failed = cluster.host(id)
+  cluster.after(1_000, () => {
+    if (failed === undefined || cluster.host(id) !== failed) return
+    cluster.crash(id)
+    cluster.start(id)
+  })
 }
 
 /** Counts comparisons of replicas, and keeps what they have found: no fault makes replicas differ. */
