@@ -109,6 +109,7 @@ class Cluster implements TestCluster {
   readonly ids: readonly string[]
   readonly #options: ClusterOptions
   readonly #disks = new Map<string, MemoryDisk>()
+  readonly #storages = new Map<string, HostStorage>()
   readonly #repaired = new Set<MemoryDisk | undefined>()
   readonly #clients: KvClient[] = []
   #starts = 0
@@ -172,6 +173,14 @@ class Cluster implements TestCluster {
     if (disk === undefined) this.#disks.set(id, (disk = memoryDisk()))
     const clock = systemClock()
     const { wallOffsetMs = () => 0, monotonic = (_, now) => now() } = this.#options
+    const storage = Object.defineProperties(
+      memoryStorage({ disk, fault: (operation) => this.#options.fault?.(id, operation) }),
+      {
+        spaceLow: { get: () => this.#options.spaceLow?.(id) === true },
+        mayLackGroups: { value: this.#repaired.has(disk) },
+      },
+    )
+    this.#storages.set(id, storage)
     const host = await createHost({
       id,
       clock: {
@@ -180,13 +189,7 @@ class Cluster implements TestCluster {
         wallNow: () => clock.wallNow() + wallOffsetMs(id),
       },
       transport: this.network.transport() as Transport,
-      storage: Object.defineProperties(
-        memoryStorage({ disk, fault: (operation) => this.#options.fault?.(id, operation) }),
-        {
-          spaceLow: { get: () => this.#options.spaceLow?.(id) === true },
-          mayLackGroups: { value: this.#repaired.has(disk) },
-        },
-      ),
+      storage,
       random: createRandom(seed).fork(`${id}/${this.#starts++}`),
       rejoin: own.rejoin,
       limits: this.#options.limits,
@@ -204,7 +207,7 @@ class Cluster implements TestCluster {
       ...this.#options.kvOf?.(id),
       ...own,
     }).catch(async (error: unknown) => {
-      disk.crash()
+      this.#cutPower(id)
       await host.close({ signal: AbortSignal.abort() }).catch(() => {})
       throw error
     })
@@ -254,10 +257,16 @@ class Cluster implements TestCluster {
     const { host, kv, server } = this.hosts.get(id) as TestHost
     this.hosts.delete(id)
     this.network.cut(id)
-    this.#disks.get(id)?.crash()
+    this.#cutPower(id)
     await Promise.allSettled([server.close(), host.close({ signal: AbortSignal.abort() })])
     await kv.close().catch(() => {})
     this.network.heal(id)
+  }
+
+  /** Loses the pending writes. They are rejected first: after a crash they never settle, and closing the store waits for them. */
+  #cutPower(id: string): void {
+    void this.#storages.get(id)?.close({ signal: AbortSignal.abort() })
+    this.#disks.get(id)?.crash()
   }
 
   async client(
