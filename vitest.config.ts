@@ -18,6 +18,12 @@ const defaults = [
   ...(seed === undefined ? [] : seedVariables.map((name) => [name, seed] as const)),
 ]
 
+/** Short tests spend up to a third of their processor time in the optimizing compiler, much of it on inlining. */
+const compilerFlags: Readonly<Record<string, string[]>> = {
+  quick: ['--no-turbo-inlining'],
+  long: ['--max-inlined-bytecode-size-cumulative=200'],
+}
+
 const redisForSuite = fileURLToPath(
   new URL('packages/resp/test/support/connect-redis-server.ts', import.meta.url),
 )
@@ -49,8 +55,7 @@ export default defineConfig({
     maxWorkers: availableParallelism() + (tier === 'quick' || tier === 'long' ? 1 : 0),
     // Files share their worker and the modules it has loaded: loading them anew for each takes a third of the time.
     isolate: false,
-    // Short tests spend a third of their processor time in the optimizing compiler, much of it on inlining.
-    execArgv: tier === 'quick' ? ['--no-turbo-inlining'] : [],
+    execArgv: compilerFlags[tier ?? ''] ?? [],
     // Saves the transformation of every source at each start. A mutant must not enter the cache.
     experimental: { fsModuleCache: mutant === undefined },
     // Ends a test that hangs; no test may depend on the speed of the machine.
