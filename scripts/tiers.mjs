@@ -254,7 +254,7 @@ export const sampleSizes = {
   SIM_KV_POINTS: '97',
   SIM_SAMPLE: '1',
   SPEC_STEPS: '40',
-  TXN_SEEDS: '3',
+  TXN_SEEDS: '4',
 }
 
 /** The seeds of single suites, which `SOAK_SEED` sets together. */
