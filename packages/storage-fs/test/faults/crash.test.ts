@@ -22,7 +22,8 @@ it(
         steps: 12,
       })
       try {
-        for (let life = 0; life < 4; life++) await run.life()
+        for (let life = 0; life < 4 && distinct + nested + run.distinct < STATES; life++)
+          await run.life()
       } catch (error) {
         throw new Error(`QUORATE_SEED=${seed}`, { cause: error })
       }

@@ -123,20 +123,17 @@ async function upgradeUnderLoad(consensus: string, release: Release): Promise<re
 
 describe.skipIf(!released)('a cluster that is upgraded host by host', () => {
   it.each(
-    sampledCases<[string, string]>(
-      [
-        ['paxos', V0_1_0],
-        ['raft', LATEST],
-        ['raft', FIRST],
-        ['paxos', FIRST],
-        ['raft', SECOND],
-        ['raft', V0_1_0],
-        ['paxos', LATEST],
-        ['raft', FOURTH],
-        ['paxos', FOURTH],
-      ],
-      2,
-    ),
+    sampledCases<[string, string]>([
+      ['raft', V0_1_0],
+      ['paxos', V0_1_0],
+      ['raft', LATEST],
+      ['raft', FIRST],
+      ['paxos', FIRST],
+      ['raft', SECOND],
+      ['paxos', LATEST],
+      ['raft', FOURTH],
+      ['paxos', FOURTH],
+    ]),
   )(
     'answers every request of clients of both versions (%s, from %s)',
     async (consensus, commit) => {

@@ -46,17 +46,21 @@ export function simKvSuite(name: AlgorithmName, layout: Layout = 'slots'): void 
     },
   )
 
-  it('is the same run for the same seed, and another for another', async () => {
-    const brief = { durationMs: 2_000 }
-    const [one, same, other] = [
-      await runSchedule(draw(name, layout, 5, brief)),
-      await runSchedule(draw(name, layout, 5, brief)),
-      await runSchedule(draw(name, layout, 6, brief)),
-    ]
-    expect(same.traceHash).toBe(one.traceHash)
-    expect(same.events).toBe(one.events)
-    expect(other.traceHash).not.toBe(one.traceHash)
-  })
+  it(
+    'is the same run for the same seed, and another for another',
+    { tags: name === 'raft' && layout === 'slots' ? [] : 'soak' },
+    async () => {
+      const brief = { durationMs: 2_000 }
+      const [one, same, other] = [
+        await runSchedule(draw(name, layout, 5, brief)),
+        await runSchedule(draw(name, layout, 5, brief)),
+        await runSchedule(draw(name, layout, 6, brief)),
+      ]
+      expect(same.traceHash).toBe(one.traceHash)
+      expect(same.events).toBe(one.events)
+      expect(other.traceHash).not.toBe(one.traceHash)
+    },
+  )
 
   const kept = keptSchedules.filter(
     (each) => each.algorithm === name && (each.layout ?? 'slots') === layout,
