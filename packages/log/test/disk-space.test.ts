@@ -38,16 +38,18 @@ function hostsOf(members: string[]) {
           .replicas()
           .find(({ group }) => group.endsWith('-0'))
           ?.consensus()
-      return { storage, metrics, open, partition, log: await open() }
+      return { id, storage, metrics, open, partition, log: await open() }
     }),
   )
 }
 
 it('a voter that missed less than its partition catches up from the log', async () => {
   const hosts = await hostsOf(['a', 'b', 'c'])
-  await hosts[0]!.log.createTopic('t', CALL)
+  const topic = await hosts[0]!.log.createTopic('t', CALL)
   await hosts[0]!.log.append('t', [{ value: new Uint8Array(900_000) }], CALL)
-  const leader = hosts.find(({ partition }) => partition()?.role === 'leader')!
+  // Any other leader soon transfers leadership to the partition's first host.
+  const leader = hosts.find(({ id }) => id === topic.hosts[0]![0])!
+  await vi.waitUntil(() => leader.partition()?.role === 'leader', CALL.timeoutMs)
   const absent = hosts.find((host) => host !== leader)!
   const isCurrent = (): boolean =>
     absent.partition()?.appliedIndex === leader.partition()?.lastIndex
