@@ -89,6 +89,7 @@ export const longTests = [
   'packages/log/test/placement.test.ts',
   'packages/log/test/repair.test.ts',
   'packages/paxos/test/conformance.test.ts',
+  'packages/paxos/test/election/liveness.test.ts',
   'packages/paxos/test/formats/codec.test.ts',
   'packages/paxos/test/formats/mangled.test.ts',
   'packages/paxos/test/scenarios/scenarios.test.ts',
@@ -108,6 +109,7 @@ export const longTests = [
   'packages/quorate/test/state/open-store.test.ts',
   'packages/raft/test/conformance.test.ts',
   'packages/raft/test/election/connectivity.test.ts',
+  'packages/raft/test/election/liveness.test.ts',
   'packages/raft/test/formats/codec.test.ts',
   'packages/raft/test/replication/sleeping.test.ts',
   'packages/raft/test/simulation/chaos.test.ts',
@@ -155,6 +157,7 @@ export const longTests = [
   'scripts/test/tidy.test.ts',
   'tests/integration/',
   'tests/specification/test/recorded.test.ts',
+  'tests/specification/test/simulated.test.ts',
 ]
 
 /** Endurance tests, exhaustive searches and the slowest scenarios, which only the soak run and `.ci/run --full` execute. */
@@ -175,11 +178,9 @@ export const soakTests = [
   'packages/kv/test/watch/watch-slow-line.test.ts',
   'packages/linearizability/test/shrink.test.ts',
   'packages/log/test/processes.test.ts',
-  'packages/paxos/test/election/liveness.test.ts',
   'packages/paxos/test/marks.test.ts',
   'packages/paxos/test/simulation/explore-changes.test.ts',
   'packages/quorate/test/host/open-store-grow.test.ts',
-  'packages/raft/test/election/liveness.test.ts',
   'packages/raft/test/marks.test.ts',
   'packages/raft/test/simulation/explore-changes.test.ts',
   'packages/ring/test/determinism.test.ts',
@@ -222,17 +223,11 @@ export const soakTests = [
   'tests/integration/test/recovery/recover-command.test.ts',
   'tests/integration/test/recovery/recover-store.test.ts',
   'tests/integration/test/security/operated-cluster.test.ts',
-  'tests/integration/test/simulation/hosts/directed.test.ts',
-  'tests/integration/test/simulation/hosts/late-results.test.ts',
-  'tests/integration/test/simulation/hosts/options.test.ts',
-  'tests/integration/test/simulation/store/clock-faults.test.ts',
-  'tests/integration/test/simulation/store/files.test.ts',
   'tests/integration/test/simulation/store/ranges-paxos.test.ts',
   'tests/integration/test/simulation/store/silence.test.ts',
   'tests/integration/test/snapshots/slow-snapshots.test.ts',
   'tests/integration/test/upgrade/topics.test.ts',
   'tests/integration/test/upgrade/users.test.ts',
-  'tests/specification/test/simulated.test.ts',
   'tests/specification/test/transactions.test.ts',
 ]
 
@@ -252,15 +247,18 @@ export const sampleSizes = {
   LAB_LESSONS: '1',
   OPERATOR_SEEDS: '1',
   OPERATOR_SERVICE_SEEDS: '1',
+  PAXOS_LIVENESS_SEEDS: '6',
   PAXOS_SEEDS: '3',
   PAXOS_STATES: '3000',
   QUORATE_CRASH_STATES: '1000',
   QUORATE_FUZZ_INPUTS: '5000',
+  RAFT_LIVENESS_SEEDS: '20',
   RAFT_SEEDS: '5',
   RAFT_STATES: '3000',
   SIM_KV_POINTS: '193',
   SIM_SAMPLE: '1',
   SPEC_STEPS: '40',
+  // With fewer, the sweep no longer requires a crash, a backup and a commit across shards.
   TXN_SEEDS: '4',
 }
 
