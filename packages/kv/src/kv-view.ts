@@ -103,7 +103,8 @@ export interface KvView<In = KvValue, Out = Uint8Array> extends KvStore<In, Out>
    * consistent, and causes a retry otherwise.
    *
    * @throws QuorateError `OUTCOME_UNKNOWN` or `SESSION_EXPIRED` if it may have committed. After any other error it has not:
-   * `TIMEOUT`, `LIMIT_EXCEEDED`, `NO_SPACE`, or `NOT_SUPPORTED` while a host runs an older release
+   * `TIMEOUT`, `LIMIT_EXCEEDED`, `NO_SPACE`, `NOT_SUPPORTED` while a host runs an older release, or `INVALID_ARGUMENT` if the
+   * function lacks an `await` or writes its own keys without `tx`
    *
    * @example
    * ```ts

@@ -1,4 +1,4 @@
-// Defaults that follow from the memory of this process. It is the only file of the package that asks the platform.
+// Defaults that follow from the memory of this process.
 import { QUOTA_BYTES_MIN } from '../replica/quota.ts'
 
 const MIB = 1_048_576

@@ -3,8 +3,10 @@ import type { AtomicallyOptions, KvTransaction } from '../kv-transaction.ts'
 import type { Op } from '../machine/command.ts'
 import { untilCommitted, withinDeadline } from '../transactions/attempts.ts'
 import type { Attempt, TransactionContext } from '../transactions/attempts.ts'
+import { bypassingWritesOf, isBypassRefusal } from '../transactions/bypassing-writes.ts'
 import { commit } from '../transactions/commit.ts'
 import { checkPartSize, partsOf } from '../transactions/parts.ts'
+import { UnawaitedCalls } from '../transactions/unawaited-calls.ts'
 import { BufferedTransaction } from './buffered-transaction.ts'
 import type { ValueFormat } from './entry.ts'
 import { ReadSet } from './read-set.ts'
@@ -19,20 +21,39 @@ export function runAtomically<In, Out, T>(
 ): Promise<T> {
   if (typeof run !== 'function')
     throw new TypeError(`atomically must be given a function, got ${typeof run}`)
+  const bypassing = bypassingWritesOf(context.router)
+  const suspicion = { hasEnclosedWrite: false }
   return untilCommitted<T>(context, options, async (attempt) => {
     const reads = new ReadSet(attempt, options.lifetimes === true)
-    const tx = new BufferedTransaction(format, reads)
+    const calls = new UnawaitedCalls()
+    const tx = new BufferedTransaction(format, reads, calls)
     let value: T
     try {
-      value = await withinDeadline(attempt, () => run(tx as unknown as KvTransaction<In, Out>))
+      value = await bypassing.run(
+        suspicion,
+        (key) => reads.has(key) || attempt.reservations.has(key),
+        () => withinDeadline(attempt, () => run(tx as unknown as KvTransaction<In, Out>)),
+      )
     } catch (error) {
-      tx.end()
-      if (await commits(attempt, reads, [])) throw error
+      calls.end()
+      if (isBypassRefusal(error) || (await commits(attempt, reads, []))) throw error
       return { conflict: tx.footprint() }
     }
-    const [writes, conflict] = [tx.end(), tx.footprint()]
-    if (writes.length > 0 && !attempt.takesTurn(conflict)) return { conflict, awaitsTurn: true }
-    return (await commits(attempt, reads, writes)) ? { value } : { conflict }
+    await calls.finish(attempt)
+    const [writes, conflict] = [tx.writes(), tx.footprint()]
+    // Each request up to the commit point asks for its options, so a late call can still prevent the commit.
+    const left: Attempt['left'] = () => {
+      calls.check()
+      return attempt.left()
+    }
+    if (writes.length > 0) {
+      // If this transaction is nested in the function of another one, it would wait for that one's turn.
+      await bypassing.held(writes.map(({ key }) => key))
+      if (!attempt.takesTurn(conflict)) return { conflict, awaitsTurn: true }
+    }
+    if (await commits({ ...attempt, left }, reads, writes)) return { value }
+    calls.check()
+    return { conflict }
   })
 }
 
@@ -52,8 +73,8 @@ async function commits(attempt: Attempt, reads: ReadSet, writes: readonly Op[]):
     return reads.isUnchanged()
   }
   const keys = writes.map(({ key }) => key)
-  const committed = await afterWatchStarts(router, keys, attempt.left(), () =>
-    commit(attempt, parts),
+  const committed = await bypassingWritesOf(router).write(keys, () =>
+    afterWatchStarts(router, keys, attempt.left(), () => commit(attempt, parts)),
   )
   return committed?.succeeded === true
 }

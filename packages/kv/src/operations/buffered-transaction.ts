@@ -13,6 +13,7 @@ import type { FoundEntry } from '../machine/query.ts'
 import type { FoundValue } from '../machine/result.ts'
 import type { OptionNames } from '../options.ts'
 import { checkTotal } from '../transactions/parts.ts'
+import type { UnawaitedCalls } from '../transactions/unawaited-calls.ts'
 import { rangeOf } from './bounds.ts'
 import { checkCallOptions } from './call-options.ts'
 import { answeredEntry, formatOf, storedKey } from './entry.ts'
@@ -40,13 +41,14 @@ type InView<Args extends unknown[]> = Args | [object, ...Args]
 export class BufferedTransaction {
   readonly #format: Format
   readonly #reads: ReadSet
+  readonly #calls: UnawaitedCalls
   readonly #writes = new Map<RawKey, Op>()
   #bytes = 0
-  #hasEnded = false
 
-  constructor(format: Format, reads: ReadSet) {
+  constructor(format: Format, reads: ReadSet, calls: UnawaitedCalls) {
     this.#format = { ...format, isStrict: true }
     this.#reads = reads
+    this.#calls = calls
   }
 
   async get(...args: InView<[Key]>): Promise<unknown> {
@@ -58,7 +60,7 @@ export class BufferedTransaction {
     const bytes = storedKey(format, key)
     const raw = rawKey(bytes)
     const written = this.#writes.get(raw)
-    const found = written === undefined ? await this.#reads.get(raw) : valueOf(written)
+    const found = written === undefined ? await this.#calls.read(this.#reads.get(raw)) : valueOf(written)
     const entry = found && answeredEntry(format, bytes, found)
     return entry && found?.ttlMs && this.#reads.lifetimes ? { ...entry, ttlMs: found.ttlMs } : entry
   }
@@ -71,13 +73,21 @@ export class BufferedTransaction {
     if (left === 0) return
     const scan = this.#reads.scan(range)
     const written = [...this.#writes].filter(([key]) => holds(scan.range, key))
-    for await (const [key, found] of overlaid(scan.entries, written, range.reverse)) {
-      this.#checkOpen()
-      if (found === undefined) continue
-      this.#reads.countKey()
-      scan.seen = upTo(scan.range, key, range.reverse)
-      yield answeredEntry(format, rawKeyBytes(key), found)
-      if (--left === 0) return
+    const entries = overlaid(scan.entries, written, range.reverse)
+    this.#calls.runningScans.add(entries)
+    try {
+      for await (const [key, found] of entries) {
+        this.#calls.enter()
+        if (found === undefined) continue
+        this.#reads.countKey()
+        scan.seen = upTo(scan.range, key, range.reverse)
+        this.#calls.runningScans.delete(entries)
+        yield answeredEntry(format, rawKeyBytes(key), found)
+        if (--left === 0) return
+        this.#calls.runningScans.add(entries)
+      }
+    } finally {
+      this.#calls.runningScans.delete(entries)
     }
     scan.seen = scan.range
   }
@@ -95,13 +105,12 @@ export class BufferedTransaction {
   }
 
   finishKey(step: WriteStep<unknown>): void {
-    this.#checkOpen()
+    this.#calls.enter()
     this.#write(opOf(this.#format, step))
   }
 
-  /** Refuses further calls, and returns the writes. */
-  end(): readonly Op[] {
-    this.#hasEnded = true
+  /** The buffered writes. */
+  writes(): readonly Op[] {
     return [...this.#writes.values()]
   }
 
@@ -134,7 +143,7 @@ export class BufferedTransaction {
   }
 
   #inView<Args extends unknown[]>(args: InView<Args>): [Format, ...Args] {
-    this.#checkOpen()
+    this.#calls.enter()
     const [first, ...rest] = args
     const isView =
       typeof first === 'object' && first !== null && !isBytes(first) && 'withCodec' in first
@@ -144,14 +153,6 @@ export class BufferedTransaction {
     throw new QuorateError(
       'INVALID_ARGUMENT',
       'a view must come from the store or client that runs the transaction',
-    )
-  }
-
-  #checkOpen(): void {
-    if (!this.#hasEnded) return
-    throw new QuorateError(
-      'CLOSED',
-      'the transaction has ended; await all its calls before its function returns',
     )
   }
 }

@@ -99,6 +99,7 @@ import type {
 } from '../kv-transaction.ts'
 import { transactAcrossShards } from '../transactions/across-shards.ts'
 import type { TransactOutcome } from '../transactions/across-shards.ts'
+import { bypassingWritesOf } from '../transactions/bypassing-writes.ts'
 import { checkPartSize } from '../transactions/parts.ts'
 import { runAtomically } from './atomically.ts'
 
@@ -390,14 +391,18 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     const [first] = keys
     if (first === undefined) throw new QuorateError('INVALID_ARGUMENT', 'an empty transaction')
     const { router } = this.#context
-    const done = await this.#writing<TransactOutcome>(keys, options, 'transaction', (left) => {
+    const written = [...body.success, ...body.failure].flatMap(({ type, key }) =>
+      type === 'get' ? [] : [key],
+    )
+    const send = (left: CallOptions): Promise<TransactOutcome> => {
       const shards = new Set(keys.map((key) => shardOf(router, key)))
       if (shards.size > 1 && options.singleShard === true) throw crossShard(shards.size)
       if (shards.size > 1) return transactAcrossShards(this.#context, body, left)
       this.#checkSize(body)
       const what = `transaction of ${shownKey(first)}`
       return router.transact(shardOf(router, first), body, left, what)
-    })
+    }
+    const done = await this.#writing(keys, options, 'transaction', send, written)
     const { revision, succeeded, results, versions } = done
     const ran = succeeded ? body.success : body.failure
     try {
@@ -534,9 +539,12 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     options: CallOptions,
     what: string,
     attempt: (left: CallOptions) => Promise<T>,
+    written: readonly Uint8Array[] = keys,
   ): Promise<T> {
     const { router } = this.#context
-    return afterWatchStarts(router, keys, options, (left) => following(router, left, what, attempt))
+    return bypassingWritesOf(router).write(written, () =>
+      afterWatchStarts(router, keys, options, (left) => following(router, left, what, attempt)),
+    )
   }
 
   #write(

@@ -73,6 +73,11 @@ export class ReadSet {
     return found
   }
 
+  /** Whether the attempt has asked for a key, or has scanned past it. */
+  has(key: RawKey): boolean {
+    return this.#values.has(key) || this.scans.some(({ seen }) => seen && holds(seen, key))
+  }
+
   scan(range: RangeQuery): RecordedScan {
     const router = this.#router
     const pages: ScannedPage[] = []

@@ -35,6 +35,7 @@ export class Reservations {
   readonly #router: Router
   readonly #id: string
   readonly #held = new Set<ShardId>()
+  #granted = NOTHING
   #timer: Timer | undefined
 
   constructor(router: Router, id: string) {
@@ -67,12 +68,19 @@ export class Reservations {
         }
         upgraded.add(router.routes)
       }
+      this.#granted = wanted
     } catch (error) {
       // An older host with users reports a query that it cannot check as malformed.
       if (!isQuorateError(error, 'NOT_SUPPORTED') && !isQuorateError(error, 'MALFORMED'))
         throw error
       this.#held.clear()
     }
+  }
+
+  /** Whether other writers of a key wait for this attempt. */
+  has(key: RawKey): boolean {
+    const { keys, ranges } = this.#granted
+    return keys.has(key) || ranges.some(([range]) => holds(range, key))
   }
 
   /** A phase was sent to a shard, which ends the reservation there. */

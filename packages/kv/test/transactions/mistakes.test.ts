@@ -1,0 +1,146 @@
+// Mistakes in the function of `atomically` are refused, and correct functions that resemble them still commit.
+import { describe, expect, test } from 'vitest'
+import type { KvTransaction } from '../../src/index.ts'
+import { pause } from '../../src/pause.ts'
+import { balances, collect, openBank, transfer } from '../support/bank.ts'
+import type { Accounts } from '../support/bank.ts'
+
+type Tx = KvTransaction<number, number>
+type Work = (tx: Tx, sleep: (ms: number) => Promise<unknown>) => unknown
+
+async function add(tx: Tx, key: string, amount: number): Promise<void> {
+  tx.put(key, ((await tx.get(key)) ?? 0) + amount)
+}
+
+describe('a missing await', () => {
+  const refusal = { code: 'INVALID_ARGUMENT', details: { reason: 'missing-await' } }
+
+  test.each<[string, Work]>([
+    ['reads and writes', (tx) => add(tx, 'z', 30)],
+    ['reads twice', (tx) => tx.get('m').then(() => add(tx, 'z', 30))],
+    ['scans and writes', async (tx) => tx.put('z', (await collect(tx.scan())).length)],
+    [
+      'reads, waits for other work and writes',
+      async (tx, sleep) => {
+        await tx.get('z')
+        await sleep(1_000)
+        tx.put('z', 130)
+      },
+    ],
+    [
+      'reads and throws',
+      async (tx) => {
+        throw new Error(`the balance is ${await tx.get('z')}`)
+      },
+    ],
+    [
+      'writes after many cached reads',
+      async (tx) => {
+        for (let count = 0; count < 50; count++) await tx.get('a')
+        tx.put('z', 130)
+      },
+    ],
+  ])('before a helper that %s rejects the transaction and writes nothing', async (_, helper) => {
+    const { fleet, accounts } = await openBank()
+    const done = accounts.atomically(async (tx) => {
+      await add(tx, 'a', -30)
+      void helper(tx, (ms) => pause(fleet.clock, ms))
+    })
+    await expect(fleet.run(done)).rejects.toMatchObject(refusal)
+    await fleet.pass(2_000)
+    expect(await fleet.run(balances(accounts))).toEqual([100, 100])
+  })
+
+  test('aborts a prepared transaction if the late call comes before the commit point', async () => {
+    const { fleet, accounts } = await openBank()
+    let leaked: Tx
+    const onPhase = (phase: string): void => {
+      if (phase === 'decide') expect(() => leaked.put('m', 0)).toThrow('the transaction has ended')
+    }
+    const run = (tx: Tx): unknown => Promise.all([add((leaked = tx), 'a', -1), add(tx, 'z', 1)])
+    await expect(fleet.run(accounts.atomically(run, { onPhase }))).rejects.toMatchObject(refusal)
+    expect(await fleet.run(balances(accounts, 'amz'))).toEqual([100, 100, 100])
+  })
+
+  test.each<[string, Work]>([
+    ['an unused prefetch', (tx) => void tx.get('z')],
+    ['an unused read-only helper', (tx) => void (async () => String(await tx.get('z')))()],
+    ['the loser of a race', (tx) => Promise.race([tx.get('a'), tx.get('z')])],
+    ['an abandoned scan', (tx) => tx.scan({ pageEntries: 1 })[Symbol.asyncIterator]().next()],
+    ['background work without tx', (_, sleep) => void sleep(60_000)],
+  ])('is not reported for %s', async (_, work) => {
+    const { fleet, accounts } = await openBank()
+    await fleet.run(
+      accounts.atomically(async (tx) => {
+        await add(tx, 'a', -30)
+        await work(tx, (ms) => pause(fleet.clock, ms))
+      }),
+    )
+    expect(await fleet.run(balances(accounts))).toEqual([70, 100])
+  })
+})
+
+describe('a write that bypasses tx', () => {
+  const refusal = { code: 'INVALID_ARGUMENT', details: { reason: 'bypassed-tx' } }
+
+  test.each<[string, (accounts: Accounts) => Promise<unknown>]>([
+    ['increment', (accounts) => accounts.increment('a', -1)],
+    ['another view', (accounts) => accounts.at('').increment('a', -1)],
+    ['transact', (accounts) => accounts.transact({ do: [{ type: 'increment', key: 'a', by: -1 }] })],
+    ['a nested transaction', (accounts) => transfer(accounts, 'a', 'm')],
+    ['a helper that catches errors', (accounts) => accounts.increment('a', -1).catch(() => {})],
+  ])('through %s rejects the transaction and is not repeated', async (_, write) => {
+    const { fleet, accounts } = await openBank()
+    const run = async (tx: Tx): Promise<void> => {
+      await tx.get('a')
+      await write(accounts)
+      tx.put('z', 0)
+    }
+    const done = accounts.atomically(run, { timeoutMs: 2_000 })
+    await expect(fleet.run(done)).rejects.toMatchObject(refusal)
+    await fleet.pass(6_000)
+    expect(await fleet.run(balances(accounts))).toEqual([99, 100])
+  })
+
+  test('into a scanned range rejects the transaction', async () => {
+    const { fleet, accounts } = await openBank()
+    const done = accounts.atomically(async (tx) => {
+      await accounts.put(`item/${(await collect(tx.scan({ prefix: 'item/' }))).length}`, 1)
+    })
+    await expect(fleet.run(done)).rejects.toMatchObject(refusal)
+    expect(await fleet.run(accounts.count({ prefix: 'item/' }))).toBe(1)
+  })
+
+  test('is applied if it is to another key, or if the function does not wait for it', async () => {
+    const { fleet, accounts } = await openBank()
+    let runs = 0
+    let background: Promise<unknown> = Promise.resolve()
+    await fleet.run(
+      accounts.atomically(async (tx) => {
+        await add(tx, 'a', 1)
+        await accounts.increment(++runs === 1 ? 'a' : 'z', 10)
+        if (runs === 2) background = accounts.increment('a', 1_000)
+      }),
+    )
+    await fleet.run(background)
+    expect(await fleet.run(balances(accounts))).toEqual([1_111, 110])
+  })
+
+  test('is not confused with concurrent writers of the keys of a slow function', async () => {
+    const { fleet, accounts } = await openBank()
+    let runs = 0
+    const slow = accounts.atomically(async (tx) => {
+      runs++
+      await add(tx, 'a', 1_000)
+      await pause(fleet.clock, 1_500)
+    })
+    const writer = async (): Promise<void> => {
+      for (let count = 0; count < 10; count++) {
+        await pause(fleet.clock, 300)
+        await accounts.increment('a')
+      }
+    }
+    await fleet.run(Promise.all([slow, writer()]))
+    expect([runs, await fleet.run(balances(accounts, 'a'))]).toEqual([2, [1_110]])
+  })
+})
