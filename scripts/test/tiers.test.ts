@@ -6,8 +6,9 @@ import { root } from '../setup.mjs'
 import { commandOf, parseBudget, soakJobs } from '../soak-jobs.mjs'
 import { longTests, mainJobTests, soakTests, testFiles } from '../tiers.mjs'
 
-it.each([...longTests, ...mainJobTests, ...soakTests])('%s exists', (path) => {
-  expect(existsSync(join(root, path))).toBe(true)
+it('every path in a tier exists', () => {
+  const paths = [...longTests, ...mainJobTests, ...soakTests]
+  expect(paths.filter((path) => !existsSync(join(root, path)))).toEqual([])
 })
 
 it('each test file is in one tier', () => {

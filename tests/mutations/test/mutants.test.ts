@@ -16,13 +16,23 @@ const sample: Mutant = {
   killedBy: ['a.test.ts', { file: 'b.test.ts', name: 'some', env: { SEEDS: '3' } }],
 }
 
-describe.each(lists.map((list) => [list.name, list] as const))('%s', (name, list) => {
-  it.each(list.mutants.map((mutant) => [mutant.id, mutant] as const))('%s', (id, mutant) => {
-    expect(id).toMatch(/^[a-z0-9]+(-[a-z0-9]+)+$/)
-    expect(id.startsWith(`${name}-`)).toBe(true)
-    expect(mutant.breaks).toMatch(/^[A-Z0-9`].*\.$/)
-    expect(mutant.killedBy.length).toBeGreaterThan(0)
-  })
+/** What is wrong with the form of an entry in the list `name`. */
+function formErrors(name: string, { id, breaks, killedBy }: Mutant): string[] {
+  const rules: [boolean, string][] = [
+    [/^[a-z0-9]+(-[a-z0-9]+)+$/.test(id), 'id must be in kebab case'],
+    [id.startsWith(`${name}-`), `id must start with "${name}-"`],
+    [/^[A-Z0-9`].*\.$/.test(breaks), 'breaks must be a sentence'],
+    [killedBy.length > 0, 'killedBy must name a test'],
+  ]
+  return rules.filter(([holds]) => !holds).map(([, rule]) => `${id}: ${rule}`)
+}
+
+it('every mutant has a well-formed entry', () => {
+  expect(formErrors('raft', { ...sample, breaks: 'nothing', killedBy: [] })).toHaveLength(4)
+  expect(mutants.length).toBeGreaterThan(0)
+  expect(
+    lists.flatMap((list) => list.mutants.flatMap((mutant) => formErrors(list.name, mutant))),
+  ).toEqual([])
 })
 
 it('reports a mutant as stale if its text, source or killer is gone', () => {
