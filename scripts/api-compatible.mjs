@@ -1,15 +1,14 @@
-// `npm run api-compatible`: whether programs written against a released version still compile. What each release
-// exports is kept as declarations in `scripts/released`; today's exports have to be assignable to the released types.
-// `-- --record NAME` adds today's exports as a release.
-import { mkdirSync, readFileSync, readdirSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+// `npm run api-compatible`: checks that programs written for a release still compile. It generates each release's
+// declarations from git history, and the current exports must be assignable to them.
+import { existsSync, mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { parseArgs } from 'node:util'
 import ts from 'typescript'
 import { declarationFile, declarationsOf, findParts } from './declarations.mjs'
+import { RELEASES, extractRelease, hasReleases } from './releases.mjs'
 import { main, root } from './setup.mjs'
 
-const releases = join(root, 'scripts', 'released')
 // Unions that get more members: a program that names faults goes on to compile, one that has to know them all does not.
 const GROWING = ['Fault']
 // The files of the check lie here only in the compiler's eyes; what is outside of it is read from the disk.
@@ -23,44 +22,36 @@ const place = join(root, 'api-compatible')
  */
 
 /**
- * What the packages export today.
+ * The public exports of a source tree.
+ * @param {string} tree
  * @returns {Surface}
  */
-function today() {
-  const parts = findParts()
-  const files = declarationsOf(Object.values(parts), parts)
-  const entries = Object.entries(parts)
+export function surfaceOf(tree) {
+  const packages = join(tree, 'packages')
+  const parts = findParts(packages)
+  const quorate = join(packages, 'quorate', 'src', 'index.ts')
+  // The first releases have no `quorate` package.
+  const sources = existsSync(quorate) ? { quorate, ...parts } : parts
+  const files = declarationsOf(Object.values(sources), parts, packages)
+  const entries = Object.entries(sources)
     .filter(([name]) => !name.endsWith('/internal'))
-    .map(([name, source]) => [name, declarationFile(source)])
+    .map(([name, source]) => [name, declarationFile(source, packages)])
   return { entries: Object.fromEntries(entries), files }
 }
 
-const printer = ts.createPrinter({ removeComments: true })
-
 /**
- * The text of a release: a line of JSON with its entry points, then each file after a line `== PATH`.
- * @param {Surface} surface
- */
-export function releaseText({ entries, files }) {
-  const parts = [...files].map(([path, text]) => {
-    const source = ts.createSourceFile(path, text, ts.ScriptTarget.ESNext)
-    return `== ${path}\n${printer.printFile(source)}`
-  })
-  return `${JSON.stringify(entries)}\n${parts.join('')}`
-}
-
-/**
- * Reads what {@link releaseText} has written.
- * @param {string} text
+ * The public exports of a commit.
+ * @param {string} commit
  * @returns {Surface}
  */
-export function readRelease(text) {
-  const [entries = '', ...parts] = text.split(/^== /m)
-  const files = parts.map((part) => {
-    const end = part.indexOf('\n')
-    return /** @type {const} */ ([part.slice(0, end), part.slice(end + 1)])
-  })
-  return { entries: JSON.parse(entries), files: new Map(files) }
+export function releasedSurface(commit) {
+  const tree = mkdtempSync(join(tmpdir(), 'quorate-release-'))
+  try {
+    extractRelease(commit, tree)
+    return surfaceOf(tree)
+  } finally {
+    rmSync(tree, { recursive: true, force: true })
+  }
 }
 
 /**
@@ -182,18 +173,10 @@ function compile(files, roots) {
 }
 
 function run() {
-  const { values } = parseArgs({ options: { record: { type: 'string' } } })
-  const now = today()
-  if (values.record !== undefined) {
-    const file = join(releases, `${values.record}.txt`)
-    mkdirSync(dirname(file), { recursive: true })
-    writeFileSync(file, releaseText(now))
-    return
-  }
-  const found = readdirSync(releases).flatMap((file) =>
-    breaks(readRelease(readFileSync(join(releases, file), 'utf8')), now).map(
-      (text) => `since ${file.replace('.txt', '')}, ${text}`,
-    ),
+  if (!hasReleases()) return
+  const now = surfaceOf(root)
+  const found = RELEASES.flatMap((commit) =>
+    breaks(releasedSurface(commit), now).map((text) => `since ${commit.slice(0, 8)}, ${text}`),
   )
   for (const text of found) console.error(text)
   if (found.length > 0) {
@@ -201,7 +184,7 @@ function run() {
       `${found.length} exports no longer fit programs that were written for a release`,
     )
   }
-  console.log(`programs written for ${readdirSync(releases).length} releases still compile`)
+  console.log(`programs written for ${RELEASES.length} releases still compile`)
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) await main(run)

@@ -5,7 +5,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { isolatedDeclarationSync } from 'oxc-transform'
 
-const packages = join(dirname(dirname(fileURLToPath(import.meta.url))), 'packages')
+const PACKAGES = join(dirname(dirname(fileURLToPath(import.meta.url))), 'packages')
 
 /**
  * The package.json of a package's folder.
@@ -22,9 +22,10 @@ export function manifestOf(folder) {
 
 /**
  * The entry points of every package but `quorate`: `@quorate/raft/trace`, and the source behind it.
+ * @param {string} packages the folder that holds the packages
  * @returns {Record<string, string>}
  */
-export function findParts() {
+export function findParts(packages = PACKAGES) {
   const folders = readdirSync(packages).filter(
     (folder) => folder !== 'quorate' && existsSync(join(packages, folder, 'package.json')),
   )
@@ -42,8 +43,9 @@ export function findParts() {
 /**
  * Where the declarations of a source file lie: `types/raft/options.d.ts`.
  * @param {string} source
+ * @param {string} packages the folder that holds the packages
  */
-export function declarationFile(source) {
+export function declarationFile(source, packages = PACKAGES) {
   const [folder = '', , ...inside] = relative(packages, source).split(/[/\\]/)
   return join('types', folder, ...inside).replace(/\.ts$/, '.d.ts')
 }
@@ -64,23 +66,24 @@ function specifier(from, to) {
  * The declarations of some source files and of every file that these refer to, by where they lie.
  * @param {readonly string[]} sources
  * @param {Record<string, string>} parts
+ * @param {string} packages the folder that holds the packages
  * @returns {Map<string, string>}
  */
-export function declarationsOf(sources, parts) {
+export function declarationsOf(sources, parts, packages = PACKAGES) {
   const files = new Set(sources)
   const found = new Map()
   for (const file of files) {
     const { code, errors } = isolatedDeclarationSync(file, readFileSync(file, 'utf8'))
     if (errors[0] !== undefined)
       throw new Error(`${relative(packages, file)}: ${errors[0].message}`)
-    const target = declarationFile(file)
+    const target = declarationFile(file, packages)
     const text = code.replace(
       /(?<=\bfrom |\bimport\(|^import )(["'])([^"'\n]+)\1/gm,
       (whole, /** @type {string} */ quote, /** @type {string} */ name) => {
         const source = name.startsWith('.') ? join(dirname(file), name) : parts[name]
         if (source === undefined) return whole
         files.add(source)
-        return `${quote}${specifier(target, declarationFile(source))}${quote}`
+        return `${quote}${specifier(target, declarationFile(source, packages))}${quote}`
       },
     )
     // Only files inside refer to it, and its types are not installed with it.

@@ -1,6 +1,8 @@
 // What the check of released exports calls a break, and what it lets pass.
-import { expect, it } from 'vitest'
-import { breaks, readRelease, releaseText } from '../api-compatible.mjs'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { breaks, releasedSurface, surfaceOf } from '../api-compatible.mjs'
+import { RELEASES, hasReleases } from '../releases.mjs'
+import { root } from '../setup.mjs'
 
 const surface = (
   text: string,
@@ -22,8 +24,33 @@ it('programs for a release may get more, and have to give no more', () => {
     export interface Box { open(): string; shut(): void }
     export declare function make(options: Choices & { readonly colour: string }): Box
     export declare function more(options: Choices & { readonly colour?: string }): Box`)
-  const found = breaks(readRelease(releaseText(released)), now)
+  const found = breaks(released, now)
   expect(found).toHaveLength(3)
   for (const name of ["member 'Options'", "'colour' is missing", "'close' does not exist"])
     expect(found.join('\n')).toContain(name)
+})
+
+// A shallow clone has no release to compare with.
+it.skipIf(!hasReleases())('reports an export that was removed since the latest release', () => {
+  const released = releasedSurface(RELEASES[0])
+  const now = surfaceOf(root)
+  const index = released.entries.quorate as string
+  now.files.set(index, String(now.files.get(index)).replace('{ openStore }', '{}'))
+  expect(breaks({ ...released, entries: { quorate: index } }, now)).toEqual([
+    expect.stringContaining("quorate: Property 'openStore' does not exist"),
+  ])
+})
+
+it('a release missing from git history fails in CI, and is skipped with a warning elsewhere', () => {
+  const warn = vi.spyOn(console, 'warn').mockImplementation(() => {})
+  onTestFinished(() => {
+    warn.mockRestore()
+    vi.unstubAllEnvs()
+  })
+  const missing = ['1'.repeat(40)]
+  vi.stubEnv('QUORATE_REQUIRE_TOOLS', '1')
+  expect(() => hasReleases(missing)).toThrow('git fetch --unshallow')
+  vi.stubEnv('QUORATE_REQUIRE_TOOLS', undefined)
+  expect(hasReleases(missing)).toBe(false)
+  expect(warn).toHaveBeenCalledWith(expect.stringContaining('git fetch --unshallow'))
 })

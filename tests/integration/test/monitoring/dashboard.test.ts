@@ -244,14 +244,21 @@ describe('its HTTP side', () => {
     ['an unknown path', ['/api/other', {}], 404],
     [
       'a page that adds a host, whatever its origin',
-      ['/api/hosts', hostRequest({ origin: 'http://127.0.0.1' }, '{"id":"x","peer":"ws://x:1"}')],
+      [
+        '/api/hosts',
+        hostRequest({ origin: 'http://127.0.0.1' }, '{"id":"x","peer":"ws://127.0.0.1:1"}'),
+      ],
       403,
     ],
     ['a host without an address', ['/api/hosts', hostRequest({}, '{"id":"x"}')], 400],
-    ['a host of no name', ['/api/hosts', hostRequest({}, '{"id":"a b","peer":"ws://x:1"}')], 400],
+    [
+      'a host of no name',
+      ['/api/hosts', hostRequest({}, '{"id":"a b","peer":"ws://127.0.0.1:1"}')],
+      400,
+    ],
     [
       'a host by the name of another',
-      ['/api/hosts', hostRequest({}, '{"id":"a","peer":"ws://x:1"}')],
+      ['/api/hosts', hostRequest({}, '{"id":"a","peer":"ws://127.0.0.1:1"}')],
       409,
     ],
   ])('refuses %s', async (_, args, status) => {

@@ -1,26 +1,15 @@
 // The command of the released version, built from this repository's own history, for tests in which
 // it and the present version work together.
-import { execFile } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises'
 import { isBuiltin } from 'node:module'
 import { join, relative, sep } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { promisify } from 'node:util'
 import type { Plugin } from 'esbuild'
 import { build } from 'esbuild'
+import { extractRelease } from '../../../../scripts/releases.mjs'
 
-/** The commit of version 0.1.0. */
-export const V0_1_0 = '3c9153111383b80b94d58b0f994d9b95392e1cd5'
-/** The commits that count as released, the oldest first. */
-export const RELEASED_COMMITS = [
-  'a98b7fd4dbb20f1ca77a3f28c8e579413b2b3355',
-  '7ee736471f99db6fe855dd928efbd443f5a2cba5',
-  V0_1_0,
-  'aec223b3914dc45043f8a5f11d7eba25e85dcb82',
-  '2562ad3cd8a48b717fce82adf7eb04a95b06ab42',
-] as const
 /** Where releases have their command. */
 const COMMANDS = ['packages/quorate/src/cli.ts', 'apps/playground/src/cli.ts']
 const LIBRARY = `
@@ -29,17 +18,8 @@ export { paxos } from '@quorate/paxos'
 export { createBlobs } from '@quorate/blobs'
 `
 
-const run = promisify(execFile)
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
 const cache = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url))
-
-/** Whether this copy of the repository has the released commits; a shallow clone may not. */
-export async function hasRelease(): Promise<boolean> {
-  return run('git', ['cat-file', '-e', `${RELEASED_COMMITS[0]}^{commit}`], { cwd: root }).then(
-    () => true,
-    () => false,
-  )
-}
 
 /** What was built of a release: each one file. */
 export interface Release {
@@ -65,9 +45,7 @@ export async function buildRelease(commit: string): Promise<Release> {
   await mkdir(cache, { recursive: true })
   const sources = await mkdtemp(join(cache, 'sources-'))
   try {
-    const archive = join(sources, 'archive.tar')
-    await run('git', ['archive', '-o', archive, commit, 'packages', 'apps'], { cwd: root })
-    await run('tar', ['-xf', archive, '-C', sources])
+    extractRelease(commit, sources)
     const client = join(sources, 'client.ts')
     await writeFile(
       client,

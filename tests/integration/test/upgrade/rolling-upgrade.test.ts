@@ -2,21 +2,21 @@
 // read: no request fails, nothing acknowledged is lost, and every mix of versions works.
 import { describe, expect, it } from 'vitest'
 import type { KvClient } from '@quorate/kv'
+import { hasReleases, RELEASES, V0_1_0 } from '../../../../scripts/releases.mjs'
 import type { ProcessCluster } from '../support/processes.ts'
 import { CLI, processCluster } from '../support/processes.ts'
 import type { Release } from './released-build.ts'
-import { buildRelease, hasRelease, RELEASED_COMMITS, V0_1_0 } from './released-build.ts'
+import { buildRelease } from './released-build.ts'
 import { sampledCases } from '../simulation/sample.ts'
 
 const IDS = ['a', 'b', 'c']
 /** Requests of each client that have to be answered in every mix of versions. */
 const PHASE_REQUESTS = 200
 const WORKERS = 4
-const [FIRST, SECOND, , FOURTH, LATEST] = RELEASED_COMMITS
-
-const released = await hasRelease()
-// Without the released commit there is nothing to upgrade from: a shallow clone has only the newest.
-if (!released) console.warn(`skipped: this clone lacks ${FIRST}; git fetch --unshallow`)
+/** CI runs the first three: the latest release with both algorithms, and 0.1.0 with Raft. */
+const UPGRADES = [...new Set([RELEASES[0], V0_1_0, ...RELEASES])].flatMap((commit) =>
+  ['raft', 'paxos'].map((consensus) => [consensus, commit] as const),
+)
 
 /** Writes keys and reads each back, in several loops, until it is told to stop. */
 class Load {
@@ -121,20 +121,9 @@ async function upgradeUnderLoad(consensus: string, release: Release): Promise<re
   }
 }
 
-describe.skipIf(!released)('a cluster that is upgraded host by host', () => {
-  it.each(
-    sampledCases<[string, string]>([
-      ['raft', V0_1_0],
-      ['paxos', V0_1_0],
-      ['raft', LATEST],
-      ['raft', FIRST],
-      ['paxos', FIRST],
-      ['raft', SECOND],
-      ['paxos', LATEST],
-      ['raft', FOURTH],
-      ['paxos', FOURTH],
-    ]),
-  )(
+// A shallow clone has no release to build.
+describe.skipIf(!hasReleases())('a cluster that is upgraded host by host', () => {
+  it.each(sampledCases(UPGRADES, 3))(
     'answers every request of clients of both versions (%s, from %s)',
     async (consensus, commit) => {
       expect(await upgradeUnderLoad(consensus, await buildRelease(commit))).toEqual([])

@@ -8,8 +8,9 @@ import { promisify } from 'node:util'
 import type { Kv } from '@quorate/kv'
 import { ClassicLevel } from 'classic-level'
 import { describe, expect, it, onTestFinished } from 'vitest'
+import { hasReleases, V0_1_0 } from '../../../../scripts/releases.mjs'
 import { CLI, processCluster } from '../support/processes.ts'
-import { buildRelease, hasRelease, V0_1_0 } from './released-build.ts'
+import { buildRelease } from './released-build.ts'
 
 interface Blobs {
   put(name: string, body: string): Promise<unknown>
@@ -29,10 +30,6 @@ const IDS = ['a', 'b', 'c']
 const TIMEOUT = ['--timeout', '60000']
 const DAY_MS = 86_400_000
 const BLOB = Array.from({ length: 2_000 }, (_, line) => `line ${line}\n`).join('')
-
-const released = await hasRelease()
-// A shallow clone has no release to build.
-if (!released) console.warn(`skipped: this clone lacks ${V0_1_0}; git fetch --unshallow`)
 
 async function currentLibrary(): Promise<Library> {
   const files = ['index.js', 'parts/paxos.js', 'parts/blobs.js']
@@ -74,7 +71,8 @@ async function items(kv: Kv): Promise<unknown[]> {
   return found
 }
 
-describe.skipIf(!released)('data written by 0.1.0', () => {
+// A shallow clone has no release to build.
+describe.skipIf(!hasReleases())('data written by 0.1.0', () => {
   it.each(['memory', 'disk'])(
     'keeps keys, versions, TTLs and blobs with %s state',
     async (state) => {

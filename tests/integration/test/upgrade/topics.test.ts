@@ -3,15 +3,16 @@ import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
 import { describe, expect, it, onTestFinished } from 'vitest'
 import { values } from '../../../../packages/log/test/support/records.ts'
+import { hasReleases, V0_1_0 } from '../../../../scripts/releases.mjs'
 import { CLI, processCluster, runCommand } from '../support/processes.ts'
-import { buildRelease, hasRelease, V0_1_0 } from './released-build.ts'
+import { buildRelease } from './released-build.ts'
 
 const IDS = ['a', 'b', 'c']
 const CALL = { timeoutMs: 60_000 }
 const POLL = { timeout: 90_000, interval: 250 }
 
 // A shallow clone lacks the commit of the release.
-describe.skipIf(!(await hasRelease()))('topics of 0.1.0', () => {
+describe.skipIf(!hasReleases())('topics of 0.1.0', () => {
   it.each(['a rolling upgrade', 'a recovery'])('move to a new host after %s', async (event) => {
     let { cli } = await buildRelease(V0_1_0)
     const cluster = await processCluster({

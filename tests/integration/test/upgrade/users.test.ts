@@ -4,14 +4,15 @@ import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
+import { hasReleases, V0_1_0 } from '../../../../scripts/releases.mjs'
 import { CLI, processCluster, runWithInput } from '../support/processes.ts'
-import { buildRelease, hasRelease, V0_1_0 } from './released-build.ts'
+import { buildRelease } from './released-build.ts'
 
 const IDS = ['a', 'b', 'c']
 const PASSWORD = 'correct horse'
 const ROOT = { authorization: `Basic ${btoa(`root:${PASSWORD}`)}` }
 
-it.skipIf(!(await hasRelease()))(
+it.skipIf(!hasReleases())(
   'a 0.1.0 cluster keeps its keys and users through an upgrade in which the first host loses its disk',
   async () => {
     const { cli } = await buildRelease(V0_1_0)
