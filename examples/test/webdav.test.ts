@@ -53,6 +53,7 @@ it('serves ranges and conditional requests', async () => {
   await expectReply(304, 'GET /f', { 'if-none-match': etag })
   await expectReply(204, 'PUT /f new', { 'if-match': etag })
   await expectReply(412, 'PUT /f lost', { 'if-match': etag })
+  await expectReply(415, 'PUT /f lost', { 'content-encoding': 'gzip' })
   expect(await expectReply(200, 'GET /f', { range: 'bytes=1-', 'if-range': etag })).toBe('new')
 })
 

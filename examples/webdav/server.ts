@@ -110,6 +110,10 @@ async function put({ blobs, request, response, path, item }: Call): Promise<void
   const { headers } = request
   if (item !== undefined && isFolder(item)) throw new HttpError(405, 'this is a folder')
   if ('content-range' in headers) throw new HttpError(400, 'send the whole file')
+  const { 'content-encoding': content = 'identity', 'transfer-encoding': transfer = 'chunked' } =
+    headers
+  if (`${content} ${transfer}`.toLowerCase() !== 'identity chunked')
+    throw new HttpError(415, 'send the file without compression')
   await requireParent(blobs, path)
   const ifVersion =
     'if-match' in headers || 'if-none-match' in headers ? (item?.version ?? 0) : undefined

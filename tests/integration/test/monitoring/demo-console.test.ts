@@ -121,6 +121,16 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(await act('Stop traffic')).toBeUndefined()
   })
 
+  it('saves a blob under the last segment of its name', async () => {
+    await visit(page, 'Blobs')
+    const [download] = await Promise.all([
+      page.waitForEvent('download'),
+      page.getByRole('link', { name: 'sample/countries.json' }).click(),
+    ])
+    expect(download.suggestedFilename()).toBe('countries.json')
+    await visit(page, 'Overview')
+  })
+
   it('swaps Raft for Paxos without losing a concurrent write', async () => {
     await click('Paxos')
     expect(await page.locator('ins').allTextContents()).toEqual([

@@ -58,6 +58,8 @@ export function sendError(response: ServerResponse, error: unknown): void {
     return
   }
   const { code, message, retryable } = describe(error)
+  if (isQuorateError(error, 'INVALID_ARGUMENT') && 'encoding' in error.details)
+    return sendJson(response, 415, { error: { code, message } }, { 'accept-encoding': 'identity' })
   const status = retryable && code === 'LIMIT_EXCEEDED' ? 503 : (STATUSES[code] ?? 503)
   sendJson(response, isQuotaExceeded(error) ? 507 : status, { error: { code, message } })
 }

@@ -7,7 +7,7 @@ import { HEADERS, sendJson } from './answer.ts'
 import { blobNeed, blobPrefixNeed, permit } from './blob-access.ts'
 import { byteRangeOf } from './byte-range.ts'
 import type { Call } from './call.ts'
-import { etagOf, passesConditions, preconditionsOf, refusePartialPut } from './conditions.ts'
+import { etagOf, passesConditions, preconditionsOf } from './conditions.ts'
 
 const PAGE_BLOBS_MAX = 1_000
 
@@ -82,7 +82,6 @@ export async function putBlob(call: Call): Promise<void> {
   const { bodies, query, request, response } = call
   query.allow()
   const { 'content-type': type, 'content-length': length } = request.headers
-  refusePartialPut(request)
   const name = nameOf(call.key)
   const { blobs, signal, guarded } = await permit(call, 'blob-put', blobNeed('write', name))
   await conditionally(
@@ -139,6 +138,7 @@ async function conditionally(
 }
 
 function headersOf({
+  name,
   type = '',
   sizeBytes,
   version,
@@ -147,6 +147,7 @@ function headersOf({
 }: BlobInfo): Record<string, string | number> {
   return {
     ...DOWNLOAD_HEADERS,
+    'content-disposition': `attachment; filename*=UTF-8''${fileNameOf(name)}`,
     // A program can store any string as the type.
     'content-type': /^[\w.+-]+\/[ -~]+$/.test(type) ? type : 'application/octet-stream',
     'content-length': sizeBytes,
@@ -154,6 +155,15 @@ function headersOf({
     'last-modified': new Date(modifiedMs).toUTCString(),
     'repr-digest': `sha-256=:${Buffer.from(sha256, 'hex').toString('base64')}:`,
   }
+}
+
+/** The last segment of a blob's name, encoded as RFC 8187 requires. */
+function fileNameOf(name: string): string {
+  const last = name.split(/[/\\]/).findLast((segment) => segment !== '') ?? 'blob'
+  return encodeURIComponent(last).replaceAll(
+    /['()*]/g,
+    (sign) => `%${sign.charCodeAt(0).toString(16)}`,
+  )
 }
 
 function nameOf(bytes: Uint8Array = new Uint8Array(0)): string {

@@ -3,6 +3,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { QuorateError } from '@quorate/core'
 import { textOf } from '../../json/bytes-json.ts'
+import { checkBodyHeaders } from './body-headers.ts'
 
 /** All bodies that are being received together. */
 const RECEIVED_BYTES_MAX = 134_217_728
@@ -30,6 +31,7 @@ export class Bodies {
 
   /** The chunks of a body of any size. It throws if the sender disconnects before the end. */
   async *stream(request: IncomingMessage, response: ServerResponse): AsyncGenerator<Uint8Array> {
+    checkBodyHeaders(request)
     if (request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
     try {
       // Destroying the request would close the connection before an error is sent.
@@ -66,12 +68,17 @@ export class Bodies {
    * Resolves with the whole body.
    *
    * @throws QuorateError `LIMIT_EXCEEDED` where it has more than `bytesMax` bytes, or with all others more than
-   * the host keeps (`retryable`); `ABORTED` where its sender has gone
+   * the host keeps (`retryable`); `ABORTED` where its sender has gone; `INVALID_ARGUMENT` for an encoded or partial body
    */
-  read(request: IncomingMessage, response: ServerResponse, bytesMax: number): Promise<Uint8Array> {
+  async read(
+    request: IncomingMessage,
+    response: ServerResponse,
+    bytesMax: number,
+  ): Promise<Uint8Array> {
+    checkBodyHeaders(request)
     if (Number(request.headers['content-length'] ?? 0) > bytesMax) {
       drop(request, response)
-      return Promise.reject(tooLong(bytesMax))
+      throw tooLong(bytesMax)
     }
     if (request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
     return new Promise((resolve, reject) => {

@@ -93,16 +93,3 @@ function dateOf(header = ''): number {
     ? Date.parse(header.replace(/\d$/, '$& GMT'))
     : NaN
 }
-
-/**
- * Refuses a PUT of a part, which would replace the whole content (section 14.5).
- *
- * @throws QuorateError `INVALID_ARGUMENT`
- */
-export function refusePartialPut({ headers }: IncomingMessage): void {
-  if (headers['content-range'] === undefined) return
-  throw new QuorateError(
-    'INVALID_ARGUMENT',
-    'a PUT must have the whole content: send it without Content-Range',
-  )
-}

@@ -5,7 +5,7 @@ import { entryAsJson, found } from '../../json/scanned.ts'
 import { send, sendJson } from './answer.ts'
 import type { Call } from './call.ts'
 import { timeoutOf } from './call.ts'
-import { etagOf, passesConditions, preconditionsOf, refusePartialPut } from './conditions.ts'
+import { etagOf, passesConditions, preconditionsOf } from './conditions.ts'
 
 /** `GET /v1/kv/{key}`: the value, or the whole entry as JSON where the client prefers that. */
 export async function getKey(call: Call): Promise<void> {
@@ -35,7 +35,6 @@ export async function putKey(call: Call): Promise<void> {
   query.allow('ttlMs', 'timeoutMs')
   const ttlMs = query.integer('ttlMs', 1, Number.MAX_SAFE_INTEGER)
   const options = { timeoutMs: timeoutOf(query), ttlMs }
-  refusePartialPut(request)
   const { match, noneMatch } = preconditionsOf(request)
   const value = await bodies.read(request, response, kvLimits.valueBytesMax)
   const written = await ((match ?? noneMatch)

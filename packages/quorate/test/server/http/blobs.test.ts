@@ -34,6 +34,44 @@ async function beginUpload(name: string): Promise<ClientRequest> {
 }
 
 it.each([
+  ['docs/report.pdf', 'report.pdf'],
+  ['a/b\\c/', 'c'],
+  ['"ü" (1)\r\n;.txt', '%22%C3%BC%22%20%281%29%0D%0A%3B.txt'],
+])('the download of %j is named after its last segment', async (name, encoded) => {
+  const path = `/v1/blobs/${encodeURIComponent(name)}`
+  await rig.ask('PUT', path, { body })
+  const { headers } = await rig.ask('GET', path)
+  await rig.ask('DELETE', path)
+  expect(headers['content-disposition']).toBe(`attachment; filename*=UTF-8''${encoded}`)
+})
+
+it.each([
+  ['PUT', '/v1/blobs/encoded'],
+  ['PUT', '/v1/kv/encoded'],
+  ['POST', '/v1/txn'],
+  ['POST', '/api/key'],
+])('%s %s refuses an encoded or partial body', async (method, path) => {
+  for (const [name, value, status] of [
+    ['Content-Encoding', 'gzip', 415],
+    ['Content-Encoding', 'identity, br', 415],
+    ['Transfer-Encoding', 'gzip, chunked', 415],
+    ['Content-Transfer-Encoding', 'base64', 415],
+    ['Content-Range', 'bytes 0-1/9', 400],
+  ] as const) {
+    const headers = { 'content-type': 'application/json', [name]: value }
+    const got = await rig.ask(method, path, { headers, body: '{}' })
+    expect([got.status, String(got.body)]).toEqual([status, expect.stringContaining(name)])
+  }
+  for (const kind of ['blobs', 'kv'])
+    expect((await rig.ask('GET', `/v1/${kind}/encoded`)).status).toBe(404)
+})
+
+it('accepts Content-Encoding: identity', async () => {
+  const headers = { 'content-encoding': 'Identity' }
+  expect((await rig.ask('PUT', '/v1/kv/plain', { headers, body })).status).toBe(200)
+})
+
+it.each([
   ['bytes=1000-2049', 206, 1000, 2050],
   ['bytes=2990-', 206, 2990, 3000],
   ['bytes=-5', 206, 2995, 3000],
@@ -78,7 +116,7 @@ it('an HTML blob is served as a sandboxed attachment, and an invalid type is rep
   await rig.ask('PUT', '/v1/blobs/page', { body: '<p>', headers: { 'content-type': 'text/html' } })
   expect((await rig.ask('GET', '/v1/blobs/page')).headers).toMatchObject({
     'content-type': 'text/html',
-    'content-disposition': 'attachment',
+    'content-disposition': expect.stringMatching(/^attachment;/) as string,
     'content-security-policy': "sandbox; default-src 'none'; frame-ancestors 'none'",
     'x-content-type-options': 'nosniff',
   })
