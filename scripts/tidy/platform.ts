@@ -40,11 +40,12 @@ const promises: ReadonlySet<string> = new Set([
   'AsyncGenerator',
   'queueMicrotask',
 ])
-/** The places that wrap the platform's time, randomness and memory limits. */
+/** The places that wrap the platform's time, randomness, memory limits and async hooks. */
 const wrappers: ReadonlySet<string> = new Set([
   'packages/core/src/clock.ts',
   'packages/core/src/random.ts',
   'packages/kv/src/embedded/memory-limits.ts',
+  'packages/kv/src/transactions/async-context.ts',
 ])
 /** Files of a package for Node that a browser bundles too. */
 const browserSide = /^packages\/transport-ws\/src\/browser[a-z-]*\.ts$/

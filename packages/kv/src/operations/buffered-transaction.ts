@@ -60,7 +60,8 @@ export class BufferedTransaction {
     const bytes = storedKey(format, key)
     const raw = rawKey(bytes)
     const written = this.#writes.get(raw)
-    const found = written === undefined ? await this.#calls.read(this.#reads.get(raw)) : valueOf(written)
+    const found =
+      written === undefined ? await this.#calls.read(this.#reads.get(raw)) : valueOf(written)
     const entry = found && answeredEntry(format, bytes, found)
     return entry && found?.ttlMs && this.#reads.lifetimes ? { ...entry, ttlMs: found.ttlMs } : entry
   }

@@ -72,7 +72,8 @@ export async function observeResumed(clock: Clock, resume: () => void): Promise<
     own.add(promise.catch((error: unknown) => void errors.push(error)))
   }
   const timers = nodeModule('timers')
-  const inTask = (task: () => void): unknown => timers?.setImmediate(task) ?? clock.setTimer(0, task)
+  const inTask = (task: () => void): unknown =>
+    timers?.setImmediate(task) ?? clock.setTimer(0, task)
   await new Promise<void>((resolve) => {
     let stop: (() => void) | undefined
     inTask(() => {

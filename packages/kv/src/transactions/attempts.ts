@@ -66,7 +66,8 @@ export async function untilCommitted<T>(
   let conflicts = 0
   let wanted: Footprint | undefined
   const timeoutError = (): QuorateError => {
-    const bypass = conflicts > 1 ? ', and check that its function writes its keys only through tx' : ''
+    const bypass =
+      conflicts > 1 ? ', and check that its function writes its keys only through tx' : ''
     const message = `${WHAT} did not commit within ${timeoutMs} ms, after ${conflicts} conflicts; shorten it or raise timeoutMs${bypass}`
     return new QuorateError('TIMEOUT', message, { details: { conflicts } })
   }

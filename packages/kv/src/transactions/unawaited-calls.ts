@@ -56,10 +56,12 @@ export class UnawaitedCalls {
     } else {
       let resume!: () => void
       this.#resumed = new Promise((resolve) => (resume = resolve))
-      await withinDeadline(attempt, () => Promise.allSettled(this.#reads)).catch((error: unknown) => {
-        resume()
-        throw error
-      })
+      await withinDeadline(attempt, () => Promise.allSettled(this.#reads)).catch(
+        (error: unknown) => {
+          resume()
+          throw error
+        },
+      )
       const { isPending, errors } = await observeResumed(clock, resume)
       if (isPending || errors.length > 0) throw missingAwait(errors[0])
     }

@@ -55,7 +55,8 @@ describe('a missing await', () => {
     const { fleet, accounts } = await openBank()
     let leaked: Tx
     const onPhase = (phase: string): void => {
-      if (phase === 'decide') expect(() => leaked.put('m', 0)).toThrow('the transaction has ended')
+      if (phase !== 'decide') return
+      expect(() => leaked.put('m', 0)).toThrow('the transaction has ended')
     }
     const run = (tx: Tx): unknown => Promise.all([add((leaked = tx), 'a', -1), add(tx, 'z', 1)])
     await expect(fleet.run(accounts.atomically(run, { onPhase }))).rejects.toMatchObject(refusal)
@@ -86,7 +87,10 @@ describe('a write that bypasses tx', () => {
   test.each<[string, (accounts: Accounts) => Promise<unknown>]>([
     ['increment', (accounts) => accounts.increment('a', -1)],
     ['another view', (accounts) => accounts.at('').increment('a', -1)],
-    ['transact', (accounts) => accounts.transact({ do: [{ type: 'increment', key: 'a', by: -1 }] })],
+    [
+      'transact',
+      (accounts) => accounts.transact({ do: [{ type: 'increment', key: 'a', by: -1 }] }),
+    ],
     ['a nested transaction', (accounts) => transfer(accounts, 'a', 'm')],
     ['a helper that catches errors', (accounts) => accounts.increment('a', -1).catch(() => {})],
   ])('through %s rejects the transaction and is not repeated', async (_, write) => {
