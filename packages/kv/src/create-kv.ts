@@ -105,6 +105,12 @@ export interface KvOptions {
    */
   readonly bootstrapDelayMs?: number | undefined
   /**
+   * Whether a peer that has a store of this name with other hosts is a mistake, as it is for `openStore`.
+   *
+   * @internal
+   */
+  readonly refusesSeparateStores?: boolean | undefined
+  /**
    * How often this host compares the replicas of the shards that it leads, in milliseconds, and restores those
    * that differ; see {@link KvAdmin.compareReplicas}. A shard without writes since then is left out. Default
    * 3,600,000 (an hour); `Infinity`: never.
@@ -180,6 +186,7 @@ const OPTIONS: OptionNames<KvOptions> = {
   rejoin: true,
   bootstrap: true,
   bootstrapDelayMs: true,
+  refusesSeparateStores: true,
   compareEveryMs: true,
   database: true,
   databaseCacheBytes: true,
@@ -265,6 +272,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     rejoin: options.rejoin === true,
     mayBootstrap: options.bootstrap !== false,
     bootstrapDelayMs,
+    refusesSeparateStores: options.refusesSeparateStores,
     mayLackMap: mayLackMap(store, options.consensus, mapHosts),
   })
   const shards = new ShardReplicas(store, options, identity)

@@ -124,6 +124,11 @@ export class MemoryTransport implements Transport {
     this.reconnect()
   }
 
+  /** None: the hosts of a network find each other without configuration. */
+  configuredPeers(): readonly NodeId[] {
+    return []
+  }
+
   reconnect(): void {
     if (this.#status === 'open') this.#board.review(this)
   }

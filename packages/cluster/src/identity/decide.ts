@@ -19,6 +19,8 @@ export interface StartFacts {
   readonly rejoin: boolean
   /** The option `bootstrap`. */
   readonly mayBootstrap: boolean
+  /** Whether a connected peer with a separate store of the same name prevents a bootstrap. */
+  readonly refusesSeparateStores?: boolean | undefined
   /** Whether running peers have had time to connect and respond. */
   readonly hasWaited: boolean
   /** Whether a repair may have dropped a shard map that began on this host alone. */
@@ -176,6 +178,13 @@ function decideNewCluster(facts: StartFacts, peers: readonly Hello[]): Decision 
     return wait('a host of the existing cluster, since bootstrap is disabled')
   if (facts.claimedBy !== undefined)
     return wait(`host ${facts.claimedBy.host}, which knows it as a member of an existing cluster`)
+  const [separate] = facts.refusesSeparateStores === true ? peersThatAre('unrelated', facts) : []
+  if (separate !== undefined) {
+    return refuse(
+      'INVALID_OPTIONS',
+      `its transport reaches host ${separate.host}, and the two would have separate stores: give all initial members the same peers, or use join; separate stores need different cluster names`,
+    )
+  }
   // Removed initial members can be a majority of the initial members, and must not bootstrap a second cluster.
   if (hasWaited && facts.unlistedBy !== undefined) {
     return refuse(

@@ -63,7 +63,7 @@ export interface KvIdentity {
 /** What an identity works with. */
 export interface IdentityContext extends Pick<
   StartFacts,
-  'rejoin' | 'mayBootstrap' | 'mayLackMap'
+  'rejoin' | 'mayBootstrap' | 'mayLackMap' | 'refusesSeparateStores'
 > {
   readonly store: PlacedStore
   readonly options: Layout
@@ -104,6 +104,7 @@ export class HostIdentity implements KvIdentity {
   #obstacle: string | undefined
   #claimedBy: StartFacts['claimedBy']
   readonly #unlistedBy = new Set<NodeId>()
+  readonly #separatePeers = new Set<NodeId>()
   #hasWarned = false
   /** Whether the host has had all of its replicas since this start. */
   #isComplete = false
@@ -315,7 +316,7 @@ export class HostIdentity implements KvIdentity {
   }
 
   #facts(): StartFacts {
-    const { rejoin, mayBootstrap, mayLackMap } = this.#context
+    const { rejoin, mayBootstrap, mayLackMap, refusesSeparateStores } = this.#context
     const contacts = [...this.#exchange.contacts]
     return {
       own: this.#hello(this.record),
@@ -328,6 +329,7 @@ export class HostIdentity implements KvIdentity {
         contacts.flatMap(([host, { legacy }]) => (legacy?.sharesData ? { host } : []))[0],
       rejoin,
       mayBootstrap,
+      refusesSeparateStores,
       unlistedBy: [...this.#unlistedBy].find((peer) => !this.#context.store.host.reachable(peer)),
       hasWaited: this.#waitedMs >= GRACE_MS,
       mayLackMap: mayLackMap && this.#starting === undefined,
@@ -380,6 +382,7 @@ export class HostIdentity implements KvIdentity {
       contact.isRejected = isOutdated || relation === 'other-cluster' || relation === 'retired'
       contact.hasOtherInitialMap = isAccepted && hasOtherInitialMap(own, hello)
       if (contact.isAdmitted && !isAdmitted) this.#handle?.admitted(peer)
+      if (relation === 'unrelated' && hello?.record.state !== 'new') this.#reportSeparate(peer)
       if (contact.isRejected && !isRejected) {
         const fields = { store: name, peer, relation, peerDisk: hello?.record.disk }
         const why = isOutdated
@@ -388,6 +391,17 @@ export class HostIdentity implements KvIdentity {
         host.logger.warn(fields, `ignoring a peer ${why}`)
       }
     }
+  }
+
+  /** Both stores may have acknowledged writes, so neither is stopped. */
+  #reportSeparate(peer: NodeId): void {
+    const { store, refusesSeparateStores } = this.#context
+    if (refusesSeparateStores !== true || this.#separatePeers.has(peer)) return
+    this.#separatePeers.add(peer)
+    store.host.logger.error(
+      { store: store.name, peer },
+      'a peer has a separate store, and no data is shared with it: back up both, and restore them into a cluster whose hosts have the same peers',
+    )
   }
 
   #admits(peer: NodeId, group?: GroupId): boolean {

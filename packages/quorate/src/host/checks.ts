@@ -1,7 +1,7 @@
 // The checks of options that need no file and no socket: a mistake is refused before anything is opened,
 // with the option that is meant.
 import { checkId, isId, QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
-import { boundTo, isWebSocketUrl, isWildcard } from '../net/address.ts'
+import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard } from '../net/address.ts'
 import type { StoreOptions } from './options.ts'
 import { STORE_OPTIONS } from './options.ts'
 
@@ -117,7 +117,7 @@ function checkPeers(options: StoreOptions): void {
   const hosts = new Map<string, string>()
   for (const [name, address] of Object.entries(peers)) {
     if (!isId(name)) checkId(name, 'a name in peers')
-    if (!isWebSocketUrl(address))
+    if (!(transport === undefined ? isWebSocketUrl : isPeerAddress)(address))
       throw invalid(
         `the address of ${name} in peers must be the URL where the others reach it, such as ws://10.0.0.1:7001, got ${shown(address)}`,
       )
@@ -125,11 +125,11 @@ function checkPeers(options: StoreOptions): void {
       throw invalid(
         `the address of ${name} in peers needs certificates: pass transport: webSockets({ listen, peers, tls }) of quorate/transport-ws, got ${shown(address)}`,
       )
-    const { host, hostname } = new URL(address)
-    if (isWildcard(boundTo(address).host))
+    if (isWildcard(endpointOf(address)?.host ?? ''))
       throw invalid(
-        `the address of ${name} in peers must be where the others reach it, not ${hostname}: to bind every address pass transport: webSockets({ listen, peers })`,
+        `the address of ${name} in peers must be where the others reach it, not ${new URL(address).hostname}: to bind every address pass transport: webSockets({ listen, peers })`,
       )
+    const host = isWebSocketUrl(address) ? new URL(address).host : address
     const other = hosts.get(host)
     if (other !== undefined) throw invalid(`peers has the same address for ${other} and ${name}`)
     hosts.set(host, name)

@@ -17,7 +17,7 @@ import {
   withMissingHosts,
 } from '../membership/host-table.ts'
 import { askToJoin, JoinUnauthorized } from '../membership/join.ts'
-import { boundTo } from '../net/address.ts'
+import { endpointOf } from '../net/address.ts'
 import { checkPort } from '../net/ports.ts'
 import { CommandEnd, exitOf } from '../process/exit-codes.ts'
 import { idOf, invalid } from './checks.ts'
@@ -139,8 +139,9 @@ async function askAsProgram(
   table: HostFile | undefined,
 ): Promise<JoinAnswer> {
   // The cluster reserves the name at the first request: a port that is in use is reported before.
-  if (table === undefined) {
-    const { host: bind, port } = boundTo(request.peer)
+  const endpoint = endpointOf(request.peer)
+  if (table === undefined && endpoint !== undefined) {
+    const { host: bind, port } = endpoint
     const remedy = 'stop the program that uses it, or choose another one'
     if (transport === undefined) await checkPort(port, bind, `${remedy} in peers`)
     if (typeof clients === 'number') await checkPort(clients, bind, `${remedy} for clients`)

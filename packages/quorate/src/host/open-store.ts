@@ -5,7 +5,7 @@ import type { Kv, KvServer } from '@quorate/kv'
 import { serveKv } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import type { Host } from '@quorate/runtime'
-import { boundTo, httpOrigin } from '../net/address.ts'
+import { endpointOf, httpOrigin } from '../net/address.ts'
 import { warnOfOpenHosts } from '../server/auth/access.ts'
 import { recoveryFileOf } from '../server/auth/sign-in.ts'
 import type { HostMetrics } from '../server/monitor/metrics.ts'
@@ -124,9 +124,9 @@ async function serveClients(
     open.push(server)
     return { server, clientAddress: undefined }
   }
-  const own = peers?.[id]
+  const own = endpointOf(peers?.[id] ?? '')
   const http = typeof options.http === 'object' ? options.http : {}
-  const name = own === undefined ? (http.bind ?? '127.0.0.1') : boundTo(own).host
+  const name = own?.host ?? http.bind ?? '127.0.0.1'
   const { bind = name, names = [] } = http
   const storage = data === undefined ? 'custom' : 'fs'
   const httpOf: ClientPort['httpOf'] =

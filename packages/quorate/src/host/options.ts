@@ -100,7 +100,10 @@ export interface StoreOptions {
   readonly consensus?: ConsensusFactory | undefined
   /** The storage of logs. Default `fsStorage`, below `data`. */
   readonly storage?: HostStorage | undefined
-  /** How hosts reach each other. Default `webSockets`, to the hosts in `peers`. */
+  /**
+   * How hosts reach each other. A cluster also needs `peers`, whose addresses may then have any scheme.
+   * Default `webSockets`, to the hosts in `peers`.
+   */
   readonly transport?: Transport | undefined
   /** Places keys on shards and shards on hosts. Default `hashRing`, over the hosts in `peers`. */
   readonly partitioner?: Partitioner | undefined

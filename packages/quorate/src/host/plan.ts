@@ -9,7 +9,7 @@ import { fsStorage } from '@quorate/storage-fs'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { webSockets } from '@quorate/transport-ws'
 import { presentHosts } from '../membership/host-table.ts'
-import { boundTo, isLoopback } from '../net/address.ts'
+import { boundTo, endpointOf, isLoopback } from '../net/address.ts'
 import { idOf, invalid } from './checks.ts'
 import { errorLogger } from './error-logger.ts'
 import type { Layout } from './layout.ts'
@@ -51,7 +51,6 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
   // `managed: undefined` is no choice: a store that has moved shards would look for them where they began.
   const managed = options.kv?.managed ?? {}
   const hasDatabase = options.kv?.database !== undefined && options.kv.leaveDatabase !== true
-  const hasPeerPort = options.transport === undefined && options.peers !== undefined
   return {
     host: {
       ...options.host,
@@ -68,9 +67,8 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
       ...(options.quotaBytes !== undefined && { quotaBytes: options.quotaBytes }),
       ...(hasDatabase && { snapshots: withDefaults(options.kv?.snapshots, DATABASE_SNAPSHOTS) }),
       ...(layout?.exists === true && { bootstrap: false }),
-      ...(hasPeerPort && {
-        bootstrapDelayMs: options.kv?.bootstrapDelayMs ?? bootstrapDelayOf(options),
-      }),
+      bootstrapDelayMs: options.kv?.bootstrapDelayMs ?? bootstrapDelayOf(options),
+      refusesSeparateStores: options.transport !== undefined && layout !== undefined,
       managed: layout?.plan.shards === 'auto' ? withAutoRanges(managed) : managed,
       consensus,
       partitioner,
@@ -79,9 +77,19 @@ export function planStore(options: StartOptions, layout: Layout | undefined): St
   }
 }
 
-function bootstrapDelayOf(options: StartOptions): number {
-  const own = options.peers?.[idOf(options)]
-  return own && isLoopback(boundTo(own).host) ? LOOPBACK_DELAY_MS : NETWORK_DELAY_MS
+/** How long a sole initial member waits for other hosts to connect; `undefined` if none is expected to. */
+function bootstrapDelayOf(options: StartOptions): number | undefined {
+  const { peers, transport, partitioner } = options
+  const id = idOf(options)
+  const own = endpointOf(peers?.[id] ?? '')
+  if (transport === undefined) {
+    if (peers === undefined) return undefined
+  } else {
+    const isAlone = transport.configuredPeers?.().every((peer) => peer === id) === true
+    if (isAlone || partitioner !== undefined) return undefined
+    if (own === undefined) return LOOPBACK_DELAY_MS
+  }
+  return own && isLoopback(own.host) ? LOOPBACK_DELAY_MS : NETWORK_DELAY_MS
 }
 
 function withAutoRanges(managed: ManagedOptions): ManagedOptions {

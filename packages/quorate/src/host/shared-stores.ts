@@ -16,6 +16,11 @@ interface SharedStore {
 /** By the directory of the host. */
 const stores = sharedState('open-stores', () => new Map<string, SharedStore>())
 
+/** Whether this process has opened, or is opening, the store of a host. */
+export function isOpenInProcess(data: string, id: string): boolean {
+  return stores.has(resolve(data, id))
+}
+
 /**
  * Returns a handle of the store that this process has open with these options, or else of the result of `open`.
  *

@@ -20,6 +20,7 @@ import { afterDecision } from './after-decision.ts'
 import { planBlobs } from './blobs.ts'
 import type { Layout } from './layout.ts'
 import { checkAutoShards, checkStored, layoutOf, tablePath } from './layout.ts'
+import { checkDirectory, checkNewStore } from './new-store.ts'
 import { planStore } from './plan.ts'
 import type { StartOptions } from './start-options.ts'
 import { stateOf } from './state.ts'
@@ -68,6 +69,7 @@ export async function startHost<Served extends object>(
   const openTopics = planTopics(options)
   const state = await stateOf(options)
   const layout = options.partitioner === undefined ? await layoutOf(options) : undefined
+  await checkDirectory(options, layout)
   const plan = planStore({ ...options, kv: state.kv }, layout)
   const open: HostParts['open'] = []
   let fail: (error: unknown) => void
@@ -79,6 +81,7 @@ export async function startHost<Served extends object>(
       // The store recovers from a full volume by itself.
       if (error.code === 'STORAGE_FAILED' && error.details['database'] !== 'full') fail(error)
     })
+    checkNewStore(plan.host.storage, options)
     if (layout !== undefined) {
       checkStored(host, options, layout)
       await checkAutoShards(plan.host.storage, options, layout)
@@ -127,9 +130,10 @@ function isJoining({ identity }: HostedKv): boolean {
   return ['new', 'joining'].includes(identity.status().state)
 }
 
-/** Passes the address table to the transport, unless a factory has made the transport from it. */
-function setPeers(host: Host, { peers, parts }: StartOptions, { hosts }: Layout): void {
-  if (peers === undefined || parts !== undefined) return
+/** Passes the address table to the transport, unless a factory has made the transport from it or its peers are fixed. */
+function setPeers(host: Host, { peers, parts, transport }: StartOptions, { hosts }: Layout): void {
+  if (peers === undefined || parts !== undefined || transport?.supports?.dynamicPeers === false)
+    return
   for (const { id, peer } of presentHosts(hosts)) {
     if (id === host.id) continue
     // A wrong address in the options is an error of this start.

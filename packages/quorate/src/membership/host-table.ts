@@ -4,7 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { QuorateError, compareIds, isId } from '@quorate/core'
 import { CommandEnd } from '../process/exit-codes.ts'
-import { isWebSocketUrl } from '../net/address.ts'
+import { isPeerAddress } from '../net/address.ts'
 import { isEmptied, replaceFile } from './small-file.ts'
 
 /** Where one host is reached by others. */
@@ -137,7 +137,7 @@ export function isHostEntry(value: unknown): value is HostEntry {
   const { id, peer, stamp, gone } = value as Partial<Record<keyof HostEntry, unknown>>
   return (
     isId(id) &&
-    (peer === '' || isWebSocketUrl(peer)) &&
+    (peer === '' || isPeerAddress(peer)) &&
     Number.isSafeInteger(stamp) &&
     (gone === undefined || typeof gone === 'boolean')
   )

@@ -24,6 +24,20 @@ export function isWebSocketUrl(value: unknown): value is string {
   return typeof value === 'string' && /^wss?:\/\/./.test(value) && URL.canParse(value)
 }
 
+/** Whether received data or an option is the address of a host for some transport, such as `tcp://10.0.0.1:7001`. */
+export function isPeerAddress(value: unknown): value is string {
+  if (typeof value !== 'string') return false
+  return /^wss?:/.test(value)
+    ? isWebSocketUrl(value)
+    : /^[a-z][a-z\d+.-]*:[^\s\p{C}]+$/iu.test(value)
+}
+
+/** The host and port of a peer address; `undefined` if it has no port, as in `unix:/run/a.sock`. */
+export function endpointOf(address: string): ReturnType<typeof boundTo> | undefined {
+  const hasPort = isWebSocketUrl(address) || (URL.canParse(address) && new URL(address).port !== '')
+  return hasPort ? boundTo(address) : undefined
+}
+
 /** What a host that others reach at a URL is bound to: an IPv6 address is then without brackets. */
 export function boundTo(url: string): { readonly host: string; readonly port: number } {
   const { protocol, hostname, port } = new URL(url)

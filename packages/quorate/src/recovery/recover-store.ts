@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import type { NodeId } from '@quorate/core'
 import { QuorateError, rejectUnknownOptions } from '@quorate/core'
 import { replaceFile } from '../membership/small-file.ts'
-import { boundTo } from '../net/address.ts'
+import { endpointOf } from '../net/address.ts'
 import type { RecoveredGroup, RecoveryPlan } from './plan.ts'
 import { planRecovery } from './plan.ts'
 import type { SurvivorReport } from './report.ts'
@@ -142,7 +142,9 @@ async function checkStopped(
 }
 
 async function acceptsConnections(address: string): Promise<boolean> {
-  const socket = connect(boundTo(address))
+  const endpoint = endpointOf(address)
+  if (endpoint === undefined) return false
+  const socket = connect(endpoint)
   try {
     await once(socket, 'connect', { signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) })
     return true

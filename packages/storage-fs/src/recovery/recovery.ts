@@ -1,7 +1,7 @@
 // From what a crash left to a log that can be written again. It runs synchronously over the
 // port, may itself be interrupted at any call, and then gives the same result the next time.
 import type { ClusterId, NodeId } from '@quorate/core'
-import { QuorateError, defined } from '@quorate/core'
+import { QuorateError, defined, systemCode } from '@quorate/core'
 import { segmentSeed, writeFrame } from '../format/frame.ts'
 import type { Fs, FsFile } from '../files/fs.ts'
 import { isNoSpace, namesIn, writeAll } from '../files/fs.ts'
@@ -160,6 +160,7 @@ function createLog(context: RecoveryContext): RecoveredLog {
   const { fs, directory, cluster, host, segmentBytes } = context
   const metaPath = `${directory}/${META_FILE}`
   refuseRemains(context)
+  refuseLogBelow(context)
   const store = context.newStore()
   const names = fs.readdir(directory)
   if (names.includes(META_FILE)) fs.unlink(metaPath)
@@ -231,6 +232,23 @@ function refuseRemains({ fs, directory }: RecoveryContext): void {
   throw new QuorateError(
     'STORAGE_CORRUPT',
     `${directory} was in use and its log is gone; rebuild this host from its peers`,
+  )
+}
+
+/** `openStore({ data })` keeps the log of a host in `data/<host>`. A new log in `data` would hide it. */
+function refuseLogBelow({ fs, directory, host }: RecoveryContext): void {
+  if (!fs.readdir(directory).includes(host)) return
+  const below = `${directory}/${host}`
+  try {
+    const names = fs.readdir(below)
+    if (!names.includes(LOG_DIRECTORY) || !names.includes(META_FILE)) return
+  } catch (error) {
+    if (systemCode(error) === 'ENOTDIR') return
+    throw error
+  }
+  throw new QuorateError(
+    'INVALID_OPTIONS',
+    `the data of host ${host} is in ${below}: pass that directory to fsStorage; a new store needs another directory`,
   )
 }
 

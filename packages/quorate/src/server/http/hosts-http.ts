@@ -2,7 +2,7 @@
 // The command's hosts and those of `openStore` answer them in the same way.
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { createServer } from 'node:http'
-import { checkId, QuorateError } from '@quorate/core'
+import { checkId, QuorateError, isQuorateError } from '@quorate/core'
 import { HOSTS_PATH } from '../../membership/join.ts'
 import { sendError, sendJson, sendSignIn } from './answer.ts'
 import { Bodies } from './body.ts'
@@ -10,7 +10,7 @@ import { rawUrl } from './url-bytes.ts'
 import type { KvAccess, KvCaller } from '@quorate/kv'
 import type { SignIn } from '../auth/sign-in.ts'
 import { checkAdmin } from '../auth/access.ts'
-import { isWebSocketUrl } from '../../net/address.ts'
+import { isPeerAddress, isWebSocketUrl } from '../../net/address.ts'
 import type { HostDirectory, JoinRequest } from '../../membership/host-directory.ts'
 
 /** Most bytes of such a request, and of a write from the dashboard. */
@@ -76,7 +76,7 @@ export async function changeHosts(
     access.allowed(caller, 'host-forget', host)
     return sendJson(response, 200, { id: host })
   }
-  if (request.method !== 'POST' || !isWebSocketUrl(peer)) {
+  if (request.method !== 'POST' || !isPeerAddress(peer)) {
     throw new QuorateError('INVALID_ARGUMENT', 'a host joins with {"id": "…", "peer": "ws://…"}')
   }
   const asked: JoinRequest = {
@@ -87,7 +87,11 @@ export async function changeHosts(
     // It is compared and shown, and nothing else.
     expected: typeof expected === 'object' && expected !== null ? expected : {},
   }
-  const answer = await directory.join(asked)
+  const answer = await directory.join(asked).catch((cause: unknown) => {
+    // Only the transport knows which other schemes it can dial.
+    if (isWebSocketUrl(peer) || !isQuorateError(cause, 'INVALID_OPTIONS')) throw cause
+    throw new QuorateError('INVALID_ARGUMENT', cause.message, { cause })
+  })
   access.allowed(caller, 'host-join', host)
   sendJson(response, 200, answer)
 }

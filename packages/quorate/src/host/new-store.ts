@@ -1,0 +1,119 @@
+// Refuses to create a store where the options probably miss an existing one: beside its data, or beside its hosts.
+import { existsSync, readdirSync } from 'node:fs'
+import { basename, dirname, join, resolve } from 'node:path'
+import type { HostStorage, NodeId, Partitioner } from '@quorate/core'
+import { isId } from '@quorate/core'
+import { hostFilePath, readHostFile } from '../membership/host-table.ts'
+import { idOf, invalid } from './checks.ts'
+import type { Layout } from './layout.ts'
+import { isOpenInProcess } from './shared-stores.ts'
+import type { StartOptions } from './start-options.ts'
+import { PROGRAM_WORDING } from './wording.ts'
+
+/**
+ * Refuses a new store in a directory with data that another `data`, `id` or `storage` would open. Changes nothing on disk.
+ *
+ * @param layout - `undefined` with a partitioner of the caller
+ * @throws QuorateError `INVALID_OPTIONS`
+ */
+export async function checkDirectory(
+  options: StartOptions,
+  layout: Layout | undefined,
+): Promise<void> {
+  const { data, storage, partitioner, wording = PROGRAM_WORDING } = options
+  const id = idOf(options)
+  const members = partitioner ? ownersOf(partitioner) : (layout?.plan.members ?? [])
+  const mayCreate =
+    layout?.exists !== true && options.rejoin !== true && options.kv?.bootstrap !== false
+  if (!mayCreate || !members.includes(id)) return
+  const refusal = (found: string, remedy: string): Error =>
+    invalid(`${found}: ${remedy}; a new store needs another directory`)
+  if (data === undefined) {
+    const directory: unknown = storage && Reflect.get(storage, 'directory')
+    if (typeof directory !== 'string' || hasLog(directory)) return
+    const host = hostsIn(directory).find((name) => existsSync(hostFilePath(directory, name)))
+    if (host === undefined) return
+    throw refusal(
+      `${directory} holds the data of host ${host} in a subdirectory`,
+      `pass data: ${JSON.stringify(directory)} and id: "${host}" instead of storage`,
+    )
+  }
+  if (options.isVolatile === true) {
+    if (!hasLog(join(data, id))) return
+    const remedy = `omit ${wording.option('storage', 'memory')} to open it`
+    throw refusal(`${data} holds the data of host ${id}`, remedy)
+  }
+  if (hasLog(join(data, id))) return
+  if (hasLog(data)) {
+    const [parent, name] = [dirname(resolve(data)), basename(resolve(data))]
+    throw refusal(
+      `${data} is itself the directory of a host`,
+      name === id || existsSync(hostFilePath(parent, name))
+        ? `open it with ${wording.option('data', parent)} and ${wording.option('id', name)}`
+        : `open it with storage: fsStorage(${JSON.stringify(data)}), or move its files to ${join(data, id)}`,
+    )
+  }
+  if (existsSync(join(data, id))) return
+  const others = await hostsOfOtherStores(data, options, members)
+  if (others.length === 0) return
+  throw invalid(
+    `${data} holds the data of host ${others.join(', ')}, and none of host ${id}: open it with ${wording.option('id', others[0])} and its other options; to create a separate store, use another directory, or first create ${join(data, id)}`,
+  )
+}
+
+/** The hosts of one cluster may share `data`, and so may stores that one program has open together. */
+async function hostsOfOtherStores(
+  data: string,
+  options: StartOptions,
+  members: readonly NodeId[],
+): Promise<readonly NodeId[]> {
+  const hosts = hostsIn(data).filter((host) => !isOpenInProcess(data, host))
+  const isReachable = options.peers !== undefined || options.transport !== undefined
+  for (const host of isReachable ? hostsIn(data) : []) {
+    // A host that is starting, or has its own partitioner, has no address table.
+    const table = await readHostFile(hostFilePath(data, host)).catch(() => undefined)
+    if (table?.hosts.some(({ id }) => id === idOf(options)) ?? members.includes(host)) return []
+  }
+  return hosts
+}
+
+function hostsIn(directory: string): readonly NodeId[] {
+  try {
+    return readdirSync(directory).filter((name) => isId(name) && hasLog(join(directory, name)))
+  } catch {
+    // The storage creates a missing directory, and reports one that it cannot use.
+    return []
+  }
+}
+
+function hasLog(directory: string): boolean {
+  return ['log', 'meta', 'snapshots'].every((name) => existsSync(join(directory, name)))
+}
+
+function ownersOf(partitioner: Partitioner): readonly NodeId[] {
+  return Array.from({ length: partitioner.shards }, (_, shard) => partitioner.owners(shard)).flat()
+}
+
+/**
+ * Refuses a new store in an open storage that has a store of another name, and a new store of one host whose
+ * transport is configured for several.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`
+ */
+export function checkNewStore(storage: HostStorage, options: StartOptions): void {
+  const { peers, partitioner, transport, kv: { name = 'kv' } = {} } = options
+  const groups = storage.groups().map(({ id }) => id)
+  if (groups.some((group) => group.replace(/-(\d+|map)$/, '') === name)) return
+  const other = groups.find((group) => group.endsWith('-map'))?.slice(0, -'-map'.length)
+  const isStore = [`${other}-host`, `${other}-0`].some((group) => groups.includes(group))
+  if (other !== undefined && isStore && !groups.includes(`${name}-host`))
+    throw invalid(
+      `the data of host ${idOf(options)} has the store "${other}", not "${name}": open it with kv: { name: '${other}' }; a new store needs another directory`,
+    )
+  if (peers !== undefined || partitioner !== undefined) return
+  const known = transport?.configuredPeers?.().filter((peer) => peer !== idOf(options)) ?? []
+  if (known.length === 0) return
+  throw invalid(
+    `the transport knows ${known.join(', ')}, but without peers host ${idOf(options)} would create a separate store: also pass peers to openStore, with the address of every host including this one`,
+  )
+}
