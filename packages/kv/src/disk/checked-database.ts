@@ -2,15 +2,22 @@
 import { ByteReader, ByteWriter, QuorateError, crc32c, encodeUtf8 } from '@quorate/core'
 import { ENCODINGS } from './database.ts'
 import type { KvDatabase, KvDatabaseWrite } from './database.ts'
-import { DatabaseSnapshots } from './database-snapshots.ts'
-import type { DatabaseSnapshot } from './database-snapshots.ts'
+import { DatabaseScheduler } from './database-scheduler.ts'
 import { freeBytesOf, isVolumeFull } from './free-space.ts'
 
 /** The length of the checksum that precedes each value. */
 export const CHECKSUM_BYTES = 4
+/** A range is deleted in steps of this many keys, between which other writes run. */
+export const DELETED_KEYS_MAX = 4_096
+const NO_BYTES = new Uint8Array(0)
 
-/** A database that tells when it is opened again, as those of `abstract-level` do. */
-interface Reopening extends KvDatabase {
+/** A key with its value. */
+export type Row = readonly [key: string, value: Uint8Array]
+
+/** The optional parts of `abstract-level`. */
+interface Level extends KvDatabase {
+  readonly supports?: object
+  iterator?(options: object): { all(): Promise<Row[]> }
   once?(event: 'open', listener: () => void): unknown
 }
 
@@ -19,18 +26,21 @@ interface Reopening extends KvDatabase {
  * LevelDB, which goes on to confirm later batches of all shards and stores, and drops them when it is opened again.
  */
 const failures = new WeakMap<KvDatabase, QuorateError>()
+/** Stores that share a database share its scheduler. */
+const schedulers = new WeakMap<KvDatabase, DatabaseScheduler>()
 
 /** A database whose values have checksums, whose errors have codes, and which takes no change after a failed one. */
 export class CheckedDatabase {
-  readonly #database: Reopening
-  readonly #snapshots: DatabaseSnapshots
+  readonly #database: Level
+  readonly #scheduler: DatabaseScheduler
   /** The compactions that have not started, by range. */
   readonly #queued = new Map<string, Promise<void>>()
   #compacting = Promise.resolve()
 
   constructor(database: KvDatabase) {
     this.#database = database
-    this.#snapshots = new DatabaseSnapshots(database)
+    this.#scheduler = schedulers.get(database) ?? new DatabaseScheduler()
+    schedulers.set(database, this.#scheduler)
   }
 
   async open(): Promise<void> {
@@ -77,9 +87,25 @@ export class CheckedDatabase {
     }
   }
 
-  /** The current records under a prefix. The caller verifies them. */
-  snapshot(prefix: string): DatabaseSnapshot {
-    return this.#snapshots.open(prefix)
+  /** Whether a record can be read and has the right checksum. */
+  isIntact(key: string): boolean {
+    try {
+      return this.get(key) !== undefined
+    } catch {
+      return false
+    }
+  }
+
+  /** The first records of a range, unverified. Those of a batch in flight may be old, new or empty. */
+  async rows(gte: string, lt: string, limit: number): Promise<readonly Row[]> {
+    const database = this.#database
+    const iterator = database.supports && database.iterator?.bind(database)
+    if (iterator === undefined) {
+      const keys = await this.keys(gte, lt, limit)
+      return keys.slice(0, limit).map((key) => [key, this.getSealed(key) ?? NO_BYTES])
+    }
+    const options = { ...ENCODINGS, gte, lt, limit, highWaterMarkBytes: 262_144 }
+    return this.#iterate(() => iterator(options).all())
   }
 
   /**
@@ -91,10 +117,10 @@ export class CheckedDatabase {
     const queued = this.#queued.get(range)
     if (queued !== undefined) return queued
     this.#compacting = this.#compacting
-      .then(() => {
+      .then(() => this.#scheduler.compact(() => {
         this.#queued.delete(range)
         return this.#database.compactRange?.(start, end, { keyEncoding: 'utf8' })
-      })
+      }))
       .catch(() => undefined)
     this.#queued.set(range, this.#compacting)
     return this.#compacting
@@ -102,44 +128,58 @@ export class CheckedDatabase {
 
   /** Deletes a range, and reclaims its disk space in the background. */
   async purge(gte: string, lt: string): Promise<void> {
-    // A damaged block fails the list, and `clear` deletes what precedes it.
-    const first = await this.keys(gte, lt, 1).catch(() => undefined)
-    if (first?.length === 0) return
-    await this.clear(gte, lt)
+    for (let from = gte; ; ) {
+      // A damaged block fails the list, and `clear` deletes what precedes it.
+      const keys = await this.keys(from, lt, DELETED_KEYS_MAX).catch(() => undefined)
+      if (keys?.length === 0 && from === gte) return
+      await this.clear(from, lt, keys && DELETED_KEYS_MAX)
+      const last = keys?.[DELETED_KEYS_MAX - 1]
+      if (last === undefined || last < from) break
+      // A space precedes every character of a key.
+      from = `${last} `
+    }
     this.compact(gte, lt).catch(() => undefined)
   }
 
   /** Every batch is synced: after a loss of power LevelDB can have a synced one and lack an earlier one that was not. */
-  async write(writes: KvDatabaseWrite[]): Promise<void> {
-    this.#checkSound()
-    try {
-      this.#snapshots.beforeWrite(writes)
-      await this.#database.batch(writes, { ...ENCODINGS, sync: true })
-    } catch (error) {
-      this.#fail('write', error)
-    }
-    // Also if another change has failed meanwhile.
-    this.#checkSound()
+  write(writes: KvDatabaseWrite[]): Promise<void> {
+    return this.#change('write', () => this.#database.batch(writes, { ...ENCODINGS, sync: true }))
   }
 
-  /** Only frees space, and ends at a damaged block: that may belong to another shard, or to none. */
-  async clear(gte: string, lt: string): Promise<void> {
-    this.#checkSound()
-    try {
-      await this.#database.clear({ gte, lt, keyEncoding: 'utf8' })
-    } catch (error) {
-      const { code } = error as { readonly code?: unknown }
-      if (code !== 'LEVEL_CORRUPTION') this.#fail('delete', error)
-    }
-    this.#checkSound()
+  /**
+   * Only frees space: the records can return, so their keys must never be used again. It ends at a damaged block, which
+   * may belong to another shard, or to none.
+   */
+  clear(gte: string, lt: string, limit?: number): Promise<void> {
+    return this.#change('delete', () =>
+      this.#database.clear({ gte, lt, keyEncoding: 'utf8', limit }).catch((error: unknown) => {
+        if ((error as { readonly code?: unknown }).code !== 'LEVEL_CORRUPTION') throw error
+      }),
+    )
   }
 
-  async keys(gte: string, lt: string, limit?: number): Promise<readonly string[]> {
+  keys(gte: string, lt: string, limit?: number): Promise<readonly string[]> {
+    return this.#iterate(() => this.#database.keys({ gte, lt, keyEncoding: 'utf8', limit }).all())
+  }
+
+  async #iterate<T>(read: () => Promise<T>): Promise<T> {
     try {
-      return await this.#database.keys({ gte, lt, keyEncoding: 'utf8', limit }).all()
+      return await this.#scheduler.iterate(read)
     } catch (error) {
       throw failed('read', error)
     }
+  }
+
+  #change(verb: string, change: () => Promise<void>): Promise<void> {
+    return this.#scheduler.write(async () => {
+      this.#checkSound()
+      try {
+        await change()
+      } catch (error) {
+        this.#fail(verb, error)
+      }
+      this.#checkSound()
+    })
   }
 
   #checkSound(): void {
@@ -149,7 +189,6 @@ export class CheckedDatabase {
 
   #fail(verb: string, error: unknown): void {
     const database = this.#database
-    if (failures.has(database)) return
     const recovers = database.reopen !== undefined && isVolumeFull(error)
     failures.set(database, recovers ? full(error) : failed(verb, error))
     database.once?.('open', () => failures.delete(database))

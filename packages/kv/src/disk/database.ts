@@ -8,7 +8,7 @@ export interface KvDatabaseRange {
   readonly lt: string
   /** How keys are given. */
   readonly keyEncoding: 'utf8'
-  /** Most keys to list. Default: all. */
+  /** Most keys to list or delete. Default: all. */
   readonly limit?: number | undefined
 }
 
@@ -27,7 +27,7 @@ export type KvDatabaseWrite =
 
 /**
  * The part of `abstract-level` 3.1 that a store requires; `new ClassicLevel(directory)` of `classic-level` 3 has it.
- * Where `supports.explicitSnapshots` is true, the store also calls `snapshot()` and `iterator()`.
+ * If it has `supports` and `iterator()`, the store reads ranges with `iterator()`.
  */
 export interface KvDatabase {
   /** Its directory. Without it, the store does not check the free space. */

@@ -1,16 +1,16 @@
 // The entries of a shard as rows of a table: version, expiry time, and the value or the number of a long value.
 import { ByteReader, ByteWriter, QuorateError, assert } from '@quorate/core'
 import type { RawKey } from '../key.ts'
-import { holds } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import type { CapturedEntries, EntryMap } from '../machine/keyspace.ts'
 import type { OrderedView, Visit } from '../machine/ordered-map.ts'
 import { StoredOnDisk, valueLength } from '../machine/stored.ts'
 import type { Stored, ValueRecords } from '../machine/stored.ts'
+import type { DiskCaptures } from './disk-captures.ts'
 import type { CachedEntries, EntryCache } from './entry-cache.ts'
 import type { LongValues } from './long-values.ts'
-import type { Table, TablePage } from './table.ts'
-import { READ_ROWS_MAX, TableWindow } from './table-window.ts'
+import type { Table } from './table.ts'
+import { TableWindow } from './table-window.ts'
 import type { WindowOptions } from './table-window.ts'
 
 /** A longer value has a record of its own. Part of the format. */
@@ -29,13 +29,15 @@ export class DiskEntries implements EntryMap {
   onReplaced: ((key: RawKey, before: Stored) => void) | undefined
   readonly table: Table
   readonly values: LongValues
+  readonly captures: DiskCaptures
   readonly #cache: EntryCache
   readonly #cached: CachedEntries
   #loaded: { readonly window: TableWindow; isExhausted: boolean } | undefined
 
-  constructor(table: Table, values: LongValues, cache: EntryCache, size: number) {
+  constructor(table: Table, values: LongValues, captures: DiskCaptures, cache: EntryCache, size: number) {
     this.table = table
     this.values = values
+    this.captures = captures
     this.#cache = cache
     this.#cached = cache.join()
     this.size = size
@@ -51,14 +53,8 @@ export class DiskEntries implements EntryMap {
 
   set(key: RawKey, stored: Stored): Stored | undefined {
     const before = this.isFilling ? undefined : this.#replace(key, stored)
-    const length = valueLength(stored)
-    writer.reset()
-    writer.varint(stored.version)
-    writer.varint(stored.expiresMs)
-    writer.varint(length)
-    if (length <= INLINE_BYTES_MAX) writer.raw(stored.value)
-    else writer.varint(stored instanceof StoredOnDisk ? stored.id : this.values.add(stored.value))
-    this.table.set(key, writer.view(), before !== undefined)
+    this.#preserve(key, before)
+    this.table.set(key, this.#encode(stored), before !== undefined)
     if (before === undefined) this.size++
     return before
   }
@@ -66,6 +62,7 @@ export class DiskEntries implements EntryMap {
   delete(key: RawKey): Stored | undefined {
     const before = this.#replace(key, undefined)
     if (before === undefined) return undefined
+    this.#preserve(key, before)
     this.table.set(key, undefined, true)
     this.size--
     return before
@@ -99,20 +96,12 @@ export class DiskEntries implements EntryMap {
   }
 
   capture(): CapturedEntries {
-    const { read, snapshot } = this.table.capture()
-    const values = this.values.capture(snapshot)
-    // A scan usually continues in the page where the previous one has stopped.
-    let last: { readonly page: TablePage; readonly range: KeyRange } | undefined
+    const capture = this.captures.open(this.table, this.values.endKey)
+    const values = this.values.capture()
     let scans = 0
     let isReleased = false
     const closeIfUnused = (): void => {
-      if (isReleased && scans === 0) snapshot.close().catch(() => undefined)
-    }
-    const pageFrom = async (start: RawKey): Promise<TablePage> => {
-      if (last !== undefined && holds(last.range, start)) return last.page
-      const page = await read({ start, end: undefined }, false, READ_ROWS_MAX)
-      last = { page, range: { start, end: page.rest?.start } }
-      return page
+      if (isReleased && scans === 0) capture.release()
     }
     return {
       size: this.size,
@@ -122,10 +111,10 @@ export class DiskEntries implements EntryMap {
         scans++
         try {
           for (let start = from; end === undefined || start < end;) {
-            const { rows, rest } = await pageFrom(start)
-            if (!visitRows(rows, 'scan', { start, end }, values, visit) || rest === undefined)
+            const { rows, range } = await capture.rows.pageFrom(start)
+            if (!visitRows(rows, 'scan', { start, end }, values, visit) || range.end === undefined)
               return
-            start = rest.start
+            start = range.end
           }
         } finally {
           scans--
@@ -148,6 +137,22 @@ export class DiskEntries implements EntryMap {
     const loaded = this.#loaded
     assert(loaded !== undefined, 'a range on disk is loaded before it is scanned')
     loaded.isExhausted = visitRows(loaded.window.rows, direction, range, this.values, visit)
+  }
+
+  /** The row of an entry, valid until the next call. A new long value is stored. */
+  #encode(stored: Stored): Uint8Array {
+    const length = valueLength(stored)
+    writer.reset()
+    writer.varint(stored.version)
+    writer.varint(stored.expiresMs)
+    writer.varint(length)
+    if (length <= INLINE_BYTES_MAX) writer.raw(stored.value)
+    else writer.varint(stored instanceof StoredOnDisk ? stored.id : this.values.add(stored.value))
+    return writer.view()
+  }
+
+  #preserve(key: RawKey, before: Stored | undefined): void {
+    for (const { rows } of this.captures.all) rows.preserve(key, before && this.#encode(before))
   }
 
   #find(key: RawKey): Stored | undefined {

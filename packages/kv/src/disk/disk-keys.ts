@@ -4,6 +4,7 @@ import { dataBytes } from '../machine/growth.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import { keyspaceOf } from '../machine/keyspace.ts'
 import type { Keyspace } from '../machine/keyspace.ts'
+import { DiskCaptures } from './disk-captures.ts'
 import { DiskEntries } from './disk-entries.ts'
 import { DiskExpiries } from './disk-expiries.ts'
 import type { EntryCache } from './entry-cache.ts'
@@ -37,7 +38,7 @@ export class DiskKeys {
   readonly history: SavedHistory
   readonly #records: Records
   readonly #cache: EntryCache
-  /** The largest saved size since the last compaction was requested. */
+  /** The largest saved size since the last compaction was requested, plus what was kept for captures. */
   #peakBytes: number
   /** The peaks before the compactions that have not ended. A restart repeats those compactions. */
   readonly #compacting: number[] = []
@@ -54,7 +55,8 @@ export class DiskKeys {
     this.#peakBytes = peakBytes
     this.generation = generation
     const values = new LongValues(records, generation, nextValue)
-    this.entries = new DiskEntries(new Table(records, generation, 'k'), values, cache, size)
+    const captures = new DiskCaptures(records, generation)
+    this.entries = new DiskEntries(new Table(records, generation, 'k'), values, captures, cache, size)
     this.expiries = new DiskExpiries(new Table(records, generation, 't'), range, mortal)
     this.history = new SavedHistory(records, generation, this.entries)
     this.keyspace = keyspaceOf({ entries: this.entries, due: this.expiries, bytes, mortal }, range)
@@ -62,9 +64,9 @@ export class DiskKeys {
 
   /** Whether the unwritten changes exceed the shard's share of memory. */
   get isFull(): boolean {
-    const { table, values } = this.entries
+    const { table, values, captures } = this.entries
     const bytes = table.changedBytes + values.changedBytes + this.expiries.table.changedBytes
-    return bytes > this.#cache.changedBytesMax
+    return bytes + captures.changedBytes > this.#cache.changedBytesMax
   }
 
   /**
@@ -92,9 +94,11 @@ export class DiskKeys {
   /** Takes the unwritten changes. */
   save(): Batch {
     const batch = new Batch()
-    for (const part of [this.entries.table, this.entries.values, this.expiries.table])
-      part.save(batch)
-    this.#peakBytes = Math.max(this.#peakBytes, this.#liveBytes)
+    const { table, values, captures } = this.entries
+    table.save(batch)
+    values.save(batch, captures)
+    this.expiries.table.save(batch)
+    this.#peakBytes = Math.max(this.#peakBytes, this.#liveBytes) + captures.save(batch)
     return batch
   }
 

@@ -104,6 +104,7 @@ export class DiskShard extends Machine {
   /** Its replica has started with this state: other states are deleted. */
   claim(): void {
     this.#records.claim()
+    this.#keys.entries.captures.deleteAbandoned()
     // A failure stops the replica.
     if (this.#isMigrating || this.#keys.hasGarbage) orElse(() => this.#commit(), undefined)
   }

@@ -1,8 +1,8 @@
 // Long values as numbered records that never change, so that a key scan reads none and a new TTL copies none.
 import type { ValueRecords } from '../machine/stored.ts'
-import { CHECKSUM_BYTES, damaged, sealedPut, unsealed } from './checked-database.ts'
+import { CHECKSUM_BYTES, sealedPut } from './checked-database.ts'
 import type { KvDatabaseWrite } from './database.ts'
-import type { DatabaseSnapshot } from './database-snapshots.ts'
+import type { DiskCaptures } from './disk-captures.ts'
 import { sortable } from './key-encoding.ts'
 import type { Batch, Generation, Records } from './records.ts'
 
@@ -17,6 +17,8 @@ export class LongValues implements ValueRecords {
   readonly #records: Records
   readonly #prefix: string
   readonly #staged = new Map<number, KvDatabaseWrite>()
+  /** The lengths of the saved values that were freed since. */
+  readonly #freed = new Map<number, number>()
   readonly #unwritten = new Map<number, Uint8Array>()
   #firstUnsaved: number
 
@@ -39,7 +41,7 @@ export class LongValues implements ValueRecords {
   /** Deletes a value with the next batch. It stays readable until then. */
   free(id: number, length: number): void {
     if (this.#staged.delete(id)) return
-    this.#staged.set(id, { type: 'del', key: this.#key(id) })
+    this.#freed.set(id, length)
     this.freedBytes += length
   }
 
@@ -47,25 +49,27 @@ export class LongValues implements ValueRecords {
     return this.#unwritten.get(id) ?? this.#records.read(this.#key(id))
   }
 
-  /** The current values, readable while a snapshot that was opened just now is. */
-  capture(snapshot: DatabaseSnapshot): ValueRecords {
+  /** The keys of all values so far precede this key. */
+  get endKey(): string {
+    return this.#key(this.nextId)
+  }
+
+  /** The current values, readable until a capture that was opened just now is released. */
+  capture(): ValueRecords {
     const unwritten = new Map(this.#unwritten)
-    const written = (key: string): Uint8Array => {
-      const sealed = snapshot.get(key)
-      if (sealed === undefined) throw damaged(key, 'is missing')
-      return unsealed(key, sealed)
-    }
-    return { read: (id) => unwritten.get(id) ?? this.#records.guard(() => written(this.#key(id))) }
+    return { read: (id) => unwritten.get(id) ?? this.#records.read(this.#key(id)) }
   }
 
   /** Adds the changes to a batch. */
-  save({ writes, onWritten }: Batch): void {
+  save({ writes, onWritten }: Batch, captures: DiskCaptures): void {
     for (const write of this.#staged.values()) writes.push(write)
+    for (const [id, length] of this.#freed) writes.push(captures.freeValue(this.#key(id), length))
     const [first, end] = [this.#firstUnsaved, this.nextId]
     onWritten.push(() => {
       for (let id = first; id < end; id++) this.#unwritten.delete(id)
     })
     this.#staged.clear()
+    this.#freed.clear()
     this.#firstUnsaved = end
     this.changedBytes = 0
     this.freedBytes = 0

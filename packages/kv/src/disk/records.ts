@@ -4,7 +4,6 @@ import { ByteReader, ByteWriter, QuorateError, isQuorateError } from '@quorate/c
 import { damaged, failed, sealedPut } from './checked-database.ts'
 import type { CheckedDatabase } from './checked-database.ts'
 import type { KvDatabaseWrite } from './database.ts'
-import type { DatabaseSnapshot } from './database-snapshots.ts'
 import { sortable } from './key-encoding.ts'
 
 /** The format of release 0.1.0. */
@@ -76,8 +75,11 @@ export class Records {
   readonly #nextKey: string
   #nextId = 1
   #committed: Generation | undefined
-  /** The open snapshots, each with a promise of its end. */
-  readonly #snapshots = new Map<DatabaseSnapshot, Promise<void>>()
+  /** Each resolves when a capture is released. */
+  readonly #holds = new Set<Promise<void>>()
+  /** The range reads in flight. */
+  readonly #reads = new Set<Promise<unknown>>()
+  #cleaning = Promise.resolve()
   #claim: (() => Promise<void>) | undefined
   #writing: Promise<void> | undefined
   #failure: QuorateError | undefined
@@ -161,19 +163,42 @@ export class Records {
     return value
   }
 
-  /** Keeps the written records of a generation readable. Closing the snapshot is idempotent and never rejects. */
-  snapshot({ prefix }: Generation): DatabaseSnapshot {
-    const opened = this.guard(() => this.database.snapshot(prefix))
-    let closed: () => void
-    const snapshot: DatabaseSnapshot = {
-      get: (key) => opened.get(key),
-      list: (gte, lt, limit) => opened.list(gte, lt, limit),
-      close: async () => {
-        if (this.#snapshots.delete(snapshot)) await opened.close().then(closed, closed)
-      },
+  /** Runs a short read whose failure stops the shard. Batches that are begun later wait for it. */
+  async readRange<T>(read: () => Promise<T>): Promise<T> {
+    const reading = this.guard(read)
+    this.#reads.add(reading)
+    try {
+      return await reading
+    } catch (error) {
+      throw this.fail(error)
+    } finally {
+      this.#reads.delete(reading)
     }
-    this.#snapshots.set(snapshot, new Promise((resolve) => (closed = resolve)))
-    return snapshot
+  }
+
+  /** Delays compactions and the deletion of replaced generations until the returned function is called. */
+  hold(): () => void {
+    this.check()
+    let end: () => void
+    const hold = new Promise<void>((resolve) => (end = resolve))
+    this.#holds.add(hold)
+    return () => {
+      this.#holds.delete(hold)
+      end()
+    }
+  }
+
+  /**
+   * Repeats `step` in the background while it returns true, after the current reads, writes and clean-ups. If it fails
+   * or the shard is closed, the next start does the rest.
+   */
+  cleanUp(step: () => Promise<boolean>): void {
+    const run = async (): Promise<void> => {
+      for (let hasMore = true; hasMore && this.#failure === undefined; ) hasMore = await step()
+    }
+    this.#cleaning = Promise.allSettled([this.#cleaning, Promise.resolve(this.#writing), ...this.#reads])
+      .then(run)
+      .catch(() => undefined)
   }
 
   /** Begins to write to a generation that the root does not name yet. */
@@ -189,7 +214,9 @@ export class Records {
       sealedPut(markerKey(generation, generation.batches), NO_BYTES),
       sealedPut(this.#nextKey, next.view()),
     )
+    const reads = [...this.#reads]
     this.#queue(async () => {
+      if (reads.length > 0) await Promise.allSettled(reads)
       await this.database.write(writes)
       for (const written of onWritten) written()
     })
@@ -206,15 +233,19 @@ export class Records {
     this.fill(generation, batch)
     if (generation === this.#committed) return
     this.#committed = generation
-    const purge = (): void => this.#queue(() => this.database.purge(this.prefix, generation.prefix))
-    if (this.#snapshots.size === 0) purge()
-    else Promise.all(this.#snapshots.values()).then(purge, purge)
+    const purge = (): void => this.#queue(async () => {
+      await Promise.allSettled(this.#reads)
+      await this.database.purge(this.prefix, generation.prefix)
+    })
+    if (this.#holds.size === 0) purge()
+    else Promise.all(this.#holds).then(purge, purge)
   }
 
-  /** Reclaims the disk space of what the writes so far delete, once no snapshot needs it. It never rejects. */
+  /** Reclaims the disk space of what the writes so far delete, once no capture needs it. It never rejects. */
   async compact(): Promise<void> {
     await this.#writing
-    await Promise.all(this.#snapshots.values())
+    await Promise.all(this.#holds)
+    await this.#cleaning
     if (this.#failure === undefined) await this.database.compact(this.prefix, this.prefix + END)
   }
 
@@ -223,7 +254,7 @@ export class Records {
     this.onFailure = undefined
     this.#failure ??= new QuorateError('CLOSED', 'the replica is closed')
     await this.#writing
-    await Promise.all([...this.#snapshots.keys()].map((snapshot) => snapshot.close()))
+    await Promise.allSettled([this.#cleaning, ...this.#reads])
   }
 
   #generation(id: number, batches: number): Generation {

@@ -43,14 +43,8 @@ export class TableWindow {
     // Deleted and rejected rows use up the limit, so it grows.
     for (let limit = count - this.rows.size; this.rows.size < count; limit *= 2) {
       if (this.rest === undefined || this.#table.isReplaced) return
-      const { read, snapshot } = this.#table.capture()
       const missed = (this.#missed = new Map<RawKey, Uint8Array | undefined>())
-      let page
-      try {
-        page = await read(this.rest, reverse, Math.min(limit, READ_ROWS_MAX))
-      } finally {
-        await snapshot.close()
-      }
+      const page = await this.#table.read(this.rest, reverse, Math.min(limit, READ_ROWS_MAX))
       this.#missed = undefined
       this.rest = page.rest
       page.rows.scan('', undefined, (key, value) => {

@@ -7,8 +7,8 @@ import type { KeyRange } from '../machine/key-range.ts'
 import { orderedMap } from '../machine/ordered-map.ts'
 import type { OrderedMap, OrderedView } from '../machine/ordered-map.ts'
 import { CHECKSUM_BYTES, damaged, sealedPut, unsealed } from './checked-database.ts'
+import type { Row } from './checked-database.ts'
 import type { KvDatabaseWrite } from './database.ts'
-import type { DatabaseSnapshot, Row } from './database-snapshots.ts'
 import { ascending, descending } from './key-encoding.ts'
 import type { KeyOrder } from './key-encoding.ts'
 import type { Batch, Generation, Records } from './records.ts'
@@ -30,30 +30,34 @@ export interface TablePage {
   readonly rest: KeyRange | undefined
 }
 
-/** Reads about `limit` rows of a table as it was at one time. */
-export type TableReader = (range: KeyRange, reverse: boolean, limit: number) => Promise<TablePage>
-
 /** An ordered map in a generation. */
 export class Table {
   /** The memory of the changes since the last {@link save}, roughly. */
   changedBytes = 0
-  /** Set when a restore has replaced the generation, which must not be captured any more. */
+  /** Set when a restore has replaced the generation, which only open captures may still read. */
   isReplaced = false
   /** Called with each change. */
   readonly listeners: Set<(key: RawKey, value: Uint8Array | undefined) => void> = new Set()
   readonly #records: Records
-  readonly #generation: Generation
   readonly #primary: KeyOrder
   readonly #mirror: KeyOrder
   /** The current changes, and then those of the batches in flight, newest first. */
   readonly #buffers: [OrderedMap<Buffered>, ...OrderedMap<Buffered>[]] = [orderedMap()]
+  /** Whether the database may have any of its records. */
+  #isSaved = true
 
   /** @param letter - a lower-case letter that precedes its keys; mirrors have the upper-case one */
-  constructor(records: Records, generation: Generation, letter: string) {
+  constructor(records: Records, generation: Pick<Generation, 'prefix'>, letter: string) {
     this.#records = records
-    this.#generation = generation
     this.#primary = ascending(generation.prefix + letter)
     this.#mirror = descending(generation.prefix + letter.toUpperCase())
+  }
+
+  /** A table under an unused prefix. It does not read the database before its first {@link save}. */
+  static empty(records: Records, prefix: string): Table {
+    const table = new Table(records, { prefix }, 'k')
+    table.#isSaved = false
+    return table
   }
 
   /** @throws QuorateError `STORAGE_CORRUPT`, `STORAGE_FAILED`, `CLOSED` */
@@ -62,6 +66,7 @@ export class Table {
       const buffered = buffer.get(key)
       if (buffered !== undefined) return valueOf(buffered.write)
     }
+    if (!this.#isSaved) return undefined
     const { database } = this.#records
     return this.#records.guard(() => {
       const name = this.#primary.encode(key)
@@ -90,32 +95,18 @@ export class Table {
       return true
     })
     this.changedBytes = 0
+    this.#isSaved = true
     this.#buffers.unshift(orderedMap())
     onWritten.push(() => this.#buffers.pop())
   }
 
-  /** The current rows, readable until the caller closes the snapshot. */
-  capture(): { readonly read: TableReader; readonly snapshot: DatabaseSnapshot } {
-    const snapshot = this.#records.snapshot(this.#generation)
-    const buffers = this.#buffers.map((buffer) => buffer.capture())
-    const read: TableReader = async (range, reverse, limit) => {
-      this.#records.check()
-      try {
-        return await this.#read(snapshot, buffers, range, reverse, limit)
-      } catch (error) {
-        throw this.#records.fail(error)
-      }
-    }
-    return { read, snapshot }
+  /** Reads about `limit` rows as they are at the time of the call. */
+  read(range: KeyRange, reverse: boolean, limit: number): Promise<TablePage> {
+    return this.#records.readRange(() => this.#read(range, reverse, limit))
   }
 
-  async #read(
-    snapshot: DatabaseSnapshot,
-    buffers: readonly OrderedView<Buffered>[],
-    range: KeyRange,
-    reverse: boolean,
-    limit: number,
-  ): Promise<TablePage> {
+  async #read(range: KeyRange, reverse: boolean, limit: number): Promise<TablePage> {
+    const buffers = this.#buffers.map((buffer) => buffer.capture())
     let [part, rest]: [KeyRange, KeyRange | undefined] = [range, undefined]
     const stopAt = (last: RawKey): void => {
       const cut = reverse ? last : `${last}\0`
@@ -127,7 +118,7 @@ export class Table {
     }
     const list = async (order: KeyOrder, count: number): Promise<Row[]> => {
       const [gte, lt] = order.bounds(part)
-      const listed = gte < lt ? await snapshot.list(gte, lt, count) : []
+      const listed = this.#isSaved && gte < lt ? await this.#records.database.rows(gte, lt, count) : []
       return listed.map(([name, value]) => [order.decode(name), value])
     }
     for (const buffer of buffers) {

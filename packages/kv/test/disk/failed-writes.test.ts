@@ -55,13 +55,9 @@ test.each([
 ] as const)('no store has a write confirmed after a failed %s', async (method, change) => {
   const fake = new FakeDatabase()
   const [one, other] = [new CheckedDatabase(fake), new CheckedDatabase(fake)]
-  let finish = (): void => {}
-  fake.beforeWrite = () => new Promise((resolve) => (finish = resolve))
-  const underWay = other.write(WRITES)
   const called = vi.spyOn(fake, method).mockRejectedValue(new Error('ENOSPC'))
-  await expect(change(one)).rejects.toMatchObject(FAILED)
-  finish()
-  await expect(underWay).rejects.toMatchObject(FAILED)
+  const results = await Promise.allSettled([change(one), other.write(WRITES)])
+  expect(results).toMatchObject([{ reason: FAILED }, { reason: FAILED }])
   await expect(change(other)).rejects.toMatchObject(FAILED)
   expect(called).toHaveBeenCalledOnce()
 })

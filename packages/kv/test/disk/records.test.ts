@@ -126,13 +126,14 @@ describe('generations', () => {
     expect(idsIn(database)).toEqual([1])
   })
 
-  test('that are replaced stay until their snapshots are closed, or until a restart', async () => {
+  test('that are replaced stay until their captures are released, or until a restart', async () => {
     const { records, database, commit } = await opened()
-    const snapshot = records.snapshot(await commit())
+    await commit()
+    const release = records.hold()
     await commit()
     expect(idsIn(database)).toEqual([1, 2])
     expect(idsIn((await opened(database.afterCrash())).database)).toEqual([2])
-    await snapshot.close()
+    release()
     await settled()
     expect(idsIn(database)).toEqual([2])
   })

@@ -40,7 +40,7 @@ export class FakeDatabase implements KvDatabase {
 
   async clear(range: KvDatabaseRange): Promise<void> {
     await this.beforeWrite()
-    for (const key of this.#keys(range)) this.values.delete(key)
+    for (const key of this.#keys(range).slice(0, range.limit)) this.values.delete(key)
   }
 
   compactRange(): Promise<void> {

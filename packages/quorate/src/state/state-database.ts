@@ -19,7 +19,6 @@ const WRITES_PER_TURN = 2_048
 const NO_BYTES = new Uint8Array(0)
 
 type Level = ClassicLevel<string, Uint8Array>
-type Snapshot = ReturnType<Level['snapshot']>
 
 /** Whether a directory has a database. */
 export function hasStateDatabase(directory: string): boolean {
@@ -33,13 +32,11 @@ export function removeRemains(directory: string): Promise<void> {
 
 /** The keys and values of one host. */
 export class StateDatabase implements KvDatabase {
-  /** Tells the store to use {@link snapshot} and {@link iterator}. */
-  readonly supports: { readonly explicitSnapshots: boolean } = { explicitSnapshots: true }
+  /** Tells the store to use {@link iterator}. */
+  readonly supports: object = {}
   readonly location: string
   readonly #LevelClass: typeof ClassicLevel
   readonly #files: ValueFiles
-  /** Each resolves when an open snapshot is closed. */
-  readonly #readers = new Set<Promise<void>>()
   /** Keys whose files are deleted; the next batch takes them off the pending list. */
   #removed: readonly string[] = []
   #removing = Promise.resolve()
@@ -68,6 +65,7 @@ export class StateDatabase implements KvDatabase {
     await level.open()
     for (const path of [join(directory, 'keys'), directory, dirname(directory)])
       await syncDirectory(path)
+    await this.#files.removeDiscarded()
     const pending = await level.keys({ gte: PENDING, lt: `${PENDING}~` }).all()
     const keys = pending.map((key) => key.slice(PENDING.length))
     await this.#files.remove(keys.filter((key) => level.getSync(key) === undefined))
@@ -105,15 +103,19 @@ export class StateDatabase implements KvDatabase {
         records.push(write, listed(key))
       } else records.push(write)
     }
+    // The store counts this call as one write (ADR 71). A pending key that returns is harmless.
     await this.#write(added.map(({ key }) => listed(key)))
     await this.#files.write(added)
     await this.#write(records)
-    if (freed.length > 0) this.#removeAfterReaders(freed)
+    if (freed.length > 0) this.#removeFiles(freed)
   }
 
-  /** Files go first: the store repeats the call while the range has records. */
+  /** The files of the whole range go first, whatever its limit: the store repeats the call while the range has records. */
   async clear(range: KvDatabaseRange): Promise<void> {
-    await this.#files.clear(range.gte, range.lt)
+    if (await this.#files.discard(range.gte, range.lt)) {
+      // Other writes wait for this call. After a failure the next start retries.
+      this.#removing = this.#removing.then(() => this.#files.removeDiscarded()).catch(() => undefined)
+    }
     await this.#level.clear(range)
   }
 
@@ -124,21 +126,6 @@ export class StateDatabase implements KvDatabase {
   /** Lists records other than long values. */
   iterator(options: object): { all(): Promise<[string, Uint8Array][]> } {
     return this.#level.iterator<string, Uint8Array>(options)
-  }
-
-  /** A snapshot of LevelDB that also keeps the current files. */
-  snapshot(): Snapshot {
-    const snapshot = this.#level.snapshot()
-    const close = snapshot.close.bind(snapshot)
-    const reader = new Promise<void>((resolve) => {
-      snapshot.close = () => {
-        this.#readers.delete(reader)
-        resolve()
-        return close()
-      }
-    })
-    this.#readers.add(reader)
-    return snapshot
   }
 
   compactRange(start: string, end: string): Promise<void> {
@@ -176,8 +163,8 @@ export class StateDatabase implements KvDatabase {
     await batch.write({ sync: true })
   }
 
-  #removeAfterReaders(keys: readonly string[]): void {
-    this.#removing = Promise.all([this.#removing, ...this.#readers])
+  #removeFiles(keys: readonly string[]): void {
+    this.#removing = this.#removing
       .then(() => this.#files.remove(keys))
       .then(() => void (this.#removed = this.#removed.concat(keys)))
       // They stay pending, and the next start retries.

@@ -1,11 +1,12 @@
 // Large values as files, one each. LevelDB would write such a value to its log, to a table, and again at each
 // compaction; a file is written once, and its space returns when it is deleted.
 import { readFileSync } from 'node:fs'
-import { mkdir, open, readdir, rm, writeFile } from 'node:fs/promises'
+import { mkdir, open, readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 
 /** Leaves threads of Node's pool to other work. */
 const WRITERS = 3
+const DISCARDED = '.deleted'
 
 /** Files by database key. Keys that differ only after their last slash share a directory. */
 export class ValueFiles {
@@ -50,14 +51,21 @@ export class ValueFiles {
       await syncDirectory(directory).catch(unlessMissing)
   }
 
-  /** Deletes the directories whose keys are all in a range. */
-  async clear(gte: string, lt: string): Promise<void> {
-    for (const name of await readdir(this.#root)) {
+  /** Marks the directories whose keys are all in a range for {@link removeDiscarded}. Returns whether there are any. */
+  async discard(gte: string, lt: string): Promise<boolean> {
+    const names = (await readdir(this.#root)).filter((name) => {
       const prefix = `${name.replaceAll('+', '/')}/`
-      if (prefix >= gte && `${prefix}~` <= lt)
-        await rm(join(this.#root, name), { recursive: true, force: true })
-    }
-    await syncDirectory(this.#root)
+      return !name.endsWith(DISCARDED) && prefix >= gte && `${prefix}~` <= lt
+    })
+    for (const name of names) await rename(join(this.#root, name), join(this.#root, name + DISCARDED))
+    if (names.length > 0) await syncDirectory(this.#root)
+    return names.length > 0
+  }
+
+  /** Deletes the discarded directories. */
+  async removeDiscarded(): Promise<void> {
+    for (const name of await readdir(this.#root))
+      if (name.endsWith(DISCARDED)) await rm(join(this.#root, name), { recursive: true, force: true })
   }
 
   #directories(keys: readonly string[]): Set<string> {

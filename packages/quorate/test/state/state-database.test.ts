@@ -1,4 +1,4 @@
-// Large values are files that live exactly as long as their records, or a snapshot that has them.
+// Large values are files that live exactly as long as their records.
 import { cpSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -27,17 +27,21 @@ async function opened(crashed?: string) {
   return { database, directory, files }
 }
 
-test('a deleted value stays for an open snapshot, and goes when that is closed or after a crash', async () => {
+test.each(['remove', 'removeDiscarded'] as const)('a start deletes the files that %s has left', async (method) => {
   const { database, directory, files } = await opened()
   await database.batch([{ type: 'put', key, value }])
-  const snapshot = database.snapshot()
+  const failing = vi.spyOn(ValueFiles.prototype, method).mockRejectedValue(new Error('EIO'))
+  if (method === 'remove') await database.batch([{ type: 'del', key }])
+  else await database.clear({ gte: 'kv/1/', lt: 'kv/1/~', keyEncoding: 'utf8' })
+  await database.close()
+  failing.mockRestore()
+  expect([files(), (await opened(directory)).files()]).toEqual([1, 0])
+})
+
+test('deleting a value deletes its file', async () => {
+  const { database, files } = await opened()
+  await database.batch([{ type: 'put', key, value }])
   await database.batch([{ type: 'del', key }])
-  expect((await opened(directory)).files()).toBe(0)
-  expect([database.getSync(key, {}), database.getSync(key, { snapshot })?.length]).toEqual([
-    undefined,
-    value.length,
-  ])
-  await snapshot.close()
   await database.close()
   expect(files()).toBe(0)
 })
@@ -65,6 +69,7 @@ test('clear deletes the files of its range only', async () => {
   const keys = [key, 'kv/1/g2/vg0', 'kv/10/g1/vg0']
   await database.batch(keys.map((name) => ({ type: 'put', key: name, value })))
   await database.clear({ gte: 'kv/1/', lt: 'kv/1/g2/', keyEncoding: 'utf8' })
+  await expect.poll(files).toBe(2)
   expect([files(), ...keys.map((name) => database.getSync(name, {})?.length)]).toEqual([
     2,
     undefined,
