@@ -250,3 +250,15 @@ it('a script does not change the Lua state of another user', async () => {
   await clients.get('none')?.send('EVAL', 'cjson.encode_number_precision(1)', '0')
   expect(await clients.get('read')?.send('EVAL', 'return cjson.encode(123)', '0')).toBe('$123')
 })
+
+it('a SCAN cursor works on all connections of its user, and for no other user', async () => {
+  await clients.get('both')?.send('MSET', 'k-secret', '1', 'k-trailing', '2')
+  const [first] = (await clients.get('read')!.send('SCAN', '0', 'MATCH', 'k-*', 'COUNT', '1')) as [
+    string,
+  ]
+  const cursor = first.slice(1)
+  expect(await clients.get('none')?.send('SCAN', cursor)).toMatch(/^-ERR invalid cursor/)
+  using second = await rawClient(server.port)
+  await second.send('AUTH', 'read', PASSWORD)
+  expect(await second.send('SCAN', cursor, 'MATCH', 'k-*')).toEqual(['$0', ['$k-trailing']])
+})

@@ -8,29 +8,29 @@ const CURSORS_MAX = 4_096
 /** The cursors of a server. */
 export interface Cursors {
   /** Names the key after which a scan goes on. */
-  add(after: Uint8Array): string
-  /** The key of a cursor; `undefined` where it is of another host, or too old. */
-  get(cursor: string): Uint8Array | undefined
+  add(user: string | undefined, after: Uint8Array): string
+  /** The key of a cursor; `undefined` if it belongs to another user or host, or has expired. */
+  get(user: string | undefined, cursor: string): Uint8Array | undefined
 }
 
 /** Makes cursors; they begin anywhere, so that those of another host or an earlier start are not taken for these. */
 export function cursors(random: Random): Cursors {
-  const keys = new Map<string, Uint8Array>()
+  const keys = new Map<string, { readonly user: string | undefined; readonly after: Uint8Array }>()
   // Below 2^53: some clients keep cursors as numbers of their language.
   let next = random.below(2 ** 20) * 2 ** 32 + 1
   return {
-    add(after) {
+    add(user, after) {
       const cursor = (next++).toString()
-      keys.set(cursor, after)
+      keys.set(cursor, { user, after })
       if (keys.size > CURSORS_MAX) keys.delete(keys.keys().next().value as string)
       return cursor
     },
-    get(cursor) {
-      const after = keys.get(cursor)
-      if (after === undefined) return undefined
+    get(user, cursor) {
+      const scan = keys.get(cursor)
+      if (scan === undefined || scan.user !== user) return undefined
       keys.delete(cursor)
-      keys.set(cursor, after)
-      return after
+      keys.set(cursor, scan)
+      return scan.after
     },
   }
 }

@@ -60,6 +60,7 @@ async function look(
 
 async function scan(session: Session, args: Arguments): Promise<Reply> {
   const { cursors } = session.server
+  const user = session.caller?.user
   let pattern: Buffer = ALL
   let count = 10n
   let type = STRING
@@ -75,15 +76,15 @@ async function scan(session: Session, args: Arguments): Promise<Reply> {
     else return new Failure('ERR syntax error')
     if (count < 1n) return new Failure('ERR syntax error')
   }
-  const after = cursor === '0' ? undefined : cursors.get(cursor)
+  const after = cursor === '0' ? undefined : cursors.get(user, cursor)
   if (cursor !== '0' && after === undefined) {
     return new Failure(
-      'ERR invalid cursor: it belongs to another host or has expired; restart the scan at 0',
+      'ERR invalid cursor: it belongs to another host or user, or has expired; restart the scan at 0',
     )
   }
   const most = Number(count < COUNT_MAX ? count : COUNT_MAX)
   const { keys, last } = await look(session, pattern, after, most)
-  return [last === undefined ? '0' : cursors.add(last), type === STRING ? keys : []]
+  return [last === undefined ? '0' : cursors.add(user, last), type === STRING ? keys : []]
 }
 
 /** The first or last key. */

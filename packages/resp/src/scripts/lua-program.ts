@@ -33,12 +33,15 @@ export interface LuaJob {
 /** From the thread: a command whose reply it waits for, or a result. The first result only says that it is ready. */
 export type LuaMessage = { readonly call: readonly string[] } | { readonly result: LuaValue }
 
-/** An exception, such as running out of the engine's fixed memory, ends the thread: its state cannot be trusted then. */
+/** An exception, such as running out of the engine's fixed memory or stack, ends the thread: its state cannot be trusted then. */
 export const luaProgram: string = `
 const { parentPort, receiveMessageOnPort, workerData } = require('node:worker_threads')
 const { enginePath, replied } = workerData
 const BYTES_MAX = 4194304
 const ENGINES_MAX = 4
+const STACK_BYTES = 524288
+// Longer than any stack frame, so that an overflow cannot skip it.
+const GUARD = Buffer.alloc(32768, 0xa5)
 console.error = () => {}
 
 function convert(value, leaf) {
@@ -59,6 +62,31 @@ function call(args) {
   return convert(receiveMessageOnPort(parentPort).message, toBytes)
 }
 
+// The engine's own C stack has 64 KiB and overflows into its static data without an error. Scripts run on a stack in
+// its heap instead, which fits the nesting that Redis allows and ends in a guard.
+function withGuardedStack(engine, { memory, alloc, _emscripten_stack_restore: setStackPointer }) {
+  const bottom = alloc(STACK_BYTES)
+  const guard = new Uint8Array(memory.buffer, bottom, GUARD.length)
+  guard.set(GUARD)
+  return (source, keys, args) => {
+    setStackPointer((bottom + STACK_BYTES) & ~15)
+    try {
+      return engine.evalWithArgs(source, keys, args)
+    } finally {
+      if (!GUARD.equals(guard)) throw new RangeError('Maximum call stack size exceeded')
+    }
+  }
+}
+
+// The package does not expose its instance. This thread creates no others, and one at a time.
+let instance
+const { instantiate } = WebAssembly
+WebAssembly.instantiate = async (...args) => {
+  const created = await instantiate(...args)
+  instance = created.instance
+  return created
+}
+
 async function createEngine() {
   const module = await require(enginePath).load({
     profile: 'redis-7.0',
@@ -73,7 +101,7 @@ async function createEngine() {
   const engine = module.create({ redisCall: call, redisPcall: call, log() {} })
   // Otherwise all threads and hosts would draw the same numbers.
   engine.eval('math.randomseed(' + require('node:crypto').randomInt(2 ** 31) + ')')
-  return engine
+  return withGuardedStack(engine, instance.exports)
 }
 
 createEngine().then((first) => {
@@ -82,7 +110,7 @@ createEngine().then((first) => {
     const engine = engines.get(user) ?? (await createEngine())
     engines.delete(user)
     if (engines.set(user, engine).size > ENGINES_MAX) engines.delete(engines.keys().next().value)
-    const result = engine.evalWithArgs(toBytes(source), keys.map(toBytes), args.map(toBytes))
+    const result = engine(toBytes(source), keys.map(toBytes), args.map(toBytes))
     parentPort.postMessage({ result: convert(result, toText) })
   })
   parentPort.postMessage({ result: null })

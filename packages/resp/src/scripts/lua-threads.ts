@@ -100,14 +100,7 @@ class LuaThread {
       env: {},
     })
       .on('message', (message: LuaMessage) => this.#receiver?.resolve(message))
-      .on('error', ({ message }: Error) => {
-        const isFull = message?.includes('Aborted(OOM)')
-        this.end(
-          isFull
-            ? 'the script has exceeded its memory limit of 64 MiB'
-            : `the Lua engine has failed: ${message}`,
-        )
-      })
+      .on('error', ({ message }: Error) => this.end(failureReason(message)))
       .on('exit', () => this.end('the Lua engine has exited'))
   }
 
@@ -144,4 +137,11 @@ class LuaThread {
     this.exited = this.#worker.terminate()
     this.#receiver?.reject(this.#error)
   }
+}
+
+function failureReason(message: string | undefined): string {
+  if (message?.includes('Aborted(OOM)')) return 'the script has exceeded its memory limit of 64 MiB'
+  if (message?.includes('call stack size'))
+    return 'the script has exceeded its stack limit; reduce the nesting of its data or patterns'
+  return `the Lua engine has failed: ${message}`
 }

@@ -25,8 +25,22 @@ export const PRELUDE: string = `
   end;
 `.replaceAll(/\s+/g, ' ')
 
+/** Undoes what earlier scripts have left in the engine. Lua 5.1 does not collect garbage when it runs out of memory. */
+const RESET = `
+  collectgarbage('setpause', 200)
+  collectgarbage('setstepmul', 200)
+  collectgarbage(collectgarbage('count') > 4096 and 'collect' or 'step')
+  cjson.encode_keep_buffer(false)
+  cjson.encode_max_depth(1000)
+  cjson.decode_max_depth(1000)
+  cjson.encode_number_precision(14)
+  cjson.encode_sparse_array(false, 2, 10)
+  cjson.encode_invalid_numbers(false)
+  cjson.decode_invalid_numbers(true)
+`.replaceAll(/\s+/g, ' ')
+
 /** Runs the script in its last argument. The engine does not check the depth of a result, so it gets a checked copy. */
-export const RUN: string = `
+export const RUN: string = `${RESET}
   local script, problem = loadstring(table.remove(ARGV), '@user_script')
   if not script then return { err = 'ERR Error compiling script (new function): ' .. problem } end
   local function copy(value, depth)
