@@ -13,10 +13,11 @@ import { synodLog, synodPromises } from '../src/synod/core.ts'
 import type { Message } from '../src/synod/messages.ts'
 import { SMALL } from './support.ts'
 
-/** Checks that assume one write for each entry, or that safety depends on the election. */
+/** Checks that assume one write for each entry, the refill input, or that safety depends on the election. */
 const NOT_APPLICABLE = new Set([
   'a group of one commits once its disk has the entry, and not before',
   'no replica leads before a quorum has its votes on disk',
+  'a replica that asks for it is refilled from a snapshot, and keeps what it acknowledged',
 ])
 
 const checks = consensusChecks.filter(({ name }) => !NOT_APPLICABLE.has(name))

@@ -14,4 +14,6 @@ export interface ConformanceOptions {
   readonly name: string
   /** The function that registers a test, such as `test` of vitest. */
   readonly test: TestRunner
+  /** Checks to skip: the reason for each, by name. For jest, which cannot skip a test that has started. */
+  readonly skip?: Readonly<Record<string, string>> | undefined
 }

@@ -43,8 +43,8 @@ export interface ConsensusCheck {
   readonly name: string
   /** The capability without which it is skipped. */
   readonly needs?: keyof ConsensusSupports | undefined
-  /** Throws unless it is so. */
-  run(harness: ConsensusHarness): void
+  /** Throws unless it is so. Calls `skip` if it finds that it does not apply. */
+  run(harness: ConsensusHarness, skip?: (reason: string) => void): void
 }
 
 /** A group under test. */

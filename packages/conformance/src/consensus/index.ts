@@ -9,6 +9,7 @@
 import { chaosChecks } from './chaos-checks.ts'
 import { coreChecks } from './core-checks.ts'
 import { groupChecks, readChecks } from './group-checks.ts'
+import { registerCheck } from '../register-check.ts'
 import type { ConformanceOptions } from '../test-runner.ts'
 import type { ConsensusCheck, ConsensusHarness } from './harness.ts'
 import { lawChecks } from './law-checks.ts'
@@ -35,19 +36,28 @@ export const consensusChecks: readonly ConsensusCheck[] = Object.freeze([
 /** What {@link consensusConformance} is given. */
 export interface ConsensusConformanceOptions extends ConformanceOptions, ConsensusHarness {}
 
-/** Registers every check as a test. A check of what the algorithm does not support passes without running. */
+/** Registers every check as a test. A check of what the algorithm does not support is skipped. */
 export function consensusConformance(options: ConsensusConformanceOptions): void {
   const { name, test } = options
   test.describe(name, () => {
     for (const check of consensusChecks) {
-      test.it(check.name, () => void runConsensusCheck(check, options))
+      registerCheck(
+        options,
+        check.name,
+        (skip) => check.run(options, skip),
+        skipReason(check, options),
+      )
     }
   })
 }
 
 /** Runs one check where it applies; returns whether it did. */
 export function runConsensusCheck(check: ConsensusCheck, harness: ConsensusHarness): boolean {
-  if (check.needs !== undefined && harness.supports?.[check.needs] === false) return false
-  check.run(harness)
-  return true
+  let reason = skipReason(check, harness)
+  if (reason === undefined) check.run(harness, (found) => void (reason = found))
+  return reason === undefined
+}
+
+function skipReason({ needs }: ConsensusCheck, { supports }: ConsensusHarness): string | undefined {
+  return needs !== undefined && supports?.[needs] === false ? `needs supports.${needs}` : undefined
 }

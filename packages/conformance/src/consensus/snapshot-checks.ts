@@ -93,7 +93,7 @@ export const snapshotChecks: readonly ConsensusCheck[] = [
   },
   {
     name: 'a replica that asks for it is refilled from a snapshot, and keeps what it acknowledged',
-    run(harness) {
+    run(harness, skip) {
       const group = groupOf(harness)
       const leader = elected(group)
       applied(group, leader, ['u', 'v'])
@@ -105,7 +105,7 @@ export const snapshotChecks: readonly ConsensusCheck[] = [
         if (event.type === 'installed' && event.id === replica) installs++
       }
       const call = group.refill(replica)
-      if (group.rejection(call) === 'NOT_SUPPORTED') return
+      if (group.rejection(call) === 'NOT_SUPPORTED') return skip?.('needs the refill input')
       // Nothing commits without it from here on.
       group.crash(down)
       const up = others(group, down)

@@ -5,6 +5,7 @@
  *
  * @packageDocumentation
  */
+import { registerCheck, unsupported } from '../register-check.ts'
 import type { ConformanceOptions } from '../test-runner.ts'
 import type { KvCheck, KvHarness, KvPair } from './harness.ts'
 import { keyChecks } from './key-checks.ts'
@@ -53,12 +54,13 @@ export function kvConformance(options: KvConformanceOptions): void {
   let opened: Promise<KvPair> | undefined
   test.describe(name, () => {
     for (const [at, check] of kvChecks.entries()) {
-      if (supports.transactions !== true && transactionChecks.includes(check)) continue
-      test.it(check.name, async () => {
+      const needs = transactionChecks.includes(check) ? 'transactions' : undefined
+      const run = async (): Promise<void> => {
         opened ??= options.create()
         const { store, other } = await opened
         await check.run({ store, other, supports, prefix: `check-${at}/` })
-      })
+      }
+      registerCheck(options, check.name, run, unsupported(needs, supports))
     }
     test.it('it closes', async () => {
       await (await opened)?.close()

@@ -11,6 +11,7 @@ import {
   ODD_KEYS,
   plainKeys,
 } from './suite.ts'
+import { registerCheck, unsupported } from '../register-check.ts'
 import type { ConformanceOptions } from '../test-runner.ts'
 
 /** One member of the partitioner under test. */
@@ -99,12 +100,12 @@ export interface PartitionerConformanceOptions extends ConformanceOptions, Parti
   readonly name: string
 }
 
-/** Registers every check that applies as a test. */
+/** Registers every check as a test, and skips those that do not apply. */
 export function partitionerConformance(options: PartitionerConformanceOptions): void {
   const { name: subject, test, supports } = options
   test.describe(subject, () => {
     for (const { name, needs, run } of partitionerChecks) {
-      if (needs === undefined || supports[needs]) test.it(name, () => run(options))
+      registerCheck(options, name, () => run(options), unsupported(needs, supports))
     }
   })
 }

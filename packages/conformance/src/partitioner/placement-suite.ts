@@ -11,6 +11,7 @@ import {
   ODD_KEYS,
   plainKeys,
 } from './suite.ts'
+import { registerCheck, unsupported } from '../register-check.ts'
 import type { ConformanceOptions } from '../test-runner.ts'
 import { suiteMembers } from './partitioner-suite.ts'
 import type { SuiteMember } from './partitioner-suite.ts'
@@ -101,12 +102,12 @@ export interface PlacementConformanceOptions extends ConformanceOptions, Placeme
   readonly name: string
 }
 
-/** Registers every check that applies as a test. */
+/** Registers every check as a test, and skips those that do not apply. */
 export function placementConformance(options: PlacementConformanceOptions): void {
   const { name: subject, test, supports } = options
   test.describe(subject, () => {
     for (const { name, needs, run } of placementChecks) {
-      if (needs === undefined || supports[needs]) test.it(name, () => run(options))
+      registerCheck(options, name, () => run(options), unsupported(needs, supports))
     }
   })
 }

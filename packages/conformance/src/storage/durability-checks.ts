@@ -11,6 +11,7 @@ export const durabilityChecks: readonly StorageCheck[] = [
   {
     name: 'entries that were acknowledged survive the loss of power',
     needs,
+    needsPowerLoss: true,
     run: (harness) =>
       withLab(harness, async (lab) => {
         const log = lab.group('g')
@@ -28,6 +29,7 @@ export const durabilityChecks: readonly StorageCheck[] = [
   {
     name: 'a hard state that was acknowledged survives the loss of power',
     needs,
+    needsPowerLoss: true,
     run: (harness) =>
       withLab(harness, async (lab) => {
         for (let round = 1; round <= 5; round++) {
@@ -40,6 +42,7 @@ export const durabilityChecks: readonly StorageCheck[] = [
   {
     name: 'a batch under way when the power goes is there whole or not at all',
     needs,
+    needsPowerLoss: true,
     run: async (harness) => {
       for (let batches = 1; batches <= 6; batches++) {
         await withLab(harness, (lab) => cutUnderWay(lab, batches))
@@ -49,6 +52,7 @@ export const durabilityChecks: readonly StorageCheck[] = [
   {
     name: 'what a crash removed stays removed',
     needs,
+    needsPowerLoss: true,
     run: (harness) =>
       withLab(harness, async (lab) => {
         let last = 0
@@ -78,6 +82,7 @@ export const durabilityChecks: readonly StorageCheck[] = [
   {
     name: 'a truncation that was acknowledged survives the loss of power',
     needs,
+    needsPowerLoss: true,
     run: (harness) =>
       withLab(harness, async (lab) => {
         const log = lab.group('g')
@@ -90,6 +95,7 @@ export const durabilityChecks: readonly StorageCheck[] = [
   {
     name: 'a dropped group stays away, whatever crashes',
     needs,
+    needsPowerLoss: true,
     run: (harness) =>
       withLab(harness, async (lab) => {
         await fillAndDrop(lab)
@@ -123,12 +129,12 @@ export const durabilityChecks: readonly StorageCheck[] = [
   {
     name: 'a store knows itself, and counts how often it was opened',
     needs,
-    run: async (harness) => {
+    run: async (harness, skip) => {
       const seen: string[] = []
       for (let disks = 0; disks < 2; disks++) {
         await withLab(harness, async (lab) => {
           const first = lab.storage.identity?.()
-          if (first === undefined) return
+          if (first === undefined) return skip?.('needs identity()')
           seen.push(first.store)
           const again = (await lab.reopen()).identity?.()
           const crashed = (await lab.crash()).identity?.()
@@ -146,6 +152,7 @@ export const durabilityChecks: readonly StorageCheck[] = [
   {
     name: 'a snapshot that was finished survives the loss of power',
     needs,
+    needsPowerLoss: true,
     run: (harness) =>
       withLab(harness, async (lab) => {
         const log = lab.group('g')

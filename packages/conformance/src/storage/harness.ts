@@ -35,6 +35,11 @@ export interface StorageDisk {
 export interface StorageHarness {
   /** Makes an empty disk for one check. */
   create(): Promise<StorageDisk>
+  /**
+   * What {@link StorageDisk.crash} simulates. Default `'power-loss'`. With `'process-exit'`, unsynced writes survive, so
+   * the power loss checks are reported as skipped unless they fail.
+   */
+  readonly crashKind?: 'power-loss' | 'process-exit' | undefined
 }
 
 /** One thing that every storage must do. */
@@ -43,8 +48,10 @@ export interface StorageCheck {
   readonly name: string
   /** The capability without which the check does not apply. */
   readonly needs?: keyof StorageSupports | undefined
+  /** Whether it proves its claim only if a crash loses unsynced writes. */
+  readonly needsPowerLoss?: boolean | undefined
   /** The fault without which the check cannot run. */
   readonly fault?: StorageFault | undefined
-  /** Resolves where it holds, rejects with an explanation where it does not. */
-  run(harness: StorageHarness): Promise<void>
+  /** Resolves where it holds, rejects with an explanation where it does not. Calls `skip` if it finds that it does not apply. */
+  run(harness: StorageHarness, skip?: (reason: string) => void): Promise<void>
 }

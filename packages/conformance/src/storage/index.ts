@@ -7,6 +7,7 @@
  * @packageDocumentation
  */
 import { durabilityChecks } from './durability-checks.ts'
+import { registerCheck, unsupported } from '../register-check.ts'
 import type { ConformanceOptions } from '../test-runner.ts'
 import type { StorageCheck, StorageHarness } from './harness.ts'
 import { lifeChecks } from './life-checks.ts'
@@ -30,29 +31,40 @@ export interface StorageConformanceOptions extends ConformanceOptions, StorageHa
 
 /**
  * Registers every check as a test. A check of a capability that the storage does not declare in its
- * `supports`, or of a fault that the disk cannot make, passes without running.
+ * `supports`, or of a fault that the disk cannot make, is skipped.
  */
 export function storageConformance(options: StorageConformanceOptions): void {
   const { name, test } = options
   test.describe(name, () => {
     for (const check of storageChecks) {
-      test.it(check.name, async () => {
-        await runStorageCheck(check, options)
-      })
+      registerCheck(options, check.name, (skip) => runOrSkip(check, options, skip))
     }
   })
 }
 
-/** Runs one check where it applies; returns whether it did. */
+/** Runs one check where it applies; returns `false` if the suite would report it as skipped. */
 export async function runStorageCheck(
   check: StorageCheck,
   harness: StorageHarness,
 ): Promise<boolean> {
+  let hasRun = true
+  await runOrSkip(check, harness, () => void (hasRun = false))
+  return hasRun
+}
+
+async function runOrSkip(
+  check: StorageCheck,
+  harness: StorageHarness,
+  skip: (reason: string) => void,
+): Promise<void> {
   const disk = await harness.create()
   const { supports } = disk.storage()
   await disk.close()
-  if (check.needs !== undefined && !supports[check.needs]) return false
-  if (check.fault !== undefined && !disk.faults.includes(check.fault)) return false
-  await check.run(harness)
-  return true
+  const reason = unsupported(check.needs, supports)
+  if (reason !== undefined) return skip(reason)
+  if (check.fault !== undefined && !disk.faults.includes(check.fault))
+    return skip(`needs the fault "${check.fault}"`)
+  await check.run(harness, skip)
+  if (check.needsPowerLoss === true && harness.crashKind === 'process-exit')
+    skip('needs a power loss, and crash() is only a process exit')
 }

@@ -6,10 +6,10 @@
  *
  * @packageDocumentation
  */
-import { defined } from '@quorate/core'
 import { clientChecks } from './client-checks.ts'
 import type { ClientHarness } from './client-harness.ts'
 import { frameChecks } from './frame-checks.ts'
+import { registerCheck, unsupported } from '../register-check.ts'
 import type { ConformanceOptions } from '../test-runner.ts'
 import type { TransportCheck, TransportHarness } from './harness.ts'
 import { identityChecks } from './identity-checks.ts'
@@ -39,14 +39,16 @@ export interface ClientConformanceOptions extends ConformanceOptions, ClientHarn
 
 /**
  * Registers every check as a test. Checks of capabilities that the transport does not declare in
- * its `supports` pass without running.
+ * its `supports` are skipped.
  */
 export function transportConformance(options: TransportConformanceOptions): void {
   const { name, test } = options
   test.describe(name, () => {
     for (const check of transportChecks) {
-      test.it(check.name, async () => {
-        if (await applies(check, options)) await check.run(options)
+      registerCheck(options, check.name, async (skip) => {
+        const reason = await skipReason(check, options)
+        if (reason === undefined) await check.run(options)
+        else skip(reason)
       })
     }
   })
@@ -56,16 +58,19 @@ export function transportConformance(options: TransportConformanceOptions): void
 export function clientConformance(options: ClientConformanceOptions): void {
   const { name, test } = options
   test.describe(name, () => {
-    for (const check of clientChecks) test.it(check.name, () => check.run(options))
+    for (const check of clientChecks) registerCheck(options, check.name, () => check.run(options))
   })
 }
 
-async function applies(check: TransportCheck, harness: TransportHarness): Promise<boolean> {
-  if (check.needs === undefined) return true
+async function skipReason(
+  check: TransportCheck,
+  harness: TransportHarness,
+): Promise<string | undefined> {
+  if (check.needs === undefined) return undefined
   const hosts = await harness.create(['a'])
   const transport = hosts.transport('a')
-  const supported = transport.supports[defined(check.needs, 'a capability')]
+  const reason = unsupported(check.needs, transport.supports)
   await transport.close()
   await hosts.close()
-  return supported
+  return reason
 }

@@ -127,5 +127,6 @@ class DirectoryDisk implements StorageDisk {
 storageConformance({
   name: 'fsStorage in a directory',
   test: { describe, it },
+  crashKind: 'process-exit',
   create: async () => new DirectoryDisk(),
 })
