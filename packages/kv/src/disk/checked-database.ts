@@ -117,10 +117,12 @@ export class CheckedDatabase {
     const queued = this.#queued.get(range)
     if (queued !== undefined) return queued
     this.#compacting = this.#compacting
-      .then(() => this.#scheduler.compact(() => {
-        this.#queued.delete(range)
-        return this.#database.compactRange?.(start, end, { keyEncoding: 'utf8' })
-      }))
+      .then(() =>
+        this.#scheduler.compact(() => {
+          this.#queued.delete(range)
+          return this.#database.compactRange?.(start, end, { keyEncoding: 'utf8' })
+        }),
+      )
       .catch(() => undefined)
     this.#queued.set(range, this.#compacting)
     return this.#compacting
@@ -128,7 +130,7 @@ export class CheckedDatabase {
 
   /** Deletes a range, and reclaims its disk space in the background. */
   async purge(gte: string, lt: string): Promise<void> {
-    for (let from = gte; ; ) {
+    for (let from = gte; ;) {
       // A damaged block fails the list, and `clear` deletes what precedes it.
       const keys = await this.keys(from, lt, DELETED_KEYS_MAX).catch(() => undefined)
       if (keys?.length === 0 && from === gte) return

@@ -34,7 +34,13 @@ export class DiskEntries implements EntryMap {
   readonly #cached: CachedEntries
   #loaded: { readonly window: TableWindow; isExhausted: boolean } | undefined
 
-  constructor(table: Table, values: LongValues, captures: DiskCaptures, cache: EntryCache, size: number) {
+  constructor(
+    table: Table,
+    values: LongValues,
+    captures: DiskCaptures,
+    cache: EntryCache,
+    size: number,
+  ) {
     this.table = table
     this.values = values
     this.captures = captures

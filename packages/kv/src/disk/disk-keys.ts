@@ -56,7 +56,13 @@ export class DiskKeys {
     this.generation = generation
     const values = new LongValues(records, generation, nextValue)
     const captures = new DiskCaptures(records, generation)
-    this.entries = new DiskEntries(new Table(records, generation, 'k'), values, captures, cache, size)
+    this.entries = new DiskEntries(
+      new Table(records, generation, 'k'),
+      values,
+      captures,
+      cache,
+      size,
+    )
     this.expiries = new DiskExpiries(new Table(records, generation, 't'), range, mortal)
     this.history = new SavedHistory(records, generation, this.entries)
     this.keyspace = keyspaceOf({ entries: this.entries, due: this.expiries, bytes, mortal }, range)

@@ -194,9 +194,13 @@ export class Records {
    */
   cleanUp(step: () => Promise<boolean>): void {
     const run = async (): Promise<void> => {
-      for (let hasMore = true; hasMore && this.#failure === undefined; ) hasMore = await step()
+      for (let hasMore = true; hasMore && this.#failure === undefined;) hasMore = await step()
     }
-    this.#cleaning = Promise.allSettled([this.#cleaning, Promise.resolve(this.#writing), ...this.#reads])
+    this.#cleaning = Promise.allSettled([
+      this.#cleaning,
+      Promise.resolve(this.#writing),
+      ...this.#reads,
+    ])
       .then(run)
       .catch(() => undefined)
   }
@@ -233,10 +237,11 @@ export class Records {
     this.fill(generation, batch)
     if (generation === this.#committed) return
     this.#committed = generation
-    const purge = (): void => this.#queue(async () => {
-      await Promise.allSettled(this.#reads)
-      await this.database.purge(this.prefix, generation.prefix)
-    })
+    const purge = (): void =>
+      this.#queue(async () => {
+        await Promise.allSettled(this.#reads)
+        await this.database.purge(this.prefix, generation.prefix)
+      })
     if (this.#holds.size === 0) purge()
     else Promise.all(this.#holds).then(purge, purge)
   }

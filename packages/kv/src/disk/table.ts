@@ -118,7 +118,8 @@ export class Table {
     }
     const list = async (order: KeyOrder, count: number): Promise<Row[]> => {
       const [gte, lt] = order.bounds(part)
-      const listed = this.#isSaved && gte < lt ? await this.#records.database.rows(gte, lt, count) : []
+      const listed =
+        this.#isSaved && gte < lt ? await this.#records.database.rows(gte, lt, count) : []
       return listed.map(([name, value]) => [order.decode(name), value])
     }
     for (const buffer of buffers) {

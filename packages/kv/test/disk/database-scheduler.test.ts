@@ -18,7 +18,10 @@ test.each([
   ['a second write waits for an older iterator', '+i:i +w:iw -w:i +w:i -i:w'],
   ['an iterator that opens during a write delays the next', '+w:w +i:iw +w:iw -w:i -i:w'],
   ['a compaction waits for an iterator older than a write', '+i:i +w:iw -w:i +c:i -i:c'],
-  ['iterators and writes alternate during a compaction', '+c:c +i:ci +w:ci -i:cw +w:cw +i:cw -w:ci -i:cw'],
+  [
+    'iterators and writes alternate during a compaction',
+    '+c:c +i:ci +w:ci -i:cw +w:cw +i:cw -w:ci -i:cw',
+  ],
   ['iterators do not wait after a compaction', '+c:c -c: +w:w +i:iw'],
   ['clear is a write', '+d:d +w:d -d:w'],
 ])('%s, also across stores', async (_, steps) => {
@@ -32,18 +35,32 @@ test.each([
   })
   for (const step of steps.split(' ')) {
     const database = new CheckedDatabase(fake)
-    if (step[0] === '-') running.splice(running.findIndex(({ name }) => name === step[1]), 1)[0]!.end()
+    if (step[0] === '-')
+      running
+        .splice(
+          running.findIndex(({ name }) => name === step[1]),
+          1,
+        )[0]!
+        .end()
     else if (step[1] === 'w') void database.write([])
     else if (step[1] === 'd') void database.clear('a', 'b')
     else if (step[1] === 'c') void database.compact('a', 'b')
     else void database.keys('a', 'b')
     await setImmediate()
-    expect(step.slice(0, 3) + running.map(({ name }) => name).sort().join('')).toBe(step)
+    expect(
+      step.slice(0, 3) +
+        running
+          .map(({ name }) => name)
+          .sort()
+          .join(''),
+    ).toBe(step)
   }
 })
 
 test('a large range is deleted in steps', async () => {
-  const fake = new FakeDatabase(Array.from({ length: 9_000 }, (_, at) => [`a${at}`, Uint8Array.of(1)]))
+  const fake = new FakeDatabase(
+    Array.from({ length: 9_000 }, (_, at) => [`a${at}`, Uint8Array.of(1)]),
+  )
   const sizes: number[] = []
   fake.beforeWrite = async () => void sizes.push(fake.values.size)
   await new CheckedDatabase(fake).purge('a', 'b')

@@ -57,7 +57,9 @@ describe('reads', () => {
   })
 
   test('a scan that a restore overtakes answers from the restored state', async () => {
-    const twins = await filled()
+    const twins = await Twins.open({ cacheBytes: 1e9 })
+    await twins.run([put('old', 'v')])
+    await twins.flush()
     let resume = (): void => {}
     const resumed = new Promise<void>((resolve) => (resume = resolve))
     vi.spyOn(twins.database, 'keys').mockImplementationOnce((range) => ({
@@ -67,8 +69,9 @@ describe('reads', () => {
     const answer = twins.durable.query(query)
     twins.log.run(1, 2, [put('new', 'v')])
     await twins.durable.restore(received(twins.log.machine.snapshot()))
-    await twins.flush()
+    const flushed = twins.flush()
     resume()
+    await flushed
     expect(await answer).toEqual(twins.log.machine.query(query))
   })
 

@@ -114,7 +114,9 @@ export class StateDatabase implements KvDatabase {
   async clear(range: KvDatabaseRange): Promise<void> {
     if (await this.#files.discard(range.gte, range.lt)) {
       // Other writes wait for this call. After a failure the next start retries.
-      this.#removing = this.#removing.then(() => this.#files.removeDiscarded()).catch(() => undefined)
+      this.#removing = this.#removing
+        .then(() => this.#files.removeDiscarded())
+        .catch(() => undefined)
     }
     await this.#level.clear(range)
   }

@@ -57,7 +57,8 @@ export class ValueFiles {
       const prefix = `${name.replaceAll('+', '/')}/`
       return !name.endsWith(DISCARDED) && prefix >= gte && `${prefix}~` <= lt
     })
-    for (const name of names) await rename(join(this.#root, name), join(this.#root, name + DISCARDED))
+    for (const name of names)
+      await rename(join(this.#root, name), join(this.#root, name + DISCARDED))
     if (names.length > 0) await syncDirectory(this.#root)
     return names.length > 0
   }
@@ -65,7 +66,8 @@ export class ValueFiles {
   /** Deletes the discarded directories. */
   async removeDiscarded(): Promise<void> {
     for (const name of await readdir(this.#root))
-      if (name.endsWith(DISCARDED)) await rm(join(this.#root, name), { recursive: true, force: true })
+      if (name.endsWith(DISCARDED))
+        await rm(join(this.#root, name), { recursive: true, force: true })
   }
 
   #directories(keys: readonly string[]): Set<string> {

@@ -27,16 +27,19 @@ async function opened(crashed?: string) {
   return { database, directory, files }
 }
 
-test.each(['remove', 'removeDiscarded'] as const)('a start deletes the files that %s has left', async (method) => {
-  const { database, directory, files } = await opened()
-  await database.batch([{ type: 'put', key, value }])
-  const failing = vi.spyOn(ValueFiles.prototype, method).mockRejectedValue(new Error('EIO'))
-  if (method === 'remove') await database.batch([{ type: 'del', key }])
-  else await database.clear({ gte: 'kv/1/', lt: 'kv/1/~', keyEncoding: 'utf8' })
-  await database.close()
-  failing.mockRestore()
-  expect([files(), (await opened(directory)).files()]).toEqual([1, 0])
-})
+test.each(['remove', 'removeDiscarded'] as const)(
+  'a start deletes the files that %s has left',
+  async (method) => {
+    const { database, directory, files } = await opened()
+    await database.batch([{ type: 'put', key, value }])
+    const failing = vi.spyOn(ValueFiles.prototype, method).mockRejectedValue(new Error('EIO'))
+    if (method === 'remove') await database.batch([{ type: 'del', key }])
+    else await database.clear({ gte: 'kv/1/', lt: 'kv/1/~', keyEncoding: 'utf8' })
+    await database.close()
+    failing.mockRestore()
+    expect([files(), (await opened(directory)).files()]).toEqual([1, 0])
+  },
+)
 
 test('deleting a value deletes its file', async () => {
   const { database, files } = await opened()
