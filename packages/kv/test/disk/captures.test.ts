@@ -92,6 +92,7 @@ test('a pin whose key is damaged does not delete a live value', async () => {
   twins.database.values.set(pin.replace(/0$/, '1'), twins.database.values.get(pin)!)
   await twins.crash()
   await setImmediate()
+  expect(twins.values()).toHaveLength(1)
   await twins.expectEqual()
 })
 
