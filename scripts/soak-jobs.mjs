@@ -22,9 +22,7 @@ const coverageJobs = [
 ]
 
 const varies = new RegExp(
-  ['_SEED\\b', 'fc\\.assert', 'sampledCases', "tags: 'soak'", ...Object.keys(sampleSizes)].join(
-    '|',
-  ),
+  ['_SEED\\b', 'fc\\.assert', 'sampledCases', "'soak'", ...Object.keys(sampleSizes)].join('|'),
 )
 
 /** @param {string} file */

@@ -170,7 +170,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.locator('[data-verdict=linearizable]').count()).toBe(1)
     })
 
-    it('swaps the algorithm, and runs both beside each other', async () => {
+    it('swaps the algorithm, and runs both beside each other', { tags: 'soak' }, async () => {
       const page = await open(SMALL)
       await page.locator('.segments').getByText('Multi-Paxos').click()
       await page.waitForSelector('main[data-ready=true] [data-consensus=paxos]')
@@ -184,49 +184,59 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.locator('.host.down').count()).toBe(2)
     })
 
-    it('runs single-decree Paxos beside Multi-Paxos, on the network that was chosen', async () => {
-      const page = await open(`${SMALL}&hosts=4&compare=consensus&at=100&do=0.network.lossy`)
-      await page.getByLabel('At host').selectOption('d')
-      await page.getByLabel('Hosts', { exact: true }).fill('3')
-      await page.locator('.segments').getByText('Single-decree Paxos').click()
-      await page.waitForSelector('main[data-ready=true] [data-consensus=synod]')
-      await until(page, `[data-consensus=synod] ${LED}`)
-      expect(await page.getByLabel('Network').inputValue()).toBe('lossy')
-      // The host that was chosen is gone.
-      await page.getByRole('button', { name: 'Apply' }).click()
-      await page.waitForSelector('[data-consensus=paxos] .note')
-      expect(await page.locator('.note, .hosts small').allTextContents()).toEqual([
-        'paused',
-        'paused',
-        'paused',
-      ])
-      expect(await page.locator('.events').count()).toBe(2)
-      const scales = await page
-        .locator('.charts figure')
-        .evaluateAll((all) => all.map(({ dataset }) => dataset['most']))
-      expect(scales.slice(2), 'both stores have the same').toEqual(scales.slice(0, 2))
-      await page.getByRole('button', { name: 'New run' }).click()
-      await page.waitForSelector('main[data-ready=true]:not(:has(.note))')
-    })
+    it(
+      'runs single-decree Paxos beside Multi-Paxos, on the network that was chosen',
+      { tags: 'soak' },
+      async () => {
+        const page = await open(`${SMALL}&hosts=4&compare=consensus&at=100&do=0.network.lossy`)
+        await page.getByLabel('At host').selectOption('d')
+        await page.getByLabel('Hosts', { exact: true }).fill('3')
+        await page.locator('.segments').getByText('Single-decree Paxos').click()
+        await page.waitForSelector('main[data-ready=true] [data-consensus=synod]')
+        await until(page, `[data-consensus=synod] ${LED}`)
+        expect(await page.getByLabel('Network').inputValue()).toBe('lossy')
+        // The host that was chosen is gone.
+        await page.getByRole('button', { name: 'Apply' }).click()
+        await page.waitForSelector('[data-consensus=paxos] .note')
+        expect(await page.locator('.note, .hosts small').allTextContents()).toEqual([
+          'paused',
+          'paused',
+          'paused',
+        ])
+        expect(await page.locator('.events').count()).toBe(2)
+        const scales = await page
+          .locator('.charts figure')
+          .evaluateAll((all) => all.map(({ dataset }) => dataset['most']))
+        expect(scales.slice(2), 'both stores have the same').toEqual(scales.slice(0, 2))
+        await page.getByRole('button', { name: 'New run' }).click()
+        await page.waitForSelector('main[data-ready=true]:not(:has(.note))')
+      },
+    )
 
-    it('runs the log on disk beside the one in memory, and finds keys in ranges', async () => {
-      const page = await open(`${SMALL}&partitioner=ranges&compare=storage&at=1000`)
-      await until(page, `[aria-label="Raft · disk · key ranges"] ${LED}`)
-      expect(await page.getByLabel('Fault').innerText(), 'only one has it').not.toContain('corrupt')
-      await page.getByLabel('TTL').selectOption('60000')
-      await page.getByRole('button', { name: 'Write' }).click()
-      await until(page, '.events :text("greeting")')
-      await page.getByLabel('Prefix').fill('gree')
-      await page.getByRole('button', { name: 'Search' }).click()
-      await until(page, '.keys tbody')
-      expect(await page.locator('.keys tbody').innerText()).toMatch(
-        /^greeting\thello\t\d+\tin \d+ s\t0\t\w\ta b c/,
-      )
-      expect(await page.locator('[data-verdict=linearizable]').count()).toBe(2)
-      expect(await violationsOf(page)).toEqual([])
-    })
+    it(
+      'runs the log on disk beside the one in memory, and finds keys in ranges',
+      { tags: 'soak' },
+      async () => {
+        const page = await open(`${SMALL}&partitioner=ranges&compare=storage&at=1000`)
+        await until(page, `[aria-label="Raft · disk · key ranges"] ${LED}`)
+        expect(await page.getByLabel('Fault').innerText(), 'only one has it').not.toContain(
+          'corrupt',
+        )
+        await page.getByLabel('TTL').selectOption('60000')
+        await page.getByRole('button', { name: 'Write' }).click()
+        await until(page, '.events :text("greeting")')
+        await page.getByLabel('Prefix').fill('gree')
+        await page.getByRole('button', { name: 'Search' }).click()
+        await until(page, '.keys tbody')
+        expect(await page.locator('.keys tbody').innerText()).toMatch(
+          /^greeting\thello\t\d+\tin \d+ s\t0\t\w\ta b c/,
+        )
+        expect(await page.locator('[data-verdict=linearizable]').count()).toBe(2)
+        expect(await violationsOf(page)).toEqual([])
+      },
+    )
 
-    it('goes back in time, and scrolls back to the first election', async () => {
+    it('goes back in time, and scrolls back to the first election', { tags: 'soak' }, async () => {
       const page = await open(`${SMALL}&at=2000`)
       const before = await textOf(page)
       await step(page)
@@ -243,7 +253,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.locator('.frames').innerText()).toContain(': voteReply')
     })
 
-    it('breaks, grows and swaps a cluster of processes', async () => {
+    it('breaks, grows and swaps a cluster of processes', { tags: 'soak' }, async () => {
       const page = await open(`${SMALL}&storage=disk`, {}, 'live')
       await page.waitForFunction(() => document.querySelectorAll('.host.up').length === 3)
       const leader = await page.locator(LED).getAttribute('data-leader')
@@ -284,13 +294,13 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await response.json()).toMatchObject({ code })
     })
 
-    it('has a small scene for the landing page', async () => {
+    it('has a small scene for the landing page', { tags: 'soak' }, async () => {
       const page = await open('', {}, 'scene')
       await page.getByRole('button', { name: 'Kill a leader' }).click()
       expect(await page.locator('.host.down').textContent()).toContain('down, leads 0')
     })
 
-    it('restores a scene from its address', async () => {
+    it('restores a scene from its address', { tags: 'soak' }, async () => {
       const page = await open(SMALL)
       await step(page)
       await page.getByRole('button', { name: 'Kill b' }).click()
@@ -305,7 +315,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await textOf(again)).toEqual(before)
     })
 
-    it('can be used with the keyboard alone', async () => {
+    it('can be used with the keyboard alone', { tags: 'soak' }, async () => {
       const page = await open(SMALL)
       /** Presses Tab until something is focused that has this text. */
       const tabTo = async (name: string): Promise<void> => {
@@ -331,7 +341,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.locator(':focus').allTextContents()).toEqual(['Replay'])
     })
 
-    it('inspects and breaks links and messages with the keyboard', async () => {
+    it('inspects and breaks links and messages with the keyboard', { tags: 'soak' }, async () => {
       const page = await open(`${SMALL}&shards=1&managed=false&at=2000&do=0.network.slow`)
       const inspector = page.locator('.inspector')
       const press = async (...keys: string[]): Promise<void> => {
@@ -352,25 +362,29 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       await page.waitForURL(/\.cut\.a\.c~\d+\.drop\.\d+$/)
     })
 
-    it('draws terms, timers and votes in a lesson, and kills a host in a copy', async () => {
-      const page = await open('', { viewport: PHONE }, 'raft')
-      const terms = () => page.locator('.host.up .term').allTextContents()
-      expect(await page.locator('.timer').count()).toBe(5)
-      expect(await page.locator('.arc').count(), 'one group has no ring').toBe(0)
-      await page.locator('.question button').first().click()
-      await page.waitForSelector('[data-over=true]')
-      expect(await page.locator('.granted').count()).toBeGreaterThanOrEqual(3)
-      await page.getByRole('button', { name: /^Host .: leader/ }).click()
-      await page.getByRole('button', { name: 'Kill' }).click()
-      await page.waitForSelector('.host.up:has(.strong) .term:text("term 2")')
-      expect(await isOnScreen(page.locator('.host.down'))).toBe(true)
-      expect(await page.locator('tr.down .entry').innerText()).toMatch(/^no-op\sterm 1/)
-      await page.getByRole('button', { name: 'Back to the lesson' }).click()
-      await page.waitForSelector('.sandbox', { state: 'detached' })
-      expect(await terms()).toEqual(Array(5).fill('term 1'))
-    })
+    it(
+      'draws terms, timers and votes in a lesson, and kills a host in a copy',
+      { tags: 'soak' },
+      async () => {
+        const page = await open('', { viewport: PHONE }, 'raft')
+        const terms = () => page.locator('.host.up .term').allTextContents()
+        expect(await page.locator('.timer').count()).toBe(5)
+        expect(await page.locator('.arc').count(), 'one group has no ring').toBe(0)
+        await page.locator('.question button').first().click()
+        await page.waitForSelector('[data-over=true]')
+        expect(await page.locator('.granted').count()).toBeGreaterThanOrEqual(3)
+        await page.getByRole('button', { name: /^Host .: leader/ }).click()
+        await page.getByRole('button', { name: 'Kill' }).click()
+        await page.waitForSelector('.host.up:has(.strong) .term:text("term 2")')
+        expect(await isOnScreen(page.locator('.host.down'))).toBe(true)
+        expect(await page.locator('tr.down .entry').innerText()).toMatch(/^no-op\sterm 1/)
+        await page.getByRole('button', { name: 'Back to the lesson' }).click()
+        await page.waitForSelector('.sandbox', { state: 'detached' })
+        expect(await terms()).toEqual(Array(5).fill('term 1'))
+      },
+    )
 
-    it('plays where motion is welcome, and pauses', async () => {
+    it('plays where motion is welcome, and pauses', { tags: 'soak' }, async () => {
       const page = await open(SMALL, { reducedMotion: 'no-preference' })
       await page.waitForSelector('main[data-playing=true]')
       await page.waitForFunction(
@@ -398,7 +412,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.locator('.events img').count()).toBe(0)
     })
 
-    it('shows what the checker has found where reads may be stale', async () => {
+    it('shows what the checker has found where reads may be stale', { tags: 'soak' }, async () => {
       const page = await open(`${SMALL}&clients=8&reads=local&do=0.network.slow`)
       await until(page, '[data-verdict=violated]')
       await page.getByText('The operations that contradict each other').click()
@@ -416,8 +430,9 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
       expect(await page.locator('.host').count()).toBe(5)
     })
 
-    it.each(LESSONS.slice(0, Number(process.env['LAB_LESSONS'] ?? Infinity)))(
+    it.each(LESSONS)(
       'teaches %s by questions, to the end',
+      { tags: 'soak' },
       async (name, steps) => {
         const page = await open('', { viewport: PHONE }, name)
         for (let step = 1; step <= steps; step++) {
@@ -456,6 +471,7 @@ describe.skipIf(path === undefined && process.env['QUORATE_REQUIRE_TOOLS'] !== '
 
     it.each(['light', 'dark'] as const)(
       'has no accessibility violations, and fits a telephone, in %s colours',
+      { tags: 'soak' },
       async (colorScheme) => {
         const page = await open('', {
           colorScheme,

@@ -29,7 +29,7 @@ async function expectNoLeaks(world: World, names: number, replicas: number): Pro
 describe('a crash at every step of a replacement and its collection', () => {
   it.each(['one process', 'all power'])(
     'leaves the old or the new blob, and no garbage: %s',
-    { tags: 'soak' },
+
     async (what) => {
       const [before, after] = [content(1, 1100), content(1, 1900)]
       const outcomes = new Set<string | undefined>()

@@ -75,47 +75,51 @@ function countFiles(id: string): number {
   ).length
 }
 
-it('survives kill -9 during uploads, and the loss of all data of each host in turn', async () => {
-  const ids = ['a', 'b', 'c']
-  const start = (id: string, mode?: string): Promise<void> =>
-    spawn(id, ids, mode).then(() => ask(id, 'open', 1 << 20, 3000))
-  await Promise.all(ids.map((id) => start(id)))
-  expect(readFileSync(join(root, 'a/blobs/IDENTITY'), 'utf8')).toMatch(
-    /^quorate-blobs 1\nstore \w{32}\nhost a\n$/,
-  )
-
-  // A receiver dies; the upload waits for it. On a stalled machine the short lease may expire, so it is repeated.
-  const put = vi.waitFor(() => ask('a', 'put', 'f', 'first', 8), patiently)
-  await vi.waitUntil(() => countFiles('b') > 1, patiently)
-  await kill('b')
-  await start('b')
-  await put
-
-  // All die during an endless replacement.
-  ask('c', 'put', 'f', 'second', 1e6).catch(() => {})
-  await vi.waitUntil(() => countFiles('a') > 10, patiently)
-  await Promise.all(ids.map(kill))
-  await Promise.all(ids.map((id) => start(id)))
-  const digest = await digestOf(mebibytes('first', 8))
-  expect(await ask('b', 'read', 'f')).toBe(digest)
-
-  for (const id of ids) {
-    await kill(id)
-    rmSync(join(root, id), { recursive: true })
-    await start(id, 'rejoin')
-    await vi.waitFor(async () => expect(await ask(id, 'isWhole')).toBe(true), {
-      ...patiently,
-      interval: 200,
-    })
-  }
-  for (const id of ids) {
-    await vi.waitFor(
-      () => ask(id, 'maintain').then(() => expect(countFiles(id)).toBe(8)),
-      patiently,
+it(
+  'survives kill -9 during uploads, and the loss of all data of each host in turn',
+  { tags: 'soak' },
+  async () => {
+    const ids = ['a', 'b', 'c']
+    const start = (id: string, mode?: string): Promise<void> =>
+      spawn(id, ids, mode).then(() => ask(id, 'open', 1 << 20, 3000))
+    await Promise.all(ids.map((id) => start(id)))
+    expect(readFileSync(join(root, 'a/blobs/IDENTITY'), 'utf8')).toMatch(
+      /^quorate-blobs 1\nstore \w{32}\nhost a\n$/,
     )
-    expect(await ask(id, 'read', 'f')).toBe(digest)
-  }
-})
+
+    // A receiver dies; the upload waits for it. On a stalled machine the short lease may expire, so it is repeated.
+    const put = vi.waitFor(() => ask('a', 'put', 'f', 'first', 8), patiently)
+    await vi.waitUntil(() => countFiles('b') > 1, patiently)
+    await kill('b')
+    await start('b')
+    await put
+
+    // All die during an endless replacement.
+    ask('c', 'put', 'f', 'second', 1e6).catch(() => {})
+    await vi.waitUntil(() => countFiles('a') > 10, patiently)
+    await Promise.all(ids.map(kill))
+    await Promise.all(ids.map((id) => start(id)))
+    const digest = await digestOf(mebibytes('first', 8))
+    expect(await ask('b', 'read', 'f')).toBe(digest)
+
+    for (const id of ids) {
+      await kill(id)
+      rmSync(join(root, id), { recursive: true })
+      await start(id, 'rejoin')
+      await vi.waitFor(async () => expect(await ask(id, 'isWhole')).toBe(true), {
+        ...patiently,
+        interval: 200,
+      })
+    }
+    for (const id of ids) {
+      await vi.waitFor(
+        () => ask(id, 'maintain').then(() => expect(countFiles(id)).toBe(8)),
+        patiently,
+      )
+      expect(await ask(id, 'read', 'f')).toBe(digest)
+    }
+  },
+)
 
 it('needs no more memory for a large blob than for a small one', async () => {
   const size = Number(process.env.BLOBS_MIB ?? 240)

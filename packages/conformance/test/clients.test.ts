@@ -13,7 +13,7 @@ clientConformance({ name: 'sound clients', test: { describe, it: test }, ...loop
 describe('clients whose listener or dialer', () => {
   test.each(brokenClients.map((each) => [each.name, each] as const))(
     '%s',
-    { tags: 'soak' },
+
     async (_name, each) => {
       const failed: string[] = []
       for (const check of clientChecks) {

@@ -24,9 +24,7 @@ async function failures(harness: StorageHarness): Promise<string[]> {
 }
 
 describe('broken storages', () => {
-  const sample = brokenStorages.slice(0, Number(process.env.BROKEN_STORAGES ?? Infinity))
-
-  it.each(sample)('$name fails its check and no other', async ({ fails, harness }) => {
+  it.each(brokenStorages)('$name fails its check and no other', async ({ fails, harness }) => {
     expect(await failures(harness)).toEqual([fails])
   })
 

@@ -9,7 +9,7 @@ import { selfSigned } from './support/certificate.ts'
 import { hasEtcd, startEtcd } from './support/etcd.ts'
 
 // Needs etcd.
-test.skipIf(!hasEtcd())('calls and watches go on where members die', async () => {
+test.skipIf(!hasEtcd())('calls and watches go on where members die', { tags: 'soak' }, async () => {
   await using etcd = await startEtcd({ members: 3 })
   const store = await connect({ addresses: etcd.addresses, timeoutMs: 60_000 })
   const long = { timeoutMs: 60_000 }

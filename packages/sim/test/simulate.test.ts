@@ -99,7 +99,7 @@ describe('a broken algorithm', () => {
     ['skips-a-batch-number', 'ordering-law', 5],
     ['commit-falls', 'commit-monotone', 60],
   ]
-  it.each(cases)('that %s is found by %s', { tags: 'soak' }, async (fault, invariant, upTo) => {
+  it.each(cases)('that %s is found by %s', async (fault, invariant, upTo) => {
     const result = await firstFailure(fault, upTo)
     expect(result && failureKind(result)).toMatch(new RegExp(`^${invariant}$`))
   })

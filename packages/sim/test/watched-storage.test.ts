@@ -44,7 +44,7 @@ describe('a storage on simulated files', () => {
   })
 
   const omissions: readonly Omission[] = ['sync', 'directory-sync', 'poison']
-  it.each(omissions)('is found out where it leaves out: %s', { tags: 'soak' }, async (without) => {
+  it.each(omissions)('is found out where it leaves out: %s', async (without) => {
     for (let seed = 1; seed <= 60; seed++) {
       const result = await simulate({ ...options(without), faults: disk, everything: true, seed })
       if (result.failure === undefined) continue

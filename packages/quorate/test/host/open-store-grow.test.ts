@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net'
 import { once } from 'node:events'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest'
 import { memoryStorage } from '@quorate/storage-memory'
 import type { Store, StoreOptions } from '../../src/index.ts'
 import { openStore } from '../../src/index.ts'
@@ -63,12 +63,13 @@ async function stop(store: Store): Promise<void> {
 
 /** Resolves once each shard has its replicas on as many hosts. */
 async function spread(store: Store, hosts: number): Promise<void> {
-  for (;;) {
+  const isSpread = async (): Promise<void> => {
     const { shards } = await store.kv.admin.placement()
     const { shards: states } = await store.kv.status()
-    const isPlaced = shards.every(({ voters, move }) => voters.length === hosts && !move)
-    if (isPlaced && states.every(({ underReplicated }) => !underReplicated)) return
+    expect(shards.filter(({ voters, move }) => voters.length !== hosts || move)).toEqual([])
+    expect(states.filter(({ underReplicated }) => underReplicated)).toEqual([])
   }
+  await vi.waitFor(isSpread, { timeout: 300_000, interval: 100 })
 }
 
 describe('a store that grows', () => {

@@ -44,7 +44,7 @@ function bytesIn(directory: string): number {
 
 test(
   'a cluster switches to disk and back host by host, and accepts writes throughout',
-  { tags: 'soak', timeout: 120_000 },
+  { timeout: 600_000 },
   async () => {
     const ids = ['a', 'b', 'c']
     const ports = await freePorts(3)

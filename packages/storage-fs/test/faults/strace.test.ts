@@ -239,7 +239,7 @@ describe.skipIf(!hasLoop)('a power cut', () => {
   })
 
   // Not a promise but a check of the check: power cuts made like this do lose what was not synced.
-  it.skipIf(!hasStrace)('is noticed where a sync does nothing', async () => {
+  it.skipIf(!hasStrace)('is noticed where a sync does nothing', { tags: 'soak' }, async () => {
     const lying = ['strace', '-f', '-qq', '-o', '/dev/null']
     const inject = ['-e', 'trace=fdatasync', '-e', 'inject=fdatasync:retval=0']
     expect(await isAllThereAfterCut('lying', 40, [...lying, ...inject])).toBe(false)

@@ -20,7 +20,7 @@ const CALL = { timeoutMs: 60_000 }
 const urlOf = (cluster: ProcessCluster, path: string): URL =>
   new URL(path, cluster.addresses[0]?.replace('ws:', 'http:'))
 
-test('a cluster with small heaps recovers three times from its quota and SIGKILL', async (context) => {
+test('a cluster with small heaps recovers three times from its quota and SIGKILL', { tags: 'soak' }, async (context) => {
   const nodeFlags = (id: string): string[] => [`--max-old-space-size=${HEAP_MIB[id]}`]
   const cluster = await processCluster({ ids, consensus: 'raft', shards: 16, nodeFlags })
   context.onTestFinished(() => cluster.remove())

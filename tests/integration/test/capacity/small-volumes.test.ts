@@ -22,7 +22,7 @@ test.for([
   // Each shard keeps 4 MiB of watch history on disk. Larger values would bypass the database.
   { state: 'disk', shards: 2, valueBytes: 30_000 },
 ])(
-  'a cluster with state in $state recovers three times from full volumes and SIGKILL',
+  'a cluster with state in $state recovers three times from full volumes and SIGKILL', { tags: 'soak' },
   async ({ state, shards, valueBytes }, context) => {
     const volumes = ids.map(() => mountVolume(context, VOLUME_MIB))
     const cluster = await processCluster({ ids, consensus: 'raft', shards })
@@ -69,7 +69,7 @@ test.for([
   },
 )
 
-test('small keys on disk take the space that the sizing guide gives', async (context) => {
+test('small keys on disk take the space that the sizing guide gives', { tags: 'soak' }, async (context) => {
   const options = ['--replicas', '1', '--state', 'disk']
   const cluster = await processCluster({ ids: ['a'], consensus: 'raft', shards: 1, options })
   context.onTestFinished(() => cluster.remove())

@@ -102,6 +102,8 @@ describe('the commands of an operator', () => {
     expect((await cluster.run('plan')).out).toContain('no moves')
     expect((await cluster.run('plan', 'pause')).code).toBe(0)
     const shard = shardWithout(await members(cluster), 'd')
+    const led = await cluster.run('leaders', 'move', shard, '--to', 'd')
+    expectFailure(led, 2, /d is not a voter of shard/)
     const moved = await cluster.run('move', shard, '--to', 'd', '--wait')
     expect(moved).toMatchObject({
       code: 0,
@@ -121,18 +123,12 @@ describe('the commands of an operator', () => {
     )
   })
 
-  it('hand leaders on, and spread them', async () => {
+  it('hand leaders on, and spread them', { tags: 'soak' }, async () => {
     for (const shard of hostOf(await members(cluster), 'b').shards) {
       const result = await cluster.run('leaders', 'move', String(shard), '--to', 'b')
       expect(result).toMatchObject({ code: 0, out: `b leads shard ${shard}\n` })
     }
     expect(hostOf(await members(cluster), 'b').leads).toHaveLength(3)
-    const elsewhere = shardWithout(await members(cluster), 'b')
-    expectFailure(
-      await cluster.run('leaders', 'move', elsewhere, '--to', 'b'),
-      2,
-      /b is not a voter of shard/,
-    )
     expect((await cluster.run('leaders', 'balance')).code).toBe(0)
     const led = (await json<Members>(cluster, 'leaders')).hosts.map(({ leads }) => leads.length)
     expect(Math.max(...led)).toBeLessThanOrEqual(2)
@@ -180,7 +176,10 @@ describe('the commands of an operator', () => {
 
   it('say which host does not answer, and which shards miss it', async () => {
     await cluster.kill('e')
-    const view = await untilMembers(cluster, ({ underReplicated }) => underReplicated.length > 0)
+    const view = await untilMembers(
+      cluster,
+      ({ underReplicated }) => underReplicated.length === SHARDS,
+    )
     expect(hostOf(view, 'e').reachable).toBe(false)
     expect((await cluster.run('members')).out).toMatch(/under-replicated: shards 0, 1, 2, 3/)
     expect((await cluster.run('plan')).out).toContain('e cannot be reached')
@@ -217,7 +216,7 @@ describe('the commands of an operator', () => {
   })
 })
 
-describe('the same with Paxos', () => {
+describe('the same with Paxos', { tags: 'soak' }, () => {
   let cluster: ProcessCluster
   beforeAll(async () => {
     cluster = await startFour('paxos')

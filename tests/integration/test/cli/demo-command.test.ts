@@ -79,7 +79,7 @@ afterEach(async () => {
 afterAll(() => rm(data, { recursive: true, force: true }))
 
 describe('the demo', () => {
-  it('ends with npx', async () => {
+  it('ends with npx', { tags: 'soak' }, async () => {
     const shell = startWithNpx(...base(), '--shards', '2')
     for await (const part of shell.stdout) if (String(part).includes('ctrl-C stops')) break
     const host = await pidOf('b')
@@ -159,6 +159,7 @@ describe('the demo', () => {
   )
   it.each([['0.0.0.0', '127.0.0.1'], ...(hasIpv6 ? [['::1', '[::1]']] : [])])(
     'bound to %s prints addresses that work',
+    { tags: 'soak' },
     async (bind, host) => {
       const demo = await startDemo('--bind', bind as string)
       await demo.until(

@@ -84,7 +84,7 @@ describe('three hosts', () => {
     expect([later, misspelt, offset, exists].map(({ code }) => code)).toEqual([0, 3, 2, 4])
   })
 
-  it('neither lose nor repeat a record when they are killed', { tags: 'soak' }, async () => {
+  it('neither lose nor repeat a record when they are killed', async () => {
     await topic('create events --partitions 3')
     const connect = ['--connect', cluster.addresses.join(), '--timeout', '60000']
     const followed = following('events', ...connect)

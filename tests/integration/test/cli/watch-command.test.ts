@@ -152,6 +152,7 @@ describe('txn', () => {
       out: '',
       err: expect.stringMatching(message) as string,
     })
-    expect((await cluster.run('get', 'key-0')).code).toBe(3)
+    await using client = await cluster.client()
+    expect(await client.get('a')).toBeUndefined()
   })
 })

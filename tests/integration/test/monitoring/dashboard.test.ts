@@ -131,24 +131,28 @@ describe.skipIf(lacksBrowser)('the page', () => {
     await cluster.start('c')
   })
 
-  it('shows a host that has joined, what becomes of it, and a move in flight', async () => {
-    await cluster.run('plan', 'pause')
-    await cluster.join('d')
-    await cluster.run('members', 'cordon', 'd')
-    await visit(page, 'Overview')
-    await page.locator('[data-host=d]').getByText('cordoned').waitFor()
-    await health('Healthy')
-    await see('4 of 4 hosts up')
-    await see('Automatic moves are paused')
-    // A move to a host that is not there goes on until it is back.
-    await cluster.kill('d')
-    expect(await cluster.run('move', '2', '--to', 'd', '--from', 'a')).toMatchObject({ code: 0 })
-    await see('Waiting for host d')
-    expect(await page.locator('[data-move]').textContent()).toContain('Shard 2 a → d asked for')
-    await cluster.join('d')
-    await page.locator('[data-move]').waitFor({ state: 'detached' })
-    await health('Healthy')
-  })
+  it(
+    'shows a host that has joined, what becomes of it, and a move in flight',
+    { tags: 'soak' },
+    async () => {
+      await cluster.run('plan', 'pause')
+      await cluster.join('d')
+      await cluster.run('members', 'cordon', 'd')
+      await visit(page, 'Overview')
+      await page.locator('[data-host=d]').getByText('cordoned').waitFor()
+      await health('Healthy')
+      await see('4 of 4 hosts up')
+      await see('Automatic moves are paused')
+      // A move to a host that is not there goes on until it is back.
+      await cluster.kill('d')
+      expect(await cluster.run('move', '2', '--to', 'd', '--from', 'a')).toMatchObject({ code: 0 })
+      await see('Waiting for host d')
+      expect(await page.locator('[data-move]').textContent()).toContain('Shard 2 a → d asked for')
+      await cluster.join('d')
+      await page.locator('[data-move]').waitFor({ state: 'detached' })
+      await health('Healthy')
+    },
+  )
 
   it('links to other hosts when its own stops answering', async () => {
     const json = JSON.parse((await ask('/api/console/state')).body) as { view: { hosts: object[] } }

@@ -17,12 +17,10 @@ import {
   violationsOf,
   visit,
 } from '../support/console-page.ts'
-import { sampledCases } from '../simulation/sample.ts'
 import { freePort } from '../support/processes.ts'
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url))
 const run = promisify(execFile)
-const isSample = sampledCases(['whole session'], 0).length === 0
 const problems: string[] = []
 let folder: string
 let port: number
@@ -194,8 +192,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(await act(`Start host ${leader}`)).toBeUndefined()
   })
 
-  // Starts further processes, so CI leaves it to the soak.
-  it.skipIf(isSample)('continues with the swapped cluster after a restart', async () => {
+  it('continues with the swapped cluster after a restart', async () => {
     await stopDemo()
     await startDemo()
     expect(await (await fetch(`${origin}/api/cluster`)).json()).toMatchObject({
@@ -204,8 +201,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(await entries('sample/c')).toEqual(sample)
   })
 
-  // Starts further processes, so CI leaves it to the soak.
-  it.skipIf(isSample)('swaps disk for memory, and keeps the data when a swap fails', async () => {
+  it('swaps disk for memory, and keeps the data when a swap fails', async () => {
     await click('Memory')
     expect(await act('Swap')).toBeUndefined()
     await click('Done')
@@ -222,8 +218,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(await entries('sample/c')).toEqual(sample)
   })
 
-  // Starts further processes, so CI leaves it to the soak.
-  it.skipIf(isSample)('drains a host once another has been added', async () => {
+  it('drains a host once another has been added', async () => {
     expect(await act('Drain host a')).toContain('add a host first')
     await click('Dismiss')
     expect(await act('Add host')).toBeUndefined()

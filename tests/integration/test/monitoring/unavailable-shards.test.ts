@@ -77,6 +77,6 @@ it('move and drain stop waiting at --timeout, and say what blocks them', async (
   const wait = ['--wait', '--timeout', '3000']
   const move = ['move', first.shard, '--from', 'c', '--to', first.other]
   expect(await run(...move, ...wait)).toMatchObject(NO_QUORUM)
-  expect(await run('drain', 'c', ...wait)).toMatchObject(NO_QUORUM)
-  expect(await run('drain', 'c')).toMatchObject({ code: 0, out: NO_QUORUM.err })
+  expect(await runUntilAnswered('drain', 'c', ...wait)).toMatchObject(NO_QUORUM)
+  expect(await runUntilAnswered('drain', 'c')).toMatchObject({ code: 0, out: NO_QUORUM.err })
 })

@@ -56,11 +56,11 @@ async function checkRepair(cluster: ProcessCluster): Promise<void> {
 
     // Nothing else is written meanwhile: what is lost is asked for, not waited for.
     await cluster.start('b', ['--log', 'warn'])
+    await eventually(() =>
+      cluster.log('b').includes('entries that were damaged have been replaced'),
+    )
     expect(cluster.log('b')).toContain(
       'entries are damaged: their groups get them from other hosts',
-    )
-    await until(() =>
-      cluster.log('b').includes('entries that were damaged have been replaced') ? true : undefined,
     )
     const own = ['--stale', '--connect', cluster.addresses[1] as string]
     await until(async () => {

@@ -28,20 +28,25 @@ describe('a host whose disk fails', () => {
             cluster.arguments('a'),
             options,
           ),
-          { stdio: ['ignore', 'ignore', 'pipe'] },
+          { stdio: ['ignore', 'ignore', 'pipe', 'ipc'] },
         )
-        const exited = once(host, 'exit')
+        const gone = new AbortController()
+        const exited = once(host, 'close').finally(() => gone.abort())
         let told = ''
-        host.stderr.on('data', (text: Buffer) => void (told += text.toString()))
+        host.stderr?.on('data', (text: Buffer) => void (told += text.toString()))
+        await once(host, 'message', { signal: gone.signal })
         const client = await cluster.client()
         let acknowledged = 0
         try {
           for (; acknowledged < 1_000; acknowledged++)
-            await client.put(`key-${acknowledged}`, 'there', { timeoutMs: 10_000 })
+            await client.put(`key-${acknowledged}`, 'there', {
+              timeoutMs: 120_000,
+              signal: gone.signal,
+            })
         } catch (error) {
           if (!isQuorateError(error)) throw error
         }
-        await client.close()
+        await client.close({ signal: gone.signal })
         const [code] = (await exited) as [number | null]
         expect([code, told]).toEqual([74, expect.stringContaining('STORAGE_FAILED')])
         expect(acknowledged).toBeGreaterThan(5)

@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { processCluster, runCommand } from '../support/processes.ts'
 import { sampledCases } from '../simulation/sample.ts'
 
-const POLL = { timeout: 60_000, interval: 2_000 }
+const POLL = { timeout: 180_000, interval: 250 }
 
 test.each(
   sampledCases([

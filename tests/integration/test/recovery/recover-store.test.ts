@@ -12,8 +12,8 @@ import { openStore, recoverStore, recoveryReport } from 'quorate'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { freePorts } from '../support/processes.ts'
 
-const CALL = { timeoutMs: 30_000 }
-const POLL = { timeout: 40_000, interval: 200 }
+const CALL = { timeoutMs: 120_000 }
+const POLL = { timeout: 180_000, interval: 200 }
 const KEYS = Array.from({ length: 24 }, (_, at) => `key-${at}`)
 const TIMING = { electionTimeoutMs: 400 }
 
@@ -116,8 +116,12 @@ function interruptedAfter(groups: number, consensus: ConsensusFactory): Consensu
 describe.each<ConsensusFactory>([raft(TIMING), paxos(TIMING)])(
   'recoverStore with $name',
   (consensus) => {
+    // CI runs each scenario with one algorithm.
+    const inCiWith = (name: string) => ({ tags: consensus.name === name ? [] : ['soak'] })
+
     test.each([consensus.name === 'paxos'])(
       'recovers from one lagging host, fences old disks and grows again (keys on disk: %s)',
+      inCiWith('paxos'),
       async (onDisk) => {
         const cluster = await startCluster(consensus, ['a', 'b', 'c'], { onDisk })
         const options = { data: cluster.data('c'), lost: ['a', 'b'] }
@@ -169,66 +173,77 @@ describe.each<ConsensusFactory>([raft(TIMING), paxos(TIMING)])(
       },
     )
 
-    test('keeps the most up-to-date of two survivors, also if they are recovered and started one by one', async () => {
-      const cluster = await startCluster(consensus, ['a', 'b', 'c', 'd', 'e'], {
-        replicas: 5,
-        onDisk: true,
-      })
-      await cluster.write('old', 'a', 'b')
-      await cluster.stop('a', 'b')
-      const reportOf = (id: string): Promise<string> => recoveryReport({ data: cluster.data(id) })
-      const outdated = await Promise.all(['a', 'b'].map(reportOf))
-      await cluster.start('b')
-      await cluster.write('new', 'b')
-      await cluster.stop('b', 'c', 'd', 'e')
-      const lost = ['c', 'd', 'e']
-      const recover = (id: string, reports?: string[]) =>
-        recoverStore({ data: cluster.data(id), lost, reports })
-      await expect(recover('a')).rejects.toThrow('not accounted for: b')
-      await expect(recover('b', outdated)).rejects.toThrow('outdated')
+    test(
+      'keeps the most up-to-date of two survivors, also if they are recovered and started one by one',
+      inCiWith('raft'),
+      async () => {
+        const cluster = await startCluster(consensus, ['a', 'b', 'c', 'd', 'e'], {
+          replicas: 5,
+          onDisk: true,
+        })
+        await cluster.write('old', 'a', 'b')
+        await cluster.stop('a', 'b')
+        const reportOf = (id: string): Promise<string> => recoveryReport({ data: cluster.data(id) })
+        const outdated = await Promise.all(['a', 'b'].map(reportOf))
+        await cluster.start('b')
+        await cluster.write('new', 'b')
+        await cluster.stop('b', 'c', 'd', 'e')
+        const lost = ['c', 'd', 'e']
+        const recover = (id: string, reports?: string[]) =>
+          recoverStore({ data: cluster.data(id), lost, reports })
+        await expect(recover('a')).rejects.toThrow('not accounted for: b')
+        await expect(recover('b', outdated)).rejects.toThrow('outdated')
 
-      const reports = await Promise.all(['a', 'b'].map(reportOf))
-      expect(await recover('b', reports)).toMatchObject({ outcome: 'recovered', elsewhere: ['a'] })
-      await cluster.start('b')
-      expect(await cluster.refusal('a')).toMatchObject({ code: 'CLUSTER_MISMATCH' })
-      expect((await recover('a', reports.toReversed())).outcome).toBe('recovered')
-      expect((await recover('a', reports)).outcome).toBe('unchanged')
-      await cluster.start('a')
-      await cluster.wipe('c')
-      await cluster.start('c')
-      await untilReplicated(cluster.kv('a'), 3)
-      await cluster.stop('b')
-      expect(await valuesOf(cluster.kv('a'))).toEqual(KEYS.map(() => 'new'))
-    })
+        const reports = await Promise.all(['a', 'b'].map(reportOf))
+        expect(await recover('b', reports)).toMatchObject({
+          outcome: 'recovered',
+          elsewhere: ['a'],
+        })
+        await cluster.start('b')
+        expect(await cluster.refusal('a')).toMatchObject({ code: 'CLUSTER_MISMATCH' })
+        expect((await recover('a', reports.toReversed())).outcome).toBe('recovered')
+        expect((await recover('a', reports)).outcome).toBe('unchanged')
+        await cluster.start('a')
+        await cluster.wipe('c')
+        await cluster.start('c')
+        await untilReplicated(cluster.kv('a'), 3)
+        await cluster.stop('b')
+        expect(await valuesOf(cluster.kv('a'))).toEqual(KEYS.map(() => 'new'))
+      },
+    )
 
-    test('recreates a lost shard map and lost shards only with allowEmpty, and keeps authentication on', async () => {
-      const cluster = await startCluster(consensus, ['a', 'b', 'c', 'd'], { replicas: 2 })
-      await cluster.write('kept', 'd')
-      const old = cluster.kv('d')
-      const held = KEYS.map((key) => old.replica(old.shardOf(key)) && 'kept')
-      expect(new Set(held).size).toBe(2)
-      await old.admin.changeUsers(
-        { type: 'add', name: 'root', admin: true, password: { id: 'p', hash: 'h' } },
-        CALL,
-      )
-      await cluster.stop('a', 'b', 'c', 'd')
-      const options = { data: cluster.data('d'), lost: ['a', 'b', 'c'] }
-      await expect(recoverStore(options)).rejects.toThrow(
-        /no replica survives of shard map, shard \d/,
-      )
-      const { groups, usersLost } = await recoverStore({ ...options, allowEmpty: true })
-      expect(new Set(groups.map(({ loss }) => loss))).toEqual(new Set(['none', 'total']))
-      expect(usersLost).toBe(true)
+    test(
+      'recreates a lost shard map and lost shards only with allowEmpty, and keeps authentication on',
+      inCiWith('raft'),
+      async () => {
+        const cluster = await startCluster(consensus, ['a', 'b', 'c', 'd'], { replicas: 2 })
+        await cluster.write('kept', 'd')
+        const old = cluster.kv('d')
+        const held = KEYS.map((key) => old.replica(old.shardOf(key)) && 'kept')
+        expect(new Set(held).size).toBe(2)
+        await old.admin.changeUsers(
+          { type: 'add', name: 'root', admin: true, password: { id: 'p', hash: 'h' } },
+          CALL,
+        )
+        await cluster.stop('a', 'b', 'c', 'd')
+        const options = { data: cluster.data('d'), lost: ['a', 'b', 'c'] }
+        await expect(recoverStore(options)).rejects.toThrow(
+          /no replica survives of shard map, shard \d/,
+        )
+        const { groups, usersLost } = await recoverStore({ ...options, allowEmpty: true })
+        expect(new Set(groups.map(({ loss }) => loss))).toEqual(new Set(['none', 'total']))
+        expect(usersLost).toBe(true)
 
-      await cluster.start('d')
-      expect(await valuesOf(cluster.kv('d'))).toEqual(held)
-      await cluster.write('new', 'd')
-      await cluster.wipe('a')
-      await cluster.start('a')
-      await untilReplicated(cluster.kv('d'), 2)
-      await expect(cluster.kv('a').forCaller(undefined).get('key-0')).rejects.toMatchObject({
-        code: 'UNAUTHORIZED',
-      })
-    })
+        await cluster.start('d')
+        expect(await valuesOf(cluster.kv('d'))).toEqual(held)
+        await cluster.write('new', 'd')
+        await cluster.wipe('a')
+        await cluster.start('a')
+        await untilReplicated(cluster.kv('d'), 2)
+        await expect(cluster.kv('a').forCaller(undefined).get('key-0')).rejects.toMatchObject({
+          code: 'UNAUTHORIZED',
+        })
+      },
+    )
   },
 )

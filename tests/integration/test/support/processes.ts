@@ -139,7 +139,8 @@ export async function processCluster(options: ProcessClusterOptions): Promise<Pr
     )
     await new Promise<void>((resolve, reject) => {
       child.once('message', () => resolve())
-      child.once('exit', (code, signal) =>
+      // Unlike `exit`, `close` comes after the last output.
+      child.once('close', (code, signal) =>
         reject(
           new Error(
             `host ${id} ended (${signal ?? code}) before it was ready: ${complaints.get(id)}`,

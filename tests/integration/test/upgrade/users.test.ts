@@ -55,12 +55,14 @@ it.skipIf(!hasReleases())(
       }
       upgraded.add(id)
       await cluster.start(id)
+      // Only the end of the log is kept, so later warnings can displace this line.
+      if (id === 'a')
+        await eventually(() => cluster.log(id).includes('this host has lost its data'))
       await untilReady()
       for (const each of IDS) {
         expect((await get(each, '/v1/kv/drink'))[0]).toBe(401)
         expect(await get(each, '/v1/kv/drink', ROOT)).toEqual([200, 'tea'])
       }
     }
-    expect(cluster.log('a')).toContain('this host has lost its data')
   },
 )

@@ -80,29 +80,33 @@ test('a host that has lost the map in a repair has no vote there', async () => {
   }
 })
 
-test('a split that two repaired hosts of three have missed is abandoned, and the next one ends', async () => {
-  const partitioner = rangeTable({ members, splits: [], replicas: 3 })
-  const placed = { ...managed, mapHosts: ['c'], replaceAfterMs: 1_000 }
-  const patient = { timeoutMs: 20_000 }
-  await using cluster = await testCluster({ kv: { consensus, partitioner, managed: placed } })
-  const { admin } = cluster.kv('c')
-  const client = await cluster.client()
-  await client.put('z', 'old', patient)
-  for (const id of ['a', 'b']) await recorded(cluster, id, 'whole')
-  for (const id of ['a', 'b']) {
-    await cluster.kill(id)
-    await cluster.repair(id, /^none$/)
-  }
-  await admin.split('m', patient)
-  for (const id of ['a', 'b']) await cluster.start(id)
-  await eventually(async () => (await admin.placement()).shards[1]?.voters.length === 0)
-  await eventually(() => members.every((id) => cluster.kv(id).replica(1) === undefined))
-  await client.put('z', 'new', patient)
+test(
+  'a split that two repaired hosts of three have missed is abandoned, and the next one ends',
+  { tags: 'soak' },
+  async () => {
+    const partitioner = rangeTable({ members, splits: [], replicas: 3 })
+    const placed = { ...managed, mapHosts: ['c'], replaceAfterMs: 1_000 }
+    const patient = { timeoutMs: 20_000 }
+    await using cluster = await testCluster({ kv: { consensus, partitioner, managed: placed } })
+    const { admin } = cluster.kv('c')
+    const client = await cluster.client()
+    await client.put('z', 'old', patient)
+    for (const id of ['a', 'b']) await recorded(cluster, id, 'whole')
+    for (const id of ['a', 'b']) {
+      await cluster.kill(id)
+      await cluster.repair(id, /^none$/)
+    }
+    await admin.split('m', patient)
+    for (const id of ['a', 'b']) await cluster.start(id)
+    await eventually(async () => (await admin.placement()).shards[1]?.voters.length === 0)
+    await eventually(() => members.every((id) => cluster.kv(id).replica(1) === undefined))
+    await client.put('z', 'new', patient)
 
-  await admin.split('m', patient)
-  await eventually(async () => (await admin.placement()).shards[2]?.range !== undefined)
-  expect((await client.get('z', patient))?.text()).toBe('new')
-})
+    await admin.split('m', patient)
+    await eventually(async () => (await admin.placement()).shards[2]?.range !== undefined)
+    expect((await client.get('z', patient))?.text()).toBe('new')
+  },
+)
 
 test('a repaired host of the map asks for it at its start, not only at its first check', async () => {
   const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })

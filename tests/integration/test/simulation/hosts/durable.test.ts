@@ -146,7 +146,7 @@ describe('a replica of a durable state machine', () => {
 
   it.each<Defect>(['unsynced', 'stale-index'])(
     'is found out by the simulator: %s',
-    { tags: 'soak' },
+
     async (defect) => {
       const options: Omit<SimulateOptions, 'seed'> = {
         ...settingsOf('raft'),

@@ -42,31 +42,23 @@ describe.each(sampledCases(names))('%s on files', (name) => {
     for (const kind of faults) expect(result.faults[kind]).toBeGreaterThan(0)
   })
 
-  it(
-    'survives data that rots on fewer hosts than any quorum',
-    { tags: 'soak', timeout: 3_600_000 },
-    async () => {
-      const faults = ['rot', 'crash', 'partition', 'blackout', 'snapshot'] as const
-      const change = { storage, faults, everything: true, spares: 0, durationMs: 10_000 }
-      const result = await sweepOf(name, change, Number(process.env.SIM_SEEDS ?? 10))
-      expect(result.failures).toEqual([])
-      expect(result.faults['rot']).toBeGreaterThan(0)
-      expect(result.marks.get('sim/disk-replaced')).toBeGreaterThan(0)
-    },
-  )
+  it('survives data that rots on fewer hosts than any quorum', { timeout: 3_600_000 }, async () => {
+    const faults = ['rot', 'crash', 'partition', 'blackout', 'snapshot'] as const
+    const change = { storage, faults, everything: true, spares: 0, durationMs: 10_000 }
+    const result = await sweepOf(name, change, Number(process.env.SIM_SEEDS ?? 10))
+    expect(result.failures).toEqual([])
+    expect(result.faults['rot']).toBeGreaterThan(0)
+    expect(result.marks.get('sim/disk-replaced')).toBeGreaterThan(0)
+  })
 
-  it(
-    'never lies where more is lost than can be',
-    { tags: 'soak', timeout: 3_600_000 },
-    async () => {
-      const faults = ['rot', 'wipe', 'crash', 'partition', 'failed-sync'] as const
-      const change = { storage, faults, beyondModel: true, durationMs: 10_000 }
-      const result = await sweepOf(name, change, Number(process.env.SIM_SEEDS ?? 10))
-      expect(result.failures).toEqual([])
-      expect(result.faults['wipe']).toBeGreaterThan(0)
-      expect(result.faults['rot']).toBeGreaterThan(0)
-    },
-  )
+  it('never lies where more is lost than can be', { timeout: 3_600_000 }, async () => {
+    const faults = ['rot', 'wipe', 'crash', 'partition', 'failed-sync'] as const
+    const change = { storage, faults, beyondModel: true, durationMs: 10_000 }
+    const result = await sweepOf(name, change, Number(process.env.SIM_SEEDS ?? 10))
+    expect(result.failures).toEqual([])
+    expect(result.faults['wipe']).toBeGreaterThan(0)
+    expect(result.faults['rot']).toBeGreaterThan(0)
+  })
 
   it('does the same again from the same seed', async () => {
     const options = { ...settingsOf(name), storage, everything: true, durationMs: 5_000, seed: 7 }

@@ -13,7 +13,9 @@ describe.each([
   // Ten simulated minutes each.
   ['session', 1, count > 1 ? (['raft', 'paxos'] as const) : (['raft'] as const)],
 ] as const)('a %s', (subject, judgedMin, names) => {
-  it.each(sampledCases(Object.entries(CLOCK_FAULTS), 3))(
+  const faults = Object.entries(CLOCK_FAULTS)
+
+  it.each(subject === 'session' ? sampledCases(faults, 3) : faults)(
     'is right with a clock that is %s',
     { timeout: 3_600_000 },
     async (_, fault) => {

@@ -186,33 +186,29 @@ describe.each(sampledCases(algorithms))(`$name, SOAK_SEED=${seed}`, (algorithm) 
       expect(await operator.sized(2, 2)).toBe(0)
     }))
 
-  test(
-    'with two of five hosts down, repairs the shards that have a quorum and logs the others once',
-    { tags: 'soak' },
-    () =>
-      operate({ algorithm, members: FIVE, shards: 6 }, async (operator) => {
-        const { client, store, lines } = operator
-        const down = ['d', 'e']
-        const lacking = ({ shards }: ShardMap, count: number): number[] =>
-          shards.flatMap(({ voters }, shard) =>
-            voters.filter((id) => down.includes(id)).length === count ? shard : [],
-          )
-        await operator.sized(3, 5)
-        for (const id of down) store.cluster.crash(id)
-        const before = await client.admin.placement(patient)
-        expect(lacking(before, 1)).not.toEqual([])
-        await operator.until((map) => lacking(map, 1).length === 0)
-        expect(await client.status(patient)).toMatchObject({
-          failuresTolerated: -1,
-          map: { voters: FIVE, available: ['a', 'b', 'c'] },
-        })
-        await operator.pass(100_000)
-        const said = (text: string): string[] =>
-          lacking(before, 2).map((shard) => `shard ${shard}: move is ${text}`)
-        expect(lines.toSorted()).toEqual(said('stuck'))
-        for (const id of down) store.cluster.start(id)
-        expect(await operator.sized(3, 5)).toBe(1)
-        expect(lines.toSorted()).toEqual([...said('stuck'), ...said('no longer stuck')].toSorted())
-      }),
-  )
+  test('with two of five hosts down, repairs the shards that have a quorum and logs the others once', () =>
+    operate({ algorithm, members: FIVE, shards: 6 }, async (operator) => {
+      const { client, store, lines } = operator
+      const down = ['d', 'e']
+      const lacking = ({ shards }: ShardMap, count: number): number[] =>
+        shards.flatMap(({ voters }, shard) =>
+          voters.filter((id) => down.includes(id)).length === count ? shard : [],
+        )
+      await operator.sized(3, 5)
+      for (const id of down) store.cluster.crash(id)
+      const before = await client.admin.placement(patient)
+      expect(lacking(before, 1)).not.toEqual([])
+      await operator.until((map) => lacking(map, 1).length === 0)
+      expect(await client.status(patient)).toMatchObject({
+        failuresTolerated: -1,
+        map: { voters: FIVE, available: ['a', 'b', 'c'] },
+      })
+      await operator.pass(100_000)
+      const said = (text: string): string[] =>
+        lacking(before, 2).map((shard) => `shard ${shard}: move is ${text}`)
+      expect(lines.toSorted()).toEqual(said('stuck'))
+      for (const id of down) store.cluster.start(id)
+      expect(await operator.sized(3, 5)).toBe(1)
+      expect(lines.toSorted()).toEqual([...said('stuck'), ...said('no longer stuck')].toSorted())
+    }))
 })
