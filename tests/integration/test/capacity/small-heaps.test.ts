@@ -20,64 +20,68 @@ const CALL = { timeoutMs: 60_000 }
 const urlOf = (cluster: ProcessCluster, path: string): URL =>
   new URL(path, cluster.addresses[0]?.replace('ws:', 'http:'))
 
-test('a cluster with small heaps recovers three times from its quota and SIGKILL', { tags: 'soak' }, async (context) => {
-  const nodeFlags = (id: string): string[] => [`--max-old-space-size=${HEAP_MIB[id]}`]
-  const cluster = await processCluster({ ids, consensus: 'raft', shards: 16, nodeFlags })
-  context.onTestFinished(() => cluster.remove())
-  await Promise.all(ids.map((id) => cluster.start(id)))
-  await using kv = await cluster.client()
-  const value = new Uint8Array(100)
-  for (let first = 0; first < SMALL_KEYS; first += 2_000) {
-    await kv.batch(
-      Array.from({ length: 2_000 }, (_, at) => ({
-        type: 'put',
-        key: `small/${String(first + at).padStart(10, '0')}`,
-        value,
-      })),
-      CALL,
-    )
-  }
-  const usage = sizing('usage', {
-    keys: SMALL_KEYS,
-    keyBytes: 16,
-    valueBytes: value.length,
-    replicas: 3,
-    hosts: 3,
-  })
-  const expected = Object.values(HEAP_MIB).map((heap) => {
-    const quota = sizing('default quota', { heapLimit: heap * MIB, memory: totalmem() })
-    return { usedBytes: usage, quotaBytes: Math.floor(quota / MIB) * MIB }
-  })
-  await expect
-    .poll(async () => (await kv.status()).hosts, { timeout: 60_000 })
-    .toMatchObject(expected)
-  expect(await residentBytes(cluster)).toBeLessThan(sizing('resident after loading', { usage }))
-  const expectNoAbort = (): void => {
-    for (const id of ids) expect(cluster.log(id)).not.toContain('out of memory')
-  }
-  await fillCycles(cluster, {
-    ids,
-    start: (id) => cluster.start(id),
-    valueBytes: 32_000,
-    writers: 16,
-    async isFull(client) {
-      expectNoAbort()
-      const { usedBytes = 0, quotaBytes } = (await client.status()).hosts[1] ?? {}
-      if (usedBytes < QUOTA_BYTES) return false
-      expect(quotaBytes).toBe(QUOTA_BYTES)
-      expect(usedBytes).toBeLessThan(1.1 * QUOTA_BYTES)
-      const resident = await residentBytes(cluster)
-      expect(resident).toBeLessThan(sizing('memory to provide', { quota: QUOTA_BYTES }))
-      await context.annotate(
-        `full at ${(usedBytes / MIB).toFixed(2)} MiB, resident ${Math.round(resident / MIB)} MiB`,
+test(
+  'a cluster with small heaps recovers three times from its quota and SIGKILL',
+  { tags: 'soak' },
+  async (context) => {
+    const nodeFlags = (id: string): string[] => [`--max-old-space-size=${HEAP_MIB[id]}`]
+    const cluster = await processCluster({ ids, consensus: 'raft', shards: 16, nodeFlags })
+    context.onTestFinished(() => cluster.remove())
+    await Promise.all(ids.map((id) => cluster.start(id)))
+    await using kv = await cluster.client()
+    const value = new Uint8Array(100)
+    for (let first = 0; first < SMALL_KEYS; first += 2_000) {
+      await kv.batch(
+        Array.from({ length: 2_000 }, (_, at) => ({
+          type: 'put',
+          key: `small/${String(first + at).padStart(10, '0')}`,
+          value,
+        })),
+        CALL,
       )
-      return true
-    },
-    emptied: async () => expectNoAbort(),
-  })
-  expect(await kv.count({ prefix: 'small/', ...CALL })).toBe(SMALL_KEYS)
-  expectNoAbort()
-})
+    }
+    const usage = sizing('usage', {
+      keys: SMALL_KEYS,
+      keyBytes: 16,
+      valueBytes: value.length,
+      replicas: 3,
+      hosts: 3,
+    })
+    const expected = Object.values(HEAP_MIB).map((heap) => {
+      const quota = sizing('default quota', { heapLimit: heap * MIB, memory: totalmem() })
+      return { usedBytes: usage, quotaBytes: Math.floor(quota / MIB) * MIB }
+    })
+    await expect
+      .poll(async () => (await kv.status()).hosts, { timeout: 60_000 })
+      .toMatchObject(expected)
+    expect(await residentBytes(cluster)).toBeLessThan(sizing('resident after loading', { usage }))
+    const expectNoAbort = (): void => {
+      for (const id of ids) expect(cluster.log(id)).not.toContain('out of memory')
+    }
+    await fillCycles(cluster, {
+      ids,
+      start: (id) => cluster.start(id),
+      valueBytes: 32_000,
+      writers: 16,
+      async isFull(client) {
+        expectNoAbort()
+        const { usedBytes = 0, quotaBytes } = (await client.status()).hosts[1] ?? {}
+        if (usedBytes < QUOTA_BYTES) return false
+        expect(quotaBytes).toBe(QUOTA_BYTES)
+        expect(usedBytes).toBeLessThan(1.1 * QUOTA_BYTES)
+        const resident = await residentBytes(cluster)
+        expect(resident).toBeLessThan(sizing('memory to provide', { quota: QUOTA_BYTES }))
+        await context.annotate(
+          `full at ${(usedBytes / MIB).toFixed(2)} MiB, resident ${Math.round(resident / MIB)} MiB`,
+        )
+        return true
+      },
+      emptied: async () => expectNoAbort(),
+    })
+    expect(await kv.count({ prefix: 'small/', ...CALL })).toBe(SMALL_KEYS)
+    expectNoAbort()
+  },
+)
 
 test('the command, HTTP and Redis report an exceeded quota with its remedy', async (context) => {
   const cluster = await processCluster({ ids, consensus: 'raft', shards: 1 })

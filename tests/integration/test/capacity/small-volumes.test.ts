@@ -22,7 +22,8 @@ test.for([
   // Each shard keeps 4 MiB of watch history on disk. Larger values would bypass the database.
   { state: 'disk', shards: 2, valueBytes: 30_000 },
 ])(
-  'a cluster with state in $state recovers three times from full volumes and SIGKILL', { tags: 'soak' },
+  'a cluster with state in $state recovers three times from full volumes and SIGKILL',
+  { tags: 'soak' },
   async ({ state, shards, valueBytes }, context) => {
     const volumes = ids.map(() => mountVolume(context, VOLUME_MIB))
     const cluster = await processCluster({ ids, consensus: 'raft', shards })
@@ -69,31 +70,35 @@ test.for([
   },
 )
 
-test('small keys on disk take the space that the sizing guide gives', { tags: 'soak' }, async (context) => {
-  const options = ['--replicas', '1', '--state', 'disk']
-  const cluster = await processCluster({ ids: ['a'], consensus: 'raft', shards: 1, options })
-  context.onTestFinished(() => cluster.remove())
-  await cluster.start('a')
-  await using kv = await cluster.client()
-  const terms = { keys: 100_000, keyBytes: 16, valueBytes: 100, shards: 1 }
-  const value = new Uint8Array(terms.valueBytes)
-  // Scattered keys share short prefixes, which the database stores once.
-  const keyOf = (at: number): string =>
-    (Math.imul(at, 0x9e3779b1) >>> 0).toString(16).padEnd(terms.keyBytes, '-')
-  for (let first = 0; first < terms.keys; first += 2_000)
-    await kv.batch(
-      Array.from({ length: 2_000 }, (_, at) => ({ type: 'put', key: keyOf(first + at), value })),
-      CALL,
-    )
-  // A start converts the database's own log into a table.
-  await cluster.stop('a')
-  await cluster.start('a')
-  await cluster.stop('a')
-  const ratio = directoryBytes(join(cluster.data, 'a', 'state')) / sizing('data on disk', terms)
-  await context.annotate(`the database takes ${ratio.toFixed(2)} times the estimate`)
-  expect(ratio).toBeLessThan(1)
-  expect(ratio).toBeGreaterThan(0.6)
-})
+test(
+  'small keys on disk take the space that the sizing guide gives',
+  { tags: 'soak' },
+  async (context) => {
+    const options = ['--replicas', '1', '--state', 'disk']
+    const cluster = await processCluster({ ids: ['a'], consensus: 'raft', shards: 1, options })
+    context.onTestFinished(() => cluster.remove())
+    await cluster.start('a')
+    await using kv = await cluster.client()
+    const terms = { keys: 100_000, keyBytes: 16, valueBytes: 100, shards: 1 }
+    const value = new Uint8Array(terms.valueBytes)
+    // Scattered keys share short prefixes, which the database stores once.
+    const keyOf = (at: number): string =>
+      (Math.imul(at, 0x9e3779b1) >>> 0).toString(16).padEnd(terms.keyBytes, '-')
+    for (let first = 0; first < terms.keys; first += 2_000)
+      await kv.batch(
+        Array.from({ length: 2_000 }, (_, at) => ({ type: 'put', key: keyOf(first + at), value })),
+        CALL,
+      )
+    // A start converts the database's own log into a table.
+    await cluster.stop('a')
+    await cluster.start('a')
+    await cluster.stop('a')
+    const ratio = directoryBytes(join(cluster.data, 'a', 'state')) / sizing('data on disk', terms)
+    await context.annotate(`the database takes ${ratio.toFixed(2)} times the estimate`)
+    expect(ratio).toBeLessThan(1)
+    expect(ratio).toBeGreaterThan(0.6)
+  },
+)
 
 test('a host whose smaller volume has filled catches up without a restart once it is enlarged', async (context) => {
   const volume = mountVolume(context, VOLUME_MIB)
