@@ -13,6 +13,7 @@ export type {
   BackupOptions,
   BackupProgress,
   BackupSource,
+  Discarded,
   RestoreOptions,
   SectionContents,
 } from './backup/api.ts'

@@ -1,8 +1,9 @@
 // Blobs in a backup of the cluster. Each blob is a JSON record with its description, followed by records with its
 // content. A restore uploads the blobs again, so the target's metadata never goes back in time.
 import type { BackupSection } from '@quorate/cluster'
-import { QuorateError, encodeUtf8 } from '@quorate/core'
-import type { Blobs } from '../blobs.ts'
+import { Discards } from '@quorate/cluster/internal'
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { BlobInfo, Blobs } from '../blobs.ts'
 import type { BlobsContext } from '../context.ts'
 import { importBlobs } from './import-blobs.ts'
 import { serviceName } from './service.ts'
@@ -12,11 +13,12 @@ const FORMAT = 1
 /** The section of one blob store. */
 export function blobSection(
   context: BlobsContext,
-  blobs: Pick<Blobs, 'get' | 'list'>,
+  blobs: Pick<Blobs, 'get' | 'list' | 'stat'>,
 ): BackupSection {
   const { kvName, name: store, tasks } = context
+  const section = store === 'default' ? 'blobs' : `blobs/${store}`
   return {
-    name: store === 'default' ? 'blobs' : `blobs/${store}`,
+    name: section,
     covers: serviceName(store),
     keys: kvName === undefined ? undefined : { store: kvName, prefix: `blobs/${store}/` },
     async *export({ signal }) {
@@ -31,6 +33,22 @@ export function blobSection(
       }
       return { counts, manifest: FORMAT }
     },
+    async previewImport(records, { overwrite, signal }) {
+      if (!overwrite) return []
+      const discards = new Discards(section, { blobs: 'blobs that differ from the backup' })
+      let contentLeft = 0
+      for await (const record of records) {
+        if (contentLeft > 0) {
+          contentLeft -= record.length
+          continue
+        }
+        const { name, sizeBytes, sha256, type } = JSON.parse(decodeUtf8(record)) as BlobInfo
+        contentLeft = sizeBytes
+        const current = await blobs.stat(name, { signal })
+        if (current !== undefined && (current.sha256 !== sha256 || current.type !== type)) discards.add('blobs', 1, name)
+      }
+      return discards.list()
+    },
     async check({ manifest }, { overwrite, signal }) {
       if (manifest !== FORMAT) {
         throw new QuorateError(
@@ -42,7 +60,7 @@ export function blobSection(
         if (overwrite) return
         throw new QuorateError(
           'CONFLICT',
-          `the cluster has blobs, such as ${JSON.stringify(name)}: restore into an empty cluster, or use overwrite`,
+          `the cluster has blobs, such as ${JSON.stringify(name)}`,
         )
       }
     },

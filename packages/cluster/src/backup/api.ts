@@ -1,5 +1,5 @@
 // The options and results of backup and restore, which all stores share.
-import type { CallOptions } from '@quorate/core'
+import type { CallOptions, Key, MaybePromise } from '@quorate/core'
 
 /** A section that a backup or restore has completed. */
 export interface SectionContents {
@@ -7,6 +7,20 @@ export interface SectionContents {
   readonly name: string
   /** Totals by plural noun. */
   readonly counts: Readonly<Record<string, number>>
+}
+
+/** Existing data of one kind that a restore with `overwrite` discards. */
+export interface Discarded {
+  /** `keys`, or the name of a section. */
+  readonly section: string
+  /** A stable name for programs, such as `values` or `newer-records`; `unknown` if the data could not be compared. */
+  readonly kind: string
+  /** What is counted, in the plural, such as `values that differ from the backup`. */
+  readonly description: string
+  /** The number of items; absent if it is unknown. */
+  readonly count?: number | undefined
+  /** The names of the first few affected keys, topics, blobs or users. */
+  readonly examples: readonly string[]
 }
 
 /** The progress of a backup or restore. The last report lists the whole contents. */
@@ -21,6 +35,8 @@ export interface BackupProgress {
   readonly sections?: readonly SectionContents[] | undefined
   /** What was left out and why; absent if nothing was. */
   readonly warnings?: readonly string[] | undefined
+  /** What a restore discards, as compared before its first write; absent if it discards nothing. */
+  readonly discarded?: readonly Discarded[] | undefined
 }
 
 /** Options of a backup. `timeoutMs` applies to each request; default 60,000. */
@@ -35,8 +51,17 @@ export interface BackupOptions extends CallOptions {
 
 /** How a restore treats existing data, and what it skips. */
 export interface RestoreOptions extends BackupOptions {
-  /** Restores into a cluster that has data. Items of the backup replace items of the same name. Default `false`. */
+  /**
+   * Restores into a cluster that has data. Items of the backup replace items of the same name; a topic or custom store is
+   * replaced as a whole, and loses all that was written after the backup. Default `false`.
+   */
   readonly overwrite?: boolean | undefined
+  /** Restores only the keys with this prefix: no other section, and versions are not raised. Must not be empty. */
+  readonly prefix?: Key | undefined
+  /** Runs the checks and resolves with what would be restored and discarded, without writing. Default `false`. */
+  readonly dryRun?: boolean | undefined
+  /** Called before the first write with the result of a dry run. Unless it returns `true`, the restore rejects with `ABORTED`. */
+  readonly confirm?: ((plan: BackupProgress) => MaybePromise<boolean>) | undefined
 }
 
 /** Opens a backup for reading. It is called twice: to verify the backup, then to restore it. */

@@ -1,11 +1,25 @@
 // The validated options and the progress of one backup or restore.
-import { QuorateError, abortError } from '@quorate/core'
+import { QuorateError, abortError, encodeUtf8 } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
+import type { OptionNames } from '../options.ts'
 import type { BackupProgress, RestoreOptions, SectionContents } from './api.ts'
 
 const TIMEOUT_MS = 60_000
 /** These names are valid in `skip` even if the cluster has no such data, so that one script fits all clusters. */
 const BUILT_IN = ['keys', 'users', 'topics', 'blobs', 'versions']
+
+/** The options that a restore accepts. */
+export const RESTORE_OPTIONS: OptionNames<RestoreOptions> = {
+  signal: true,
+  timeoutMs: true,
+  onProgress: true,
+  skip: true,
+  compress: true,
+  overwrite: true,
+  prefix: true,
+  dryRun: true,
+  confirm: true,
+}
 
 /** One running backup or restore. */
 export class BackupJob {
@@ -14,21 +28,36 @@ export class BackupJob {
   readonly overwrite: boolean
   readonly compress: boolean
   readonly skip: readonly string[]
+  readonly prefix: Uint8Array | undefined
+  readonly dryRun: boolean
+  readonly confirm: RestoreOptions['confirm']
   progress: BackupProgress = { entries: 0, bytes: 0, shards: 0 }
   readonly #onProgress: RestoreOptions['onProgress']
 
   constructor({ signal, timeoutMs = TIMEOUT_MS, skip = [], ...options }: RestoreOptions) {
-    if (!Array.isArray(skip)) {
-      throw new QuorateError(
-        'INVALID_ARGUMENT',
-        `skip must be an array such as ['blobs'], got a ${typeof skip}`,
-      )
-    }
+    const { dryRun = false, confirm } = options
+    const prefix = typeof options.prefix === 'string' ? encodeUtf8(options.prefix) : options.prefix
+    if (!Array.isArray(skip)) throw invalid(`skip must be an array such as ['blobs'], got a ${typeof skip}`)
+    if (typeof dryRun !== 'boolean') throw invalid(`dryRun must be a boolean, got a ${typeof dryRun}`)
+    if (confirm !== undefined && typeof confirm !== 'function')
+      throw invalid(`confirm must be a function, got a ${typeof confirm}`)
+    if (prefix !== undefined && !(prefix instanceof Uint8Array && prefix.length > 0))
+      throw invalid('prefix must be a non-empty string or Uint8Array; omit it to restore everything')
+    if (prefix !== undefined && skip.includes('keys'))
+      throw invalid('prefix restores only keys, so skip must not include keys')
+    this.prefix = prefix
+    this.dryRun = dryRun
+    this.confirm = confirm
     this.call = { signal, timeoutMs }
     this.overwrite = options.overwrite === true
     this.compress = options.compress !== false
     this.skip = skip
     this.#onProgress = options.onProgress
+  }
+
+  /** Whether a restore includes a section, `keys` or `versions`. */
+  includes(name: string): boolean {
+    return this.prefix === undefined ? !this.skip.includes(name) : name === 'keys'
   }
 
   /** Refuses misspelt names in `skip`, and warns of each section that is skipped. */
@@ -37,7 +66,7 @@ export class BackupJob {
       if (names.includes(name)) this.warn(`the ${what} skipped ${name}, as requested`)
       else if (!BUILT_IN.includes(name)) {
         const message = `cannot skip ${JSON.stringify(name)}: the sections are ${names.join(', ')}`
-        throw new QuorateError('INVALID_ARGUMENT', message)
+        throw invalid(message)
       }
     }
   }
@@ -58,4 +87,8 @@ export class BackupJob {
   warn(warning: string): void {
     this.progress = { ...this.progress, warnings: [...(this.progress.warnings ?? []), warning] }
   }
+}
+
+function invalid(message: string): QuorateError {
+  return new QuorateError('INVALID_ARGUMENT', message)
 }

@@ -1,6 +1,7 @@
 // A section that runs on another host, behind the same interface as a local section.
-import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ErrorCode } from '@quorate/core'
+import type { Discarded } from './api.ts'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
 import { STATUS, fromJson, toJson } from './section-protocol.ts'
 import type { SectionRequest } from './section-protocol.ts'
@@ -36,7 +37,7 @@ export function remoteSection(
   }
 
   async function open(
-    mode: 'export' | 'check' | 'import',
+    mode: 'export' | 'preview' | 'check' | 'import',
     options: SectionRestoreOptions,
   ): Promise<string> {
     const { overwrite } = options
@@ -66,18 +67,19 @@ export function remoteSection(
     }
   }
 
+  /** Resolves with the section's result, which may come before the last record. */
   async function upload(
-    mode: 'check' | 'import',
+    stream: string,
     records: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
     options: SectionRestoreOptions,
-  ): Promise<void> {
-    const stream = await open(mode, options)
+  ): Promise<Uint8Array> {
     try {
       let step = 0
       for await (const data of pagesOf(records, pageBytes)) {
-        await call({ op: 'section-step', stream, step: step++, data }, options)
+        const { isDone, body } = await call({ op: 'section-step', stream, step: step++, data }, options)
+        if (isDone) return body
       }
-      await call({ op: 'section-step', stream, step }, options)
+      return (await call({ op: 'section-step', stream, step }, options)).body
     } finally {
       await close(stream)
     }
@@ -88,7 +90,19 @@ export function remoteSection(
     keys,
     covers,
     export: (options) => transformed(download(options), recordsOf),
-    check: (summary, options) => upload('check', [toJson(summary)], options),
-    import: (records, options) => upload('import', records, options),
+    async previewImport(records, options) {
+      const stream = await open('preview', options).catch((error: unknown) => {
+        // Hosts of earlier releases have no previews.
+        if (!isQuorateError(error, 'MALFORMED')) throw error
+      })
+      if (stream === undefined) return undefined
+      return (fromJson(await upload(stream, records, options)) as Discarded[] | null) ?? undefined
+    },
+    async check(summary, options) {
+      await upload(await open('check', options), [toJson(summary)], options)
+    },
+    async import(records, options) {
+      await upload(await open('import', options), records, options)
+    },
   }
 }

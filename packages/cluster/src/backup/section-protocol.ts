@@ -7,7 +7,7 @@ export type SectionRequest =
   | {
       readonly op: 'section-open'
       readonly section: string
-      readonly mode: 'export' | 'check' | 'import'
+      readonly mode: 'export' | 'preview' | 'check' | 'import'
       readonly overwrite: boolean
       readonly pageBytes: number
       /** The time limit of the section's own requests. */
@@ -32,7 +32,7 @@ export function isSectionRequest(value: object): value is SectionRequest {
   if (op === 'section-open') {
     return (
       typeof section === 'string' &&
-      (mode === 'export' || mode === 'check' || mode === 'import') &&
+      (mode === 'export' || mode === 'preview' || mode === 'check' || mode === 'import') &&
       typeof overwrite === 'boolean' &&
       [pageBytes, timeoutMs].every((number) => Number.isSafeInteger(number) && Number(number) > 0)
     )

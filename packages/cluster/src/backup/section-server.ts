@@ -91,8 +91,10 @@ export class SectionServer {
           )
         : upload(async (records) => {
             if (mode === 'import') return this.#import(id, section, records, options)
+            if (mode === 'preview') return section.previewImport?.(records, options)
             for await (const summary of records)
               await section.check(fromJson(summary) as SectionSummary, options)
+            return undefined
           }, signal)
     const idle = clock.setTimer(IDLE_MS, () => this.#close(id))
     this.#streams.set(id, {
@@ -114,7 +116,7 @@ export class SectionServer {
   ): Promise<void> {
     const previous = this.#imports.get(section.name)
     if (previous !== undefined) this.#close(previous.stream)
-    const done = Promise.resolve(previous?.ended).then(() => section.import(records, options))
+    const done = Promise.resolve(previous?.ended).then(async () => void (await section.import(records, options)))
     this.#imports.set(section.name, { stream, ended: done.catch(() => {}) })
     return done
   }
@@ -167,7 +169,7 @@ function download(pages: AsyncGenerator<Uint8Array, unknown>, signal: AbortSigna
 
 /** Starts `consume` at the first step. Each step resolves when `consume` asks for the next page or has finished. */
 function upload(
-  consume: (records: AsyncIterable<Uint8Array>) => Promise<void>,
+  consume: (records: AsyncIterable<Uint8Array>) => Promise<unknown>,
   signal: AbortSignal,
 ): Step {
   let page: Uint8Array | undefined
@@ -186,7 +188,7 @@ function upload(
     if (signal.aborted) throw abortError(signal, 'the restore')
   }
   function start(): Promise<Uint8Array> {
-    const result = consume(recordsOf(pages())).then(() => response(STATUS.done))
+    const result = consume(recordsOf(pages())).then((value) => response(STATUS.done, toJson(value ?? null)))
     const finish = (): void => {
       hasFinished = true
       respond(result)

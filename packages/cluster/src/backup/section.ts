@@ -3,6 +3,7 @@
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import type { Discarded } from './api.ts'
 
 /** What an exported section contains. At most 1 MiB as JSON. */
 export interface SectionSummary {
@@ -42,6 +43,15 @@ export interface BackupSection {
    * everything. `timeoutMs` applies to each request.
    */
   export(options: CallOptions): AsyncGenerator<Uint8Array, SectionSummary>
+  /**
+   * Compares the exported records with the existing data, and returns what `import` would discard. It runs before `check`,
+   * may stop reading early, and must not change anything. If it throws, the restore is refused. Without it, or if it returns
+   * `undefined`, existing data is reported with the kind `unknown`.
+   */
+  previewImport?(
+    records: AsyncIterable<Uint8Array>,
+    options: SectionRestoreOptions,
+  ): Promise<readonly Discarded[] | undefined>
   /** Throws if `import` would be refused: `CONFLICT` for existing data without `overwrite`. It must not change anything. */
   check(summary: SectionSummary, options: SectionRestoreOptions): Promise<void>
   /** Imports the exported records, with their order and boundaries. After an interruption, a retry with `overwrite` must succeed. */

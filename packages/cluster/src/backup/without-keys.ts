@@ -6,10 +6,11 @@ import type { OptionNames } from '../options.ts'
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from './api.ts'
 import { writeBackup } from './backup.ts'
 import { kindsWithData, uncoveredKinds } from './coverage.ts'
-import { BackupJob } from './job.ts'
+import { BackupJob, RESTORE_OPTIONS } from './job.ts'
 import { omittedGroups, warnOfOmittedGroups } from './omitted-groups.ts'
-import { restoreBackup, verifyBackup } from './restore.ts'
+import { restoreBackup } from './restore.ts'
 import { backupSections } from './section.ts'
+import { verifyBackup } from './verify.ts'
 
 const BACKUP: OptionNames<BackupOptions> = {
   signal: true,
@@ -18,7 +19,7 @@ const BACKUP: OptionNames<BackupOptions> = {
   skip: true,
   compress: true,
 }
-const RESTORE: OptionNames<RestoreOptions> = { ...BACKUP, overwrite: true }
+
 
 /** Reads a cluster into a stream. */
 export async function* backUpCluster(
@@ -41,8 +42,8 @@ export async function restoreCluster(
   source: BackupSource,
   options: RestoreOptions,
 ): Promise<BackupProgress> {
-  checkOptionNames('restore', options, RESTORE)
+  checkOptionNames('restore', options, RESTORE_OPTIONS)
   const job = new BackupJob(options)
-  const contents = await verifyBackup(source, job)
-  return restoreBackup({ sections: backupSections(host) }, source, contents, job)
+  const target = { sections: backupSections(host) }
+  return restoreBackup(target, source, await verifyBackup(source, job, target), job)
 }

@@ -3,6 +3,8 @@ import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { Cluster } from '../api/cluster.ts'
 import type { ShardCallOptions } from '../api/sets.ts'
+import type { Discarded } from '../backup/api.ts'
+import { Discards } from '../backup/discards.ts'
 import { remoteSection } from '../backup/remote-section.ts'
 import { fromJson } from '../backup/section-protocol.ts'
 import { encodeWithData } from '../protocol/admin.ts'
@@ -102,15 +104,24 @@ export class StoreSection implements BackupSection {
       const message = `${this.name} was backed up with another partitioner, of ${shards} shards: open the store with that partitioner`
       throw new QuorateError('INVALID_OPTIONS', message)
     }
+    if ((await this.#shardsWithData(options)) > 0 && !overwrite)
+      throw new QuorateError('CONFLICT', `${this.name} has data`)
+  }
+
+  async previewImport(
+    _: AsyncIterable<Uint8Array>,
+    { overwrite, ...options }: SectionRestoreOptions,
+  ): Promise<readonly Discarded[]> {
+    const discards = new Discards(this.name, { shards: 'shard states, with all changes since the backup' })
+    if (overwrite) discards.add('shards', await this.#shardsWithData(options))
+    return discards.list()
+  }
+
+  async #shardsWithData(options: CallOptions): Promise<number> {
     const existing = await this.#existingShards(options)
-    for (let shard = 0; shard < existing; shard++) {
-      if ((await this.#describe(shard, options)).hasData && !overwrite) {
-        throw new QuorateError(
-          'CONFLICT',
-          `${this.name} has data: restore into an empty cluster, or replace its state (overwrite)`,
-        )
-      }
-    }
+    let count = 0
+    for (let shard = 0; shard < existing; shard++) if ((await this.#describe(shard, options)).hasData) count++
+    return count
   }
 
   async import(

@@ -1,5 +1,6 @@
 // The one table of what each operation needs. Every interface asks it, for the requests of remote clients and for
 // the calls that a host makes on behalf of a user; an operation without a line does not compile.
+import { ByteReader } from '@quorate/core'
 import type { AdminRequest } from '../protocol/admin.ts'
 import { decodeAdmin } from '../protocol/admin.ts'
 import { decodeCommand } from '../machine/command.ts'
@@ -83,7 +84,7 @@ export const COMMANDS: Readonly<Record<KvCommand['type'], 'session' | 'steps' | 
 
 /** Which administrative requests any user may make, which an admin, and which only hosts. */
 export const ADMINISTRATION: Readonly<
-  Record<AdminRequest['op'], 'user' | 'writer' | 'admin' | 'hosts' | 'change-of-users'>
+  Record<AdminRequest['op'], 'user' | 'keys' | 'writer' | 'admin' | 'hosts' | 'change-of-users'>
 > = {
   where: 'user',
   placement: 'user',
@@ -103,6 +104,7 @@ export const ADMINISTRATION: Readonly<
   'raise-revision': 'admin',
   'raise-revision-once': 'writer',
   'end-sessions': 'admin',
+  'restore-check': 'keys',
   'restore-end': 'user',
   'user-export': 'admin',
   'user-restore': 'admin',
@@ -227,6 +229,12 @@ export function demandOfAdmin(request: AdminRequest): Demand {
   switch (ADMINISTRATION[op]) {
     case 'user':
       return { operation: op, needs: [] }
+    case 'keys': {
+      const keys = new ByteReader((request as AdminRequest & { op: 'restore-check' }).data)
+      const needs: KvNeed[] = []
+      while (keys.remaining > 0) needs.push(keyNeed('write', keys.bytes()))
+      return { operation: op, needs }
+    }
     case 'writer':
       return { operation: op, needs: [], ofWriters: true, isNoted: true }
     case 'hosts':

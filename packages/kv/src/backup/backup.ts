@@ -31,7 +31,7 @@ export interface KvBackups {
   /**
    * Verifies a backup, checks that the cluster can take all of it, and restores it. Versions continue above those of
    * the original cluster. Retry a failed restore with `overwrite`. After an admin's retry, no batch of the failed
-   * attempt can arrive late.
+   * attempt can arrive late. Use `dryRun` or `confirm` to see what `overwrite` discards.
    *
    * @throws QuorateError `STORAGE_CORRUPT` for a damaged or incomplete backup; `CONFLICT` if the cluster has data;
    * `NOT_SUPPORTED` if it lacks a service; `STORAGE_VERSION_MISMATCH`; and the errors of `put`

@@ -1,27 +1,25 @@
 // Restores a backup through a key-value store, into a cluster with any algorithm and any number of hosts and shards.
 import type { BackupProgress, BackupSource, RestoreOptions } from '@quorate/cluster'
 import { BackupJob, restoreBackup, verifyBackup } from '@quorate/cluster/internal'
+import type { BackupContents } from '@quorate/cluster/internal'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
-import type { KvOperations } from '../kv.ts'
 import type { Router } from '../routing/router.ts'
 import { added } from './backup.ts'
-import { readEntries } from './captures.ts'
 import { askHosts, clusterSections } from './cluster-sections.ts'
+import type { ClusterSections } from './cluster-sections.ts'
 import { fenceShards } from './fence-shards.ts'
+import { selectedEntries } from './inspect.ts'
+import { KeysPreview } from './preview-keys.ts'
+import type { RestoreContext } from './preview-keys.ts'
 import { ServiceKeys } from './service-keys.ts'
 import { usersSection } from './users-section.ts'
 import { Writes } from './writes.ts'
 
 const BATCH_BYTES = 524_288
 const END_TIMEOUT_MS = 2_000
-
-/** The store that a backup is restored through. */
-export interface RestoreContext {
-  readonly store: KvOperations
-  readonly router: Router
-  readonly commandBytesMax: number
-}
+const CANNOT_RAISE =
+  'cannot raise versions while a host is unreachable or runs an earlier release; nothing was restored: start or upgrade all hosts, or skip "versions" (--skip)'
 
 /** Writes a backup into a cluster. */
 export async function restoreInto(
@@ -29,42 +27,46 @@ export async function restoreInto(
   source: BackupSource,
   options: RestoreOptions,
 ): Promise<BackupProgress> {
-  const { store, router, commandBytesMax } = context
+  const { router, commandBytesMax } = context
   const job = new BackupJob(options)
-  const contents = await verifyBackup(source, job)
   const cluster = await clusterSections(router, commandBytesMax, job.call)
   const sections = [
     ...(cluster?.isManaged === true ? [usersSection(router, job, commandBytesMax)] : []),
     ...(cluster?.sections ?? []),
   ]
   const serviceKeys = new ServiceKeys(sections)
+  const keys = new KeysPreview(context, cluster, serviceKeys, job)
+  const contents = await verifyBackup(source, job, { sections, previewKeys: (page, state) => keys.add(page, state) })
   if (contents.header.sections === undefined) {
     job.warn('the backup has no users, topics or blob contents: an earlier release took it')
   }
+  const check = (): ReturnType<KeysPreview['check']> => {
+    if (cluster !== undefined) checkHosts(cluster, contents, job)
+    return keys.check(contents.whole)
+  }
   const prepare = async (): Promise<void> => {
-    if (
-      !job.overwrite &&
-      !job.skip.includes('keys') &&
-      (await serviceKeys.hasOthers(store, job.call))
-    ) {
-      const message =
-        'the store has keys: restore into an empty one, or let the backup replace them (overwrite)'
-      throw new QuorateError('CONFLICT', message)
-    }
-    if (!job.skip.includes('versions'))
-      await continueVersions(router, contents.revision, job, cluster !== undefined)
-    if (!job.skip.includes('keys')) await refuseLateBatches(router, job.call)
+    if (job.includes('versions')) await continueVersions(router, contents.revision, job, cluster !== undefined)
+    // Ending sessions fails other clients' writes in flight, which filling an empty prefix must not do.
+    if (job.includes('keys') && (job.overwrite || job.prefix === undefined)) await refuseLateBatches(router, job.call)
   }
   const importKeys = (pages: AsyncIterable<Uint8Array>): Promise<void> =>
     writeKeys(context, pages, serviceKeys, job)
   try {
-    return await restoreBackup({ sections, prepare, importKeys }, source, contents, job)
+    return await restoreBackup({ sections, check, prepare, importKeys }, source, contents, job)
   } finally {
     if (contents.sections.has('users')) {
       // If this fails, the permissions end with the connection or the next change of users.
       await askHosts(router, { op: 'restore-end' }, { timeoutMs: END_TIMEOUT_MS }).catch(() => {})
     }
   }
+}
+
+/** Throws if the state of a host would refuse a later step. */
+function checkHosts({ hasUsers, outdated, unreachable }: ClusterSections, contents: BackupContents, job: BackupJob): void {
+  if (job.includes('versions') && outdated.length > 0) throw new QuorateError('NOT_SUPPORTED', CANNOT_RAISE)
+  if (hasUsers || !contents.sections.has('users') || !job.includes('users') || unreachable.length === 0) return
+  const message = `every host must be reachable to restore the first users; nothing was restored: start or remove ${unreachable.join(', ')}`
+  throw new QuorateError('NOT_SUPPORTED', message)
 }
 
 async function continueVersions(
@@ -86,9 +88,7 @@ async function continueVersions(
       )
     }
     if (cause.code !== 'NOT_SUPPORTED' && cause.code !== 'MALFORMED') throw cause
-    const message =
-      'cannot raise versions while a host is unreachable or runs an earlier release; nothing was restored: start or upgrade all hosts, or skip "versions" (--skip)'
-    throw new QuorateError('NOT_SUPPORTED', message, { cause })
+    throw new QuorateError('NOT_SUPPORTED', CANNOT_RAISE, { cause })
   }
 }
 
@@ -118,7 +118,7 @@ async function writeKeys(
   let skipped = 0
   try {
     for await (const page of pages) {
-      const all = readEntries(page)
+      const all = selectedEntries(page, job)
       const entries = serviceKeys.without(all)
       skipped += all.length - entries.length
       await writes.add(entries)

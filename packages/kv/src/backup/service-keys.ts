@@ -2,9 +2,8 @@
 // a service delete live data.
 import type { BackupSection } from '@quorate/cluster'
 import { encodeUtf8, equalBytes } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
 import { prefixEnd, rawKey } from '../key.ts'
-import type { KvOperations } from '../kv.ts'
+import type { KvOperations, ScanOptions } from '../kv.ts'
 import type { BackupEntry } from './captures.ts'
 
 const BLOBS = encodeUtf8('blobs/')
@@ -28,7 +27,7 @@ export class ServiceKeys {
   }
 
   /** Whether a store has a key, from `start` on, that belongs to no service. */
-  async hasOthers(store: KvOperations, options: CallOptions, start?: Uint8Array): Promise<boolean> {
+  async hasOthers(store: KvOperations, options: ScanOptions, start?: Uint8Array): Promise<boolean> {
     for await (const { key } of store.scan({ ...options, start, limit: 1, keysOnly: true })) {
       const prefix = this.#prefixOf(key)
       return prefix === undefined || (await this.hasOthers(store, options, prefixEnd(prefix)))

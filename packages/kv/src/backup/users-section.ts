@@ -1,6 +1,6 @@
 // The users of a store as a backup section: permissions, and the hashes of passwords and tokens.
 import type { BackupSection } from '@quorate/cluster'
-import { fromJson, toJson } from '@quorate/cluster/internal'
+import { Discards, fromJson, toJson } from '@quorate/cluster/internal'
 import type { BackupJob } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
@@ -9,8 +9,8 @@ import type { AdminRequest } from '../protocol/admin.ts'
 import type { Router } from '../routing/router.ts'
 import type { KvUser, StoredUsers, UsersRestored } from '../users/requests.ts'
 import { RIGHTS_VALID_MS } from '../users/rights.ts'
-import { isKeeper, isNamedUser } from '../users/users.ts'
-import type { NamedUser } from '../users/users.ts'
+import { isKeeper, isNamedUser, restoreUsers } from '../users/users.ts'
+import type { NamedUser, UserRecord } from '../users/users.ts'
 import { askHosts } from './cluster-sections.ts'
 
 /** Allows for the interval at which a host checks whether its users are outdated. */
@@ -36,6 +36,23 @@ export function usersSection(
       yield* users.toSorted(([, a], [, b]) => Number(isKeeper(b)) - Number(isKeeper(a))).map(toJson)
       return { counts: { users: users.length }, manifest: users.map(([name]) => name) }
     },
+    async previewImport(records, { overwrite }) {
+      const { users } = (await askMap({ op: 'user-export' })) as StoredUsers
+      const table = new Map(users)
+      const discards = new Discards('users', {
+        users: 'users whose password, tokens or permissions differ from the backup',
+        removals: 'removals of users that the backup brings back',
+      })
+      for await (const batch of batches(records, commandBytesMax / 2)) {
+        for (const [name, record] of restoreUsers(table, batch, overwrite) as NamedUser[]) {
+          const current = table.get(name)
+          if (current !== undefined && contentOf(current) !== contentOf(record)) discards.add('users', 1, name)
+          if (current === undefined && overwrite && users.length > 0) discards.add('removals', 1, name)
+          table.set(name, record)
+        }
+      }
+      return discards.list()
+    },
     async check({ manifest }, { overwrite }) {
       const existing = (await askMap({ op: 'user-list' })) as KvUser[]
       const names = new Set(Array.isArray(manifest) ? manifest : [])
@@ -53,6 +70,10 @@ export function usersSection(
       if (isHostBehind) await pause(router.clock, RIGHTS_VALID_MS + MARGIN_MS, signal)
     },
   }
+}
+
+function contentOf({ grants, password, tokens }: UserRecord): string {
+  return JSON.stringify([grants, password, tokens])
 }
 
 async function* batches(

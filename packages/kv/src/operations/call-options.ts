@@ -2,7 +2,7 @@
 // a scan of everything is a bad answer to a scan of a prefix that was written in another way.
 import { rejectUnknownOptions } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
-import type { BackupOptions, RestoreOptions } from '../backup/backup.ts'
+import type { BackupOptions } from '../backup/backup.ts'
 import type { BatchOptions, KeyBounds, ReadOptions, ScanOptions } from '../kv.ts'
 import type {
   CountOptions,
@@ -52,7 +52,7 @@ export const BACKUP: OptionNames<BackupOptions> = {
   skip: true,
   compress: true,
 }
-export const RESTORE: OptionNames<RestoreOptions> = { ...BACKUP, overwrite: true }
+export { RESTORE_OPTIONS as RESTORE } from '@quorate/cluster/internal'
 export const WATCH: OptionNames<KvWatchOptions> = {
   prefix: true,
   key: true,

@@ -494,7 +494,9 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     checkCallOptions('restore', options, RESTORE)
     const { router, commandBytesMax } = this.#context
     const store = new Operations({ ...this.#context, sessions: new Map() }, plainValues)
-    return restoreInto({ store, router, commandBytesMax }, source, options)
+    const checkSize = (key: Uint8Array, value: Uint8Array): void =>
+      store.#checkSize(plain([store.#op({ type: 'put', key, value })]))
+    return restoreInto({ store, router, commandBytesMax, checkSize }, source, options)
   }
 
   async status(options: CallOptions = {}): Promise<KvStatus> {

@@ -10,6 +10,8 @@ export type BackupRequest =
   | SectionRequest
   /** Responds with the {@link Inventory} of all hosts, or of this host only. */
   | { readonly op: 'inventory' | 'host-inventory' }
+  /** Does nothing, but needs the permission to write the keys in `data`, each with its length. */
+  | { readonly op: 'restore-check'; readonly data: Uint8Array }
   /** Ends the permissions that a connection kept while it restored users. */
   | { readonly op: 'restore-end' }
 
@@ -51,6 +53,7 @@ export interface Inventory {
 /** Whether a decoded value is a {@link BackupRequest}. */
 export function isBackupRequest(value: { readonly op?: unknown }): value is BackupRequest {
   const { op } = value
+  if (op === 'restore-check') return 'data' in value && value.data instanceof Uint8Array
   return (
     op === 'inventory' || op === 'host-inventory' || op === 'restore-end' || isSectionRequest(value)
   )

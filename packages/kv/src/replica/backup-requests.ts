@@ -35,6 +35,7 @@ export async function answerBackup(
       )
     case 'host-inventory':
       return encodeAnswerJson(hostInventory(store))
+    case 'restore-check':
     case 'restore-end':
       return encodeAnswerJson(true)
     default:

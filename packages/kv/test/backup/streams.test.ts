@@ -45,6 +45,7 @@ class Target {
   onBatch: () => Promise<void> | void = () => {}
   readonly #store = {
     scan: (options: CallOptions) => (this.options.push(options), []),
+    status: () => ({ hosts: [], shards: [] }),
     batch: async (ops: readonly unknown[], options: CallOptions) => {
       this.batches.push(ops.length)
       this.options.push(options)
@@ -69,9 +70,10 @@ class Target {
     const source: BackupSource = () => this.#read(chunks)
     const router = {
       routes: { all: [] },
+      shardOf: () => 0,
       admin: () => Promise.resolve(INVENTORY),
     } as unknown as Router
-    return restoreInto({ store: this.#store, router, commandBytesMax }, source, options)
+    return restoreInto({ store: this.#store, router, commandBytesMax, checkSize() {} }, source, options)
   }
 }
 

@@ -1,5 +1,5 @@
 // The topics in a backup of the cluster: settings, records with their offsets and timestamps, group offsets and producers.
-import type { BackupSection, SectionRestoreOptions, SectionSummary } from '@quorate/cluster'
+import type { BackupSection, Discarded, SectionRestoreOptions, SectionSummary } from '@quorate/cluster'
 import type { CallOptions } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { checkTopicName, countPartitions, partitionsExceeded } from '../checks.ts'
@@ -13,6 +13,7 @@ import { pack, unpack } from '../wire/message.ts'
 import { exportPartition } from './export-partition.ts'
 import type { BackupRecord, Manifest } from './format.ts'
 import { FORMAT_VERSION } from './format.ts'
+import { TopicsPreview } from './preview-topics.ts'
 
 export class TopicsSection implements BackupSection {
   readonly name: string
@@ -46,6 +47,15 @@ export class TopicsSection implements BackupSection {
     }
     const listed = topics.map(({ name, partitions }) => ({ name, partitions }))
     return { counts, manifest: { version: FORMAT_VERSION, topics: listed } satisfies Manifest }
+  }
+
+  async previewImport(
+    records: AsyncIterable<Uint8Array>,
+    options: SectionRestoreOptions,
+  ): Promise<readonly Discarded[]> {
+    if (!options.overwrite) return []
+    const existing = await this.#withList(options, (list) => [...list.topics.values()])
+    return new TopicsPreview(this.name, this.#requester, options).run(existing, records)
   }
 
   async check({ manifest }: SectionSummary, options: SectionRestoreOptions): Promise<void> {
@@ -133,6 +143,6 @@ export class TopicsSection implements BackupSection {
 function nameInUse(name: string): QuorateError {
   return new QuorateError(
     'CONFLICT',
-    `topic "${name}" exists; delete it, or restore with overwrite to replace it`,
+    `topic "${name}" exists`,
   )
 }
