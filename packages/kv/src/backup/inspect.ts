@@ -1,6 +1,11 @@
 // Lists what a backup contains, without a cluster.
 import type { BackupProgress, BackupSource, RestoreOptions } from '@quorate/cluster'
-import { BackupJob, checkOptionNames, selectSections, verifyBackup } from '@quorate/cluster/internal'
+import {
+  BackupJob,
+  checkOptionNames,
+  selectSections,
+  verifyBackup,
+} from '@quorate/cluster/internal'
 import { shownKey } from '../key.ts'
 import { added } from './backup.ts'
 import { readEntries } from './captures.ts'
@@ -26,13 +31,20 @@ export async function inspectBackup(
   })
   const sections = selectSections(contents, job)
   const keys = counts.total(contents.whole, job)
-  return { ...job.progress, ...keys, shards: contents.whole.size, ...(sections.length > 0 && { sections }) }
+  return {
+    ...job.progress,
+    ...keys,
+    shards: contents.whole.size,
+    ...(sections.length > 0 && { sections }),
+  }
 }
 
 /** The entries of a page that have the job's prefix. */
 export function selectedEntries(page: Uint8Array, { prefix }: BackupJob): readonly BackupEntry[] {
   const entries = readEntries(page)
-  return prefix === undefined ? entries : entries.filter(({ key }) => prefix.every((byte, at) => key[at] === byte))
+  return prefix === undefined
+    ? entries
+    : entries.filter(({ key }) => prefix.every((byte, at) => key[at] === byte))
 }
 
 /** Counts the selected keys of each shard state of a backup. */
@@ -51,7 +63,8 @@ export class KeyCounts {
       entries += counts.entries
       bytes += counts.bytes
     }
-    if (entries === 0 && job.prefix !== undefined) job.warn(`the backup has no keys with the prefix ${shownKey(job.prefix)}`)
+    if (entries === 0 && job.prefix !== undefined)
+      job.warn(`the backup has no keys with the prefix ${shownKey(job.prefix)}`)
     return { entries, bytes }
   }
 }

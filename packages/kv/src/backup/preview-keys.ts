@@ -46,7 +46,12 @@ export class KeysPreview {
   readonly #counts = new KeyCounts()
   readonly #states = new Map<number, Findings>()
 
-  constructor(context: RestoreContext, cluster: ClusterSections | undefined, serviceKeys: ServiceKeys, job: BackupJob) {
+  constructor(
+    context: RestoreContext,
+    cluster: ClusterSections | undefined,
+    serviceKeys: ServiceKeys,
+    job: BackupJob,
+  ) {
     this.#context = context
     this.#cluster = cluster
     this.#serviceKeys = serviceKeys
@@ -54,7 +59,10 @@ export class KeysPreview {
   }
 
   async add(page: Uint8Array, state: number): Promise<void> {
-    const found: Findings = this.#states.get(state) ?? { discards: new Discards('keys', DESCRIPTIONS), growth: new Map() }
+    const found: Findings = this.#states.get(state) ?? {
+      discards: new Discards('keys', DESCRIPTIONS),
+      growth: new Map(),
+    }
     this.#states.set(state, found)
     if (found.refusal !== undefined) return
     const entries = this.#serviceKeys.without(selectedEntries(page, this.#job))
@@ -63,20 +71,32 @@ export class KeysPreview {
       for (const { key, value } of entries) this.#context.checkSize(key, value)
       if (this.#cluster?.hasUsers === true) await this.#checkPermissions(entries)
     } catch (cause) {
-      if (!isQuorateError(cause) || !['UNAUTHORIZED', 'LIMIT_EXCEEDED'].includes(cause.code)) throw cause
+      if (!isQuorateError(cause) || !['UNAUTHORIZED', 'LIMIT_EXCEEDED'].includes(cause.code))
+        throw cause
       const { code, message, details, retryable } = cause
-      found.refusal = new QuorateError(code, `${message}; nothing was restored`, { cause, details, retryable })
+      found.refusal = new QuorateError(code, `${message}; nothing was restored`, {
+        cause,
+        details,
+        retryable,
+      })
       return
     }
-    for (let at = 0; at < entries.length; at += READ_KEYS) await this.#compare(entries.slice(at, at + READ_KEYS), found)
+    for (let at = 0; at < entries.length; at += READ_KEYS)
+      await this.#compare(entries.slice(at, at + READ_KEYS), found)
   }
 
   /** Throws if the keys of the given states would be refused. */
-  async check(whole: ReadonlySet<number>): Promise<Pick<BackupProgress, 'entries' | 'bytes' | 'discarded'>> {
+  async check(
+    whole: ReadonlySet<number>,
+  ): Promise<Pick<BackupProgress, 'entries' | 'bytes' | 'discarded'>> {
     const { store, router } = this.#context
     const job = this.#job
     const { prefix, call } = job
-    if (!job.overwrite && job.includes('keys') && (await this.#serviceKeys.hasOthers(store, { ...call, prefix }))) {
+    if (
+      !job.overwrite &&
+      job.includes('keys') &&
+      (await this.#serviceKeys.hasOthers(store, { ...call, prefix }))
+    ) {
       const where = prefix === undefined ? '' : ` with the prefix ${shownKey(prefix)}`
       throw new QuorateError('CONFLICT', `the store has keys${where}`)
     }
@@ -84,14 +104,19 @@ export class KeysPreview {
     const discards = new Discards('keys', DESCRIPTIONS)
     for (const found of states) {
       if (found.refusal !== undefined) throw found.refusal
-      for (const { count = 0, examples } of found.discards.list()) discards.add('values', count, ...examples)
+      for (const { count = 0, examples } of found.discards.list())
+        discards.add('values', count, ...examples)
     }
     const isUnreadable = states.some((found) => found.isUnreadable)
     if (this.#cluster !== undefined && states.length > 0) {
       const status = await store.status(call)
       // Keys that the user cannot read may replace all existing data.
       const hosts = status.hosts.map((host) => (isUnreadable ? { ...host, usedBytes: 0 } : host))
-      checkQuotas({ ...status, hosts }, states.map(({ growth }) => growth), router.ranged)
+      checkQuotas(
+        { ...status, hosts },
+        states.map(({ growth }) => growth),
+        router.ranged,
+      )
     }
     const discarded = isUnreadable ? [unknownDiscards('keys')] : discards.list()
     return { ...this.#counts.total(whole, job), discarded }
@@ -103,10 +128,12 @@ export class KeysPreview {
     for (const [at, { key }] of entries.entries()) {
       keys.bytes(key)
       if (keys.length + (entries[at + 1]?.key.length ?? Infinity) < commandBytesMax / 2) continue
-      await askHosts(router, { op: 'restore-check', data: keys.finish() }, this.#job.call).catch((error: unknown) => {
-        // Hosts of earlier releases check permissions only at the write.
-        if (!isQuorateError(error, 'MALFORMED')) throw error
-      })
+      await askHosts(router, { op: 'restore-check', data: keys.finish() }, this.#job.call).catch(
+        (error: unknown) => {
+          // Hosts of earlier releases check permissions only at the write.
+          if (!isQuorateError(error, 'MALFORMED')) throw error
+        },
+      )
       keys.reset()
     }
   }
@@ -116,21 +143,31 @@ export class KeysPreview {
     const changed = new Set<Growth>()
     for (const [at, { key, value }] of entries.entries()) {
       const current = existing[at]?.value
-      if (current !== undefined && !equalBytes(current, value)) found.discards.add('values', 1, shownKey(key))
+      if (current !== undefined && !equalBytes(current, value))
+        found.discards.add('values', 1, shownKey(key))
       const shard = this.#context.router.shardOf(key)
       if (shard === undefined) continue
       const growth = found.growth.get(shard) ?? { net: 0, peak: 0 }
       found.growth.set(shard, growth)
       changed.add(growth)
-      growth.net += current === undefined ? dataBytes({ keys: 1, bytes: key.length + value.length }) : value.length - current.length
+      growth.net +=
+        current === undefined
+          ? dataBytes({ keys: 1, bytes: key.length + value.length })
+          : value.length - current.length
     }
     for (const growth of changed) growth.peak = Math.max(growth.peak, growth.net)
   }
 
-  async #existing(entries: readonly BackupEntry[], found: Findings): Promise<readonly (KvEntry | undefined)[]> {
+  async #existing(
+    entries: readonly BackupEntry[],
+    found: Findings,
+  ): Promise<readonly (KvEntry | undefined)[]> {
     if (!this.#job.overwrite || found.isUnreadable) return []
     try {
-      return await this.#context.store.getMany(entries.map(({ key }) => key), this.#job.call)
+      return await this.#context.store.getMany(
+        entries.map(({ key }) => key),
+        this.#job.call,
+      )
     } catch (error) {
       // A restore needs only the permission to write.
       if (!isQuorateError(error, 'UNAUTHORIZED')) throw error

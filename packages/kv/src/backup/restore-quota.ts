@@ -21,19 +21,25 @@ export function checkQuotas(
   isRanged: boolean,
 ): void {
   const needs = hosts.map(({ id, quotaBytes = Infinity, usedBytes = 0 }) => {
-    const held = shards.filter(({ voters, learners }) => voters.includes(id) || learners.includes(id))
+    const held = shards.filter(
+      ({ voters, learners }) => voters.includes(id) || learners.includes(id),
+    )
     const needed = peakOf(runs, new Set(held.map(({ shard }) => shard)))
     return { id, needed, free: Math.max(0, quotaBytes - usedBytes) }
   })
   const full = needs.find(({ needed, free }) => needed > free)
   if (full === undefined) return
-  const canSpread = isRanged && shards.some(({ voters }) => voters.length > 0 && voters.length < hosts.length)
+  const canSpread =
+    isRanged && shards.some(({ voters }) => voters.length > 0 && voters.length < hosts.length)
   if (canSpread && needs.reduce((sum, { needed, free }) => sum + free - needed, 0) >= 0) return
   const message = `${QUOTA_EXCEEDED}the restore adds ${full.needed} bytes to host ${full.id}, whose quota has ${full.free} left; nothing was restored: raise quotaBytes (--quota-bytes), add hosts, or restore a part with prefix (--prefix)`
   throw new QuorateError('NO_SPACE', message)
 }
 
-function peakOf(runs: readonly ReadonlyMap<ShardId, Growth>[], shards: ReadonlySet<ShardId>): number {
+function peakOf(
+  runs: readonly ReadonlyMap<ShardId, Growth>[],
+  shards: ReadonlySet<ShardId>,
+): number {
   let [total, highest] = [0, 0]
   for (const run of runs) {
     let reached = total

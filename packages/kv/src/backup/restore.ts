@@ -36,7 +36,10 @@ export async function restoreInto(
   ]
   const serviceKeys = new ServiceKeys(sections)
   const keys = new KeysPreview(context, cluster, serviceKeys, job)
-  const contents = await verifyBackup(source, job, { sections, previewKeys: (page, state) => keys.add(page, state) })
+  const contents = await verifyBackup(source, job, {
+    sections,
+    previewKeys: (page, state) => keys.add(page, state),
+  })
   if (contents.header.sections === undefined) {
     job.warn('the backup has no users, topics or blob contents: an earlier release took it')
   }
@@ -45,9 +48,11 @@ export async function restoreInto(
     return keys.check(contents.whole)
   }
   const prepare = async (): Promise<void> => {
-    if (job.includes('versions')) await continueVersions(router, contents.revision, job, cluster !== undefined)
+    if (job.includes('versions'))
+      await continueVersions(router, contents.revision, job, cluster !== undefined)
     // Ending sessions fails other clients' writes in flight, which filling an empty prefix must not do.
-    if (job.includes('keys') && (job.overwrite || job.prefix === undefined)) await refuseLateBatches(router, job.call)
+    if (job.includes('keys') && (job.overwrite || job.prefix === undefined))
+      await refuseLateBatches(router, job.call)
   }
   const importKeys = (pages: AsyncIterable<Uint8Array>): Promise<void> =>
     writeKeys(context, pages, serviceKeys, job)
@@ -62,9 +67,20 @@ export async function restoreInto(
 }
 
 /** Throws if the state of a host would refuse a later step. */
-function checkHosts({ hasUsers, outdated, unreachable }: ClusterSections, contents: BackupContents, job: BackupJob): void {
-  if (job.includes('versions') && outdated.length > 0) throw new QuorateError('NOT_SUPPORTED', CANNOT_RAISE)
-  if (hasUsers || !contents.sections.has('users') || !job.includes('users') || unreachable.length === 0) return
+function checkHosts(
+  { hasUsers, outdated, unreachable }: ClusterSections,
+  contents: BackupContents,
+  job: BackupJob,
+): void {
+  if (job.includes('versions') && outdated.length > 0)
+    throw new QuorateError('NOT_SUPPORTED', CANNOT_RAISE)
+  if (
+    hasUsers ||
+    !contents.sections.has('users') ||
+    !job.includes('users') ||
+    unreachable.length === 0
+  )
+    return
   const message = `every host must be reachable to restore the first users; nothing was restored: start or remove ${unreachable.join(', ')}`
   throw new QuorateError('NOT_SUPPORTED', message)
 }

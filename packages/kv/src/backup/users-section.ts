@@ -46,8 +46,10 @@ export function usersSection(
       for await (const batch of batches(records, commandBytesMax / 2)) {
         for (const [name, record] of restoreUsers(table, batch, overwrite) as NamedUser[]) {
           const current = table.get(name)
-          if (current !== undefined && contentOf(current) !== contentOf(record)) discards.add('users', 1, name)
-          if (current === undefined && overwrite && users.length > 0) discards.add('removals', 1, name)
+          if (current !== undefined && contentOf(current) !== contentOf(record))
+            discards.add('users', 1, name)
+          if (current === undefined && overwrite && users.length > 0)
+            discards.add('removals', 1, name)
           table.set(name, record)
         }
       }

@@ -2,6 +2,7 @@
 // on, and hosts of earlier releases refuse them.
 import { isId } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
+import { overlappingGrants } from './rights.ts'
 import type { KvGrant } from './rights.ts'
 import { isNamedUser, isUserChange } from './users.ts'
 import type { KvToken, KvUserChange, NamedUser, UserRecord } from './users.ts'
@@ -77,6 +78,23 @@ export interface KvUser {
 export interface UserChangeResult {
   /** Hosts that could not be reached: they follow within the time that the guide names. */
   readonly behind: readonly NodeId[]
+  /** After `revoke`: the user's grants that still allow some or all of that access. Hosts of earlier releases omit it. */
+  readonly remainingGrants?: readonly KvGrant[] | undefined
+  /** After `password`: the ids of the user's tokens, which stay valid; absent if there are none. */
+  readonly remainingTokens?: readonly string[] | undefined
+}
+
+/** What still gives a user the access that a change has withdrawn. */
+export function remainingAccess(
+  users: StoredUsers['users'],
+  change: KvUserChange,
+  nowMs: number,
+): Omit<UserChangeResult, 'behind'> {
+  if (change.type !== 'revoke' && change.type !== 'password') return {}
+  const { grants = [], tokens = [] } = users.find(([name]) => name === change.name)?.[1] ?? {}
+  if (change.type === 'revoke') return { remainingGrants: overlappingGrants(grants, change) }
+  const remainingTokens = tokens.filter(({ expiresMs }) => expiresMs > nowMs).map(({ id }) => id)
+  return remainingTokens.length === 0 ? {} : { remainingTokens }
 }
 
 /** The response to `user-restore`. */

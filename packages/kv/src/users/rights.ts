@@ -67,6 +67,19 @@ export function missingOf(
   })
 }
 
+/** The grants that give any of these rights, or a part of `admin`, for some or all keys of the prefix. */
+export function overlappingGrants(
+  grants: readonly KvGrant[],
+  { prefix, rights }: KvGrant,
+): readonly KvGrant[] {
+  const counts = (right: KvRight): boolean =>
+    right === 'admin' || rights.includes('admin') || rights.includes(right)
+  return grants
+    .filter((grant) => prefix.startsWith(grant.prefix) || grant.prefix.startsWith(prefix))
+    .map((grant) => ({ prefix: grant.prefix, rights: grant.rights.filter(counts) }))
+    .filter((grant) => grant.rights.length > 0)
+}
+
 /** The prefixes for which grants give a right, the shortest first. */
 function prefixesOf(grants: readonly KvGrant[], right: KvRight): readonly RawKey[] {
   return grants

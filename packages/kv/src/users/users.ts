@@ -1,7 +1,9 @@
 // The users of a store as replicated records, and what each change makes of them. The leader of the map works a
 // change out; replicas only put the new records in place, so that the rules can change with a release.
 import { QuorateError, encodeUtf8 } from '@quorate/core'
-import { RIGHTS } from './rights.ts'
+import { rawKeyBytes, shownKey } from '../key.ts'
+import { keyOfHex } from '../machine/key-range.ts'
+import { RIGHTS, overlappingGrants } from './rights.ts'
 import type { KvGrant, KvRight } from './rights.ts'
 
 /** A password or token as it is stored. */
@@ -278,7 +280,12 @@ function grantsAfter(
   )
   if (type === 'revoke' && rights.length === before.length) {
     const has = before.length === 0 ? 'none' : before.join(', ')
-    throw conflict(`the user has no such right for exactly this prefix, but ${has}`)
+    const allowing = overlappingGrants(grants, { prefix, rights: given }).map(
+      (grant) =>
+        `${grant.rights.join(' and ')} for ${grant.prefix === '' ? 'all keys' : shownKey(rawKeyBytes(keyOfHex(grant.prefix)))}`,
+    )
+    const remaining = allowing.length === 0 ? '' : `; access remains through ${allowing.join(', ')}`
+    throw conflict(`the user has no such right for exactly this prefix, but ${has}${remaining}`)
   }
   const others = grants.filter((grant) => grant.prefix !== prefix)
   return rights.length === 0 ? others : [...others, { prefix, rights }]

@@ -19,6 +19,7 @@ import type {
   UsersSeen,
 } from '../../users/requests.ts'
 import { RIGHTS_VALID_MS } from '../../access/access.ts'
+import { remainingAccess } from '../../users/requests.ts'
 import { changeUsers, restoreUsers } from '../../users/users.ts'
 import type { UserRecords } from '../../users/users.ts'
 import type { Store } from '../../replica/store.ts'
@@ -268,12 +269,12 @@ export class UserKeeper {
         const { users } = (await this.#current(timeoutMs)).machine.users
         return encodeAnswerJson(shownUsers(users))
       }
-      case 'user-change':
-        return encodeAnswerJson({
-          behind: await this.#tell(
-            await this.#inTurn(timeoutMs, (leftMs) => this.#change(request, leftMs)),
-          ),
-        })
+      case 'user-change': {
+        const version = await this.#inTurn(timeoutMs, (leftMs) => this.#change(request, leftMs))
+        const users = this.#context.held()?.machine.users.users
+        const remaining = users && remainingAccess(users, request.change, store.timeMs())
+        return encodeAnswerJson({ ...remaining, behind: await this.#tell(version) })
+      }
       case 'users-seen':
         this.#promisedAfter = Math.max(this.#promisedAfter, request.after ?? 0)
         return encodeAnswerJson(await this.#see(request, timeoutMs))
