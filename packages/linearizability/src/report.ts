@@ -40,7 +40,7 @@ export interface CheckTextOptions extends CheckOptions {
 export interface TextReport {
   /** 0: linearizable. 1: not linearizable. 2: not decided, or the text could not be read. */
   readonly exitCode: 0 | 1 | 2
-  /** Lines for a person, without colours. */
+  /** Lines for a person, without colours. Control characters from the history are escaped. */
   readonly summary: string
   /** The page, if it was asked for and the text could be read. */
   readonly html?: string | undefined
@@ -95,7 +95,18 @@ export function detectFormat(text: string): HistoryFormat {
 const EMPTY = 'no operation in it'
 
 function unreadable(reason: string): TextReport {
-  return { exitCode: 2, summary: `not checked: ${reason}\n` }
+  return { exitCode: 2, summary: summaryOf([`not checked: ${reason}`]) }
+}
+
+/** Names and values of a history may contain line breaks and control characters, which must not forge a line. */
+function summaryOf(lines: readonly string[]): string {
+  return lines
+    .map((line) => `${line.replaceAll(/[\p{Cc}\p{Bidi_Control}\u2028\u2029]/gu, escaped)}\n`)
+    .join('')
+}
+
+function escaped(character: string): string {
+  return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
 }
 
 function report(
@@ -118,7 +129,7 @@ function report(
   const shown = small?.result ?? result
   return {
     exitCode: { Ok: 0, Illegal: 1, Unknown: 2 }[result.verdict] as 0 | 1 | 2,
-    summary: lines.map((line) => `${line}\n`).join(''),
+    summary: summaryOf(lines),
     ...(options.html === true ? { html: renderHtml(model, shown, { title: options.title }) } : {}),
     result,
   }

@@ -119,6 +119,46 @@ it('a backup has a key that is rewritten and compacted while it runs', () =>
     ])
   }))
 
+it('a preview counts the records, offsets and settings that a restore would discard', () =>
+  simulated({ isManaged: true, hosts: ['a'] }, async ({ log, sections, pass }) => {
+    const section = sections.get('a')!
+    const append = (partition = 0) =>
+      pass(100).then(() => log.append('t', [{ value: 'x' }], { partition }))
+    async function discarded(backup: Backup): Promise<object> {
+      const found = await section.previewImport!(streamOf(backup), { overwrite: true })
+      return Object.fromEntries(found!.map(({ kind, count }) => [kind, count]))
+    }
+    await log.createTopic('t', { partitions: 1 })
+    await append()
+    const first = await backUp(section)
+    expect(await discarded(first)).toEqual({})
+    await append()
+    await append()
+    await log.resetGroup('t', 'g', { to: 'next' })
+    const second = await backUp(section)
+    expect(await discarded(first)).toEqual({ 'newer-records': 2, offsets: 1 })
+
+    await section.import(streamOf(first), { overwrite: true })
+    expect(await discarded(second)).toEqual({})
+    // This record has an offset that the second backup also has.
+    await append()
+    expect(await discarded(second)).toEqual({ 'newer-records': 1 })
+
+    await log.deleteTopic('t')
+    await log.createTopic('t', { partitions: 2 })
+    await append(0)
+    await append(1)
+    expect(await discarded(second)).toEqual({ 'newer-records': 2, settings: 1 })
+    const unrelated = await backUp(section)
+    await section.import(streamOf(first), { overwrite: true })
+    expect(await discarded(unrelated)).toEqual({ 'newer-records': 1, settings: 1 })
+
+    await expect(section.import(streamOf(second, 2), { overwrite: true })).rejects.toThrow(
+      'interrupted',
+    )
+    expect(await discarded(first)).toEqual({})
+  }))
+
 /** Replaces host `a` with an empty one, which bootstraps a new cluster. */
 async function replaceCluster({ cluster, log, pass }: World): Promise<void> {
   cluster.crash('a')

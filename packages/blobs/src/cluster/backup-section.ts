@@ -45,7 +45,8 @@ export function blobSection(
         const { name, sizeBytes, sha256, type } = JSON.parse(decodeUtf8(record)) as BlobInfo
         contentLeft = sizeBytes
         const current = await blobs.stat(name, { signal })
-        if (current !== undefined && (current.sha256 !== sha256 || current.type !== type)) discards.add('blobs', 1, name)
+        if (current !== undefined && (current.sha256 !== sha256 || current.type !== type))
+          discards.add('blobs', 1, name)
       }
       return discards.list()
     },
@@ -58,10 +59,7 @@ export function blobSection(
       }
       for await (const { name } of blobs.list({ signal })) {
         if (overwrite) return
-        throw new QuorateError(
-          'CONFLICT',
-          `the cluster has blobs, such as ${JSON.stringify(name)}`,
-        )
+        throw new QuorateError('CONFLICT', `the cluster has blobs, such as ${JSON.stringify(name)}`)
       }
     },
     import: (records, options) =>

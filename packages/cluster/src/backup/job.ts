@@ -37,12 +37,16 @@ export class BackupJob {
   constructor({ signal, timeoutMs = TIMEOUT_MS, skip = [], ...options }: RestoreOptions) {
     const { dryRun = false, confirm } = options
     const prefix = typeof options.prefix === 'string' ? encodeUtf8(options.prefix) : options.prefix
-    if (!Array.isArray(skip)) throw invalid(`skip must be an array such as ['blobs'], got a ${typeof skip}`)
-    if (typeof dryRun !== 'boolean') throw invalid(`dryRun must be a boolean, got a ${typeof dryRun}`)
+    if (!Array.isArray(skip))
+      throw invalid(`skip must be an array such as ['blobs'], got a ${typeof skip}`)
+    if (typeof dryRun !== 'boolean')
+      throw invalid(`dryRun must be a boolean, got a ${typeof dryRun}`)
     if (confirm !== undefined && typeof confirm !== 'function')
       throw invalid(`confirm must be a function, got a ${typeof confirm}`)
     if (prefix !== undefined && !(prefix instanceof Uint8Array && prefix.length > 0))
-      throw invalid('prefix must be a non-empty string or Uint8Array; omit it to restore everything')
+      throw invalid(
+        'prefix must be a non-empty string or Uint8Array; omit it to restore everything',
+      )
     if (prefix !== undefined && skip.includes('keys'))
       throw invalid('prefix restores only keys, so skip must not include keys')
     this.prefix = prefix

@@ -76,7 +76,10 @@ export function remoteSection(
     try {
       let step = 0
       for await (const data of pagesOf(records, pageBytes)) {
-        const { isDone, body } = await call({ op: 'section-step', stream, step: step++, data }, options)
+        const { isDone, body } = await call(
+          { op: 'section-step', stream, step: step++, data },
+          options,
+        )
         if (isDone) return body
       }
       return (await call({ op: 'section-step', stream, step }, options)).body

@@ -33,7 +33,11 @@ export async function restoreBackup(
   const listed = selectSections(contents, job)
   const sections = sectionsToImport(target, contents, listed, job)
   const { discarded = [], ...keys } = await checkTarget(target, sections, contents, job)
-  job.progress = { ...job.progress, shards: contents.whole.size, ...(discarded.length > 0 && { discarded }) }
+  job.progress = {
+    ...job.progress,
+    shards: contents.whole.size,
+    ...(discarded.length > 0 && { discarded }),
+  }
   const plan = { ...job.progress, ...keys, ...(listed.length > 0 && { sections: listed }) }
   if (job.dryRun) return plan
   if (job.confirm !== undefined && !(await job.confirm(plan))) {
@@ -46,11 +50,7 @@ export async function restoreBackup(
   try {
     while (cursor.block?.type !== 'complete') {
       const { block } = cursor
-      if (
-        block?.type === 'begin' &&
-        target.importKeys !== undefined &&
-        job.includes('keys')
-      ) {
+      if (block?.type === 'begin' && target.importKeys !== undefined && job.includes('keys')) {
         await target.importKeys(cursor.entries(contents.whole))
         continue
       }
@@ -69,7 +69,10 @@ export async function restoreBackup(
 }
 
 /** Returns the sections that the job's options select, and warns of what is left out. */
-export function selectSections(contents: BackupContents, job: BackupJob): readonly SectionContents[] {
+export function selectSections(
+  contents: BackupContents,
+  job: BackupJob,
+): readonly SectionContents[] {
   for (const warning of contents.header.warnings ?? []) job.warn(warning)
   job.checkSkip(['keys', ...contents.sections.keys()], 'restore')
   return [...contents.sections]
@@ -85,7 +88,9 @@ function sectionsToImport(
   job: BackupJob,
 ): ReadonlyMap<string, BackupSection> {
   const needed = new Set(
-    listed.filter(({ counts }) => Object.values(counts).some((count) => count > 0)).map(({ name }) => name),
+    listed
+      .filter(({ counts }) => Object.values(counts).some((count) => count > 0))
+      .map(({ name }) => name),
   )
   const sections = new Map(
     target.sections.filter(({ name }) => needed.has(name)).map((one) => [one.name, one]),
@@ -114,7 +119,8 @@ async function checkTarget(
       await section.check(summary, { ...job.call, overwrite: job.overwrite })
       const preview = await contents.previews?.get(name)
       if (preview !== undefined) discarded.push(...preview)
-      else if (job.overwrite && (await mayHaveData(section, summary, job))) discarded.push(unknownDiscards(name))
+      else if (job.overwrite && (await mayHaveData(section, summary, job)))
+        discarded.push(unknownDiscards(name))
     }
     const keys = (await target.check?.()) ?? { entries: 0, bytes: 0 }
     return { ...keys, discarded: [...(keys.discarded ?? []), ...discarded] }
@@ -125,7 +131,11 @@ async function checkTarget(
   }
 }
 
-async function mayHaveData(section: BackupSection, summary: SectionSummary, job: BackupJob): Promise<boolean> {
+async function mayHaveData(
+  section: BackupSection,
+  summary: SectionSummary,
+  job: BackupJob,
+): Promise<boolean> {
   try {
     await section.check(summary, { ...job.call, overwrite: false })
     return false

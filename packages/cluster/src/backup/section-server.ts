@@ -116,7 +116,9 @@ export class SectionServer {
   ): Promise<void> {
     const previous = this.#imports.get(section.name)
     if (previous !== undefined) this.#close(previous.stream)
-    const done = Promise.resolve(previous?.ended).then(async () => void (await section.import(records, options)))
+    const done = Promise.resolve(previous?.ended).then(
+      async () => void (await section.import(records, options)),
+    )
     this.#imports.set(section.name, { stream, ended: done.catch(() => {}) })
     return done
   }
@@ -188,7 +190,9 @@ function upload(
     if (signal.aborted) throw abortError(signal, 'the restore')
   }
   function start(): Promise<Uint8Array> {
-    const result = consume(recordsOf(pages())).then((value) => response(STATUS.done, toJson(value ?? null)))
+    const result = consume(recordsOf(pages())).then((value) =>
+      response(STATUS.done, toJson(value ?? null)),
+    )
     const finish = (): void => {
       hasFinished = true
       respond(result)

@@ -20,7 +20,6 @@ const BACKUP: OptionNames<BackupOptions> = {
   compress: true,
 }
 
-
 /** Reads a cluster into a stream. */
 export async function* backUpCluster(
   { host, name, admin }: Cluster,

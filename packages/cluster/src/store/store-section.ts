@@ -112,7 +112,9 @@ export class StoreSection implements BackupSection {
     _: AsyncIterable<Uint8Array>,
     { overwrite, ...options }: SectionRestoreOptions,
   ): Promise<readonly Discarded[]> {
-    const discards = new Discards(this.name, { shards: 'shard states, with all changes since the backup' })
+    const discards = new Discards(this.name, {
+      shards: 'shard states, with all changes since the backup',
+    })
     if (overwrite) discards.add('shards', await this.#shardsWithData(options))
     return discards.list()
   }
@@ -120,7 +122,8 @@ export class StoreSection implements BackupSection {
   async #shardsWithData(options: CallOptions): Promise<number> {
     const existing = await this.#existingShards(options)
     let count = 0
-    for (let shard = 0; shard < existing; shard++) if ((await this.#describe(shard, options)).hasData) count++
+    for (let shard = 0; shard < existing; shard++)
+      if ((await this.#describe(shard, options)).hasData) count++
     return count
   }
 

@@ -159,6 +159,14 @@ describe('backup', () => {
 })
 
 describe('restore', () => {
+  test('reports the data of a section without a preview as unknown', async () => {
+    const { all, source, original } = await backedUp()
+    const dryRun = () => all.run(all.kv('a').restore(source, { overwrite: true, dryRun: true }))
+    expect((await dryRun()).discarded).toMatchObject([{ section: 'notes', kind: 'unknown' }])
+    original.texts = []
+    expect((await dryRun()).discarded).toBeUndefined()
+  })
+
   test('by an anonymous client locks all hosts before the first key, and that client at the end', async () => {
     const { all, source } = await backedUp()
     const kv = await all.start('xyz')

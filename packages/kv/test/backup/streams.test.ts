@@ -73,7 +73,11 @@ class Target {
       shardOf: () => 0,
       admin: () => Promise.resolve(INVENTORY),
     } as unknown as Router
-    return restoreInto({ store: this.#store, router, commandBytesMax, checkSize() {} }, source, options)
+    return restoreInto(
+      { store: this.#store, router, commandBytesMax, checkSize() {} },
+      source,
+      options,
+    )
   }
 }
 

@@ -44,7 +44,10 @@ export class TopicsPreview {
     this.#discards = new Discards(section, DESCRIPTIONS)
   }
 
-  async run(existing: readonly Topic[], records: AsyncIterable<Uint8Array>): Promise<readonly Discarded[]> {
+  async run(
+    existing: readonly Topic[],
+    records: AsyncIterable<Uint8Array>,
+  ): Promise<readonly Discarded[]> {
     let topic: Topic | undefined
     for await (const record of records) {
       const { head, body } = unpack<BackupRecord>(record)
@@ -68,8 +71,13 @@ export class TopicsPreview {
 
   async #compare(topic: Topic, head: BackupRecord, body: Uint8Array): Promise<void> {
     if (head.type === 'topic') {
-      if (settingsOf(topic) !== settingsOf(head.options)) this.#discards.add('settings', 1, topic.name)
-      for (let partition = head.options.partitions ?? 1; partition < topic.partitions; partition++) {
+      if (settingsOf(topic) !== settingsOf(head.options))
+        this.#discards.add('settings', 1, topic.name)
+      for (
+        let partition = head.options.partitions ?? 1;
+        partition < topic.partitions;
+        partition++
+      ) {
         const { head: current } = await this.#ask('groups', { topic: topic.id, partition })
         this.#count(topic.name, current, { first: 0, next: 0, committed: [] })
       }
@@ -105,7 +113,11 @@ export class TopicsPreview {
 
   #count(name: string, current: Offsets, saved: Offsets): void {
     this.#discards.add('newer-records', current.next - Math.max(current.first, saved.next), name)
-    this.#discards.add('older-records', Math.min(saved.first, saved.next, current.next) - current.first, name)
+    this.#discards.add(
+      'older-records',
+      Math.min(saved.first, saved.next, current.next) - current.first,
+      name,
+    )
     const offsets = new Map(saved.committed)
     for (const [group, offset] of current.committed)
       if (offsets.get(group) !== offset) this.#discards.add('offsets', 1, `${group} of ${name}`)

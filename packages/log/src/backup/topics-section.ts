@@ -1,5 +1,10 @@
 // The topics in a backup of the cluster: settings, records with their offsets and timestamps, group offsets and producers.
-import type { BackupSection, Discarded, SectionRestoreOptions, SectionSummary } from '@quorate/cluster'
+import type {
+  BackupSection,
+  Discarded,
+  SectionRestoreOptions,
+  SectionSummary,
+} from '@quorate/cluster'
 import type { CallOptions } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { checkTopicName, countPartitions, partitionsExceeded } from '../checks.ts'
@@ -141,8 +146,5 @@ export class TopicsSection implements BackupSection {
 }
 
 function nameInUse(name: string): QuorateError {
-  return new QuorateError(
-    'CONFLICT',
-    `topic "${name}" exists`,
-  )
+  return new QuorateError('CONFLICT', `topic "${name}" exists`)
 }

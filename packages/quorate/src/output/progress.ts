@@ -1,5 +1,6 @@
 // Progress of a long command on standard error: at most ten times a second on a terminal, once
 // every five seconds elsewhere, never with --json.
+import { printable } from './report.ts'
 
 /** Shows how far something is. */
 export interface Progress {
@@ -22,7 +23,8 @@ export function createProgress(
     update(text) {
       if (!enabled || now() - last < everyMs) return
       last = now()
-      stream.write(terminal ? `\r\u001b[K${text()}` : `${text()}\n`)
+      const line = printable(text())
+      stream.write(terminal ? `\r\u001b[K${line}` : `${line}\n`)
       shown = terminal
     },
     end() {

@@ -1,5 +1,6 @@
 // How results and errors are printed: data to standard output, everything else to standard error,
-// one JSON document with --json, and never a stack unless asked for.
+// one JSON document with --json, and never a stack unless asked for. Commands pass lines, never text with line
+// breaks, and every line is escaped here: no user text can forge a line or a column, or control the terminal.
 import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { isQuorateError } from '@quorate/core'
@@ -16,15 +17,53 @@ export interface OutputOptions {
   readonly debug?: boolean | undefined
 }
 
-/** Prints a result: as a JSON document, or as the lines that people read. */
-export function printResult(options: OutputOptions, value: unknown, text: () => string): void {
-  const output = options.json === true ? jsonLine(value) : terminalText(text())
-  process.stdout.write(output.endsWith('\n') || output === '' ? output : `${output}\n`)
+/** Output: a string is exactly one line, `columns` are one line separated by tabs, and arrays may be nested. */
+export type Lines = string | { readonly columns: readonly string[] } | readonly Lines[]
+
+function rendered(lines: Lines): string {
+  if (typeof lines === 'string') return `${printable(lines)}\n`
+  if ('columns' in lines) return `${lines.columns.map(printable).join('\t')}\n`
+  return lines.map(rendered).join('')
 }
 
-/** Prints one line to standard error, whatever user text it contains. */
-export function printNote(line: string): void {
-  process.stderr.write(`${printable(line)}\n`)
+/** Prints a result: as a JSON document, or as the lines that people read. An empty string prints nothing. */
+export function printResult(options: OutputOptions, value: unknown, text: () => Lines): void {
+  const lines = options.json === true ? jsonLine(value) : text()
+  if (lines !== '') printLines(lines)
+}
+
+/** Prints to standard output. */
+export function printLines(lines: Lines): void {
+  process.stdout.write(rendered(lines))
+}
+
+/** Prints to standard output, and waits if the reader is slower. */
+export async function writeLine(lines: Lines): Promise<void> {
+  if (!process.stdout.write(rendered(lines))) await once(process.stdout, 'drain')
+}
+
+/** Prints to standard output, and resolves once the system has all output so far. */
+export function writeThrough(lines: Lines): Promise<void> {
+  return new Promise((resolve, reject) => {
+    process.stdout.write(rendered(lines), (error) => (error ? reject(error) : resolve()))
+  })
+}
+
+/** Prints a value as the whole output: unchanged to a file or pipe, and without control sequences to a terminal. */
+export function printValue(value: Uint8Array): void {
+  if (!process.stdout.isTTY) return void process.stdout.write(value)
+  const text = bytesAsJson(value)
+  process.stdout.write(`${typeof text === 'string' ? terminalText(text) : JSON.stringify(text)}\n`)
+}
+
+/** Prints to standard error. */
+export function printNote(lines: Lines): void {
+  process.stderr.write(rendered(lines))
+}
+
+/** Prints a question to standard error, without ending the line. */
+export function printPrompt(question: string): void {
+  process.stderr.write(`${printable(question)} `)
 }
 
 /** Prints an error: what happened, and its code. */
@@ -39,11 +78,9 @@ export function printError(options: OutputOptions, error: unknown): void {
           error: { code: code ?? exit.replace(/[A-Z]/g, '_$&').toUpperCase(), message },
         })
       : `error${code === undefined ? '' : `[${code}]`}: ${message}`
-  process.stderr.write(`${line}\n`)
+  printNote(line)
   if (options.debug !== true || !(error instanceof Error)) return
-  process.stderr.write(
-    `${terminalText(error.stack?.replace(error.message, () => message) ?? '')}\n`,
-  )
+  printNote((error.stack?.replace(error.message, () => message) ?? '').split('\n'))
 }
 
 /**
@@ -93,11 +130,6 @@ export async function writePicture(path: string, page: string): Promise<void> {
   }
 }
 
-/** Writes a line to standard output, and waits if the reader is slower. */
-export async function writeLine(line: string): Promise<void> {
-  if (!process.stdout.write(`${line}\n`)) await once(process.stdout, 'drain')
-}
-
 const CONTROLS = /[\p{Cc}\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu
 
 /** Text that cannot move a terminal's cursor or fake another line. */
@@ -117,19 +149,17 @@ export function counted(count: number, noun: string): string {
 }
 
 /** Columns of text, aligned. A cell with control characters is quoted. */
-export function table(cells: readonly (readonly string[])[]): string {
+export function table(cells: readonly (readonly string[])[]): string[] {
   const rows = cells.map((row) =>
     row.map((cell) => (printable(cell) === cell ? cell : shownText(cell))),
   )
   const widths: number[] = []
   for (const row of rows)
     row.forEach((cell, at) => (widths[at] = Math.max(widths[at] ?? 0, cell.length)))
-  return rows
-    .map((row) =>
-      row
-        .map((cell, at) => cell.padEnd(widths[at] ?? 0))
-        .join('  ')
-        .trimEnd(),
-    )
-    .join('\n')
+  return rows.map((row) =>
+    row
+      .map((cell, at) => cell.padEnd(widths[at] ?? 0))
+      .join('  ')
+      .trimEnd(),
+  )
 }

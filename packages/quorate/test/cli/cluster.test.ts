@@ -12,7 +12,7 @@ import { argumentsOf } from '../../src/dev/supervisor/local-cluster.ts'
 import type { MemberOverview } from '../../src/membership/overview-types.ts'
 import { missingQuorums } from '../../src/membership/availability.ts'
 import { overviewOf } from '../../src/membership/overview.ts'
-import { missingLeaders, statusText } from '../../src/cli/cluster/status.ts'
+import { missingLeaders, statusLines } from '../../src/cli/cluster/status.ts'
 import { planTransfers } from '../../src/cli/cluster/leaders.ts'
 import type { ClusterOptions } from '../../src/config/host-options.ts'
 import { withCluster } from '../../src/cli/host/node.ts'
@@ -280,7 +280,7 @@ describe('an overview', () => {
 
   it('counts a leader only with a majority of its voters', () => {
     expect(missingQuorums(status)).toBe('no quorum in shards 0, 1: b did not answer')
-    expect(statusText(status)).toMatch(/^0 +no quorum/m)
+    expect(statusLines(status).join('\n')).toMatch(/^0 +no quorum/m)
     const three = { ...status, shards: [shard(0, ['a', 'b', 'c'], 'a')] } as unknown as KvStatus
     expect(missingQuorums(three)).toBeUndefined()
     expect(overviewOf(three, undefined).hosts[0]?.leads).toEqual([0])
@@ -292,7 +292,9 @@ describe('an overview', () => {
       shards: [{ ...shard(0, []), owners: ['b'] }],
     } as unknown as KvStatus
     expect(overviewOf(silent, undefined).hosts[1]?.shards).toEqual([0])
-    expect(statusText(silent)).toMatch(/at least 0 keys.*^0 +no quorum +\? +b +\? +\?$/ms)
+    expect(statusLines(silent).join('\n')).toMatch(
+      /at least 0 keys.*^0 +no quorum +\? +b +\? +\?$/ms,
+    )
   })
 
   it.each([
@@ -301,7 +303,7 @@ describe('an overview', () => {
     [900, undefined],
   ])('shows a clock that is off by %i ms as %s', (clockOffsetMs, text) => {
     const hosts = status.hosts.map((host) => ({ ...host, clockOffsetMs }))
-    expect(/clock.*/.exec(statusText({ ...status, hosts }))?.[0]).toBe(text)
+    expect(/clock.*/.exec(statusLines({ ...status, hosts }).join('\n'))?.[0]).toBe(text)
   })
 
   it('stands without a map', () => {

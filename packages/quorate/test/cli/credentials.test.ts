@@ -3,8 +3,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Command } from 'commander'
-import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, expect, it, onTestFinished, vi } from 'vitest'
 import { QuorateError } from '@quorate/core'
+import { readPassword } from '../../src/cli/options/ask-password.ts'
 import type { ClientOptions } from '../../src/cli/options/options.ts'
 import { connected, credentialsOf, withClient } from '../../src/cli/options/options.ts'
 
@@ -50,3 +51,36 @@ it('a refused client certificate is reported with its file and the remedy', asyn
   )
   await expect(connected(options, refuse)).rejects.toThrow('certificate that names a user')
 })
+
+it.each([
+  'secret\n',
+  'secret ',
+  'secret\t',
+  ' secret',
+  'secret\u00a0',
+  'secret\u200b',
+  '\uFEFFsecret',
+  's\0e',
+])(
+  'a file with %j cannot set a password, but signs in unchanged with a warning',
+  async (password) => {
+    const file = join(data, 'hidden')
+    await writeFile(file, `${password}\r\n`)
+    await expect(readPassword(file, '', '--new-password-file')).rejects.toThrow(
+      'differs from the typed one',
+    )
+    const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true)
+    onTestFinished(() => write.mockRestore())
+    expect(await readPassword(file, '', '--password-file')).toBe(password)
+    expect(write).toHaveBeenCalledWith(expect.stringMatching(/^warning/))
+  },
+)
+
+it.each(['', '\n', '\r\n'])(
+  'a new password keeps inner spaces and drops the line ending %j',
+  async (end) => {
+    const file = join(data, 'plain')
+    await writeFile(file, `correct horse${end}`)
+    expect(await readPassword(file, '', '--new-password-file')).toBe('correct horse')
+  },
+)

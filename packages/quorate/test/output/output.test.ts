@@ -91,7 +91,7 @@ describe('output', () => {
         ['a', 'bb', 'c'],
         ['aaa', 'b', ''],
       ]),
-    ).toBe('a    bb  c\naaa  b')
+    ).toEqual(['a    bb  c', 'aaa  b'])
   })
   it('logs nothing that controls a terminal', () => {
     const key = '\u009b2J\u007f\u202e\u2028'
@@ -181,5 +181,5 @@ describe('--peers', () => {
 })
 
 it('a table cell with a line break stays in its row', () => {
-  expect(table([['a\nb', 'c']])).toBe('"a\\nb"  c')
+  expect(table([['a\nb', 'c']])).toEqual(['"a\\nb"  c'])
 })

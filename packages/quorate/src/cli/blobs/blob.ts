@@ -15,6 +15,7 @@ import {
   terminalText,
   writeLine,
 } from '../../output/report.ts'
+import { confirmReplacing } from '../../output/confirm.ts'
 import { writeWhole } from '../../output/whole-file.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import type { ClientOptions } from '../options/options.ts'
@@ -45,6 +46,7 @@ export function addBlob(program: Command): void {
   add('get', 'download a blob; exit code 3 if there is none')
     .argument('<name>')
     .argument('[file]', 'the file to write; "-": standard output', '-')
+    .option('--yes', 'replace an existing file without asking')
     .action(get)
   add('stat', 'describe a blob; exit code 3 if there is none').argument('<name>').action(stat)
   add('list', 'print the name, size and modification time of each blob')
@@ -86,7 +88,8 @@ async function put(name: string, file: string, options: WriteOptions): Promise<v
   }
 }
 
-function get(name: string, file: string, options: ClientOptions): Promise<void> {
+async function get(name: string, file: string, options: ClientOptions): Promise<void> {
+  await confirmReplacing(options, file)
   return writeWhole(file, async function* (signal) {
     const chunks = contentOf(
       await requestBlobs(options, { method: 'GET', path: pathOf(name), signal }),
@@ -124,10 +127,10 @@ async function list(prefix: string, options: ClientOptions): Promise<void> {
     for (const info of page.blobs) {
       const columns = [
         shownText(info.name),
-        info.sizeBytes,
+        String(info.sizeBytes),
         new Date(info.modifiedMs).toISOString(),
       ]
-      await writeLine(options.json === true ? jsonLine(info) : columns.join('\t'))
+      await writeLine(options.json === true ? jsonLine(info) : { columns })
     }
     start = page.next
   }

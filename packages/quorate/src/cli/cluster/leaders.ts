@@ -51,9 +51,9 @@ async function show(options: ClientOptions): Promise<void> {
       String(leads.length),
       reachable ? leads.join(' ') : 'does not answer',
     ])
-    const lines = [table([['host', 'leads', 'shards'], ...rows])]
+    const lines = table([['host', 'leads', 'shards'], ...rows])
     if (leaderless.length > 0) lines.push('', `without a leader: ${leaderless.join(' ')}`)
-    return lines.join('\n')
+    return lines
   })
 }
 
@@ -89,7 +89,7 @@ async function balance(options: ClientOptions): Promise<void> {
   printResult(options, { transfers }, () =>
     transfers.length === 0 && missing === undefined
       ? 'leaders are spread evenly'
-      : transfers.map(({ shard, from, to }) => `shard ${shard}: ${from} → ${to}`).join('\n'),
+      : transfers.map(({ shard, from, to }) => `shard ${shard}: ${from} → ${to}`),
   )
   if (missing !== undefined) throw new CommandEnd('unavailable', missing)
 }

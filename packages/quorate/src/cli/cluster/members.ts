@@ -11,6 +11,7 @@ import { holdsMap, readOverview, shardsLeft } from '../../membership/overview.ts
 import { serviceDataLeft, setName, setReplicasLeft, someOf } from '../../membership/sets.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { counted, printResult, table } from '../../output/report.ts'
+import type { Lines } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { credentialsOf, refuseUnknown, withClient, withConnection } from '../options/options.ts'
 import { redundancyLines, replicationLine, setLines } from './status.ts'
@@ -73,7 +74,7 @@ async function list(options: ClientOptions): Promise<void> {
   printResult(options, overview, () => textOf(overview, status))
 }
 
-function textOf(overview: ClusterOverview, status: KvStatus): string {
+function textOf(overview: ClusterOverview, status: KvStatus): Lines {
   const { hosts, underReplicated, leaderless, moves, paused, mapError } = overview
   const rows = hosts.map(({ id, state, reachable, suspect, shards, leads, address }) => [
     id,
@@ -85,7 +86,7 @@ function textOf(overview: ClusterOverview, status: KvStatus): string {
     address ?? '',
   ])
   const lines = [
-    table([
+    ...table([
       ['host', 'state', 'answers', 'replicas', 'leads', 'under-replicated', 'clients'],
       ...rows,
     ]),
@@ -98,7 +99,7 @@ function textOf(overview: ClusterOverview, status: KvStatus): string {
   if (overview.mapMove) lines.push(`the shard map is moving to ${overview.mapMove.to.join(', ')}`)
   if (paused) lines.push('automatic moves are paused: "plan resume" resumes them')
   if (mapError !== undefined) lines.push(`the map cannot be read (${mapError})`)
-  return [...lines, ...setLines(status)].join('\n')
+  return [...lines, ...setLines(status)]
 }
 
 function answersOf({ reachable, suspect }: { reachable: boolean; suspect: boolean }): string {

@@ -142,10 +142,10 @@ async function show(options: ClientOptions): Promise<void> {
           `${from.join(' ') || '–'} → ${to.join(' ') || '–'}`,
           reason,
         ])
-        lines.push('current', table(rows), '')
+        lines.push('current', ...table(rows), '')
       }
       if (planned.length > 0) {
-        lines.push('next', table(planned.map(planRow)), '')
+        lines.push('next', ...table(planned.map(planRow)), '')
       }
       for (const { shard, to, reason } of setMoves)
         lines.push(`${shard} to ${to.join(' ')}: ${reason}`)
@@ -157,7 +157,7 @@ async function show(options: ClientOptions): Promise<void> {
         )
       }
       if (paused) lines.push('paused: no move begins before "plan resume"')
-      return lines.join('\n').trimEnd()
+      return lines.at(-1) === '' ? lines.slice(0, -1) : lines
     },
   )
 }

@@ -25,7 +25,7 @@ export function addStatus(program: Command): void {
     const status = await withConnection(options, (client) =>
       client.status({ timeoutMs: options.timeout }),
     )
-    printResult(options, status, () => statusText(status))
+    printResult(options, status, () => statusLines(status))
     const missing =
       missingLeaders(status) ??
       missingQuorums(status) ??
@@ -140,11 +140,11 @@ export function setLines({ sets = [], services = [] }: KvStatus): readonly strin
   return [
     [['kind', 'set', 'shards', ...shared], ...setRows],
     [['service', 'items', ...shared], ...serviceRows],
-  ].flatMap((rows) => (rows.length > 1 ? ['', table(rows)] : []))
+  ].flatMap((rows) => (rows.length > 1 ? ['', ...table(rows)] : []))
 }
 
 /** The status as tables of hosts and shards. */
-export function statusText(status: KvStatus): string {
+export function statusLines(status: KvStatus): string[] {
   const hosts = status.hosts.map((host) => [
     host.id,
     standing(host),
@@ -177,12 +177,15 @@ export function statusText(status: KvStatus): string {
   return [
     `cluster ${status.cluster}, ${counted(status.shards.length, 'shard')}, ${bound}${counted(keys, 'key')}`,
     '',
-    table(hosts),
+    ...table(hosts),
     '',
     missing,
     ...redundancyLines(status),
     '',
-    table([['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied', ...range], ...shards]),
+    ...table([
+      ['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied', ...range],
+      ...shards,
+    ]),
     ...setLines(status),
-  ].join('\n')
+  ]
 }

@@ -5,6 +5,7 @@ import type { KvClient, KvStatus, ShardComparison } from '@quorate/kv'
 import { missingQuorums, votersOf } from '../../membership/availability.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { printResult, table } from '../../output/report.ts'
+import type { Lines } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, withClient, withConnection } from '../options/options.ts'
 
@@ -39,9 +40,7 @@ async function verify(options: VerifyOptions): Promise<void> {
     }
   })
   const others = sets ?? []
-  printResult(options, { shards, sets }, () =>
-    [summary(shards), ...others.map(setSummary)].join('\n'),
-  )
+  printResult(options, { shards, sets }, () => [summary(shards), ...others.map(setSummary)])
   const left = [
     ...shards.flatMap(({ replicas }) => replicas),
     ...others.flatMap(({ problems }) => problems),
@@ -78,7 +77,7 @@ async function compare(
 }
 
 /** Everything that is not as it should be; one line where all is. */
-function summary(shards: readonly ShardComparison[]): string {
+function summary(shards: readonly ShardComparison[]): Lines {
   const found = shards.flatMap(({ shard, replicas }) =>
     replicas
       .filter(({ result }) => result !== 'equal')
@@ -93,7 +92,7 @@ function summary(shards: readonly ShardComparison[]): string {
   const total = `the replicas of ${equal.length} of ${shards.length} shards are equal`
   return found.length === 0
     ? total
-    : [table([['shard', 'host', 'replica', 'reason'], ...found]), '', total].join('\n')
+    : [table([['shard', 'host', 'replica', 'reason'], ...found]), '', total]
 }
 
 async function verifySets(
@@ -113,7 +112,7 @@ async function verifySets(
   ]
 }
 
-function setSummary({ name, checked, problems }: Verification): string {
+function setSummary({ name, checked, problems }: Verification): Lines {
   if (problems.length === 0) return `${name}: ${checked} checked, all intact`
   const rows = problems.map(({ item, host = '', result, error = '' }) => [
     item,
@@ -125,5 +124,5 @@ function setSummary({ name, checked, problems }: Verification): string {
     '',
     `${name}: ${checked} checked`,
     table([['item', 'host', 'replica', 'reason'], ...rows]),
-  ].join('\n')
+  ]
 }

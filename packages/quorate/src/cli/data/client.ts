@@ -7,8 +7,8 @@ import {
   bytesAsJson,
   jsonLine,
   printResult,
+  printValue,
   shown,
-  terminalText,
   writeLine,
 } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
@@ -82,9 +82,7 @@ function addGet(program: Command): void {
       if (options.json === true)
         return printResult(options, { found: true, ...entryAsJson(entry) }, () => '')
       // A pipe gets the bytes as they are. A terminal would interpret some of them as commands.
-      if (!process.stdout.isTTY) return void process.stdout.write(entry.value)
-      const text = bytesAsJson(entry.value)
-      await writeLine(typeof text === 'string' ? terminalText(text) : JSON.stringify(text))
+      printValue(entry.value)
     })
 }
 
@@ -130,7 +128,7 @@ function addScan(program: Command): void {
                   )
                 : options.keys === true
                   ? shown(entry.key)
-                  : `${shown(entry.key)}\t${shown(entry.value)}`
+                  : { columns: [shown(entry.key), shown(entry.value)] }
             await writeLine(line)
           }
         })

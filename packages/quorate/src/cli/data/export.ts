@@ -1,8 +1,9 @@
 // export: keys and values as readable lines of JSON, which import restores.
 import type { Command } from 'commander'
 import { entryAsJson, scanned } from '../../json/scanned.ts'
+import { confirmReplacing } from '../../output/confirm.ts'
 import { createProgress } from '../../output/progress.ts'
-import { counted, jsonLine, printResult, shownText } from '../../output/report.ts'
+import { counted, jsonLine, printResult } from '../../output/report.ts'
 import { writeWhole } from '../../output/whole-file.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withClient, withConnection } from '../options/options.ts'
@@ -14,6 +15,7 @@ export function addExport(program: Command): void {
   )
     .argument('<file>', 'the file; "-" is standard output')
     .option('--prefix <prefix>', 'only keys with this prefix')
+    .option('--yes', 'replace an existing file without asking')
     .addHelpText(
       'after',
       `
@@ -24,6 +26,7 @@ Import restores keys, values and remaining TTLs from the file. For a copy of a w
 
 async function exportTo(file: string, options: ClientOptions & { prefix?: string }): Promise<void> {
   const { prefix, timeout: timeoutMs } = options
+  await confirmReplacing(options, file)
   const progress = createProgress(options.json !== true)
   let count = 0
   await withConnection(options, async (client) => {
@@ -39,9 +42,5 @@ async function exportTo(file: string, options: ClientOptions & { prefix?: string
   }).finally(() => progress.end())
   // Standard output has the lines.
   if (file !== '-')
-    printResult(
-      options,
-      { keys: count, file },
-      () => `${counted(count, 'key')} in ${shownText(file)}`,
-    )
+    printResult(options, { keys: count, file }, () => `${counted(count, 'key')} in ${file}`)
 }

@@ -11,7 +11,8 @@ import type { LoadProgress } from '../../import/load/load.ts'
 import type { BytesJson } from '../../json/bytes-json.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { createProgress } from '../../output/progress.ts'
-import { bytesAsJson, counted, printResult, shownText } from '../../output/report.ts'
+import { bytesAsJson, counted, printNote, printResult, shownText } from '../../output/report.ts'
+import type { Lines } from '../../output/report.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import type { FileOptions, GoOnOptions } from './load-options.ts'
 import { leftOutOf, readOptions, withFile, withGoingOn } from './load-options.ts'
@@ -97,10 +98,10 @@ async function run(
     interrupted.forget()
     skippedFile = leftOut?.close()
   }
-  if (done.read === 0) process.stderr.write(`${shownText(source.name)} holds no record\n`)
+  if (done.read === 0) printNote(`${source.name} holds no record`)
   if (skippedFile !== undefined && entries.key.includes('{#}')) {
-    process.stderr.write(
-      `records of ${shownText(skippedFile)} are counted from 1 again: load it with another --key, or it replaces records of this load\n`,
+    printNote(
+      `records of ${skippedFile} are counted from 1 again: load it with another --key, or it replaces records of this load`,
     )
   }
   const seconds = (performance.now() - started) / 1_000
@@ -125,8 +126,8 @@ function described(
   seconds: number,
   skippedFile: string | undefined,
   preview: Preview | undefined,
-): string {
-  const into = skippedFile === undefined ? '' : ` into ${shownText(skippedFile)}`
+): Lines {
+  const into = skippedFile === undefined ? '' : ` into ${skippedFile}`
   const left = skipped === 0 ? '' : `; ${counted(skipped, 'record')} skipped${into}`
   const records = `${acknowledged.toLocaleString('en')} record${acknowledged === 1 ? '' : 's'}`
   const size = `${records}, ${(bytes / 1e6).toFixed(1)} MB`
@@ -134,10 +135,10 @@ function described(
     const rate = Math.round(acknowledged / seconds).toLocaleString('en')
     return `${size} in ${seconds.toFixed(1)} s (${rate} a second)${left}`
   }
-  const lines = preview.entries.map(
-    ({ key, value }) => `${shownJson(key)}\t${shortened(shownJson(value))}`,
-  )
-  return [...lines, `${size} would be written${left}`].join('\n')
+  const lines = preview.entries.map(({ key, value }) => ({
+    columns: [shownJson(key), shortened(shownJson(value))],
+  }))
+  return [...lines, `${size} would be written${left}`]
 }
 
 /** A store that keeps the first entries to show them. */

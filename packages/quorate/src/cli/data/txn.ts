@@ -4,6 +4,7 @@ import type { TransactionResult } from '@quorate/kv'
 import { readText } from '../../import/files/decode.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { printResult, shown } from '../../output/report.ts'
+import type { Lines } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { withClient, withConnection } from '../options/options.ts'
 import { TRANSACTION_HELP, parseTransaction, resultAsJson } from '../../json/transaction-json.ts'
@@ -22,20 +23,22 @@ export function addTransaction(program: Command): void {
     })
 }
 
-function textOfResult({ succeeded, version, versions = [], results }: TransactionResult): string {
+function textOfResult({ succeeded, version, versions = [], results }: TransactionResult): Lines {
   const lines = results.map((result) => {
     switch (result.type) {
       case 'put':
         return 'put'
       case 'delete':
-        return result.existed ? 'delete' : 'delete\t(there was none)'
+        return result.existed ? 'delete' : { columns: ['delete', '(there was none)'] }
       case 'increment':
-        return `increment\t${result.value}`
+        return { columns: ['increment', String(result.value)] }
       case 'get':
-        return result.entry === undefined ? 'get\t(none)' : `get\t${shown(result.entry.value)}`
+        return {
+          columns: ['get', result.entry === undefined ? '(none)' : shown(result.entry.value)],
+        }
     }
   })
   const branch = succeeded ? 'the conditions held' : 'a condition did not hold'
   const written = versions.length > 0 ? `versions ${versions.join(', ')}` : `version ${version}`
-  return [...lines, `${branch}; ${written}`].join('\n')
+  return [...lines, `${branch}; ${written}`]
 }

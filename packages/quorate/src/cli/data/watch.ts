@@ -2,7 +2,16 @@
 import type { Command } from 'commander'
 import type { KvClient, KvEvent } from '@quorate/kv'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { bytesAsJson, jsonLine, shown, shownText, writeLine } from '../../output/report.ts'
+import {
+  bytesAsJson,
+  jsonLine,
+  printLines,
+  printNote,
+  shown,
+  shownText,
+  writeLine,
+} from '../../output/report.ts'
+import type { Lines } from '../../output/report.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, withClient, withConnection } from '../options/options.ts'
@@ -53,11 +62,9 @@ async function watch(
       onProgress: (revision) => void (last = revision),
       onStart(revision) {
         last = revision
-        if (json) process.stdout.write(`${JSON.stringify({ revision })}\n`)
+        if (json) printLines(jsonLine({ revision }))
         else
-          process.stderr.write(
-            `watching ${prefix === '' ? 'every key' : shownText(prefix)}; ctrl-C ends it\n`,
-          )
+          printNote(`watching ${prefix === '' ? 'every key' : shownText(prefix)}; ctrl-C ends it`)
       },
     })
     for await (const event of events) {
@@ -68,7 +75,7 @@ async function watch(
   } finally {
     interrupted.forget()
   }
-  if (!json && last !== undefined) process.stderr.write(`continue with --from ${last}\n`)
+  if (!json && last !== undefined) printNote(`continue with --from ${last}`)
 }
 
 function asJson({ type, key, value, version, shard, token }: KvEvent): object {
@@ -76,8 +83,8 @@ function asJson({ type, key, value, version, shard, token }: KvEvent): object {
   return { type, key: bytesAsJson(key), ...changed, version, shard, revision: token }
 }
 
-function asText({ type, key, value }: KvEvent): string {
-  return value === undefined ? `${type}\t${shown(key)}` : `${type}\t${shown(key)}\t${shown(value)}`
+function asText({ type, key, value }: KvEvent): Lines {
+  return { columns: [type, shown(key), ...(value === undefined ? [] : [shown(value)])] }
 }
 
 function parseRevision(text: string): string {

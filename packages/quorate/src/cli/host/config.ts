@@ -8,7 +8,7 @@ import { configSchema } from '../../config/schema.ts'
 import { settingsOf } from '../../config/settings.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import type { OutputOptions } from '../../output/report.ts'
-import { counted, jsonLine, printable, printResult, shownText, table } from '../../output/report.ts'
+import { counted, jsonLine, printLines, printResult, table } from '../../output/report.ts'
 import { refuseUnknown, withOutput } from '../options/options.ts'
 import { checkName, servedHost, withServe } from './serve.ts'
 
@@ -32,7 +32,7 @@ export function addConfig(program: Command): void {
     config.command('schema').description('print the JSON schema of such files, for editors'),
   ).action(() => {
     const schema = configSchema(settingsOf(withServe(new Command('serve'))))
-    process.stdout.write(`${JSON.stringify(schema, null, 2)}\n`)
+    printLines(JSON.stringify(schema, null, 2).split('\n'))
   })
 }
 
@@ -41,9 +41,7 @@ async function check(path: string, options: OutputOptions): Promise<void> {
   const { values, problems } = await readConfigFile(path, settingsOf(serve), checkName)
   const result = { file: path, settings: values.size, problems }
   if (problems.length > 0) {
-    printResult(options, result, () =>
-      problems.map((problem) => printable(problemText(path, problem))).join('\n'),
-    )
+    printResult(options, result, () => problems.map((problem) => problemText(path, problem)))
     throw new CommandEnd('config')
   }
   applySettings(serve, values, process.env)
@@ -51,10 +49,9 @@ async function check(path: string, options: OutputOptions): Promise<void> {
   // Throws for the combinations that `serve` refuses.
   servedHost(serve.opts<NodeOptions>())
   const rows = effective.map(({ name, source, value }) => [name, source, jsonLine(value)])
-  printResult(
-    options,
-    { ...result, effective },
-    () =>
-      `${shownText(path)} is valid: ${counted(values.size, 'setting')}\n\n${table([['setting', 'source', 'value'], ...rows])}`,
-  )
+  printResult(options, { ...result, effective }, () => [
+    `${path} is valid: ${counted(values.size, 'setting')}`,
+    '',
+    table([['setting', 'source', 'value'], ...rows]),
+  ])
 }

@@ -30,9 +30,7 @@ export function addDemoHosts(program: Command): void {
         }
         for (const host of hosts) checkId(host, "a host's name")
         for (const host of hosts) await askDemo(options.data, action as HostAction, host)
-        printResult(options, { hosts }, () =>
-          hosts.map((host) => `host ${host} ${done}`).join('\n'),
-        )
+        printResult(options, { hosts }, () => hosts.map((host) => `host ${host} ${done}`))
       })
   }
 }

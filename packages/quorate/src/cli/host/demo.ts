@@ -15,7 +15,8 @@ import { HOSTS_MAX, demoFilePath, readDemoFile } from '../../dev/demo/demo-file.
 import { demoRoutes } from '../../dev/demo/demo-http.ts'
 import { serveDemo } from '../../dev/demo/demo-control.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { counted, printResult, shownText } from '../../output/report.ts'
+import { counted, printNote, printResult } from '../../output/report.ts'
+import type { Lines } from '../../output/report.ts'
 import { untilStopped } from '../../process/until-stopped.ts'
 import { withCluster } from './node.ts'
 import { integer } from '../options/options.ts'
@@ -49,10 +50,14 @@ export function addDemo(program: Command): void {
       choose(consensusChoices, options.consensus, '--consensus')
       choose(storageChoices, options.storage, '--storage')
       const known = await checkLayout(options)
-      const report = (line: string): void => void process.stderr.write(`${line}\n`)
       // In the directory of the bundled module.
       const cli = fileURLToPath(new URL('./cli.js', import.meta.url))
-      const cluster = new DemoCluster({ cli, options, layout: layoutOf(options), report })
+      const cluster = new DemoCluster({
+        cli,
+        options,
+        layout: layoutOf(options),
+        report: printNote,
+      })
       await cluster.start()
       const actions = new DemoActions(cluster)
       const hosts = cluster.processes.ready
@@ -68,7 +73,7 @@ export function addDemo(program: Command): void {
           ],
         })
         control = await serveDemo(options.data, actions).catch((error: unknown) => {
-          report(`quorate kill, restart, pause and resume cannot be used: ${String(error)}`)
+          printNote(`quorate kill, restart, pause and resume cannot be used: ${String(error)}`)
           return undefined
         })
         const origins = (): string[] => cluster.running.map((host) => host.dashboard)
@@ -109,7 +114,7 @@ async function checkLayout(options: DemoOptions): Promise<ClusterFile['hosts']> 
     const names = (await readdir(options.data)).filter((name) => name.endsWith('.hosts.json'))
     await Promise.all(names.map((name) => rm(join(options.data, name))))
     if (layout !== layoutOf(options)) {
-      process.stderr.write(`the cluster with ${layout} kept no data: this is a new one\n`)
+      printNote(`the cluster with ${layout} kept no data: this is a new one`)
     }
     return []
   }
@@ -122,20 +127,21 @@ async function checkLayout(options: DemoOptions): Promise<ClusterFile['hosts']> 
   return file?.hosts ?? []
 }
 
-function introduction(options: DemoOptions, dashboard: string): string {
-  const data = options.data === resolve(DEFAULT_DATA) ? '' : ` --data ${shownText(options.data)}`
+function introduction(options: DemoOptions, dashboard: string): Lines {
+  const data = options.data === resolve(DEFAULT_DATA) ? '' : ` --data ${options.data}`
   const stays = options.storage === 'memory' ? 'the data is lost' : 'the data stays'
   const { nodes, shards, replicas } = options
-  return `quorate: ${counted(nodes, 'host')}, ${shards === 'auto' ? 'automatic shards' : counted(shards, 'shard')} of ${counted(replicas, 'replica')} each, ${options.consensus} over ${options.storage}
-
-  dashboard   ${dashboard}
-  lab         ${dashboard}/lab/
-  data        ${shownText(options.data)}
-
-  try         npx quorate put greeting hello${data}
-              npx quorate get greeting${data}
-              npx quorate status${data}
-
-  ctrl-C stops all of it; ${stays}.
-`
+  return [
+    `quorate: ${counted(nodes, 'host')}, ${shards === 'auto' ? 'automatic shards' : counted(shards, 'shard')} of ${counted(replicas, 'replica')} each, ${options.consensus} over ${options.storage}`,
+    '',
+    `  dashboard   ${dashboard}`,
+    `  lab         ${dashboard}/lab/`,
+    `  data        ${options.data}`,
+    '',
+    `  try         npx quorate put greeting hello${data}`,
+    `              npx quorate get greeting${data}`,
+    `              npx quorate status${data}`,
+    '',
+    `  ctrl-C stops all of it; ${stays}.`,
+  ]
 }

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { Option } from 'commander'
 import { currentDirectory } from '../../dev/demo/demo-file.ts'
 import { readText } from '../../import/files/decode.ts'
-import type { OutputOptions } from '../../output/report.ts'
+import type { Lines, OutputOptions } from '../../output/report.ts'
 import { printResult, table, writeLine } from '../../output/report.ts'
 import type { RecoveryResult } from '../../recovery/recover-store.ts'
 import { recoverStore, recoveryReport } from '../../recovery/recover-store.ts'
@@ -88,7 +88,7 @@ async function readReport(path: string): Promise<string> {
   return text
 }
 
-function summary(result: RecoveryResult): string {
+function summary(result: RecoveryResult): Lines {
   const { outcome, survivors, elsewhere, groups, maySplitTransactions, usersLost } = result
   const start = `start ${survivors.join(', ')} with the usual command`
   if (outcome === 'unchanged')
@@ -107,10 +107,10 @@ function summary(result: RecoveryResult): string {
   }
   if (usersLost)
     lines.push('all users are lost: sign in with a recovery token and create them again')
-  if (outcome === 'planned') return [...lines, 'dry run: nothing was changed'].join('\n')
+  if (outcome === 'planned') return [...lines, 'dry run: nothing was changed']
   if (elsewhere.length > 0) lines.push(`the same command must also run on ${elsewhere.join(', ')}`)
   return [
     ...lines,
     `recovered: ${start}, then replace the lost hosts with empty data directories; a --join address must belong to a running host`,
-  ].join('\n')
+  ]
 }

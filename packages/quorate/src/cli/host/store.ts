@@ -3,8 +3,8 @@ import type { Command } from 'commander'
 import { dumpStore, repairStore, salvageStore, verifyStore } from '@quorate/storage-fs'
 import type { LockOptions, SalvageReport } from '@quorate/storage-fs'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import type { OutputOptions } from '../../output/report.ts'
-import { jsonLine, printable, printResult, shownText } from '../../output/report.ts'
+import type { Lines, OutputOptions } from '../../output/report.ts'
+import { jsonLine, printLines, printNote, printResult, shownText } from '../../output/report.ts'
 import { integer, withOutput } from '../options/options.ts'
 
 export function addStore(program: Command): void {
@@ -17,11 +17,7 @@ export function addStore(program: Command): void {
   withLock(store.command('dump').description('print every record, one JSON document a line'))
     .argument('<directory>', "the host's data")
     .action((directory: string, options: StoreOptions) =>
-      dumpStore(
-        directory,
-        (record) => void process.stdout.write(`${jsonLine(record)}\n`),
-        lockOf(options),
-      ),
+      dumpStore(directory, (record) => printLines(jsonLine(record)), lockOf(options)),
     )
   withLock(
     store
@@ -63,23 +59,19 @@ function withLock(command: Command): Command {
 
 function lockOf({ lock }: StoreOptions): LockOptions {
   if (!lock)
-    process.stderr.write(
-      'warning: the data is not locked. If a host uses it now, a repair destroys it.\n',
-    )
+    printNote('warning: the data is not locked. If a host uses it now, a repair destroys it.')
   return { lock }
 }
 
 async function verify(directory: string, options: StoreOptions): Promise<void> {
   const report = await verifyStore(directory, lockOf(options))
-  printResult(options, report, () =>
-    [
-      `cluster ${report.cluster ?? 'unknown'}, host ${report.host ?? 'unknown'}: ${report.segments} segments, ${report.bytes} bytes, ${report.groups.length} groups`,
-      ...report.findings.map(
-        ({ kind, message, position }) =>
-          `${kind}${position === undefined ? '' : ` at ${position}`}: ${printable(message)}`,
-      ),
-    ].join('\n'),
-  )
+  printResult(options, report, () => [
+    `cluster ${report.cluster ?? 'unknown'}, host ${report.host ?? 'unknown'}: ${report.segments} segments, ${report.bytes} bytes, ${report.groups.length} groups`,
+    ...report.findings.map(
+      ({ kind, message, position }) =>
+        `${kind}${position === undefined ? '' : ` at ${position}`}: ${message}`,
+    ),
+  ])
   if (report.findings.some(({ kind }) => kind === 'damage'))
     throw new CommandEnd('corrupt', 'the store is damaged')
 }
@@ -104,7 +96,7 @@ async function repair(directory: string, options: RepairOptions): Promise<void> 
   if (yes !== true) throw new CommandEnd('usage', 'nothing was changed; --yes makes the changes')
 }
 
-function describeSalvage({ lost, groups, namelessGroups, kept }: SalvageReport): string {
+function describeSalvage({ lost, groups, namelessGroups, kept }: SalvageReport): Lines {
   const ranges = (faulty: SalvageReport['groups'][number]['faulty']): string =>
     faulty.map(({ first, last }) => (first === last ? `${first}` : `${first}-${last}`)).join(', ')
   const isWhole =
@@ -122,8 +114,8 @@ function describeSalvage({ lost, groups, namelessGroups, kept }: SalvageReport):
       ? []
       : [`${namelessGroups} groups cannot be identified or have no snapshot`]),
     ...(isWhole ? ['nothing is lost'] : []),
-    ...(kept === undefined ? [] : [`the old log is kept in ${shownText(kept)}`]),
-  ].join('\n')
+    ...(kept === undefined ? [] : [`the old log is kept in ${kept}`]),
+  ]
 }
 
 async function cut(directory: string, options: RepairOptions, truncateAt: number): Promise<void> {

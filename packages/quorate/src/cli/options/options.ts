@@ -10,7 +10,6 @@ import { connect } from '@quorate/kv'
 import { clientAddresses, DEFAULT_DATA } from './cluster-file.ts'
 import { exitOf } from '../../process/exit-codes.ts'
 import type { OutputOptions } from '../../output/report.ts'
-import { printable } from '../../output/report.ts'
 import type { CertificateFiles } from '../../tls/credentials.ts'
 import { readCertificates } from '../../tls/credentials.ts'
 import type { HostCredentials } from '../../membership/ask-host.ts'
@@ -176,9 +175,7 @@ export function refuseUnknown(command: Command): void {
   const nearest = nearestName(given, names)
   const hint = nearest === undefined ? '' : `\n(Did you mean ${nearest}?)`
   const there = `its commands are ${names.join(', ')}`
-  command.error(
-    `error: unknown command '${printable(given)}' of ${command.name()}; ${there}${hint}`,
-  )
+  command.error(`error: unknown command '${given}' of ${command.name()}; ${there}${hint}`)
 }
 
 /** Parses an integer within bounds, which it shows to the schema of configuration files. */

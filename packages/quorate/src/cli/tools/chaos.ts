@@ -19,7 +19,7 @@ import { checkPorts, planHosts } from '../../dev/supervisor/local-cluster.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { unwritable } from '../../output/output-error.ts'
 import type { OutputOptions } from '../../output/report.ts'
-import { counted, printResult, printable, table } from '../../output/report.ts'
+import { counted, printNote, printResult, table } from '../../output/report.ts'
 import { untilStopped } from '../../process/until-stopped.ts'
 import { integer, integerOr, withOutput } from '../options/options.ts'
 
@@ -120,10 +120,9 @@ async function chaos(options: ChaosOptions): Promise<void> {
   const planned = planHosts(options.nodes + 1, options.port)
   await checkPorts(planned, LOOPBACK)
   await makeEmptyDirectory(options.out)
-  const note = (line: string): void =>
-    void (options.json === true || process.stderr.write(`${line}\n`))
+  const note = (line: string): void => void (options.json === true || printNote(line))
   note(
-    `seed ${options.seed}, ${options.seconds} s, logs in ${printable(options.out)}; ctrl-C ends the faults early`,
+    `seed ${options.seed}, ${options.seconds} s, logs in ${options.out}; ctrl-C ends the faults early`,
   )
   const interrupted = new AbortController()
   const interrupt = (): void => interrupted.abort()
@@ -176,17 +175,16 @@ async function report(run: ChaosRun, options: ChaosOptions): Promise<void> {
   printResult(
     options,
     { verdict, seed, calls: operations.length, findings, faults, transactions, report: page },
-    () =>
-      [
-        table([
-          ['guarantee', 'verdict', 'checked'],
-          ...findings.map((one) => [one.guarantee, one.verdict, String(one.checked)]),
-        ]),
-        ...findings.flatMap(({ violations }) => violations.map((line) => `  ${printable(line)}`)),
-        '',
-        `${headline}: ${counted(operations.length, 'call')}, ${counted(faults.length, 'fault')}, seed ${seed}`,
-        `report: ${printable(page)}`,
-      ].join('\n'),
+    () => [
+      table([
+        ['guarantee', 'verdict', 'checked'],
+        ...findings.map((one) => [one.guarantee, one.verdict, String(one.checked)]),
+      ]),
+      ...findings.flatMap(({ violations }) => violations.map((line) => `  ${line}`)),
+      '',
+      `${headline}: ${counted(operations.length, 'call')}, ${counted(faults.length, 'fault')}, seed ${seed}`,
+      `report: ${page}`,
+    ],
   )
   if (exit !== 'ok') throw new CommandEnd(exit)
 }

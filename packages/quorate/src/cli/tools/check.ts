@@ -6,7 +6,7 @@ import { checkText, modelNames } from '@quorate/linearizability'
 import { readText } from '../../import/files/decode.ts'
 import { CommandEnd, exitOf } from '../../process/exit-codes.ts'
 import type { OutputOptions } from '../../output/report.ts'
-import { printResult, terminalText, writePicture } from '../../output/report.ts'
+import { printResult, writePicture } from '../../output/report.ts'
 import { integer, withOutput } from '../options/options.ts'
 
 interface CheckCommandOptions extends OutputOptions {
@@ -75,7 +75,7 @@ async function run(file: string, options: CheckCommandOptions): Promise<void> {
     await writePicture(options.picture, report.html)
   const verdict = report.result?.verdict ?? 'Unknown'
   printResult(options, { verdict, exitCode: report.exitCode, summary: report.summary }, () =>
-    terminalText(report.summary),
+    report.summary.trimEnd().split('\n'),
   )
   process.exitCode = report.exitCode
 }

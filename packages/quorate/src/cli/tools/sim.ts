@@ -110,15 +110,13 @@ async function run(options: RunOptions): Promise<void> {
     seedsPerSecond: result.seeds / seconds(),
     simulatedPerSecond: result.simulatedMs / 1_000 / seconds(),
   }
-  printResult(options, { consensus, storage, firstSeed, ...totals, ...rate, failures }, () =>
-    [
-      ...failures,
-      `${consensus} over ${storage}: ${result.seeds} seeds from ${firstSeed}, ${failures.length} failed; ${Math.round(result.simulatedMs / 1_000)} simulated seconds in ${rate.secondsTaken.toFixed(1)} s (${rate.seedsPerSecond.toFixed(1)} seeds, ${Math.round(rate.simulatedPerSecond)} simulated seconds a second)`,
-      `faults: ${Object.entries(result.faults)
-        .map(([kind, count]) => `${kind} ${count}`)
-        .join(', ')}`,
-    ].join('\n'),
-  )
+  printResult(options, { consensus, storage, firstSeed, ...totals, ...rate, failures }, () => [
+    failures.map((report) => report.split('\n')),
+    `${consensus} over ${storage}: ${result.seeds} seeds from ${firstSeed}, ${failures.length} failed; ${Math.round(result.simulatedMs / 1_000)} simulated seconds in ${rate.secondsTaken.toFixed(1)} s (${rate.seedsPerSecond.toFixed(1)} seeds, ${Math.round(rate.simulatedPerSecond)} simulated seconds a second)`,
+    `faults: ${Object.entries(result.faults)
+      .map(([kind, count]) => `${kind} ${count}`)
+      .join(', ')}`,
+  ])
   if (failures.length > 0) throw new CommandEnd('failed')
 }
 
@@ -148,7 +146,7 @@ async function replay(options: ReplayOptions): Promise<void> {
   printResult(options, summary, () =>
     failure === undefined
       ? `seed ${options.seed}: nothing failed; ${events} events, ${committed} commits, trace hash ${traceHash}`
-      : failureReport(result, { minimised }),
+      : failureReport(result, { minimised }).trimEnd().split('\n'),
   )
   if (failure !== undefined) throw new CommandEnd('failed')
 }

@@ -113,10 +113,9 @@ function tableOf(
   rows: readonly (readonly string[])[],
   isProblem: (row: number) => boolean,
 ): readonly Line[] {
-  const safe = [title, ...rows].map((row) => row.map((cell) => printable(cell)))
-  return table(safe)
-    .split('\n')
-    .map((text, at) => line(text, at === 0 ? 'title' : isProblem(at - 1) ? 'problem' : undefined))
+  return table([title, ...rows]).map((text, at) =>
+    line(text, at === 0 ? 'title' : isProblem(at - 1) ? 'problem' : undefined),
+  )
 }
 
 function line(text: string, mark?: Line['mark']): Line {

@@ -1,6 +1,7 @@
 // The terminal of a program that fills it: its own screen, keys as they are pressed, and everything as it was
 // afterwards.
 import type { ReadStream, WriteStream } from 'node:tty'
+import { printable } from '../../output/report.ts'
 import type { Line, Room } from './frame.ts'
 
 /** A key that means something. */
@@ -50,10 +51,12 @@ export class Screen {
     return { columns, rows }
   }
 
-  /** Shows lines, which have no control characters of their own. */
+  /** Shows lines. */
   show(lines: readonly Line[]): void {
     const text = lines.map(({ text: plain, mark }) =>
-      mark === undefined || !this.#isColoured ? plain : `${STYLES[mark]}${plain}\u001b[0m`,
+      mark === undefined || !this.#isColoured
+        ? printable(plain)
+        : `${STYLES[mark]}${printable(plain)}\u001b[0m`,
     )
     // Each line is cleared behind its end, and so is all below: nothing flickers.
     this.#output.write(`\u001b[H${text.map((row) => `${row}\u001b[K`).join('\r\n')}\u001b[J`)

@@ -4,7 +4,7 @@ import type { Command } from 'commander'
 import { isQuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import type { HostCredentials } from '../../membership/ask-host.ts'
-import { printable, printResult } from '../../output/report.ts'
+import { printResult } from '../../output/report.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import { frameOf } from './frame.ts'
 import type { Sample } from './sample.ts'
@@ -43,7 +43,7 @@ async function once(
   await pause(options.interval)
   const now = await takeSample(client, credentials, call)
   const lines = frameOf(before, now).map(({ text }) => text)
-  printResult(options, { ...now.status, lines }, () => lines.join('\n'))
+  printResult(options, { ...now.status, lines }, () => lines)
 }
 
 async function live(
@@ -61,7 +61,7 @@ async function live(
     if (samples === undefined) return
     const { columns, rows } = screen.room
     const lines = frameOf(...samples, { columns, rows: rows - 1, first })
-    const text = printable(trouble ?? '').slice(0, columns)
+    const text = (trouble ?? '').slice(0, columns)
     screen.show([{ text, mark: 'problem' }, ...lines])
   }
   const screen = new Screen(process.stdin, process.stdout, process.env, (key) => {

@@ -65,7 +65,7 @@ async function append(
     for await (const records of batches) {
       const positions = await log.append(name, records, { partition, timeoutMs })
       count += positions.length
-      if (json === true) await writeLine(positions.map((one) => jsonLine(one)).join('\n'))
+      if (json === true) await writeLine(positions.map((one) => jsonLine(one)))
       last = `partition ${positions.at(-1)?.partition}, offset ${positions.at(-1)?.offset}`
     }
   } catch (error) {

@@ -5,7 +5,16 @@ import { InvalidArgumentError, Option } from 'commander'
 import { isQuorateError } from '@quorate/core'
 import type { Log, ReadOptions, StoredRecord } from '@quorate/log'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { bytesAsJson, counted, jsonLine, shown, writeLine } from '../../output/report.ts'
+import {
+  bytesAsJson,
+  counted,
+  jsonLine,
+  printNote,
+  shown,
+  writeLine,
+  writeThrough,
+} from '../../output/report.ts'
+import type { Lines } from '../../output/report.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import { withTopics } from './connect-topics.ts'
 import type { ClientOptions } from '../options/options.ts'
@@ -143,9 +152,10 @@ async function consume(
       left -= records.length
       if (skipped > 0) {
         const lost = `retention has deleted ${counted(skipped, 'unread record')}`
-        process.stderr.write(`${lost} of partition ${partition}\n`)
+        printNote(`${lost} of partition ${partition}`)
       }
-      await writeThrough(records.map((record) => `${lineOf(record, options)}\n`).join(''))
+      // What is committed must not be in this process alone.
+      await writeThrough(records.map((record) => lineOf(record, options)))
       if (left === 0) stop.abort()
     },
     // A batch is committed as a whole, and must not have more than is printed.
@@ -168,27 +178,20 @@ async function consume(
   } finally {
     stop.abort()
     // Commits need a quorum, and are given up after the timeout.
-    await writeThrough('')
+    await writeThrough([])
     await consumer.close({ signal: AbortSignal.timeout(timeoutMs) })
   }
 }
 
-/** Resolves once the system has the text: what is committed must not be in this process alone. */
-function writeThrough(text: string): Promise<void> {
-  return new Promise((resolve, reject) => {
-    process.stdout.write(text, (error) => (error ? reject(error) : resolve()))
-  })
-}
-
-function lineOf(record: StoredRecord, { json, values }: TopicReadOptions): string {
+function lineOf(record: StoredRecord, { json, values }: TopicReadOptions): Lines {
   const { partition, offset, timeMs, key, value } = record
   if (json === true) {
     const content = { key: key && bytesAsJson(key), value: value && bytesAsJson(value) }
     return jsonLine({ partition, offset, timeMs, ...content })
   }
   if (values === true) return value === null ? '' : shown(value)
-  const start = `${partition}\t${offset}\t${key === undefined ? '' : shown(key)}`
-  return value === null ? start : `${start}\t${shown(value)}`
+  const start = [String(partition), String(offset), key === undefined ? '' : shown(key)]
+  return { columns: value === null ? start : [...start, shown(value)] }
 }
 
 export function parseFrom(text: string): number | 'first' | 'next' {

@@ -3,7 +3,7 @@ import type { Command } from 'commander'
 import { InvalidArgumentError } from 'commander'
 import type { Retention, Topic } from '@quorate/log'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { counted, printable, printResult, shownText, table } from '../../output/report.ts'
+import { counted, printResult, table } from '../../output/report.ts'
 import { noSuchTopic, withTopics } from './connect-topics.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, refuseUnknown, withClient } from '../options/options.ts'
@@ -147,7 +147,7 @@ async function describe(name: string, options: ClientOptions): Promise<void> {
     const rows = offsets.map(({ partition, first, next, bytes }) =>
       [partition, first, next, bytes, topic.hosts[partition]?.join(',')].map(cell),
     )
-    return `${summary(topic)}\n${table([['partition', 'first', 'next', 'bytes', 'hosts'], ...rows])}`
+    return [summary(topic), table([['partition', 'first', 'next', 'bytes', 'hosts'], ...rows])]
   })
 }
 
@@ -191,13 +191,13 @@ async function removeGroup(name: string, group: string, options: ClientOptions):
       throw new CommandEnd('notFound', `${name} has no consumer group "${group}"`)
     await log.deleteGroup(name, group, call)
   })
-  printResult(options, { name, group, deleted: true }, () => `${shownText(group)} is deleted`)
+  printResult(options, { name, group, deleted: true }, () => `${group} is deleted`)
 }
 
 function summary({ name, partitions, replicas, retention, compact }: Topic): string {
   const layout = `${counted(partitions, 'partition')} with ${counted(replicas, 'replica')}`
   const compacted = compact ? ', compacted' : ''
-  return printable(`${name}: ${layout}, retention ${retentionText(retention)}${compacted}`)
+  return `${name}: ${layout}, retention ${retentionText(retention)}${compacted}`
 }
 
 function retentionText({ ms, bytes }: Retention): string {
@@ -206,5 +206,5 @@ function retentionText({ ms, bytes }: Retention): string {
 }
 
 function cell(value: string | number | null | undefined): string {
-  return printable(String(value ?? '-'))
+  return String(value ?? '-')
 }

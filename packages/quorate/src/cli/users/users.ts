@@ -1,9 +1,17 @@
 // user and token: the users of a cluster, what they may do, and what machines sign in with.
 import type { Command } from 'commander'
 import { checkUserName } from '@quorate/kv'
-import type { KvClient, KvGrant, KvRight, KvUser, KvUserChange } from '@quorate/kv'
+import type {
+  KvClient,
+  KvGrant,
+  KvRight,
+  KvUser,
+  KvUserChange,
+  UserChangeResult,
+} from '@quorate/kv'
 import { CommandEnd } from '../../process/exit-codes.ts'
-import { printResult, shown, table } from '../../output/report.ts'
+import { printNote, printResult, shown, table } from '../../output/report.ts'
+import type { Lines } from '../../output/report.ts'
 import { readPassword } from '../options/ask-password.ts'
 import { hashPassword } from '../../server/auth/passwords.ts'
 import { newToken } from '../../server/auth/tokens.ts'
@@ -105,8 +113,10 @@ async function changePassword(given: string | undefined, options: PasswordOption
   const name = given ?? options.user
   if (name === undefined) throw new CommandEnd('usage', 'name the user whose password changes')
   const password = await newPassword(name, options)
-  const text = `${name} has a new password`
-  await change(options, { type: 'password', name, password }, text)
+  await change(options, { type: 'password', name, password }, ({ remainingTokens = [] }) => [
+    `${name} has a new password`,
+    remainingTokens.map((id) => `  token ${id} stays valid; "token revoke" ends it`),
+  ])
 }
 
 async function newPassword(
@@ -140,11 +150,30 @@ async function changeRights(
   if ((prefix === undefined || prefix === '') !== (options.all === true)) {
     throw new CommandEnd('usage', 'name the prefix of the keys, or all keys with --all')
   }
-  const bytes = Buffer.from(prefix ?? '')
-  const where = bytes.length === 0 ? 'all keys' : `keys that begin with ${shown(bytes)}`
-  const text = `${name} ${type === 'grant' ? 'has' : 'no longer has'} ${rights.join(' and ')} for ${where}`
-  const of = { name, prefix: bytes.toString('hex'), rights: rights as KvRight[] }
-  await change(options, { type, ...of }, text)
+  const grant = { prefix: Buffer.from(prefix ?? '').toString('hex'), rights: rights as KvRight[] }
+  await change(options, { type, name, ...grant }, ({ remainingGrants }) =>
+    type === 'grant' ? `${name} has ${grantText(grant)}` : revocation(name, grant, remainingGrants),
+  )
+}
+
+function revocation(
+  name: string,
+  grant: KvGrant,
+  remaining: readonly KvGrant[] | undefined,
+): Lines {
+  if (remaining?.length === 0) return `${name} no longer has ${grantText(grant)}`
+  const revoked = `revoked ${grantText(grant)}`
+  if (remaining === undefined)
+    return `${revoked}; "user list" shows whether other grants of ${name} still allow it`
+  return [
+    `${revoked}, but ${name} still has access through:`,
+    remaining.map((other) => `  ${grantText(other)}`),
+  ]
+}
+
+function grantText(grant: KvGrant): string {
+  const keys = grant.prefix === '' ? 'all keys' : `keys that begin with ${prefixOf(grant)}`
+  return `${grant.rights.join(' and ')} for ${keys}`
 }
 
 async function turnOff(options: ClientOptions & { readonly yes?: true }): Promise<void> {
@@ -159,17 +188,24 @@ async function turnOff(options: ClientOptions & { readonly yes?: true }): Promis
 async function change(
   options: ClientOptions,
   wanted: KvUserChange,
-  text: string,
+  text: string | ((changed: UserChangeResult) => Lines),
   result: object = {},
 ): Promise<void> {
-  const { behind } = await withConnection(options, (client) =>
+  const changed = await withConnection(options, (client) =>
     client.admin.changeUsers(wanted, { timeoutMs: options.timeout }),
   )
+  const { behind, remainingTokens } = changed
   if (behind.length > 0) {
     const hosts = behind.join(', ')
-    process.stderr.write(`not reached: ${hosts}; clients there are refused after 30 seconds\n`)
+    printNote(`not reached: ${hosts}; clients there are refused after 30 seconds`)
   }
-  printResult(options, { ...result, behind }, () => text)
+  const remainingGrants = changed.remainingGrants?.map((grant) => ({
+    ...grant,
+    prefix: prefixOf(grant),
+  }))
+  printResult(options, { ...result, behind, remainingGrants, remainingTokens }, () =>
+    typeof text === 'string' ? text : text(changed),
+  )
 }
 
 async function createToken(

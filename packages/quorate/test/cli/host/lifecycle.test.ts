@@ -7,7 +7,7 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { parseAllDocuments } from 'yaml'
 import { defined, silentLogger } from '@quorate/core'
 import type { Log } from '@quorate/log'
-import { statusText } from '../../../src/cli/cluster/status.ts'
+import { statusLines } from '../../../src/cli/cluster/status.ts'
 import type { RunningHost } from '../../../src/cli/host/run-host.ts'
 import { runHost } from '../../../src/cli/host/run-host.ts'
 import { servedHost, withServe } from '../../../src/cli/host/serve.ts'
@@ -153,7 +153,7 @@ it('a switch to memory counts the latest writes against the quota', async () => 
   await expect(refused).rejects.toThrow(/exceed its quota/)
   await start(0)
   expect((await pod(0).kv.get('key 14'))?.text()).toHaveLength(100_000)
-  expect(statusText(await pod(0).kv.status())).toContain('keys on disk')
+  expect(statusLines(await pod(0).kv.status()).join('\n')).toContain('keys on disk')
 })
 
 it('the only topic host cannot leave, running or not, until its topics are deleted', async () => {

@@ -93,7 +93,7 @@ describe('top', () => {
   it('shows names that would control a terminal as text', () => {
     const bad = 'a\u001b[2J\n\u202ex'
     const text = textOf(frameOf(look(0, 0, 1, bad), look(1_000, 0, 1, bad)))
-    expect(text).toContain(String.raw`a\u001b[2J \u202ex`)
+    expect(text).toContain(String.raw`a\u001b[2J\n\u202ex`)
     expect(text).not.toMatch(/[^\P{Cc}\n]/u)
   })
 })

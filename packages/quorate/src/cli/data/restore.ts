@@ -1,0 +1,134 @@
+// restore: verifies a backup file, says what restoring it discards, asks, and restores it.
+import { open } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
+import { inspectBackup } from '@quorate/kv'
+import type { BackupProgress, BackupSource } from '@quorate/kv'
+import { withRereadable } from '../../import/files/rereadable.ts'
+import { confirm } from '../../output/confirm.ts'
+import type { ConfirmOptions } from '../../output/confirm.ts'
+import { createProgress, timeLeft } from '../../output/progress.ts'
+import { printNote, printResult } from '../../output/report.ts'
+import { CommandEnd, exitOf } from '../../process/exit-codes.ts'
+import { untilInterrupted } from '../../process/until-stopped.ts'
+import type { ClientOptions } from '../options/options.ts'
+import { withConnection } from '../options/options.ts'
+import { amount, discardListing, listing, printWarnings } from './backup-listing.ts'
+
+const CHUNK_BYTES = 65_536
+
+interface RestoreFlags extends ClientOptions, ConfirmOptions {
+  readonly skip?: readonly string[]
+  readonly prefix?: string
+  readonly overwrite?: true
+  readonly dryRun?: true
+}
+
+/** Runs the command. */
+export async function restoreFrom(file: string, options: RestoreFlags): Promise<void> {
+  const { signal, forget } = untilInterrupted()
+  const { overwrite, skip, prefix, timeout: timeoutMs } = options
+  let isWriting = false
+  async function restore(source: BackupSource): Promise<void> {
+    const confirmed = async (plan: BackupProgress): Promise<boolean> => {
+      await confirmDiscards(plan, file, options, signal)
+      return (isWriting = true)
+    }
+    const done = await withConnection(options, (client) =>
+      client.restore(source, { signal, timeoutMs, overwrite, skip, prefix, confirm: confirmed }),
+    )
+    printResult(options, done, () => listing(`${amount(done)} restored`, done))
+    printWarnings(options, done)
+  }
+  try {
+    await withRereadable(file, signal, async ({ path, size }) => {
+      // Both passes read this file, even if a new backup takes its name meanwhile.
+      const handle = await open(path)
+      const source: BackupSource = () =>
+        chunksOf(handle, size, isWriting ? 'restored' : 'checked', options)
+      await (options.dryRun === true ? dryRun(source, options, signal) : restore(source)).finally(
+        () => handle.close(),
+      )
+    })
+  } catch (error) {
+    throw signal.aborted ? new CommandEnd('interrupted', howToRepeat(isWriting)) : error
+  } finally {
+    forget()
+  }
+}
+
+async function dryRun(
+  source: BackupSource,
+  options: RestoreFlags,
+  signal: AbortSignal,
+): Promise<void> {
+  const { overwrite, skip, prefix, timeout: timeoutMs } = options
+  let clusterChecked = false
+  const plan = await withConnection(options, (client) => {
+    clusterChecked = true
+    return client.restore(source, { signal, timeoutMs, overwrite, skip, prefix, dryRun: true })
+  }).catch((error: unknown) => {
+    if (clusterChecked || options.connect !== undefined || exitOf(error) !== 'unavailable')
+      throw error
+    return inspectBackup(source, { signal, skip, prefix })
+  })
+  printResult(options, { ...plan, dryRun: true, clusterChecked }, () => [
+    ...listing(`the backup is intact; ${amount(plan)} would be restored`, plan),
+    ...(clusterChecked
+      ? discardListing(plan)
+      : ['no cluster was checked: add --connect to see what a restore discards']),
+  ])
+  printWarnings(options, plan)
+}
+
+/** Throws unless the user accepts the loss. In a script, `--overwrite` accepts all but the deletion of newer topic records. */
+async function confirmDiscards(
+  plan: BackupProgress,
+  file: string,
+  options: RestoreFlags,
+  signal: AbortSignal,
+): Promise<void> {
+  if (plan.discarded === undefined) return
+  if (options.json !== true) printNote(discardListing(plan))
+  const isInputUsed = [file, options.passwordFile].some(
+    (path) => path === '-' || path === '/dev/stdin',
+  )
+  const answer = await confirm(options, 'Discard this data and restore?', { signal, isInputUsed })
+  if (answer === false) throw new CommandEnd('conflict', 'nothing was restored')
+  const topics = plan.discarded.find(
+    ({ section, kind }) =>
+      /^topics(\/|$)/.test(section) && ['newer-records', 'unknown'].includes(kind),
+  )
+  if (answer === true || topics === undefined) return
+  const message = `the restore ${topics.kind === 'unknown' ? 'may' : 'would'} delete topic records that are not in the backup; nothing was restored: keep them with --skip ${topics.section} or --prefix, or delete them permanently with --yes`
+  throw new CommandEnd('conflict', message)
+}
+
+async function* chunksOf(
+  file: FileHandle,
+  size: number,
+  verb: string,
+  { json }: RestoreFlags,
+): AsyncGenerator<Uint8Array> {
+  const progress = createProgress(json !== true)
+  const started = performance.now()
+  let read = 0
+  const text = (): string =>
+    `${(read / 1e6).toFixed(0)} MB ${verb}${timeLeft(read / size, (performance.now() - started) / 1_000)}`
+  try {
+    for (;;) {
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(CHUNK_BYTES), 0, CHUNK_BYTES, read)
+      if (bytesRead === 0) return
+      read += bytesRead
+      progress.update(text)
+      yield buffer.subarray(0, bytesRead)
+    }
+  } finally {
+    progress.end()
+  }
+}
+
+function howToRepeat(isWriting: boolean): string {
+  return isWriting
+    ? 'interrupted; a part may have been restored: repeat it with --overwrite, as an admin if the backup has users'
+    : 'interrupted; nothing was restored'
+}
