@@ -116,9 +116,9 @@ export class SectionServer {
   ): Promise<void> {
     const previous = this.#imports.get(section.name)
     if (previous !== undefined) this.#close(previous.stream)
-    const done = Promise.resolve(previous?.ended).then(
-      async () => void (await section.import(records, options)),
-    )
+    const done = Promise.resolve(previous?.ended).then(async () => {
+      await section.import(records, options)
+    })
     this.#imports.set(section.name, { stream, ended: done.catch(() => {}) })
     return done
   }

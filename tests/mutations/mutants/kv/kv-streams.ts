@@ -24,9 +24,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-streams-end-unchecked',
-    file: 'packages/cluster/src/backup/restore.ts',
+    file: 'packages/cluster/src/backup/verify.ts',
     find: 'entries = block.entries\n',
-    replace: 'entries = block.entries\n      break\n',
+    replace: 'break\n',
     breaks: 'Nothing is written of a backup that is refused.',
     killedBy: [{ file: streams, name: 'more bytes after its end' }],
   },
@@ -123,5 +123,42 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A write that a batch reports as done is not overwritten by an earlier one of that batch.',
     killedBy: ['packages/kv/test/engine/batch-parts.test.ts'],
+  },
+  {
+    id: 'kv-streams-dry-run-writes',
+    file: 'packages/cluster/src/backup/restore.ts',
+    find: 'if (job.dryRun) return plan',
+    replace: '',
+    breaks: 'A dry run changes nothing.',
+    killedBy: ['packages/kv/test/backup/preview.test.ts'],
+  },
+  {
+    id: 'kv-streams-permissions-checked-late',
+    file: 'packages/kv/src/backup/preview-keys.ts',
+    find: 'this.#cluster?.hasUsers === true',
+    replace: 'false',
+    breaks: 'A restore that lacks a permission changes nothing.',
+    killedBy: ['packages/kv/test/backup/preview.test.ts'],
+  },
+  {
+    id: 'kv-streams-quota-checked-late',
+    file: 'packages/kv/src/backup/restore-quota.ts',
+    find: 'needed > free',
+    replace: 'false',
+    breaks: 'A restore beyond the quota changes nothing.',
+    killedBy: ['packages/kv/test/backup/preview.test.ts'],
+  },
+  {
+    id: 'kv-streams-reused-offsets-unlisted',
+    file: 'packages/log/src/backup/preview-topics.ts',
+    find: 'next = Math.min(next, later.head.offset)',
+    replace: '',
+    breaks: 'A restore lists newer records that reuse offsets of the backup.',
+    killedBy: [
+      {
+        file: 'packages/log/test/backup.test.ts',
+        name: 'a preview counts',
+      },
+    ],
   },
 ]

@@ -161,7 +161,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-restore-writes-broken-states',
-    file: 'packages/cluster/src/backup/restore.ts',
+    file: 'packages/cluster/src/backup/block-cursor.ts',
     find: 'whole.has(this.#state)',
     replace: 'whole.size > 0',
     breaks:

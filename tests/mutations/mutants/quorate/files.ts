@@ -157,4 +157,20 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Rows between two quotes become one cell without a word.',
     killedBy: [records],
   },
+  {
+    id: 'files-line-unescaped',
+    file: 'packages/quorate/src/output/report.ts',
+    find: 'printable(lines)',
+    replace: 'lines',
+    breaks: 'User text forges a line of output.',
+    killedBy: ['packages/quorate/test/output/lines.test.ts'],
+  },
+  {
+    id: 'files-password-white-space',
+    file: 'packages/quorate/src/cli/options/ask-password.ts',
+    find: 'unmetRequirement(password)',
+    replace: 'undefined',
+    breaks: 'Hidden white space sets another password.',
+    killedBy: ['packages/quorate/test/cli/credentials.test.ts'],
+  },
 ]

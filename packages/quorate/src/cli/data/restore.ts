@@ -15,6 +15,8 @@ import { withConnection } from '../options/options.ts'
 import { amount, discardListing, listing, printWarnings } from './backup-listing.ts'
 
 const CHUNK_BYTES = 65_536
+/** The data directory may name a cluster that has stopped, and a dry run does not need one. */
+const LOCAL_CONNECT_MS = 3_000
 
 interface RestoreFlags extends ClientOptions, ConfirmOptions {
   readonly skip?: readonly string[]
@@ -45,9 +47,11 @@ export async function restoreFrom(file: string, options: RestoreFlags): Promise<
       const handle = await open(path)
       const source: BackupSource = () =>
         chunksOf(handle, size, isWriting ? 'restored' : 'checked', options)
-      await (options.dryRun === true ? dryRun(source, options, signal) : restore(source)).finally(
-        () => handle.close(),
-      )
+      try {
+        await (options.dryRun === true ? dryRun(source, options, signal) : restore(source))
+      } finally {
+        await handle.close()
+      }
     })
   } catch (error) {
     throw signal.aborted ? new CommandEnd('interrupted', howToRepeat(isWriting)) : error
@@ -63,7 +67,8 @@ async function dryRun(
 ): Promise<void> {
   const { overwrite, skip, prefix, timeout: timeoutMs } = options
   let clusterChecked = false
-  const plan = await withConnection(options, (client) => {
+  const timeout = options.connect === undefined ? Math.min(timeoutMs, LOCAL_CONNECT_MS) : timeoutMs
+  const plan = await withConnection({ ...options, timeout }, (client) => {
     clusterChecked = true
     return client.restore(source, { signal, timeoutMs, overwrite, skip, prefix, dryRun: true })
   }).catch((error: unknown) => {
