@@ -39,7 +39,7 @@ export interface RedisOptions {
    * for certificates. Default `127.0.0.1`.
    */
   readonly host?: string | undefined
-  /** What clients have to send with `AUTH` or `HELLO`, for the user `default`. Default: nothing. */
+  /** What clients have to send with `AUTH` or `HELLO`, for the user `default`; white space around it may be omitted. Default: nothing. */
   readonly password?: string | undefined
   /**
    * Signs in clients while the store has users, in place of `password`; `AUTH` with a password alone is for the user
@@ -203,7 +203,11 @@ class Listening implements RedisServer {
       this.#sockets.add(socket)
       socket.once('close', () => this.#sockets.delete(socket))
     })
-    const secret = password === undefined ? undefined : digest(password)
+    // A password from a file can end in white space, which some clients read from the same file and nobody types.
+    const secrets =
+      password === undefined
+        ? undefined
+        : [password, password.trim() || password].map((one) => digest(one))
     const clients = this.#clients
     const random = createRandom(randomSeed())
     const users = new Users(kv, options.signIn)
@@ -226,9 +230,10 @@ class Listening implements RedisServer {
         return new Set(clients.keys())
       },
       totals: { commands: 0, connections: 0 },
-      isLocked: secret !== undefined,
+      isLocked: secrets !== undefined,
       isRight: (user, given) =>
-        user === 'default' && (secret === undefined || timingSafeEqual(digest(given), secret)),
+        user === 'default' &&
+        (secrets?.some((secret) => timingSafeEqual(digest(given), secret)) ?? true),
     }
   }
 

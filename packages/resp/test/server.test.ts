@@ -347,6 +347,17 @@ describe('a password', () => {
     expect(await client.send('GET', 'a')).toBe('_')
   })
 
+  it.each([
+    ['secret \n', 'secret', '+OK'],
+    ['secret \n', 'secret \n', '+OK'],
+    ['secret', 'secret ', '-WRONGPASS'],
+    [' ', '', '-WRONGPASS'],
+  ])('of %j replies to AUTH %j with %s', async (password, given, reply) => {
+    await using store = await openServer({ password })
+    using client = await rawClient(store.port)
+    expect(await client.send('AUTH', given)).toContain(reply)
+  })
+
   it('is needed for little memory', async () => {
     await using store = await openServer({ password: 'secret' })
     using client = await rawClient(store.port)
