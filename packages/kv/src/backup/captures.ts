@@ -1,7 +1,7 @@
 // States of shards for backups: each is kept as it was at one position of the log, while the shard
 // continues. Nothing is copied; only overwritten values are kept.
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
-import type { Clock, MaybePromise } from '@quorate/core'
+import type { Clock, MaybePromise, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { kvLimits } from '../limits.ts'
 import { prefixEnd, rawKey, rawKeyBytes } from '../key.ts'
@@ -26,7 +26,7 @@ export interface BackupEntry {
 
 interface Held extends ShardCapture {
   readonly timeMs: number
-  usedMs: number
+  idleTimer: Timer
 }
 
 /** The held states of one shard's replica. */
@@ -40,18 +40,15 @@ class Captures {
     this.#machine = machine
     this.#clock = clock
     this.#newId = newId
-    // Only writes make a held state cost anything, so they are the time to look.
-    machine.onApplied(() => this.#dropIdle())
   }
 
   hold(timeMs: number): { readonly id: number; readonly state: Held } {
-    this.#dropIdle()
     if (this.#held.size >= CAPTURES_MAX) {
       const message = `${CAPTURES_MAX} backups read from shard ${this.#machine.shard} already`
       throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
     }
-    const state = { ...this.#machine.capture(), timeMs, usedMs: this.#clock.now() }
     const id = this.#newId()
+    const state = { ...this.#machine.capture(), timeMs, idleTimer: this.#releaseLater(id) }
     this.#held.set(id, state)
     return { id, state }
   }
@@ -68,7 +65,8 @@ class Captures {
     if (held === undefined) {
       throw new QuorateError('COMPACTED', 'the state of the shard is no longer held')
     }
-    held.usedMs = this.#clock.now()
+    held.idleTimer.cancel()
+    held.idleTimer = this.#releaseLater(id)
     const writer = new ByteWriter(65_536)
     let more = false
     const scanning = held.entries.scan(from, to, (key, { value, expiresMs }) => {
@@ -90,19 +88,23 @@ class Captures {
     return scanning === undefined ? finish() : scanning.then(finish)
   }
 
-  #dropIdle(): void {
-    for (const [id, { usedMs }] of this.#held) {
-      if (this.#clock.now() - usedMs > IDLE_MS) this.#release(id)
-    }
+  releaseAll(): void {
+    for (const id of this.#held.keys()) this.#release(id)
+  }
+
+  #releaseLater(id: number): Timer {
+    return this.#clock.setTimer(IDLE_MS, () => this.#release(id))
   }
 
   #release(id: number): void {
+    this.#held.get(id)?.idleTimer.cancel()
     this.#held.get(id)?.entries.release()
     this.#held.delete(id)
   }
 }
 
 const captures = new WeakMap<ReplicaMachine, Captures>()
+const closedMachines = new WeakSet<ReplicaMachine>()
 const lastIds = new WeakMap<CaptureHost, number>()
 
 /** What states are held with. */
@@ -129,6 +131,8 @@ export function holdState(
   timeMs: number,
   start?: string,
 ): HeldState {
+  if (closedMachines.has(machine))
+    throw new QuorateError('UNAVAILABLE', 'the replica has closed', { retryable: true })
   const { epoch } = machine
   const served = machine.range && rangeJson(machine.range)
   if (start !== undefined && (served === undefined || !rangeHolds(served, start))) {
@@ -143,6 +147,12 @@ export function holdState(
   const { id, state } = held.hold(timeMs)
   const range = state.range && rangeJson(state.range)
   return { capture: id, host: host.id, revision: state.revision, epoch, ...(range && { range }) }
+}
+
+/** Releases the held states of a replica that is closing, and refuses new ones. */
+export function closeCaptures(machine: ReplicaMachine): void {
+  closedMachines.add(machine)
+  captures.get(machine)?.releaseAll()
 }
 
 /**

@@ -12,6 +12,7 @@ import type {
   Timer,
   Unsubscribe,
 } from '@quorate/core'
+import { closeCaptures } from '../backup/captures.ts'
 import { rawBound, rawKey } from '../key.ts'
 import {
   encodeCommand,
@@ -591,6 +592,7 @@ export class ShardReplica {
     this.#closed = true
     this.#batcher.flush()
     this.machine.marks.drop()
+    closeCaptures(this.machine)
     for (const cleanup of this.#cleanup.splice(0)) cleanup()
     this.#tick?.cancel()
     this.#waits.close()

@@ -1,7 +1,7 @@
 // A backup asks for its pages by the number of a held state, also after a restart of the host that held it.
 import { createRandom } from '@quorate/core'
-import { expect, test } from 'vitest'
-import { heldPage, holdState } from '../../src/backup/captures.ts'
+import { expect, test, vi } from 'vitest'
+import { closeCaptures, heldPage, holdState } from '../../src/backup/captures.ts'
 import { shardMachine } from '../../src/machine/shard-machine.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
@@ -16,4 +16,20 @@ test('a host that restarts with the same seed gives no backup the state of anoth
   const [{ capture }, { machine }] = [start(), start()]
   const request = { op: 'captured', shard: 0, capture, range: { start: '' } } as const
   expect(() => heldPage(machine, request)).toThrow(expect.objectContaining({ code: 'COMPACTED' }))
+})
+
+test('an abandoned state is released after a minute without any write, or when its replica closes', () => {
+  const host = { id: 'a', clock: new ManualClock(), random: createRandom(1) }
+  const machine = shardMachine({ shard: 0 })
+  const state = machine.capture()
+  vi.spyOn(machine, 'capture').mockReturnValue(state)
+  const release = vi.spyOn(state.entries, 'release').mockReturnValue()
+  holdState(machine, host, 0)
+  host.clock.advance(30_000)
+  holdState(machine, host, 0)
+  host.clock.advance(30_001)
+  expect(release).toHaveBeenCalledTimes(1)
+  closeCaptures(machine)
+  expect(release).toHaveBeenCalledTimes(2)
+  expect(() => holdState(machine, host, 0)).toThrow('the replica has closed')
 })

@@ -374,7 +374,7 @@ describe('a held state', () => {
     expect(new Set([first, ...others, shard.hold()]).size).toBe(5)
   })
 
-  test('is released by a write a minute after its last page', () => {
+  test('is released a minute after its last page', () => {
     const shard = new Shard()
     shard.write(put('a', LARGE), put('b', LARGE))
     const capture = shard.hold()
@@ -383,7 +383,7 @@ describe('a held state', () => {
       shard.write(put('c', ''))
       return thrownBy(() => shard.page(capture))
     }
-    expect([after(60_000), after(60_000), after(60_001)]).toMatchObject([
+    expect([after(59_999), after(59_999), after(60_000)]).toMatchObject([
       undefined,
       undefined,
       GONE,
