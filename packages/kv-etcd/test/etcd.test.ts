@@ -55,12 +55,13 @@ describe.skipIf(!hasEtcd())('a store on etcd', () => {
     'atomically detects an insert in any page, with reverse %s',
     async (reverse) => {
       await using own = await connect({ addresses: etcd.addresses, prefix: `pages-${reverse}/` })
+      await using writer = await connect({ addresses: etcd.addresses, prefix: `pages-${reverse}/` })
       await own.batch(['b', 'd', 'f'].map((key) => ({ type: 'put', key, value: '' })))
       const inserts = ['a', 'c', 'g']
       await own.atomically(async (tx) => {
         tx.put('count', String((await all(tx.scan({ pageEntries: 1, reverse }))).length))
         const key = inserts.pop()
-        if (key !== undefined) await own.put(key, '')
+        if (key !== undefined) await writer.put(key, '')
       })
       expect((await own.get('count'))?.text()).toBe('6')
     },

@@ -290,6 +290,7 @@ describe('the store of a caller', () => {
   /** Its writes fail with this code once they are aborted. */
   function storeOf(caller: KvCaller, code: 'ABORTED' | 'OUTCOME_UNKNOWN'): KvUserStore {
     const router = {
+      routes: {},
       shardOf: () => 0,
       admin: async () => encodeUtf8('{"ok":true}'),
       transact: (...[, , { signal }]: [0, 0, { signal: AbortSignal }]) =>
