@@ -27,12 +27,17 @@ export function runAtomically<In, Out, T>(
     const reads = new ReadSet(attempt, options.lifetimes === true)
     const calls = new UnawaitedCalls()
     const tx = new BufferedTransaction(format, reads, calls)
+    const work = async (): Promise<T> => {
+      const result = await run(tx as unknown as KvTransaction<In, Out>)
+      calls.returned()
+      return result
+    }
     let value: T
     try {
       value = await bypassing.run(
         suspicion,
         (key) => reads.has(key) || attempt.reservations.has(key),
-        () => withinDeadline(attempt, () => run(tx as unknown as KvTransaction<In, Out>)),
+        () => withinDeadline(attempt, work),
       )
     } catch (error) {
       calls.end()

@@ -60,8 +60,10 @@ export class BufferedTransaction {
     const bytes = storedKey(format, key)
     const raw = rawKey(bytes)
     const written = this.#writes.get(raw)
-    const found =
-      written === undefined ? await this.#calls.read(this.#reads.get(raw)) : valueOf(written)
+    // Also an own write is awaited, so that a function without `await` returns before its result is delivered.
+    const found = await this.#calls.read(
+      async () => await (written === undefined ? this.#reads.get(raw) : valueOf(written)),
+    )
     const entry = found && answeredEntry(format, bytes, found)
     return entry && found?.ttlMs && this.#reads.lifetimes ? { ...entry, ttlMs: found.ttlMs } : entry
   }
@@ -75,20 +77,13 @@ export class BufferedTransaction {
     const scan = this.#reads.scan(range)
     const written = [...this.#writes].filter(([key]) => holds(scan.range, key))
     const entries = overlaid(scan.entries, written, range.reverse)
-    this.#calls.runningScans.add(entries)
-    try {
-      for await (const [key, found] of entries) {
-        this.#calls.enter()
-        if (found === undefined) continue
-        this.#reads.countKey()
-        scan.seen = upTo(scan.range, key, range.reverse)
-        this.#calls.runningScans.delete(entries)
-        yield answeredEntry(format, rawKeyBytes(key), found)
-        if (--left === 0) return
-        this.#calls.runningScans.add(entries)
-      }
-    } finally {
-      this.#calls.runningScans.delete(entries)
+    for await (const [key, found] of this.#calls.iterate(entries)) {
+      this.#calls.checkOpen()
+      if (found === undefined) continue
+      this.#reads.countKey()
+      scan.seen = upTo(scan.range, key, range.reverse)
+      yield answeredEntry(format, rawKeyBytes(key), found)
+      if (--left === 0) return
     }
     scan.seen = scan.range
   }
@@ -106,7 +101,7 @@ export class BufferedTransaction {
   }
 
   finishKey(step: WriteStep<unknown>): void {
-    this.#calls.enter()
+    this.#calls.checkOpen()
     this.#write(opOf(this.#format, step))
   }
 
@@ -129,6 +124,7 @@ export class BufferedTransaction {
   }
 
   #write(op: Op): void {
+    this.#calls.write()
     const key = rawKey(op.key)
     const before = this.#writes.get(key)
     if (before === undefined) this.#reads.countKey()
@@ -144,7 +140,7 @@ export class BufferedTransaction {
   }
 
   #inView<Args extends unknown[]>(args: InView<Args>): [Format, ...Args] {
-    this.#calls.enter()
+    this.#calls.checkOpen()
     const [first, ...rest] = args
     const isView =
       typeof first === 'object' && first !== null && !isBytes(first) && 'withCodec' in first

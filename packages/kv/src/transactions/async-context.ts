@@ -12,6 +12,7 @@ type PromiseHook = (promise: Promise<unknown>) => void
 
 interface NodeModules {
   async_hooks: { AsyncLocalStorage: new <T>() => LocalStorage<T> }
+  process: Record<'on' | 'off', (event: string, listener: (error: unknown) => void) => void>
   timers: { setImmediate(task: () => void): object }
   v8: { promiseHooks: { createHook(hooks: Record<'init' | 'settled', PromiseHook>): () => void } }
 }
@@ -50,42 +51,48 @@ export class AsyncValue<T> {
   }
 }
 
-/** What resumed code did before it had to wait again. */
-export interface Resumed {
-  /** Whether it started asynchronous work that is still pending. */
-  readonly isPending: boolean
-  /** The errors that it threw. They no longer count as unhandled rejections. */
-  readonly errors: readonly unknown[]
-}
+/** Observes what the code that waits for some promises does once they are settled. Sees nothing in a browser. */
+export class ResumedCode {
+  /** Its unhandled rejections, which do not end the process. */
+  readonly errors: unknown[] = []
+  readonly #pending = new Set<Promise<unknown>>()
+  readonly #clock: Clock
 
-/**
- * Calls `resume` in a task of its own, and observes the promise callbacks that follow. No other code runs between two
- * adjacent tasks, so every promise that is created or settled there belongs to the resumed code.
- */
-export async function observeResumed(clock: Clock, resume: () => void): Promise<Resumed> {
-  const pending = new Set<Promise<unknown>>()
-  const errors: unknown[] = []
-  const own = new Set<Promise<unknown>>()
-  const settled: PromiseHook = (promise) => {
-    pending.delete(promise)
-    if (own.has(promise)) return
-    own.add(promise.catch((error: unknown) => void errors.push(error)))
+  constructor(clock: Clock) {
+    this.#clock = clock
   }
-  const timers = nodeModule('timers')
-  const inTask = (task: () => void): unknown =>
-    timers?.setImmediate(task) ?? clock.setTimer(0, task)
-  await new Promise<void>((resolve) => {
-    let stop: (() => void) | undefined
-    inTask(() => {
-      stop = startHooks((promise) => void pending.add(promise), settled)
-      resume()
+
+  /** Whether it has started work that did not end under observation. */
+  get isPending(): boolean {
+    return this.#pending.size > 0
+  }
+
+  /**
+   * Calls `resume` in a task of its own. No other code runs between two adjacent tasks, so every promise that is created or
+   * settled there belongs to the resumed code.
+   */
+  observe(resume: () => void): Promise<void> {
+    const [timers, events] = [nodeModule('timers'), nodeModule('process')]
+    const inTask = (task: () => void): unknown =>
+      timers?.setImmediate(task) ?? this.#clock.setTimer(0, task)
+    const onError = (error: unknown): void => void this.errors.push(error)
+    return new Promise((resolve) => {
+      let stop: (() => void) | undefined
+      inTask(() => {
+        events?.on('unhandledRejection', onError)
+        stop = startHooks(
+          (promise) => void this.#pending.add(promise),
+          (promise) => void this.#pending.delete(promise),
+        )
+        resume()
+      })
+      inTask(() => {
+        stop?.()
+        events?.off('unhandledRejection', onError)
+        resolve()
+      })
     })
-    inTask(() => {
-      stop?.()
-      resolve()
-    })
-  })
-  return { isPending: pending.size > 0, errors }
+  }
 }
 
 function startHooks(init: PromiseHook, settled: PromiseHook): (() => void) | undefined {

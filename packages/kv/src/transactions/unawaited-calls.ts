@@ -1,78 +1,111 @@
 // Detects a missing `await` in the function of a transaction, which would otherwise commit only some of its writes.
 // A pending read alone is no mistake: it may be an unused prefetch, or the loser of a `Promise.race` (ADR 72).
 import { QuorateError } from '@quorate/core'
-import { observeResumed } from './async-context.ts'
+import { ResumedCode } from './async-context.ts'
 import { withinDeadline } from './attempts.ts'
 import type { Attempt } from './attempts.ts'
 
 /** The calls of one attempt's `tx`. */
 export class UnawaitedCalls {
-  /** The scans that are fetching their next entry. */
-  readonly runningScans: Set<object> = new Set()
-  readonly #reads = new Set<Promise<unknown>>()
-  #state: 'running' | 'returned' | 'ended' = 'running'
-  #resumed: Promise<void> | undefined
+  /** After `refused`, calls are accepted without effect: the caller of `atomically` has the error already. */
+  #state: 'running' | 'returned' | 'refused' | 'ended' = 'running'
   #isUnfinished = false
+  readonly #reads = new Set<Promise<void>>()
+  /** After the return, reads start and deliver their results only when {@link finish} says so. */
+  readonly #starts: (() => void)[] = []
+  readonly #deliveries: (() => void)[] = []
 
-  /** Registers a call. Until the commit starts, a late call fails the transaction, whose caller can handle the error. */
-  enter(): void {
-    if (this.#state === 'running') return
+  /** Throws once the commit has started, and then prevents the commit if that is still possible. */
+  checkOpen(): void {
+    if (this.#state !== 'ended') return
     this.#isUnfinished = true
-    if (this.#state === 'returned') return
     throw new QuorateError(
       'CLOSED',
       'the transaction has ended; await all its calls before its function returns',
     )
   }
 
-  /** Waits for a read. If the function returns meanwhile, the result is held back for {@link finish}. */
-  async read<T>(reading: Promise<T>): Promise<T> {
-    this.#reads.add(reading)
-    try {
-      return await reading
-    } finally {
-      this.#reads.delete(reading)
-      if (this.#resumed !== undefined) await this.#resumed
-    }
+  /** Registers a write. One that follows the return fails the transaction. */
+  write(): void {
+    this.#isUnfinished ||= this.#state !== 'running'
   }
 
-  /** Refuses further calls. */
-  end(): void {
-    this.#state = 'ended'
+  /** Runs a read. */
+  read<T>(start: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#runOrQueue(this.#starts, () => {
+        const deliver = (settle: () => void): void => {
+          this.#reads.delete(reading)
+          this.#runOrQueue(this.#deliveries, settle)
+        }
+        const reading = start().then(
+          (value) => deliver(() => resolve(value)),
+          (error: unknown) => deliver(() => reject(error)),
+        )
+        this.#reads.add(reading)
+      })
+    })
+  }
+
+  /** Iterates with each step as a read. */
+  iterate<T>(items: AsyncGenerator<T>): AsyncIterable<T> {
+    const next = (): Promise<IteratorResult<T>> => this.read(() => items.next())
+    return { [Symbol.asyncIterator]: () => ({ next, return: () => items.return(undefined) }) }
+  }
+
+  /** Must be called as soon as the function has returned. */
+  returned(): void {
+    if (this.#state === 'running') this.#state = 'returned'
   }
 
   /**
-   * Ends the calls of a function that has returned, once the code that waits for its reads has run.
+   * Lets the code that still waits for reads run to its end, and then refuses further calls.
    *
-   * @throws QuorateError `INVALID_ARGUMENT` if that code uses `tx`, throws, or starts other asynchronous work
+   * @throws QuorateError `INVALID_ARGUMENT` if that code writes, has an unhandled error, or starts other asynchronous work
    */
   async finish(attempt: Attempt): Promise<void> {
     const { clock } = attempt.router
-    this.#state = 'returned'
-    if (this.runningScans.size > 0) throw missingAwait()
-    if (this.#reads.size === 0) {
+    let resumed: ResumedCode | undefined
+    try {
       // The result of a read may still be on its way through the caller's helpers.
       await new Promise<void>((resolve) => clock.defer(resolve))
-    } else {
-      let resume!: () => void
-      this.#resumed = new Promise((resolve) => (resume = resolve))
-      await withinDeadline(attempt, () => Promise.allSettled(this.#reads)).catch(
-        (error: unknown) => {
-          resume()
-          throw error
-        },
-      )
-      const { isPending, errors } = await observeResumed(clock, resume)
-      if (isPending || errors.length > 0) throw missingAwait(errors[0])
+      while (this.#starts.length + this.#reads.size + this.#deliveries.length > 0) {
+        this.check()
+        runAll(this.#starts)
+        await withinDeadline(attempt, () => Promise.all(this.#reads))
+        resumed ??= new ResumedCode(clock)
+        await resumed.observe(() => runAll(this.#deliveries))
+        if (resumed.errors.length > 0) throw missingAwait(resumed.errors[0])
+      }
+      this.#isUnfinished ||= resumed?.isPending === true
+      this.check()
+    } catch (error) {
+      this.end('refused')
+      throw error
     }
-    this.check()
     this.end()
   }
 
-  /** Throws if `tx` was used after the function had returned. */
+  /** Ends the attempt, and releases the reads that are held back. */
+  end(state: 'ended' | 'refused' = 'ended'): void {
+    this.#state = state
+    runAll(this.#starts)
+    runAll(this.#deliveries)
+  }
+
+  /** Throws if the function has left work unfinished. */
   check(): void {
     if (this.#isUnfinished) throw missingAwait()
   }
+
+  #runOrQueue(queue: (() => void)[], step: () => void): void {
+    if (this.#state === 'returned') queue.push(step)
+    else step()
+  }
+}
+
+function runAll(queue: (() => void)[]): void {
+  for (const step of queue.splice(0)) step()
 }
 
 function missingAwait(cause?: unknown): QuorateError {

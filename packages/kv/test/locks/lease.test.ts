@@ -45,6 +45,7 @@ class Shards {
       shardOf: (key: Uint8Array) => (key.at(-1) as number) % 2,
       transact: (shard: number, body: TransactionBody) => this.#transact(shard, body),
       query: (shard: number, query: KvQuery) => this.#query(shard, query),
+      routes: {},
     } as unknown as Router
     const context = { router, commandBytesMax } as unknown as OperationsContext
     this.store = new Operations(context, plainValues)

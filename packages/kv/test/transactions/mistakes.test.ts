@@ -12,11 +12,24 @@ async function add(tx: Tx, key: string, amount: number): Promise<void> {
   tx.put(key, ((await tx.get(key)) ?? 0) + amount)
 }
 
+async function fail(tx: Tx, key: string): Promise<never> {
+  throw new Error(`the balance is ${await tx.get(key)}`)
+}
+
 describe('a missing await', () => {
   const refusal = { code: 'INVALID_ARGUMENT', details: { reason: 'missing-await' } }
 
   test.each<[string, Work]>([
     ['reads and writes', (tx) => add(tx, 'z', 30)],
+    ['reads its own write and throws', (tx) => fail(tx, 'a')],
+    [
+      'reads its own write, waits and writes',
+      (tx, sleep) =>
+        tx
+          .get('a')
+          .then(() => sleep(1_000))
+          .then(() => tx.put('z', 0)),
+    ],
     ['reads twice', (tx) => tx.get('m').then(() => add(tx, 'z', 30))],
     ['scans and writes', async (tx) => tx.put('z', (await collect(tx.scan())).length)],
     [
@@ -27,12 +40,7 @@ describe('a missing await', () => {
         tx.put('z', 130)
       },
     ],
-    [
-      'reads and throws',
-      async (tx) => {
-        throw new Error(`the balance is ${await tx.get('z')}`)
-      },
-    ],
+    ['reads and throws', (tx) => fail(tx, 'z')],
     [
       'writes after many cached reads',
       async (tx) => {
@@ -67,6 +75,14 @@ describe('a missing await', () => {
     ['an unused prefetch', (tx) => void tx.get('z')],
     ['an unused read-only helper', (tx) => void (async () => String(await tx.get('z')))()],
     ['the loser of a race', (tx) => Promise.race([tx.get('a'), tx.get('z')])],
+    ['a prefetch of two steps', (tx) => void tx.get('m').then(() => tx.get('z'))],
+    ['a prefetched scan', (tx) => void collect(tx.scan({ pageEntries: 1, limit: 2 }))],
+    ['a prefetch whose error is handled', (tx) => void fail(tx, 'z').catch(() => {})],
+    ['a failing loser of Promise.any', (tx) => Promise.any([tx.get('a'), fail(tx, 'z')])],
+    [
+      'checks after the first has failed',
+      (tx) => Promise.all([fail(tx, 'a'), fail(tx, 'z')]).catch(() => {}),
+    ],
     ['an abandoned scan', (tx) => tx.scan({ pageEntries: 1 })[Symbol.asyncIterator]().next()],
     ['background work without tx', (_, sleep) => void sleep(60_000)],
   ])('is not reported for %s', async (_, work) => {
