@@ -35,14 +35,18 @@ class Captures {
   readonly #clock: Clock
   readonly #held = new Map<number, Held>()
   readonly #newId: () => number
+  /** States without readers, which cost nothing and stay until the shard changes. */
+  readonly #idle = new Set<number>()
 
   constructor(machine: ReplicaMachine, clock: Clock, newId: () => number) {
     this.#machine = machine
     this.#clock = clock
     this.#newId = newId
+    machine.onApplied(() => this.#dropIdle())
   }
 
   hold(timeMs: number): { readonly id: number; readonly state: Held } {
+    this.#dropIdle()
     if (this.#held.size >= CAPTURES_MAX) {
       const message = `${CAPTURES_MAX} backups read from shard ${this.#machine.shard} already`
       throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
@@ -65,6 +69,7 @@ class Captures {
     if (held === undefined) {
       throw new QuorateError('COMPACTED', 'the state of the shard is no longer held')
     }
+    this.#idle.delete(id)
     held.idleTimer.cancel()
     held.idleTimer = this.#releaseLater(id)
     const writer = new ByteWriter(65_536)
@@ -93,13 +98,21 @@ class Captures {
   }
 
   #releaseLater(id: number): Timer {
-    return this.#clock.setTimer(IDLE_MS, () => this.#release(id))
+    return this.#clock.setTimer(IDLE_MS, () => {
+      if (this.#held.get(id)?.revision === this.#machine.revision) this.#idle.add(id)
+      else this.#release(id)
+    })
+  }
+
+  #dropIdle(): void {
+    for (const id of this.#idle) this.#release(id)
   }
 
   #release(id: number): void {
     this.#held.get(id)?.idleTimer.cancel()
     this.#held.get(id)?.entries.release()
     this.#held.delete(id)
+    this.#idle.delete(id)
   }
 }
 

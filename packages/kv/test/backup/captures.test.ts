@@ -18,16 +18,17 @@ test('a host that restarts with the same seed gives no backup the state of anoth
   expect(() => heldPage(machine, request)).toThrow(expect.objectContaining({ code: 'COMPACTED' }))
 })
 
-test('an abandoned state is released after a minute without any write, or when its replica closes', () => {
+test('an abandoned state is released after a minute if its shard has changed, or else when its replica closes', () => {
   const host = { id: 'a', clock: new ManualClock(), random: createRandom(1) }
   const machine = shardMachine({ shard: 0 })
   const state = machine.capture()
-  vi.spyOn(machine, 'capture').mockReturnValue(state)
+  vi.spyOn(machine, 'capture')
+    .mockReturnValue(state)
+    .mockReturnValueOnce({ ...state, revision: -1 })
   const release = vi.spyOn(state.entries, 'release').mockReturnValue()
   holdState(machine, host, 0)
-  host.clock.advance(30_000)
   holdState(machine, host, 0)
-  host.clock.advance(30_001)
+  host.clock.advance(60_000)
   expect(release).toHaveBeenCalledTimes(1)
   closeCaptures(machine)
   expect(release).toHaveBeenCalledTimes(2)
