@@ -180,9 +180,13 @@ function decideNewCluster(facts: StartFacts, peers: readonly Hello[]): Decision 
     return wait(`host ${facts.claimedBy.host}, which knows it as a member of an existing cluster`)
   const [separate] = facts.refusesSeparateStores === true ? peersThatAre('unrelated', facts) : []
   if (separate !== undefined) {
+    const remedy =
+      separate.record.state === 'new'
+        ? 'give all initial members the same peers'
+        : `${separate.host} has created its store already, so join it, or back it up, empty its data directory and give all hosts the same peers`
     return refuse(
       'INVALID_OPTIONS',
-      `its transport reaches host ${separate.host}, and the two would have separate stores: give all initial members the same peers, or use join; separate stores need different cluster names`,
+      `its transport reaches host ${separate.host}, and the two would have separate stores: ${remedy}; separate stores need different cluster names`,
     )
   }
   // Removed initial members can be a majority of the initial members, and must not bootstrap a second cluster.

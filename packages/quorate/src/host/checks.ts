@@ -144,6 +144,10 @@ function checkPeers(options: StoreOptions): void {
     throw invalid(
       `join must be the client address of a running host, such as 'ws://10.0.0.1:7002', got ${shown(join)}`,
     )
+  if (transport?.supports?.dynamicPeers === false)
+    throw invalid(
+      'join needs a transport that supports dynamicPeers: with fixed peers, create the store with all hosts in peers',
+    )
   // Its next start would find groups and no address, and found a second store.
   if (options.storage !== undefined && 'directory' in options.storage)
     throw invalid(

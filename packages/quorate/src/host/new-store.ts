@@ -1,7 +1,7 @@
 // Refuses to create a store where the options probably miss an existing one: beside its data, or beside its hosts.
 import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
-import type { HostStorage, NodeId, Partitioner } from '@quorate/core'
+import type { HostStorage, Logger, NodeId, Partitioner } from '@quorate/core'
 import { isId } from '@quorate/core'
 import { hostFilePath, readHostFile } from '../membership/host-table.ts'
 import { idOf, invalid } from './checks.ts'
@@ -20,12 +20,10 @@ export async function checkDirectory(
   options: StartOptions,
   layout: Layout | undefined,
 ): Promise<void> {
-  const { data, storage, partitioner, wording = PROGRAM_WORDING } = options
+  const { data, storage, wording = PROGRAM_WORDING } = options
   const id = idOf(options)
-  const members = partitioner ? ownersOf(partitioner) : (layout?.plan.members ?? [])
-  const mayCreate =
-    layout?.exists !== true && options.rejoin !== true && options.kv?.bootstrap !== false
-  if (!mayCreate || !members.includes(id)) return
+  const members = initialMembersOf(options, layout)
+  if (members === undefined) return
   const refusal = (found: string, remedy: string): Error =>
     invalid(`${found}: ${remedy}; a new store needs another directory`)
   if (data === undefined) {
@@ -43,6 +41,11 @@ export async function checkDirectory(
     const remedy = `omit ${wording.option('storage', 'memory')} to open it`
     throw refusal(`${data} holds the data of host ${id}`, remedy)
   }
+  for (const member of hostsIn(data).filter((host) => members.includes(host))) {
+    if ((await listsHost(data, member, id)) !== false) continue
+    const remedy = `start ${id} with ${wording.option('join')} to add it to that store`
+    throw refusal(`${data} holds the data of host ${member}, whose store has no host ${id}`, remedy)
+  }
   if (hasLog(join(data, id))) return
   if (hasLog(data)) {
     const [parent, name] = [dirname(resolve(data)), basename(resolve(data))]
@@ -55,10 +58,17 @@ export async function checkDirectory(
   }
   if (existsSync(join(data, id))) return
   const others = await hostsOfOtherStores(data, options, members)
-  if (others.length === 0) return
-  throw invalid(
-    `${data} holds the data of host ${others.join(', ')}, and none of host ${id}: open it with ${wording.option('id', others[0])} and its other options; to create a separate store, use another directory, or first create ${join(data, id)}`,
-  )
+  const otherwise = `to start with empty data, use another directory, or first create ${join(data, id)}`
+  if (others.length > 0)
+    throw invalid(
+      `${data} holds the data of host ${others.join(', ')}, and none of host ${id}: open it with ${wording.option('id', others[0])} and its other options; ${otherwise}`,
+    )
+  // A host of a cluster may have set its damaged data aside there.
+  const below = members.every((member) => member === id) ? dataBelow(data, id) : undefined
+  if (below !== undefined)
+    throw invalid(
+      `${below} holds the data of host ${id}: open it with ${wording.option('data', below)}; ${otherwise}`,
+    )
 }
 
 /** The hosts of one cluster may share `data`, and so may stores that one program has open together. */
@@ -67,19 +77,44 @@ async function hostsOfOtherStores(
   options: StartOptions,
   members: readonly NodeId[],
 ): Promise<readonly NodeId[]> {
-  const hosts = hostsIn(data).filter((host) => !isOpenInProcess(data, host))
+  const id = idOf(options)
   const isReachable = options.peers !== undefined || options.transport !== undefined
-  for (const host of isReachable ? hostsIn(data) : []) {
-    // A host that is starting, or has its own partitioner, has no address table.
-    const table = await readHostFile(hostFilePath(data, host)).catch(() => undefined)
-    if (table?.hosts.some(({ id }) => id === idOf(options)) ?? members.includes(host)) return []
+  const others: NodeId[] = []
+  for (const host of hostsIn(data)) {
+    const isListed = await listsHost(data, host, id)
+    if (isReachable && (isListed ?? members.includes(host))) return []
+    // A name such as `a-old` is this host's directory, set aside.
+    const isSetAside = isListed === undefined && host.startsWith(id)
+    if (!isSetAside && !isOpenInProcess(data, host)) others.push(host)
   }
-  return hosts
+  return others
+}
+
+/** Whether the address table of `host` has `id`; `undefined` for a host that is starting, or has its own partitioner. */
+async function listsHost(data: string, host: NodeId, id: NodeId): Promise<boolean | undefined> {
+  const table = await readHostFile(hostFilePath(data, host)).catch(() => undefined)
+  return table?.hosts.some((entry) => entry.id === id)
+}
+
+/** A subdirectory that was the `data` of this host. */
+function dataBelow(data: string, id: NodeId): string | undefined {
+  return namesIn(data)
+    .map((name) => join(data, name))
+    .find(
+      (below) =>
+        existsSync(hostFilePath(below, id)) &&
+        hasLog(join(below, id)) &&
+        !isOpenInProcess(below, id),
+    )
 }
 
 function hostsIn(directory: string): readonly NodeId[] {
+  return namesIn(directory).filter((name) => isId(name) && hasLog(join(directory, name)))
+}
+
+function namesIn(directory: string): readonly string[] {
   try {
-    return readdirSync(directory).filter((name) => isId(name) && hasLog(join(directory, name)))
+    return readdirSync(directory)
   } catch {
     // The storage creates a missing directory, and reports one that it cannot use.
     return []
@@ -88,6 +123,17 @@ function hostsIn(directory: string): readonly NodeId[] {
 
 function hasLog(directory: string): boolean {
   return ['log', 'meta', 'snapshots'].every((name) => existsSync(join(directory, name)))
+}
+
+/** The members of the store that this host would create on an empty disk; `undefined` if it would create none. */
+function initialMembersOf(
+  options: StartOptions,
+  layout: Layout | undefined,
+): readonly NodeId[] | undefined {
+  const { partitioner, rejoin, kv } = options
+  if (layout?.exists === true || rejoin === true || kv?.bootstrap === false) return undefined
+  const members = partitioner ? ownersOf(partitioner) : layout?.plan.members
+  return members?.includes(idOf(options)) === true ? members : undefined
 }
 
 function ownersOf(partitioner: Partitioner): readonly NodeId[] {
@@ -100,7 +146,12 @@ function ownersOf(partitioner: Partitioner): readonly NodeId[] {
  *
  * @throws QuorateError `INVALID_OPTIONS`
  */
-export function checkNewStore(storage: HostStorage, options: StartOptions): void {
+export function checkNewStore(
+  storage: HostStorage,
+  options: StartOptions,
+  layout: Layout | undefined,
+  logger: Logger,
+): void {
   const { peers, partitioner, transport, kv: { name = 'kv' } = {} } = options
   const groups = storage.groups().map(({ id }) => id)
   if (groups.some((group) => group.replace(/-(\d+|map)$/, '') === name)) return
@@ -110,9 +161,15 @@ export function checkNewStore(storage: HostStorage, options: StartOptions): void
     throw invalid(
       `the data of host ${idOf(options)} has the store "${other}", not "${name}": open it with kv: { name: '${other}' }; a new store needs another directory`,
     )
-  if (peers !== undefined || partitioner !== undefined) return
+  if (!initialMembersOf(options, layout)?.every((member) => member === idOf(options))) return
   const known = transport?.configuredPeers?.().filter((peer) => peer !== idOf(options)) ?? []
   if (known.length === 0) return
+  // These options name the members, and are right for a first host that the others join.
+  if (peers !== undefined || partitioner !== undefined) {
+    const message =
+      'this host is the only initial member of its store, but its transport knows other hosts: they share its data only if they join it'
+    return logger.error({ others: known }, message)
+  }
   throw invalid(
     `the transport knows ${known.join(', ')}, but without peers host ${idOf(options)} would create a separate store: also pass peers to openStore, with the address of every host including this one`,
   )

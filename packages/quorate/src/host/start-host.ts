@@ -81,7 +81,7 @@ export async function startHost<Served extends object>(
       // The store recovers from a full volume by itself.
       if (error.code === 'STORAGE_FAILED' && error.details['database'] !== 'full') fail(error)
     })
-    checkNewStore(plan.host.storage, options)
+    checkNewStore(plan.host.storage, options, layout, host.logger)
     if (layout !== undefined) {
       checkStored(host, options, layout)
       await checkAutoShards(plan.host.storage, options, layout)

@@ -35,7 +35,12 @@ export async function stateOf(options: StartOptions): Promise<HostState> {
       'state and kv.database exclude each other: remove state to keep using your own database',
     )
   if (data === undefined || options.isVolatile === true || kv?.database !== undefined) {
-    if (state !== 'disk') return { kv, createKv, close: () => Promise.resolve() }
+    if (state !== 'disk')
+      return {
+        kv,
+        createKv: kv?.database ? createKv : createWithoutDatabase,
+        close: () => Promise.resolve(),
+      }
     throw invalid(
       `${wording.option('state', 'disk')} needs the log in a data directory: set ${wording.option('data')} and remove ${wording.option('storage')}`,
     )
@@ -76,6 +81,14 @@ export async function stateOf(options: StartOptions): Promise<HostState> {
     },
     close: async () => database?.close(),
   }
+}
+
+async function createWithoutDatabase(planned: KvOptions): Promise<HostedKv> {
+  return createKv(planned).catch((error: unknown) => {
+    if (!isQuorateError(error) || error.details?.['database'] !== 'missing') throw error
+    const message = `host ${planned.host.id} has its keys in a database: if it ran with state: 'disk', pass data instead of storage; otherwise pass kv.database again`
+    throw new QuorateError(error.code, message, { cause: error, details: error.details })
+  })
 }
 
 /** Loads the optional dependency `classic-level`. */

@@ -94,7 +94,7 @@ describe('a table of hosts', () => {
     [undefined],
     [{}],
     [{ ...a, id: '../a' }],
-    [{ ...a, peer: 'http://x:1' }],
+    [{ ...a, peer: '127.0.0.1:1' }],
     [{ ...a, peer: 'ws://' }],
     [{ ...a, stamp: 0.5 }],
     [{ ...a, gone: 'yes' }],

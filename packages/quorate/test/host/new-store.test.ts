@@ -1,5 +1,5 @@
 // A new store is refused where the options miss an existing one: in its directory, or among the hosts of its transport.
-import { mkdir, mkdtemp, readdir, rm } from 'node:fs/promises'
+import { mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
@@ -57,6 +57,24 @@ describe('a directory with data', () => {
     ['data to storage', () => ({ data }), () => ({ storage: fsStorage(data) }), 'pass data:'],
     ['storage to data', () => ({ storage: fsStorage(data) }), () => ({ data }), 'fsStorage('],
     ['data to the host directory', () => ({ data }), () => ({ data: join(data, 'a') }), 'id: a'],
+    [
+      'data to its parent',
+      () => ({ data: join(data, 'store') }),
+      () => ({ data }),
+      'open it with data:',
+    ],
+    [
+      'on-disk state to storage',
+      () => ({ data, state: 'disk' }),
+      () => ({ storage: fsStorage(join(data, 'a')) }),
+      'pass data instead',
+    ],
+    [
+      'one host to a cluster that names it',
+      () => ({ data, id: 'y' }),
+      () => ({ data, id: 'x', peers, transport: memoryNetwork().transport() }),
+      'start x with join',
+    ],
     ['id', () => ({ data, id: 'web-1' }), () => ({ data }), 'id: web-1'],
     ['id with a partitioner', () => ownRing('a'), () => ownRing('b'), 'id: a'],
     [
@@ -88,6 +106,12 @@ describe('a directory with data', () => {
     expect(await greetingOf(await open({ data }))).toBe('hello')
   })
 
+  it('accepts a new store once the directory of the host was set aside', async () => {
+    await create(ownRing('a'))
+    await rename(join(data, 'a'), join(data, 'a-old'))
+    expect(await greetingOf(await open(ownRing('a')))).toBeUndefined()
+  })
+
   it('accepts another store while the first is open, or in a subdirectory made for it', async () => {
     await open({ data })
     await create({ data, id: 'b' })
@@ -117,6 +141,14 @@ describe('a transport of the caller', () => {
       await expect(opening).rejects.toMatchObject(refusal('reaches host a'))
     },
   )
+
+  it('with hosts that peers does not name causes an error in the log', async () => {
+    const error = vi.fn<(fields: object, message: string) => void>()
+    const [host, kv] = [{ logger: { ...silentLogger, error } }, { bootstrapDelayMs: 0 }]
+    const transport = webSockets({ listen, peers: { b: '' } })
+    await open({ data, id: 'a', peers: { a: 'ws://127.0.0.1:1' }, transport, host, kv })
+    expect(error.mock.calls[0]?.[1]).toContain('only if they join it')
+  })
 
   it('that connects two existing stores causes an error in the log', async () => {
     await Promise.all(['a', 'b'].map((id) => open({ data, id })))
