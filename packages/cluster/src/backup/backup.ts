@@ -23,7 +23,7 @@ export async function* writeBackup(plan: BackupPlan, job: BackupJob): AsyncGener
   job.checkSkip([...new Set([...available, ...required])], 'backup')
   const missing = required.filter((name) => !job.skip.includes(name))
   if (missing.length > 0) {
-    const message = `the cluster has ${missing.join(', ')}, which the backup cannot read: run it with its backup section on a reachable host, or leave it out with skip (--skip)`
+    const message = `the cluster has ${missing.join(', ')}, which the backup cannot read: enable it on a reachable host (--topics, --blobs, or its backup section), or leave it out with skip (--skip)`
     throw new QuorateError('UNAVAILABLE', message, { details: { missing } })
   }
   const sections = all.filter(({ name }) => !job.skip.includes(name))

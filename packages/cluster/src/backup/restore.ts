@@ -9,7 +9,7 @@ import type { BackupSection, SectionSummary } from './section.ts'
 import type { BackupContents, PreviewTarget } from './verify.ts'
 
 const CONFLICT_REMEDY =
-  'nothing was restored: use an empty cluster, or restore a part with prefix (--prefix) or skip (--skip). Overwriting discards newer data; list it first with overwrite and dryRun (--overwrite --dry-run)'
+  'nothing was restored: use an empty cluster, or select only what is missing with prefix (--prefix) or skip (--skip). Overwriting discards newer data; list it first with overwrite and dryRun (--overwrite --dry-run)'
 
 type Checked = Pick<BackupProgress, 'entries' | 'bytes' | 'discarded'>
 

@@ -279,13 +279,13 @@ function grantsAfter(
       : before.includes(right) && !given.includes(right),
   )
   if (type === 'revoke' && rights.length === before.length) {
-    const has = before.length === 0 ? 'none' : before.join(', ')
+    const has = before.length === 0 ? '' : `, but ${before.join(', ')}`
     const allowing = overlappingGrants(grants, { prefix, rights: given }).map(
       (grant) =>
         `${grant.rights.join(' and ')} for ${grant.prefix === '' ? 'all keys' : shownKey(rawKeyBytes(keyOfHex(grant.prefix)))}`,
     )
     const remaining = allowing.length === 0 ? '' : `; access remains through ${allowing.join(', ')}`
-    throw conflict(`the user has no such right for exactly this prefix, but ${has}${remaining}`)
+    throw conflict(`the user has no such right for exactly this prefix${has}${remaining}`)
   }
   const others = grants.filter((grant) => grant.prefix !== prefix)
   return rights.length === 0 ? others : [...others, { prefix, rights }]

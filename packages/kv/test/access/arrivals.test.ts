@@ -41,6 +41,7 @@ class Leader {
     },
     mark: { isThere: false },
     placement: () => this.machine.placement,
+    held: () => undefined,
     map: () => ({ replica: this.#replica, machine: this.machine }),
     ask: async (host: string) => {
       if (host === 'old') throw new QuorateError('MALFORMED', 'it cannot be read')

@@ -233,6 +233,7 @@ describe('a host that has promised to check its clients', () => {
     const keeper = new UserKeeper({
       store: storeOf(cluster.kv('a')),
       mark: { isThere: false },
+      held: () => undefined,
       map: () => ({ replica: { consensus, readBarrier }, machine }),
       ask: () => Promise.reject(new QuorateError('MALFORMED', 'it cannot be read')),
     } as unknown as UserKeeperContext)
@@ -256,6 +257,7 @@ describe('a host that has promised to check its clients', () => {
       store: storeOf(cluster.kv('a')),
       mark: { isThere: false },
       placement: () => machine.placement,
+      held: () => undefined,
       map: () => ({ replica: { consensus, propose, readBarrier }, machine }),
       async ask(host: string) {
         if (host === 'd') throw new QuorateError('MALFORMED', 'it cannot be read')

@@ -115,6 +115,7 @@ test('a host that learns late of the removal of all users keeps its promise for 
     store: { host, timeMs: () => 0 },
     mark: { isThere: false },
     placement: () => machine.placement,
+    held: () => undefined,
     map: () => ({ replica: { consensus, propose, readBarrier: () => Promise.resolve() }, machine }),
     ask: (_host: string, request: UserRequest) => lagging.answer(request, 1),
   } as unknown as UserKeeperContext)

@@ -75,6 +75,20 @@ it('restore lists every kind of loss, and deletes newer topic records only with 
   expect(await records()).toBe(0)
 })
 
+it('restore --dry-run reports an intact file beside a cluster that would refuse it', async () => {
+  await quorate('backup', file)
+  const named = await quorate('restore', file, '--dry-run')
+  expect([named.code, named.err]).toEqual([4, expect.stringContaining('the backup is intact')])
+  const local = {
+    cluster: 'quorate',
+    layout: '',
+    hosts: [{ id: 'a', client: store.clientAddress }],
+  }
+  await writeFile(join(directory, 'cluster.json'), JSON.stringify(local))
+  const found = await runWithInput('', 'restore', file, '--dry-run', '--data', directory)
+  expect([found.code, found.err]).toEqual([0, expect.stringContaining('would refuse')])
+})
+
 it('restore --dry-run verifies a file without a cluster', async () => {
   const verify = () => runWithInput('', 'restore', file, '--dry-run', '--json', '--data', directory)
   await quorate('backup', file)

@@ -68,14 +68,29 @@ async function dryRun(
   const { overwrite, skip, prefix, timeout: timeoutMs } = options
   let clusterChecked = false
   const timeout = options.connect === undefined ? Math.min(timeoutMs, LOCAL_CONNECT_MS) : timeoutMs
+  let failure: Error | undefined
   const plan = await withConnection({ ...options, timeout }, (client) => {
     clusterChecked = true
     return client.restore(source, { signal, timeoutMs, overwrite, skip, prefix, dryRun: true })
   }).catch((error: unknown) => {
     if (clusterChecked || options.connect !== undefined || exitOf(error) !== 'unavailable')
-      throw error
+      failure = error as Error
     return inspectBackup(source, { signal, skip, prefix })
   })
+  if (failure !== undefined) {
+    const contents = listing(`the backup is intact, and has ${amount(plan)}`, plan)
+    // A cluster that was merely found in the data directory does not fail the verification of a file.
+    if ((options.connect ?? overwrite ?? prefix) !== undefined) {
+      if (options.json !== true) printNote(contents)
+      throw failure
+    }
+    const warnings = [
+      ...(plan.warnings ?? []),
+      `the local cluster would refuse this restore: ${failure.message}`,
+    ]
+    printResult(options, { ...plan, warnings, dryRun: true, clusterChecked: false }, () => contents)
+    return printWarnings(options, { ...plan, warnings })
+  }
   printResult(options, { ...plan, dryRun: true, clusterChecked }, () => [
     ...listing(`the backup is intact; ${amount(plan)} would be restored`, plan),
     ...(clusterChecked
