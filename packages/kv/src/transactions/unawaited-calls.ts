@@ -7,7 +7,7 @@ import type { Attempt } from './attempts.ts'
 
 /** The calls of one attempt's `tx`. */
 export class UnawaitedCalls {
-  /** After `refused`, calls are accepted without effect: the caller of `atomically` has the error already. */
+  /** After `refused`, writes are ignored, since `atomically` reports the error. New reads fail, so that loops end. */
   #state: 'running' | 'returned' | 'refused' | 'ended' = 'running'
   #isUnfinished = false
   readonly #reads = new Set<Promise<void>>()
@@ -19,10 +19,7 @@ export class UnawaitedCalls {
   checkOpen(): void {
     if (this.#state !== 'ended') return
     this.#isUnfinished = true
-    throw new QuorateError(
-      'CLOSED',
-      'the transaction has ended; await all its calls before its function returns',
-    )
+    throw closed()
   }
 
   /** Registers a write. One that follows the return fails the transaction. */
@@ -32,6 +29,7 @@ export class UnawaitedCalls {
 
   /** Runs a read. */
   read<T>(start: () => Promise<T>): Promise<T> {
+    if (this.#state === 'refused') return Promise.reject(closed())
     return new Promise((resolve, reject) => {
       this.#runOrQueue(this.#starts, () => {
         const deliver = (settle: () => void): void => {
@@ -106,6 +104,13 @@ export class UnawaitedCalls {
 
 function runAll(queue: (() => void)[]): void {
   for (const step of queue.splice(0)) step()
+}
+
+function closed(): QuorateError {
+  return new QuorateError(
+    'CLOSED',
+    'the transaction has ended; await all its calls before its function returns',
+  )
 }
 
 function missingAwait(cause?: unknown): QuorateError {

@@ -18,7 +18,7 @@ test('a host that restarts with the same seed gives no backup the state of anoth
   expect(() => heldPage(machine, request)).toThrow(expect.objectContaining({ code: 'COMPACTED' }))
 })
 
-test('an abandoned state is released after a minute if its shard has changed, or else when its replica closes', () => {
+test('an abandoned state is released after a minute if its shard has changed, or else by the next backup or a close', () => {
   const host = { id: 'a', clock: new ManualClock(), random: createRandom(1) }
   const machine = shardMachine({ shard: 0 })
   const state = machine.capture()
@@ -30,7 +30,9 @@ test('an abandoned state is released after a minute if its shard has changed, or
   holdState(machine, host, 0)
   host.clock.advance(60_000)
   expect(release).toHaveBeenCalledTimes(1)
-  closeCaptures(machine)
+  holdState(machine, host, 0)
   expect(release).toHaveBeenCalledTimes(2)
+  closeCaptures(machine)
+  expect(release).toHaveBeenCalledTimes(3)
   expect(() => holdState(machine, host, 0)).toThrow('the replica has closed')
 })

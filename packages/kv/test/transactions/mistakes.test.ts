@@ -59,6 +59,19 @@ describe('a missing await', () => {
     expect(await fleet.run(balances(accounts))).toEqual([100, 100])
   })
 
+  test('ends a helper that keeps reading after the refusal', async () => {
+    const { fleet, accounts } = await openBank()
+    let outcome: unknown
+    const loop = async (tx: Tx): Promise<void> => {
+      for (let count = 0; count < 1_000; count++) await add(tx, 'z', 1)
+    }
+    const done = accounts.atomically(
+      (tx) => void (outcome = loop(tx).catch((error: unknown) => error)),
+    )
+    await expect(fleet.run(done)).rejects.toMatchObject(refusal)
+    expect(await outcome).toMatchObject({ code: 'CLOSED' })
+  })
+
   test('aborts a prepared transaction if the late call comes before the commit point', async () => {
     const { fleet, accounts } = await openBank()
     let leaked: Tx
