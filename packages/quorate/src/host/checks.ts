@@ -146,7 +146,7 @@ function checkPeers(options: StoreOptions): void {
     )
   if (transport?.supports?.dynamicPeers === false)
     throw invalid(
-      'join needs a transport that supports dynamicPeers: with fixed peers, create the store with all hosts in peers',
+      'join needs a transport that supports dynamicPeers: with fixed peers, back up the existing store, empty its data directories, start all hosts with the same peers, and restore',
     )
   // Its next start would find groups and no address, and found a second store.
   if (options.storage !== undefined && 'directory' in options.storage)
