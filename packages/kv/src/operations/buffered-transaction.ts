@@ -60,9 +60,9 @@ export class BufferedTransaction {
     const bytes = storedKey(format, key)
     const raw = rawKey(bytes)
     const written = this.#writes.get(raw)
-    // Also an own write is awaited, so that a function without `await` returns before its result is delivered.
-    const found = await this.#calls.read(
-      async () => await (written === undefined ? this.#reads.get(raw) : valueOf(written)),
+    // An own write takes a microtask too, so that a function without `await` returns before the result is delivered.
+    const found = await this.#calls.read(() =>
+      written === undefined ? this.#reads.get(raw) : Promise.resolve(written).then(valueOf),
     )
     const entry = found && answeredEntry(format, bytes, found)
     return entry && found?.ttlMs && this.#reads.lifetimes ? { ...entry, ttlMs: found.ttlMs } : entry

@@ -12,7 +12,9 @@ type PromiseHook = (promise: Promise<unknown>) => void
 
 interface NodeModules {
   async_hooks: { AsyncLocalStorage: new <T>() => LocalStorage<T> }
-  process: Record<'on' | 'off', (event: string, listener: (error: unknown) => void) => void>
+  process: Record<'on' | 'off', (event: string, listener: (error: unknown) => void) => void> & {
+    readonly nextTick: (task: () => void) => void
+  }
   timers: { setImmediate(task: () => void): object }
   v8: { promiseHooks: { createHook(hooks: Record<'init' | 'settled', PromiseHook>): () => void } }
 }
@@ -22,6 +24,14 @@ function nodeModule<Name extends keyof NodeModules>(name: Name): NodeModules[Nam
     | { getBuiltinModule?(name: Name): NodeModules[Name] | undefined }
     | undefined
   return node?.getBuiltinModule?.(name)
+}
+
+/** Kept from the start, so that fake timers of a caller's tests do not stop transactions. */
+const nextTick = /* @__PURE__ */ (() => nodeModule('process')?.nextTick)()
+
+/** Called from a promise callback: resolves once no other promise callback is ready, without a turn of Node's event loop. */
+export function afterMicrotasks(clock: Clock): Promise<void> {
+  return new Promise((resolve) => (nextTick ? nextTick(resolve) : clock.defer(resolve)))
 }
 
 /** A value that a function shares with all asynchronous work that it starts. Always `undefined` in a browser. */

@@ -1,7 +1,7 @@
 // Detects a missing `await` in the function of a transaction, which would otherwise commit only some of its writes.
 // A pending read alone is no mistake: it may be an unused prefetch, or the loser of a `Promise.race` (ADR 72).
 import { QuorateError } from '@quorate/core'
-import { ResumedCode } from './async-context.ts'
+import { ResumedCode, afterMicrotasks } from './async-context.ts'
 import { withinDeadline } from './attempts.ts'
 import type { Attempt } from './attempts.ts'
 
@@ -66,7 +66,7 @@ export class UnawaitedCalls {
     let resumed: ResumedCode | undefined
     try {
       // The result of a read may still be on its way through the caller's helpers.
-      await new Promise<void>((resolve) => clock.defer(resolve))
+      await afterMicrotasks(clock)
       while (this.#starts.length + this.#reads.size + this.#deliveries.length > 0) {
         this.check()
         runAll(this.#starts)
