@@ -234,7 +234,9 @@ module.exports = {
   ],
   options: {
     doNotFollow: { path: ['node_modules', '/dist/'] },
-    exclude: { path: ['/dist/', '/testdata/', '^packages/create-quorate/template/'] },
+    exclude: {
+      path: ['/dist/', '/testdata/', '^packages/create-quorate/template/', '/\\.[^/]+\\.ts$'],
+    },
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.base.json' },
     enhancedResolveOptions: {
