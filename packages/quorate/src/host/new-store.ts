@@ -84,7 +84,7 @@ async function hostsOfOtherStores(
     const isListed = await listsHost(data, host, id)
     if (isReachable && (isListed ?? members.includes(host))) return []
     // A name such as `a-old` is this host's directory, set aside.
-    const isSetAside = isListed === undefined && host.startsWith(id)
+    const isSetAside = isListed === undefined && host.startsWith(`${id}-`)
     if (!isSetAside && !isOpenInProcess(data, host)) others.push(host)
   }
   return others

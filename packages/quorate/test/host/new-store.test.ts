@@ -77,6 +77,7 @@ describe('a directory with data', () => {
     ],
     ['id', () => ({ data, id: 'web-1' }), () => ({ data }), 'id: web-1'],
     ['id with a partitioner', () => ownRing('a'), () => ownRing('b'), 'id: a'],
+    ['id to its own prefix', () => ownRing('app'), () => ownRing('a'), 'id: app'],
     [
       'one host to a cluster',
       () => ({ data }),
@@ -185,6 +186,26 @@ describe('a transport of the caller', () => {
       expect(await greetingOf((await start())[2])).toBe('hello')
     },
   )
+
+  it('with fixed peers refuses join', async () => {
+    const supports = { lanes: true, authenticated: true, dynamicPeers: false }
+    const transport = Object.assign(memoryNetwork().transport(), { supports })
+    const opening = open({
+      data,
+      id: 'b',
+      peers: { b: 'memory:b' },
+      transport,
+      join: 'ws://127.0.0.1:1',
+    })
+    await expect(opening).rejects.toMatchObject(refusal('supports dynamicPeers'))
+  })
+
+  it('without configuredPeers waits for connections before it creates a store', async () => {
+    const info = vi.fn<(fields: object, message: string) => void>()
+    const transport = Object.assign(memoryNetwork().transport(), { configuredPeers: undefined })
+    await open({ data, id: 'a', transport, host: { logger: { ...silentLogger, info } } })
+    expect(info.mock.calls.map(([, message]) => message).join()).toContain('waiting for hosts')
+  })
 
   it('lets a host join with an address of another scheme', async () => {
     const network = memoryNetwork()
