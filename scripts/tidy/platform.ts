@@ -44,7 +44,7 @@ const promises: ReadonlySet<string> = new Set([
 const wrappers: ReadonlySet<string> = new Set([
   'packages/core/src/clock.ts',
   'packages/core/src/random.ts',
-  'packages/kv/src/embedded/memory-limits.ts',
+  'packages/core/src/memory-limits.ts',
   'packages/kv/src/transactions/async-context.ts',
 ])
 /** Files of a package for Node that a browser bundles too. */

@@ -18,7 +18,7 @@ import type {
   KvIdentity,
   ManagedPlacement,
 } from '@quorate/cluster/internal'
-import { QuorateError, isId, requirePart, sharedState } from '@quorate/core'
+import { QuorateError, isId, memoryLimits, requirePart, sharedState } from '@quorate/core'
 import type {
   AbortOptions,
   ConsensusFactory,
@@ -55,7 +55,7 @@ import type { StoreLocks } from './locks/api.ts'
 import { LockingOperations } from './locks/locks.ts'
 import type { LockingContext } from './locks/locks.ts'
 import { shownShard } from './operations/operations.ts'
-import { defaultQuotaBytes, memoryLimits } from './embedded/memory-limits.ts'
+import { defaultQuotaBytes } from './embedded/memory-limits.ts'
 import { QUOTA_BYTES_MIN } from './replica/quota.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
 import { Store, hostsOf, shardsOf } from './replica/store.ts'

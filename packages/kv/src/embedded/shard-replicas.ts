@@ -1,7 +1,7 @@
 // Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
 import { HostMark, createStoreReplica } from '@quorate/cluster/internal'
 import type { HostIdentity } from '@quorate/cluster/internal'
-import { QuorateError, defaultLimits } from '@quorate/core'
+import { QuorateError, defaultLimits, memoryLimits } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 import type { DiskShard } from '../disk/disk-shard.ts'
@@ -17,7 +17,7 @@ import { shardsOf } from '../replica/store.ts'
 import type { PlacedShard, Store } from '../replica/store.ts'
 import { FullDiskRecovery } from './full-disk-recovery.ts'
 import { checkKeyHash } from './key-hash-check.ts'
-import { logWindowBytes, memoryLimits } from './memory-limits.ts'
+import { logWindowBytes } from './memory-limits.ts'
 
 /** A store of ranges may start with a single range, and splits it as it grows. */
 const RANGES_EXPECTED = 16

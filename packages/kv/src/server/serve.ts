@@ -1,6 +1,6 @@
 // Lets clients reach a store through one host: frames have many requests or answers, and requests
 // above a limit are refused before they use resources.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, fairPool, responseBudget } from '@quorate/core'
 import type {
   AbortOptions,
   ClientListener,
@@ -8,7 +8,9 @@ import type {
   Closeable,
   Connection,
   ConnectionHandlers,
+  FairPool,
   Lifecycle,
+  PoolShare,
   Random,
   Timer,
   Unsubscribe,
@@ -44,8 +46,6 @@ const HELLO_TIMEOUT_MS = 5_000
 const FRAME_TARGET_BYTES = 262_144
 /** While so many bytes wait for room in a connection, the answer to a read is not kept: it is read again later. */
 const READ_AHEAD_BYTES = 4_194_304
-/** Most bytes that wait for room in all connections together. */
-const HELD_BYTES_MAX = 134_217_728
 /** What a waiting frame costs besides its bytes. */
 const FRAME_COST = 256
 /** Most bytes that a request needs in a frame besides its command. */
@@ -111,10 +111,11 @@ class Server implements KvServer {
   readonly store: Store
   readonly inFlightMax: number
   readonly inFlightBytesMax: number
+  readonly responses: FairPool
+  readonly #slots: FairPool
   readonly #options: ServeKvOptions
   readonly #random: Random
-  readonly #clients = new Set<ClientConnection>()
-  #heldBytes = 0
+  readonly #clients = new Map<ClientConnection, PoolShare>()
   #lifecycle: Lifecycle = 'opening'
   #closing: Promise<void> | undefined
   #forget: Unsubscribe = () => {}
@@ -122,6 +123,8 @@ class Server implements KvServer {
   constructor(store: Store, options: ServeKvOptions) {
     this.store = store
     this.#options = options
+    this.responses = responseBudget(store.host)
+    this.#slots = fairPool(options.connectionsMax ?? 10_000, store.host.clock)
     this.#random = store.host.random.fork(`sign-ins/${store.host.id}`)
     this.inFlightMax = options.inFlightMax ?? 16_384
     this.inFlightBytesMax = options.inFlightBytesMax ?? 67_108_864
@@ -137,19 +140,18 @@ class Server implements KvServer {
 
   get inFlight(): number {
     let sum = 0
-    for (const client of this.#clients) sum += client.inFlight
+    for (const client of this.#clients.keys()) sum += client.inFlight
     return sum
   }
 
   async start(): Promise<void> {
     const { clock, limits, logger, metrics } = this.store.host
-    await this.#options.listener.start({ clock, limits, logger, metrics }, (connection) =>
-      this.#accept(connection),
-    )
+    const context = { clock, limits, logger, metrics, responses: this.responses }
+    await this.#options.listener.start(context, (connection) => this.#accept(connection))
     this.store.announce(this.#options.advertise)
     // Clients whose password or token is not valid any more connect anew, and sign in again.
     this.#forget = this.store.access.onChange(() => {
-      for (const client of this.#clients) {
+      for (const client of this.#clients.keys()) {
         if (!this.store.access.isValid(client.caller)) client.leave()
       }
     })
@@ -170,15 +172,8 @@ class Server implements KvServer {
     return (this.#options.signInTtlMs ?? SIGN_IN_TTL_MS) * (1 - this.#random.fraction() / 10)
   }
 
-  /** Counts bytes that wait for clients. Over the limit, the client with most of them is disconnected. */
-  count(bytes: number): void {
-    this.#heldBytes += bytes
-    if (bytes <= 0 || this.#heldBytes <= HELD_BYTES_MAX) return
-    const clients = [...this.#clients]
-    clients.reduce((a, b) => (b.heldBytes > a.heldBytes ? b : a)).drop(TOO_SLOW)
-  }
-
   forget(client: ClientConnection): void {
+    this.#clients.get(client)?.close()
     this.#clients.delete(client)
   }
 
@@ -186,7 +181,7 @@ class Server implements KvServer {
     this.#lifecycle = 'closing'
     this.store.announce(undefined)
     this.#forget()
-    for (const client of this.#clients) client.end('the store is no longer served')
+    for (const client of this.#clients.keys()) client.end('the store is no longer served')
     await this.#options.listener.close(options)
     this.#lifecycle = 'closed'
   }
@@ -194,9 +189,10 @@ class Server implements KvServer {
   #accept(connection: Connection): ConnectionHandlers {
     const caller = (this.#options.callerOf ?? callerByIdentity)(connection)
     const client = new ClientConnection(this, connection, this.store.host.clock, caller)
-    this.#clients.add(client)
-    const max = this.#options.connectionsMax ?? 10_000
-    if (this.#clients.size > max) client.end(`there are ${max} connections already`)
+    const refuse = (): void => client.end(`there are ${this.#slots.capacity} connections already`)
+    const slot = this.#slots.open(caller?.user, refuse)
+    this.#clients.set(client, slot)
+    if (!slot.request(1)) refuse()
     return client
   }
 }
@@ -247,13 +243,14 @@ class ClientConnection implements ConnectionHandlers {
   #polls = 0
   inFlight = 0
   /** The memory of frames that wait for room. */
-  heldBytes = 0
+  readonly #unread: PoolShare
 
   constructor(server: Server, connection: Connection, clock: Clock, caller: KvCaller | undefined) {
     this.#signIn = new SignIn(server.store.access, clock, caller)
     this.#server = server
     this.#connection = connection
     this.#clock = clock
+    this.#unread = server.responses.open(caller?.user, () => this.drop(TOO_SLOW))
     this.#helloTimer = clock.setTimer(HELLO_TIMEOUT_MS, () => this.end('no handshake in time'))
   }
 
@@ -282,7 +279,7 @@ class ClientConnection implements ConnectionHandlers {
     this.#signInTimer?.cancel()
     this.#server.forget(this)
     this.#held.length = this.#postponed.length = 0
-    this.#count(-this.heldBytes)
+    this.#unread.close()
   }
 
   /**
@@ -399,8 +396,7 @@ class ClientConnection implements ConnectionHandlers {
     const respond = (reply: KvReply): void => {
       this.#expectedBytes -= call.answerBytes
       const isRead = request.kind === 'query' || request.kind === 'watch'
-      if (!isRead || !reply.ok || this.heldBytes < READ_AHEAD_BYTES)
-        return this.#finish(call, reply)
+      if (!isRead || !reply.ok || this.#hasRoom(0)) return this.#finish(call, reply)
       call.answerBytes = reply.body.length
       this.#postponed.push(call)
     }
@@ -422,7 +418,7 @@ class ClientConnection implements ConnectionHandlers {
 
   /** Repeats as many postponed reads as there is room for. */
   #resume(): void {
-    while (this.heldBytes + this.#expectedBytes < READ_AHEAD_BYTES) {
+    while (this.#hasRoom(this.#expectedBytes)) {
       const call = this.#postponed.shift()
       if (call === undefined) return
       const timeoutMs = call.untilMs - this.#clock.now()
@@ -475,8 +471,12 @@ class ClientConnection implements ConnectionHandlers {
     if (this.#isLeaving) this.leave()
   }
 
+  #hasRoom(expectedBytes: number): boolean {
+    const bytesMax = this.#server.responses.isTight ? FRAME_TARGET_BYTES : READ_AHEAD_BYTES
+    return this.#unread.amount + expectedBytes < bytesMax
+  }
+
   #count(bytes: number): void {
-    this.heldBytes += bytes
-    this.#server.count(bytes)
+    this.#unread.set(this.#unread.amount + bytes)
   }
 }

@@ -1,7 +1,8 @@
 // The default quota under the limits of heaps, containers and machines.
+import type { NodeProcess } from '@quorate/core'
+import { memoryLimits } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { defaultQuotaBytes, memoryLimits } from '../../src/embedded/memory-limits.ts'
-import type { NodeProcess } from '../../src/embedded/memory-limits.ts'
+import { defaultQuotaBytes } from '../../src/embedded/memory-limits.ts'
 
 const MIB = 1_048_576
 const node: NodeProcess = {

@@ -1,4 +1,5 @@
 // The server of a store against connections that the test plays: its limits at their boundaries, and when it ends one.
+import { responseBudget } from '@quorate/core'
 import type { ClientListener, Connection, ConnectionHandlers, SendOutcome } from '@quorate/core'
 import { describe, expect, test, vi } from 'vitest'
 import {
@@ -79,6 +80,7 @@ async function serving(options: Partial<ServeKvOptions> = {}, store: Partial<KvO
     start: async (_: unknown, accept: never) => void (state.accept = accept),
     close: async () => void (state.isClosed = true),
   } as unknown as ClientListener
+  responseBudget(storeOf(kv).host, 134_217_728)
   const server = await serveKv({ kv, listener, ...options })
   return {
     hosts,
@@ -150,7 +152,7 @@ describe('a connection', () => {
     expect(late.refusals).toMatchObject(Array(58).fill({ code: 'TIMEOUT' }))
   })
 
-  test('that holds most is ended once 128 MiB wait for all', async () => {
+  test('that holds most is ended once the response budget is full', async () => {
     const { dial, clock, kv, server } = await serving()
     const body = new Uint8Array(1_000_000)
     vi.spyOn(storeOf(kv), 'handle').mockImplementation((_, respond) =>
@@ -176,6 +178,12 @@ describe('a connection', () => {
 })
 
 describe('limits', () => {
+  test('a user with all connections loses one to another user, and cannot take it back', async () => {
+    const { dial } = await serving({ connectionsMax: 3 })
+    const peers = ['bob', 'bob', 'bob', 'ann', 'bob'].map((user) => dial(user))
+    expect(peers.map(({ isClosed }) => isClosed)).toEqual([true, false, false, false, true])
+  })
+
   test.each<[Partial<ServeKvOptions>, number]>([
     [{ inFlightMax: 3 }, 3],
     [{ inFlightBytesMax: 327 }, 3],

@@ -6,7 +6,13 @@ import type {
   ConnectionHandlers,
   MaybePromise,
 } from '@quorate/core'
-import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
+import {
+  QuorateError,
+  fairPool,
+  rejectUnknownOptions,
+  requirePart,
+  responseBudget,
+} from '@quorate/core'
 import type { Log } from '../log.ts'
 import { numbered, pack, packFailure, unnumbered } from '../wire/message.ts'
 import { HINT_CALL } from '../wire/requests.ts'
@@ -64,21 +70,19 @@ export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
   const dropped = packFailure(
     new QuorateError('OUTCOME_UNKNOWN', 'the client does not read its replies fast enough'),
   )
-  let serverBytes = 0
+  const { host } = broker.context
+  const requests = fairPool(SERVER_BYTES_MAX, host.clock)
   const accept = (connection: Connection): ConnectionHandlers => {
-    let connectionBytes = 0
+    const pending = requests.open(connection.userName ?? connection.identity)
     const client: RemoteClient = {
       authorize: authorize && ((action) => authorize(action, connection)),
       hint: (leader) => void connection.send(numbered(HINT_CALL, pack(leader))),
     }
     const answer = async (request: Uint8Array): Promise<Uint8Array> => {
       const cost = request.length + REQUEST_BYTES
-      if (connectionBytes >= CONNECTION_BYTES_MAX || serverBytes >= SERVER_BYTES_MAX) return busy
-      connectionBytes += cost
-      serverBytes += cost
+      if (pending.amount >= CONNECTION_BYTES_MAX || !pending.request(cost)) return busy
       const reply = await broker.answer(request, client).catch(packFailure)
-      connectionBytes -= cost
-      serverBytes -= cost
+      pending.set(pending.amount - cost)
       return reply
     }
     /** The calls whose replies were dropped. Without a report, the client would take this host for stalled. */
@@ -106,8 +110,8 @@ export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
       onClose() {},
     }
   }
-  const { clock, limits, logger, metrics } = broker.context.host
-  await listener.start({ clock, limits, logger, metrics }, accept)
+  const { clock, limits, logger, metrics } = host
+  await listener.start({ clock, limits, logger, metrics, responses: responseBudget(host) }, accept)
   broker.advertised = advertise ?? broker.advertised
   return listener
 }

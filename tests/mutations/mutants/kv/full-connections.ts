@@ -32,8 +32,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'full-connections-no-total-limit',
     file: 'packages/kv/src/server/serve.ts',
-    find: 'this.#heldBytes <= HELD_BYTES_MAX',
-    replace: 'HELD_BYTES_MAX > 0',
+    find: '() => this.drop(TOO_SLOW))',
+    replace: 'undefined)',
     breaks: 'Clients that do not read fill the memory of a host.',
     killedBy: [{ file: SERVE, name: 'holds most' }],
   },
