@@ -25,7 +25,7 @@ const packageSections = {
 const internalFiles = [
   /^blobs\/src\/blocks\//,
   /^cluster\/src\/identity\/offline\./,
-  /^core\/src\/(byte-pool|call-table|memory-limits|options|response-budget|shared|system-code)\./,
+  /^core\/src\/(byte-pool|call-table|memory-limits|options|response-budget|shared|sleep|system-code)\./,
   /^kv\/src\/(machine|recovery)\//,
   /^log\/src\/recovery\//,
   /^(raft|paxos)\/src\/wire\//,

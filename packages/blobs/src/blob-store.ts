@@ -23,7 +23,7 @@ import { download } from './download.ts'
 import { Census } from './maintenance/census.ts'
 import { checkHealth } from './maintenance/health.ts'
 import { Maintenance } from './maintenance/maintenance.ts'
-import { NAME_BYTES_MAX, checkInteger, checkName, checkText } from './options.ts'
+import { NAME_BYTES_MAX, optionalInteger, checkName, checkText } from './options.ts'
 import { abortable, within } from './tasks.ts'
 import { putBlob } from './upload.ts'
 
@@ -71,7 +71,7 @@ export class BlobStore implements HostedBlobs {
     rejectUnknownOptions(options, ['ifVersion', 'type', 'signal'], 'put')
     return this.#context.tasks.run(options.signal, (signal) => {
       checkName(name)
-      checkInteger('ifVersion', options.ifVersion, 0)
+      optionalInteger('ifVersion', options.ifVersion, 0)
       if (options.type !== undefined) checkText('the type of a blob', options.type, TYPE_BYTES_MAX)
       return putBlob(this.#context, name, body, options, signal)
     })
@@ -81,7 +81,7 @@ export class BlobStore implements HostedBlobs {
     return this.#call('get', options, ['start', 'end'], async (signal) => {
       checkName(name)
       const range = { ...options }
-      checkInteger('end', range.end, checkInteger('start', range.start, 0) ?? 0)
+      optionalInteger('end', range.end, optionalInteger('start', range.start, 0) ?? 0)
       const blob = await this.#context.catalog.current(name, signal)
       return blob && { info: infoOf(name, blob), body: download(this.#context, name, blob, range) }
     })
@@ -100,7 +100,7 @@ export class BlobStore implements HostedBlobs {
       checkName(name)
       return this.#context.catalog.delete(
         name,
-        checkInteger('ifVersion', options.ifVersion, 0),
+        optionalInteger('ifVersion', options.ifVersion, 0),
         signal,
       )
     })

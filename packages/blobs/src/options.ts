@@ -1,7 +1,7 @@
 // The options of a blob store, their defaults, and the checks of options and arguments.
 import type { Cluster } from '@quorate/cluster'
 import type { AbortOptions } from '@quorate/core'
-import { QuorateError, isId, rejectUnknownOptions, requirePart } from '@quorate/core'
+import { QuorateError, checkInteger, isId, rejectUnknownOptions, requirePart } from '@quorate/core'
 import type { Kv, KvIdentity, KvOperations } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import type { BlobsSimulation } from './blocks/simulated-files.ts'
@@ -64,7 +64,7 @@ export interface Settings extends Defaulted {
 export function settingsOf(options: BlobsOptions): Settings {
   const { host, kv, directory, name = 'default', zone } = options
   const integer = (key: keyof BlobsOptions, min: number, max?: number): number | undefined =>
-    checkInteger(key, options[key], min, max)
+    optionalInteger(key, options[key], min, max)
   const settings: Defaulted = {
     host,
     kv,
@@ -101,19 +101,13 @@ export function settingsOf(options: BlobsOptions): Settings {
 }
 
 /** Returns an option that is absent or an integer within bounds. */
-export function checkInteger(
+export function optionalInteger(
   option: string,
   value: unknown,
   min: number,
-  max: number = Number.MAX_SAFE_INTEGER,
+  max?: number,
 ): number | undefined {
-  if (value === undefined) return undefined
-  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max)
-    return value
-  throw invalid(
-    option,
-    `an integer from ${min} to ${max}, got ${typeof value === 'number' ? value : typeof value}`,
-  )
+  return value === undefined ? undefined : checkInteger(option, value, min, max)
 }
 
 /** Refuses text that is too long or that UTF-8 cannot represent. */

@@ -1,7 +1,14 @@
 // Cancellation, waiting and mutual exclusion for the asynchronous work of a blob store.
-import { pause } from '@quorate/cluster/internal'
 import type { Clock } from '@quorate/core'
-import { QuorateError, abortError, isQuorateError, offAbort, onAbort } from '@quorate/core'
+import {
+  QuorateError,
+  abortError,
+  backoffMs,
+  isQuorateError,
+  offAbort,
+  onAbort,
+  sleep,
+} from '@quorate/core'
 
 const WHAT = 'the call of the blob store'
 
@@ -40,7 +47,7 @@ export async function* attempts(
 ): AsyncGenerator<number> {
   const deadline = clock.now() + forMs
   for (let attempt = 0; attempt < 2 || clock.now() < deadline; attempt++) {
-    if (attempt > 0) await pause(clock, Math.min(25 * 2 ** attempt, 1000), signal)
+    if (attempt > 0) await sleep(clock, backoffMs(attempt, 25, 1000), signal)
     checkSignal(signal)
     yield attempt
   }

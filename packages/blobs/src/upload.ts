@@ -1,8 +1,7 @@
 // One `put`: register the upload, then reference and replicate each block, then commit the name.
 import { createHash } from 'node:crypto'
-import { pause } from '@quorate/cluster/internal'
 import type { NodeId, Timer } from '@quorate/core'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, sleep } from '@quorate/core'
 import type { BlobBody, BlobInfo, BlobPutOptions } from './blobs.ts'
 import type { Failures } from './blocks/exchange.ts'
 import { describeFailures } from './blocks/exchange.ts'
@@ -82,7 +81,7 @@ async function keepAlive(
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
-    await pause(host.clock, leaseMs / 4, signal)
+    await sleep(host.clock, leaseMs / 4, signal)
     if (signal.aborted) return
     // If the upload is collected for lack of renewals, its commit fails.
     await catalog.renew(upload, signal).catch(() => {})

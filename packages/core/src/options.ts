@@ -1,4 +1,4 @@
-// A misspelt option must never be ignored: it is refused, with a suggestion.
+// The option checks of all packages. A misspelt option is never ignored: it is refused, with a suggestion.
 import { QuorateError } from './errors.ts'
 
 /** Names longer than this are not compared with others. */
@@ -24,6 +24,68 @@ export function rejectUnknownOptions(options: object, known: readonly string[], 
       details: { option: shown, nearest },
     })
   }
+}
+
+/** The names of an options type, as a table that does not compile if a name is missing. */
+export type OptionNames<Options> = Readonly<Record<keyof Options, true>>
+
+/**
+ * Refuses unknown options, and `NaN`, which would disable a limit.
+ *
+ * @param of - the name of the call, as in a program
+ * @throws QuorateError `INVALID_OPTIONS`, which names the option
+ */
+export function checkOptionNames<Options extends object>(
+  of: string,
+  given: Options,
+  known: OptionNames<Options>,
+): void {
+  rejectUnknownOptions(given, Object.keys(known), of)
+  for (const [name, value] of Object.entries(given)) {
+    if (!Number.isNaN(value)) continue
+    const message = `the option "${name}" of ${of} must be a number, not NaN`
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+}
+
+/**
+ * Refuses a timeout that is not a number of milliseconds. `Infinity` means no limit.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`
+ */
+export function checkTimeout(timeoutMs: number | undefined): void {
+  if (timeoutMs === undefined || (typeof timeoutMs === 'number' && timeoutMs >= 0)) return
+  const message = `timeoutMs must be a number of milliseconds, got ${String(timeoutMs)}`
+  throw new QuorateError('INVALID_OPTIONS', message)
+}
+
+/** Throws a TypeError for an invalid signal. Call it before acquiring resources. */
+export function checkSignal(signal: AbortSignal | null | undefined): void {
+  if (signal === undefined || typeof signal?.addEventListener === 'function') return
+  throw new TypeError('signal must be an AbortSignal or undefined')
+}
+
+/** Whether a value is an integer within bounds. */
+export function isInteger(
+  value: unknown,
+  min = 0,
+  max: number = Number.MAX_SAFE_INTEGER,
+): value is number {
+  return typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max
+}
+
+/** Returns `value` if it is an integer within bounds, and throws an error with `code` otherwise. */
+export function checkInteger(
+  name: string,
+  value: unknown,
+  min: number,
+  max?: number,
+  code: 'INVALID_OPTIONS' | 'INVALID_ARGUMENT' = 'INVALID_OPTIONS',
+): number {
+  if (isInteger(value, min, max)) return value
+  const range = max === undefined ? `of at least ${min}` : `from ${min} to ${max}`
+  const got = typeof value === 'number' ? value : typeof value
+  throw new QuorateError(code, `${name} must be an integer ${range}, got ${got}`)
 }
 
 /**

@@ -1,6 +1,6 @@
 // The time of a call: it ends by its limit, by its caller's signal, or with the store, and the error says
 // which of them it was and whether the call may have been done.
-import { QuorateError, abortError, offAbort, onAbort, systemClock } from '@quorate/core'
+import { QuorateError, abortError, offAbort, onAbort, sleep, systemClock } from '@quorate/core'
 import type { Timer } from '@quorate/core'
 import type { EngineCall } from '@quorate/kv/engine'
 import { CallFailure, UNAVAILABLE } from './channel.ts'
@@ -47,19 +47,8 @@ export class CallTime {
   }
 
   /** Resolves after about so many milliseconds, or at the end of the time. */
-  async pause(delayMs: number): Promise<void> {
-    const { signal } = this.#stop
-    if (signal.aborted) return
-    await new Promise<void>((resolve) => {
-      const end = (): void => {
-        timer.cancel()
-        offAbort(signal, end)
-        resolve()
-      }
-      // Each call waits for another time, so that they do not return together.
-      const timer = clock.setTimer(delayMs * (0.5 + Math.random() / 2), end)
-      onAbort(signal, end)
-    })
+  pause(delayMs: number): Promise<void> {
+    return sleep(clock, delayMs * (0.5 + Math.random() / 2), this.signal)
   }
 
   /** The error of a write that may have been done. */

@@ -1,6 +1,6 @@
 // The changes that a watch of etcd reports: in whole revisions, from any member, and from where the last one
 // ended after a connection has failed.
-import { QuorateError, offAbort, onAbort } from '@quorate/core'
+import { QuorateError, backoffMs, offAbort, onAbort } from '@quorate/core'
 import type { EngineChange, EngineChanges, EngineWatch } from '@quorate/kv/engine'
 import { CallTime } from './call-time.ts'
 import { CallFailure } from './channel.ts'
@@ -35,14 +35,14 @@ export async function* changesOf(
   if (signal.aborted) return
   const time = new CallTime({ what, signal, timeoutMs: Number.POSITIVE_INFINITY }, client.closed)
   let { after } = watch
-  let pauseMs = PAUSE_MIN_MS
+  let retries = 0
   let refusals = 0
   try {
     while (!time.signal.aborted) {
       try {
         for await (const changes of reported(context, { ...watch, after }, time.signal)) {
           after = changes.revision
-          pauseMs = PAUSE_MIN_MS
+          retries = 0
           refusals = 0
           yield changes
         }
@@ -56,8 +56,7 @@ export async function* changesOf(
           throw verdict
         client.avoid({ token: isToken })
       }
-      await time.pause(pauseMs)
-      pauseMs = Math.min(pauseMs * 2, PAUSE_MAX_MS)
+      await time.pause(backoffMs(retries++, PAUSE_MIN_MS, PAUSE_MAX_MS))
     }
     if (client.closed.aborted) throw time.ended()
   } finally {

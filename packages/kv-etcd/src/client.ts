@@ -1,7 +1,7 @@
 // Calls to a cluster: to whichever member answers, within the caller's time, and a write only again where it
 // certainly was not done.
 import type { ConnectionOptions } from 'node:tls'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, backoffMs } from '@quorate/core'
 import type { EngineCall } from '@quorate/kv/engine'
 import { CallTime, unlessStopped } from './call-time.ts'
 import { CallFailure, Channel } from './channel.ts'
@@ -74,7 +74,7 @@ export class Client {
   ): Promise<Response> {
     const bytes = method.request.encode(request)
     let signIns = 0
-    for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(pauseMs * 2, PAUSE_MAX_MS)) {
+    for (let retries = 0; ; retries++) {
       try {
         return method.response.decode(await this.#attempt(method.name, bytes, kind, time.signal))
       } catch (failure) {
@@ -91,7 +91,7 @@ export class Client {
         if (verdict === 'sign-in' && ++signIns > SIGN_INS_MAX)
           throw refusedToken(failure, time.what)
       }
-      await time.pause(pauseMs)
+      await time.pause(backoffMs(retries, PAUSE_MIN_MS, PAUSE_MAX_MS))
       if (time.signal.aborted) throw time.ended()
     }
   }

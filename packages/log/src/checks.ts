@@ -1,5 +1,5 @@
 // The limits of a log, and the checks of arguments that both clients and hosts make.
-import { isQuorateError, QuorateError, rejectUnknownOptions } from '@quorate/core'
+import { checkInteger, isQuorateError, QuorateError, rejectUnknownOptions } from '@quorate/core'
 import type { Retention, RetentionChange, Topic, TopicOptions, TopicSettings } from './log.ts'
 
 /** Most encoded bytes in one append, and in one command. */
@@ -11,23 +11,6 @@ export const TOPIC_PARTITIONS_MAX = 256
 const PARTITIONS_MAX = 4_096
 export const LEASE_MS_MIN = 100
 export const LEASE_MS_MAX = 600_000
-
-/** Whether a value is an integer within bounds. */
-export function isInteger(
-  value: unknown,
-  min = 0,
-  max: number = Number.MAX_SAFE_INTEGER,
-): value is number {
-  return typeof value === 'number' && Number.isSafeInteger(value) && value >= min && value <= max
-}
-
-/** Returns an option that is an integer within bounds; throws `INVALID_OPTIONS` otherwise. */
-export function checkInteger(name: string, value: unknown, min: number, max?: number): number {
-  if (isInteger(value, min, max)) return value
-  const range = max === undefined ? `of at least ${min}` : `from ${min} to ${max}`
-  const got = typeof value === 'number' ? value : typeof value
-  throw new QuorateError('INVALID_OPTIONS', `${name} must be an integer ${range}, got ${got}`)
-}
 
 export function isTopicName(name: unknown): name is string {
   return typeof name === 'string' && /^[\w.-]{1,200}$/.test(name)

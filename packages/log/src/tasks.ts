@@ -86,11 +86,6 @@ export class Condition {
   }
 }
 
-/** Resolves after `delayMs`, or once the signal is aborted. */
-export function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Condition().wait(clock, delayMs, signal)
-}
-
 /** Runs jobs one at a time, in order. */
 export class Mutex {
   #tail: Promise<void> = Promise.resolve()

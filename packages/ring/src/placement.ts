@@ -164,21 +164,6 @@ export function fingerprintOf(json: object): string {
   return digits(0) + digits(0x9747b28c)
 }
 
-/** Returns `value` where it is an integer from `least` to `most`; names it in the error. */
-export function checkInteger(
-  value: number,
-  what: string,
-  least: number,
-  most: number,
-  code: 'INVALID_OPTIONS' | 'INVALID_ARGUMENT' = 'INVALID_OPTIONS',
-): number {
-  if (Number.isInteger(value) && value >= least && value <= most) return value
-  throw new QuorateError(
-    code,
-    `${what} must be an integer from ${least} to ${most}, got ${String(value)}`,
-  )
-}
-
 /** Checks that data is a snapshot of `kind` made with the hash named `hash`. */
 export function checkJson(json: PlacementJson, kind: string, hash: string): void {
   if (typeof json !== 'object' || json === null) {

@@ -1,5 +1,5 @@
 // Schedules repair, garbage collection and scrubbing on one host, and reports their results.
-import { pause } from '@quorate/cluster/internal'
+import { backoffMs, sleep } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { MaintenanceReport, ScrubReport } from '../blobs.ts'
 import type { BlobsContext } from '../context.ts'
@@ -102,7 +102,7 @@ export class Maintenance {
       if (state !== 'absent') report.blocks++
       if (state === 'damaged') report.damaged++
       const delayMs = (1000 * Math.max(sizeBytes, SEEK_BYTES)) / bytesPerSecond
-      if (delayMs > 0) await pause(host.clock, Math.min(delayMs, SCRUB_PAUSE_MS), signal)
+      if (delayMs > 0) await sleep(host.clock, Math.min(delayMs, SCRUB_PAUSE_MS), signal)
     }
     return report
   }
@@ -170,7 +170,7 @@ export class Maintenance {
       await exchange
         .requestPasses(signal)
         .catch((error: unknown) => this.#report({ error }, signal))
-      await pause(host.clock, WATCH_MS, signal)
+      await sleep(host.clock, WATCH_MS, signal)
     }
   }
 
@@ -185,12 +185,10 @@ export class Maintenance {
         this.#report({ error }, signal)
         return false
       })
-      const delayMs = isSettled
-        ? maintainEveryMs
-        : Math.min(maintainEveryMs, RETRY_MS * 2 ** retries)
+      const delayMs = isSettled ? maintainEveryMs : backoffMs(retries, RETRY_MS, maintainEveryMs)
       // A stream of requests must not keep the host scanning without a break.
       const restMs = Math.min(delayMs, RETRY_MS, host.clock.now() - startMs)
-      await Promise.all([pause(host.clock, delayMs, wake), pause(host.clock, restMs, signal)])
+      await Promise.all([sleep(host.clock, delayMs, wake), sleep(host.clock, restMs, signal)])
       retries = isSettled || wake.aborted ? 0 : retries + 1
     }
   }
@@ -222,12 +220,12 @@ export class Maintenance {
   async #scrubRegularly(signal: AbortSignal): Promise<void> {
     const { host, scrubBytesPerSecond } = this.#context
     if (scrubBytesPerSecond === 0) return
-    await pause(host.clock, FIRST_SCRUB_MS, signal)
+    await sleep(host.clock, FIRST_SCRUB_MS, signal)
     while (!signal.aborted && host.status === 'open') {
       await this.scrub(scrubBytesPerSecond, signal).catch((error: unknown) =>
         this.#report({ error }, signal),
       )
-      await pause(host.clock, SCRUB_PAUSE_MS, signal)
+      await sleep(host.clock, SCRUB_PAUSE_MS, signal)
     }
   }
 

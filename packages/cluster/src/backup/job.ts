@@ -1,7 +1,6 @@
 // The validated options and the progress of one backup or restore.
 import { QuorateError, abortError, encodeUtf8 } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
-import type { OptionNames } from '../options.ts'
+import type { CallOptions, OptionNames } from '@quorate/core'
 import type { BackupProgress, RestoreOptions, SectionContents } from './api.ts'
 
 const TIMEOUT_MS = 60_000

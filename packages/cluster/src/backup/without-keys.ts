@@ -1,8 +1,8 @@
 // Backup and restore of a cluster that has no key-value store, from the sections on the calling host.
+import type { OptionNames } from '@quorate/core'
+import { checkOptionNames } from '@quorate/core'
 import type { Cluster } from '../api/cluster.ts'
 import { withMapHosts } from '../map/map-group.ts'
-import { checkOptionNames } from '../options.ts'
-import type { OptionNames } from '../options.ts'
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from './api.ts'
 import { writeBackup } from './backup.ts'
 import { kindsWithData, uncoveredKinds } from './coverage.ts'

@@ -1,5 +1,13 @@
 // The public face of a managed placement on one host, for a key-value store and for `createCluster` alike.
-import { ByteReader, QuorateError, abortError, checkId, requirePart } from '@quorate/core'
+import {
+  ByteReader,
+  QuorateError,
+  abortError,
+  checkId,
+  checkTimeout,
+  requirePart,
+  sleep,
+} from '@quorate/core'
 import type { CallOptions, MaybePromise, NodeId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { ClusterAdmin } from '../api/admin.ts'
@@ -11,8 +19,6 @@ import type { PlacedStore } from '../hosts/placed-store.ts'
 import type { HostIdentity } from '../identity/host-identity.ts'
 import { hostsForResizing } from '../map/map-group.ts'
 import { setOf, shardName } from '../map/shards.ts'
-import { checkTimeout } from '../options.ts'
-import { pause } from '../pause.ts'
 import type { HostZones } from '../plan/zones.ts'
 import { REPLACE_AFTER_MS } from '../rebalance/rebalancer.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
@@ -210,7 +216,7 @@ export class HostCluster implements Cluster {
   async #started({ signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): Promise<Reconciler> {
     checkTimeout(timeoutMs)
     const { clock, id } = this.host
-    for (const untilMs = clock.now() + timeoutMs; ; await pause(clock, START_POLL_MS, signal)) {
+    for (const untilMs = clock.now() + timeoutMs; ; await sleep(clock, START_POLL_MS, signal)) {
       if (this.#stopReason !== undefined) throw this.#stopReason
       const managed = this.#parts.managed()
       if (managed !== undefined) return managed.reconciler

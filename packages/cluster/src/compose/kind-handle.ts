@@ -1,5 +1,5 @@
 // What a registered kind does with its sets: create, change and delete them, and reach their replicas.
-import { ByteWriter, QuorateError, abortError } from '@quorate/core'
+import { ByteWriter, QuorateError, abortError, sleep } from '@quorate/core'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import type {
   KindHandle,
@@ -20,7 +20,6 @@ import {
   shardName,
   shardNumber,
 } from '../map/shards.ts'
-import { pause } from '../pause.ts'
 import { placeSet } from '../plan/set-planner.ts'
 import type { HostZones } from '../plan/zones.ts'
 import type { SetChange } from '../protocol/map-changes.ts'
@@ -94,7 +93,7 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
         )
         continue
       }
-      await pause(clock, RETRY_MS, signal)
+      await sleep(clock, RETRY_MS, signal)
       if (signal?.aborted === true) throw abortError(signal, 'creating a set')
       await this.#started(options)
       follower.refresh()

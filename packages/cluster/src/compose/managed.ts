@@ -1,7 +1,14 @@
 // Composes a managed placement on a host: the replica of the map's group where this host has one,
 // what follows the map, and what changes it.
 import { QuorateError, isId, membersOf } from '@quorate/core'
-import type { AbortOptions, CallOptions, ConsensusFactory, NodeId, Replica } from '@quorate/core'
+import type {
+  AbortOptions,
+  CallOptions,
+  ConsensusFactory,
+  NodeId,
+  OptionNames,
+  Replica,
+} from '@quorate/core'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import { createStoreReplica } from '../hosts/store-groups.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
@@ -9,7 +16,6 @@ import type { HostIdentity } from '../identity/host-identity.ts'
 import type { StartingAdministration } from '../hosts/administration.ts'
 import { decodeShardMap } from '../map/map-machine.ts'
 import type { MapMachine } from '../map/map-machine.ts'
-import type { OptionNames } from '../options.ts'
 import type { HostZones } from '../plan/zones.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { AskLeader } from '../reconcile/map-reader.ts'

@@ -1,5 +1,5 @@
 // Exchanges host records with connected peers, and recognises peers of release 0.1.0, which have none.
-import { decodeUtf8, isQuorateError } from '@quorate/core'
+import { backoffMs, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { NodeId, Unsubscribe } from '@quorate/core'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { decodeHello, encodeIdentity } from './record.ts'
@@ -23,7 +23,7 @@ export interface Contact {
   /** Whether its data belongs elsewhere. */
   isRejected?: boolean
   retryAtMs: number
-  retryMs: number
+  retries: number
 }
 
 /** What the replicas of a 0.1.0 host show; empty if it was not asked, or runs none. */
@@ -85,7 +85,7 @@ export class Exchange {
   retry(peer: NodeId): void {
     const contact = this.#contact(peer)
     if (this.#context.store.host.clock.now() < contact.retryAtMs) return
-    contact.retryMs = Math.min(contact.retryMs * 2, RETRY_MAX_MS)
+    contact.retries++
     this.#greet(peer)
   }
 
@@ -94,7 +94,7 @@ export class Exchange {
   }
 
   #contact(peer: NodeId): Contact {
-    const contact = this.contacts.get(peer) ?? { retryAtMs: 0, retryMs: RETRY_MIN_MS }
+    const contact = this.contacts.get(peer) ?? { retryAtMs: 0, retries: 0 }
     this.contacts.set(peer, contact)
     return contact
   }
@@ -110,7 +110,7 @@ export class Exchange {
     if (this.#cleanup.length === 0) return
     const { clock, logger } = this.#context.store.host
     const contact = this.#contact(peer)
-    contact.retryAtMs = clock.now() + contact.retryMs
+    contact.retryAtMs = clock.now() + backoffMs(contact.retries, RETRY_MIN_MS, RETRY_MAX_MS)
     this.#identify(peer)
       .then((found) => this.#update(contact, found))
       .catch((error: unknown) =>

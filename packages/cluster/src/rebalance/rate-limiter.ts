@@ -1,8 +1,7 @@
 // How fast moves may copy: a debt of bytes that time pays off. What is large may begin as soon as
 // nothing is owed, and what follows waits until it is paid for.
-import { abortError } from '@quorate/core'
+import { abortError, sleep } from '@quorate/core'
 import type { Clock } from '@quorate/core'
-import { pause } from '../pause.ts'
 
 /** A bound on bytes over time. */
 export interface RateLimiter {
@@ -59,7 +58,7 @@ export function rateLimiter(clock: Clock, bytesPerSecond: number): RateLimiter {
       for (pay(); owed > 0; pay()) {
         if (signal.aborted) throw abortError(signal, 'copying')
         const delay = Math.max(1, Math.ceil((owed * 1_000) / bytesPerSecond))
-        await pause(clock, delay, signal)
+        await sleep(clock, delay, signal)
       }
       owed = bytes
     },

@@ -1,6 +1,6 @@
 // Plans and carries out moves, on the leader of the map's group. Each check depends only on the
 // current state, so the next leader can continue from any point.
-import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, sleep } from '@quorate/core'
 import type {
   CallOptions,
   Counter,
@@ -16,7 +16,6 @@ import type { PlacedStore } from '../hosts/placed-store.ts'
 import { NO_CHANGE, encodeChange } from '../map/map-machine.ts'
 import type { MapMachine } from '../map/map-machine.ts'
 import { allShards, isBusy, isSetShard, placementOf, setShards, shardName } from '../map/shards.ts'
-import { pause } from '../pause.ts'
 import type { PlanOptions, PlannedMove } from '../plan/planner.ts'
 import { nextSetMoves, partOfKind } from '../plan/set-planner.ts'
 import type { MapPart } from '../plan/set-planner.ts'
@@ -277,7 +276,7 @@ export class Rebalancer {
         idle = 0
         await this.#planSets(map.machine.placement, dead)
       }
-      await pause(clock, SET_STEP_MS, this.#stop.signal)
+      await sleep(clock, SET_STEP_MS, this.#stop.signal)
     }
   }
 

@@ -1,5 +1,5 @@
 // Answers the administrative requests that operators and the leader of the shard map send to this host.
-import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, finishesWithin, sleep } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { leaveObjections } from '@quorate/runtime'
 import type { OpenShard } from '../api/sets.ts'
@@ -8,7 +8,6 @@ import { encodeChange } from '../map/map-machine.ts'
 import { isSetChange } from '../map/set-changes.ts'
 import { allShards, isSetShard, placementOf, shardName } from '../map/shards.ts'
 import type { NumberedShard } from '../map/shards.ts'
-import { finishesWithin, pause } from '../pause.ts'
 import {
   THE_MAP,
   decodeRequest,
@@ -257,7 +256,7 @@ async function isReady(
     waitedMs += LOOK_EVERY_MS
   ) {
     if (waitedMs >= WAIT_MAX_MS) return false
-    await pause(store.host.clock, LOOK_EVERY_MS)
+    await sleep(store.host.clock, LOOK_EVERY_MS)
     if (current() !== served) return false
   }
   return true

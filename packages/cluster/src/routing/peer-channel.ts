@@ -1,9 +1,8 @@
 // Carries opaque requests between hosts on one service: to a given host, or with retries to the leader of a group.
-import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
+import { ByteReader, ByteWriter, QuorateError, checkSignal, checkTimeout } from '@quorate/core'
 import type { MaybePromise, NodeId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { ShardCallOptions } from '../api/sets.ts'
-import { checkSignal, checkTimeout } from '../options.ts'
 import { errorReply, okReply, readReply, writeReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import { deadlines } from './deadlines.ts'

@@ -1,10 +1,9 @@
 // Checks the description of a new set before it reaches the shard map.
-import { QuorateError, encodeUtf8, isId } from '@quorate/core'
+import type { OptionNames } from '@quorate/core'
+import { QuorateError, checkOptionNames, encodeUtf8, isId } from '@quorate/core'
 import type { SetOptions } from '../api/sets.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { areVoterLists } from '../map/set-changes.ts'
-import { checkOptionNames } from '../options.ts'
-import type { OptionNames } from '../options.ts'
 
 const NAME = /^[^\p{Cc}\p{Cs}]{1,255}$/u
 const SETTINGS_BYTES_MAX = 1_024

@@ -1,12 +1,11 @@
 // Builds the status of sets and services from the shard map and the reports of the hosts that respond.
-import { compareIds, isQuorateError } from '@quorate/core'
+import { compareIds, finishesWithin, isQuorateError } from '@quorate/core'
 import type { CallOptions, NodeId, Replica, ShardId } from '@quorate/core'
 import type { ClusterStatus, ServiceHealth, ServiceStatus, SetStatus } from '../api/status.ts'
 import { askJson } from '../hosts/placed-store.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { withMapHosts } from '../map/map-group.ts'
 import { holdersOf, liveSets, shardsOfSet } from '../map/shards.ts'
-import { finishesWithin } from '../pause.ts'
 import type { KindRequest } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
 import type { LocalSets } from './local-sets.ts'

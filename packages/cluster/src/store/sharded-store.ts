@@ -1,7 +1,13 @@
 // A custom sharded store from a state definition and a partitioner. The cluster places it, and runtime's sessions make
 // its commands run once.
-import { QuorateError, isId, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { CallOptions, Key, Partitioner, ShardId } from '@quorate/core'
+import {
+  QuorateError,
+  checkOptionNames,
+  isId,
+  rejectUnknownOptions,
+  requirePart,
+} from '@quorate/core'
+import type { CallOptions, Key, OptionNames, Partitioner, ShardId } from '@quorate/core'
 import { commandClient, commandMachine } from '@quorate/runtime'
 import type {
   Calls,
@@ -15,8 +21,6 @@ import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'
-import { checkOptionNames } from '../options.ts'
-import type { OptionNames } from '../options.ts'
 import { fingerprint, isRanged } from '../routing/fingerprint.ts'
 import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'

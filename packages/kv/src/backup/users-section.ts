@@ -2,9 +2,8 @@
 import type { BackupSection } from '@quorate/cluster'
 import { Discards, fromJson, toJson } from '@quorate/cluster/internal'
 import type { BackupJob } from '@quorate/cluster/internal'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, sleep } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
-import { pause } from '../pause.ts'
 import type { AdminRequest } from '../protocol/admin.ts'
 import type { Router } from '../routing/router.ts'
 import type { KvUser, StoredUsers, UsersRestored } from '../users/requests.ts'
@@ -69,7 +68,7 @@ export function usersSection(
         isHostBehind = behind.length > 0
       }
       // A host that missed the users accepts any client until its own knowledge expires.
-      if (isHostBehind) await pause(router.clock, RIGHTS_VALID_MS + MARGIN_MS, signal)
+      if (isHostBehind) await sleep(router.clock, RIGHTS_VALID_MS + MARGIN_MS, signal)
     },
   }
 }

@@ -1,6 +1,6 @@
 // What a shard has of a lock, and the wait until that changes: a watch of one shard shows it, so that
 // waiting callers need not ask again and again.
-import { decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { decodeUtf8, encodeUtf8, sleep } from '@quorate/core'
 import type { CallOptions, Clock, ShardId } from '@quorate/core'
 import { prefixEnd } from '../key.ts'
 import { kvLimits } from '../limits.ts'
@@ -8,7 +8,6 @@ import type { RangeQuery } from '../machine/query.ts'
 import { rangeAfter, rangeOf } from '../operations/bounds.ts'
 import { plainValues } from '../operations/entry.ts'
 import { readRange } from '../operations/read-range.ts'
-import { pause } from '../pause.ts'
 import type { Router } from '../routing/router.ts'
 import { following, shardOf } from '../routing/following.ts'
 import { decodeWatchPage } from '../protocol/watch-page.ts'
@@ -137,6 +136,6 @@ export async function untilChanged(
     }
   } catch {
     // Also where a range ends between the keys. The next look returns an error that persists.
-    if (!router.closed.aborted) await pause(clock, RETRY_MS, signal)
+    if (!router.closed.aborted) await sleep(clock, RETRY_MS, signal)
   }
 }

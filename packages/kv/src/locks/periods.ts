@@ -1,8 +1,7 @@
 // Jobs that run once in each period: a lock keeps two processes from running one at a time, and a record of
 // the last finished period from running it again.
-import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, sleep } from '@quorate/core'
 import type { KvOperations } from '../kv.ts'
-import { pause } from '../pause.ts'
 import { mayPass } from './failures.ts'
 import type { KeptKey, KeptKeyContext } from './kept-key.ts'
 
@@ -90,7 +89,7 @@ export async function recordEnd(
       if ((await store.compareAndSet(key, expected, value, { ttlMs, signal })).swapped) return
     } catch (error) {
       if (lock.signal.aborted || !mayPass(error)) throw error
-      await pause(clock, RETRY_MS, signal)
+      await sleep(clock, RETRY_MS, signal)
     }
   }
 }

@@ -1,5 +1,5 @@
 // Turns the prefix, bounds and cursor of a scan into one range of stored keys: their intersection.
-import { QuorateError } from '@quorate/core'
+import { checkInteger } from '@quorate/core'
 import { prefixEnd, rawKey } from '../key.ts'
 import type { ScanOptions } from '../kv.ts'
 import { kvLimits } from '../limits.ts'
@@ -50,11 +50,7 @@ export function successor(key: Uint8Array): Uint8Array {
 
 /** Throws `INVALID_ARGUMENT` unless `value` is an integer of at least `min`. */
 export function checkCount(value: number, what: string, min: number): void {
-  if (Number.isSafeInteger(value) && value >= min) return
-  throw new QuorateError(
-    'INVALID_ARGUMENT',
-    `${what} must be an integer of at least ${min}, got ${value}`,
-  )
+  checkInteger(what, value, min, undefined, 'INVALID_ARGUMENT')
 }
 
 function later(a: Uint8Array, b: Uint8Array): Uint8Array {

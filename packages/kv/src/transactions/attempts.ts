@@ -3,16 +3,17 @@ import { DEFAULT_TIMEOUT_MS } from '@quorate/cluster/internal'
 import {
   QuorateError,
   abortError,
+  backoffMs,
+  checkSignal,
   createRandom,
   offAbort,
   onAbort,
   randomSeed,
+  sleep,
 } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { AtomicallyOptions } from '../kv-transaction.ts'
 import type { Footprint } from '../machine/footprint.ts'
-import { checkSignal } from '../options.ts'
-import { pause } from '../pause.ts'
 import { following } from '../routing/following.ts'
 import type { Router } from '../routing/router.ts'
 import { Reservations, merged } from './reservations.ts'
@@ -93,8 +94,8 @@ export async function untilCommitted<T>(
     const reservations = new Reservations(router, id)
     try {
       if (conflicts > 1) {
-        const backoffMs = Math.min(2 ** conflicts, BACKOFF_MAX_MS, left().timeoutMs)
-        await pause(clock, backoffMs * createRandom(0).fork(name).fraction(), signal)
+        const delayMs = Math.min(backoffMs(conflicts, 1, BACKOFF_MAX_MS), left().timeoutMs)
+        await sleep(clock, delayMs * createRandom(0).fork(name).fraction(), signal)
       }
       if (wanted !== undefined) await reservations.acquire(wanted, commandBytesMax, optionsFor)
       return await run({

@@ -1,9 +1,8 @@
 // Detects a transaction function that awaits a write of its own keys through the store instead of `tx`. That write
 // conflicts with the transaction, so every retry would wait for its own reservation and repeat the write (ADR 72).
-import { QuorateError } from '@quorate/core'
+import { QuorateError, finishesWithin } from '@quorate/core'
 import { rawKey, shownKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
-import { finishesWithin } from '../pause.ts'
 import type { Router } from '../routing/router.ts'
 import { AsyncValue } from './async-context.ts'
 

@@ -1,10 +1,9 @@
 // The caller's side of two-phase commit (ADR 64): prepare all shards but one, decide on that one, and resolve the others.
-import { QuorateError, isQuorateError } from '@quorate/core'
+import { QuorateError, isQuorateError, sleep } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { phaseBody } from '../machine/command.ts'
 import type { TransactionBody } from '../machine/command.ts'
 import type { Outcome, Phase } from '../machine/phase.ts'
-import { pause } from '../pause.ts'
 import type { DoneResult } from '../routing/router.ts'
 import { isUncertain } from '../uncertain.ts'
 import { WHAT } from './attempts.ts'
@@ -177,7 +176,7 @@ class Commit {
     if (prepared === undefined || outcome === 'abort') return done
     // The session has changed since the prepare, so a host has to resolve.
     while (done.vote?.status === 'rejected') {
-      await pause(router.clock, RECOVERY_POLL_MS, router.closed)
+      await sleep(router.clock, RECOVERY_POLL_MS, router.closed)
       done = await this.#send(shard, body, this.#attempt.left())
     }
     const part = this.#part(shard)

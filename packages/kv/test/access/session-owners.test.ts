@@ -1,12 +1,11 @@
 // Whose sessions are: an owner is known as long as a shard keeps the session.
 import { EXCEEDS_FRAME } from '@quorate/cluster/internal'
-import { QuorateError, createRandom } from '@quorate/core'
+import { QuorateError, createRandom, sleep } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { SessionOwners } from '../../src/access/session-owners.ts'
 import { connect, serveKv } from '../../src/index.ts'
 import { kvLimits } from '../../src/limits.ts'
-import { pause } from '../../src/pause.ts'
 import { errorReply, okReply } from '../../src/protocol/wire.ts'
 import type { KvReply } from '../../src/protocol/wire.ts'
 import { decodeAdmin } from '../../src/protocol/admin.ts'
@@ -78,7 +77,7 @@ test('a host learns of sessions although the first answer is lost, and the next 
   host.serve = (service, handler) =>
     serve(service, async (request, from) => {
       const isForOwners = Buffer.from(request).includes('session-owners')
-      if (isForOwners) await pause(hosts.clock, delaysMs.shift() ?? 2_000)
+      if (isForOwners) await sleep(hosts.clock, delaysMs.shift() ?? 2_000)
       return handler(request, from)
     })
   const options = { managed: {} }

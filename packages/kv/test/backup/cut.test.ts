@@ -1,9 +1,9 @@
 // A backup whose last shard is captured late, after the pauses of the other shards have ended.
+import { sleep } from '@quorate/core'
 import { expect, test, vi } from 'vitest'
 import { holdState } from '../../src/backup/captures.ts'
 import { captureCut } from '../../src/backup/cut.ts'
 import { storeOf } from '../../src/create-kv.ts'
-import { pause } from '../../src/pause.ts'
 import { encodeAdmin } from '../../src/protocol/admin.ts'
 import { openBank, transfer } from '../support/bank.ts'
 
@@ -14,9 +14,9 @@ test.each(['transfer', 'merge'])(
     const store = storeOf(kv)
     const admin = store.router.admin.bind(store.router)
     vi.spyOn(store.router, 'admin').mockImplementationOnce(async (...request) => {
-      await pause(fleet.clock, 100)
+      await sleep(fleet.clock, 100)
       await (event === 'merge' ? kv.admin.merge('a') : transfer(accounts, 'z', 'a'))
-      await pause(fleet.clock, 2_000)
+      await sleep(fleet.clock, 2_000)
       return admin(...request)
     })
     expect(await fleet.run(captureCut(store.router, { timeoutMs: 30_000 }))).toBeUndefined()

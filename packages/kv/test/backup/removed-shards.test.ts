@@ -1,9 +1,9 @@
 // A backup by a client whose routes name a shard that was removed after a merge.
+import { sleep } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connect, kvLimits, serveKv } from '../../src/index.ts'
-import { pause } from '../../src/pause.ts'
 import { outcomeOf, pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 
@@ -31,7 +31,7 @@ test('a backup follows keys whose shard no longer exists', async () => {
   await still.run(kv.put('z', 'v', { timeoutMs: 30_000 }))
   const merge = async (): Promise<void> => {
     await kv.admin.merge('a')
-    while (kv.replica(1) !== undefined) await pause(clock, 10_000)
+    while (kv.replica(1) !== undefined) await sleep(clock, 10_000)
   }
   let entries = 0
   const backUp = async (): Promise<void> => {

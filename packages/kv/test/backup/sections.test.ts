@@ -1,11 +1,10 @@
 // Users and the sections of other services in a backup: transport, refusals, permissions and interrupted restores.
 import { registerBackupSection } from '@quorate/cluster'
 import type { BackupSection, SectionRestoreOptions, SectionSummary } from '@quorate/cluster'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, sleep } from '@quorate/core'
 import { describe, expect, test, vi } from 'vitest'
 import { storeOf } from '../../src/create-kv.ts'
 import type { BackupSource } from '../../src/index.ts'
-import { pause } from '../../src/pause.ts'
 import { encodeAdmin } from '../../src/protocol/admin.ts'
 import { errorReply } from '../../src/protocol/wire.ts'
 import { handleFor } from '../../src/server/guarded.ts'
@@ -177,7 +176,7 @@ describe('restore', () => {
     const reads: ReturnType<typeof outcomeOf>[] = []
     notes.onRecord = () => {
       reads.push(outcomeOf(other.get('private')))
-      return pause(all.clock, 600)
+      return sleep(all.clock, 600)
     }
     const locked = new Set<boolean>()
     const onProgress = (): void => {

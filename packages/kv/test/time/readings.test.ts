@@ -1,11 +1,10 @@
 // How one host reads the clocks of others, and what it reports of its own.
 import { ClusterTime } from '@quorate/cluster/internal'
-import { ByteWriter, QuorateError, silentLogger } from '@quorate/core'
+import { ByteWriter, QuorateError, silentLogger, sleep } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { prometheusMetrics } from '@quorate/runtime'
 import type { Host } from '@quorate/runtime'
 import { expect, test } from 'vitest'
-import { pause } from '../../src/pause.ts'
 import { shardTime } from '../../src/time/shard-time.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { outcomeOf, pass, settled } from '../support/outcome.ts'
@@ -33,13 +32,13 @@ function hostAmong(ahead: Record<NodeId, number | undefined>, ownMs = 0) {
   ): Promise<Uint8Array> => {
     asked.push(id)
     const aheadMs = ahead[id]
-    await pause(clock, aheadMs === undefined ? timeoutMs : way.thereMs)
+    await sleep(clock, aheadMs === undefined ? timeoutMs : way.thereMs)
     if (aheadMs === undefined) throw new QuorateError('OUTCOME_UNKNOWN', 'no answer')
     const writer = new ByteWriter()
     writer.uint8(1)
     writer.uint53(EPOCH + clock.time + aheadMs)
     writer.uint53(0)
-    await pause(clock, way.backMs)
+    await sleep(clock, way.backMs)
     return writer.finish()
   }
   const logger = { ...silentLogger, warn: () => lines.push('warn'), info: () => lines.push('info') }
@@ -207,7 +206,7 @@ test('a pause ends with its time or its signal, and leaves no timer', async () =
   const clock = new ManualClock()
   const stop = new AbortController()
   const signals = [AbortSignal.abort(), stop.signal, undefined]
-  const pauses = signals.map((signal) => outcomeOf(pause(clock, 10, signal)))
+  const pauses = signals.map((signal) => outcomeOf(sleep(clock, 10, signal)))
   stop.abort()
   await pass(clock, 9)
   expect([pauses.map(({ state }) => state), clock.pending]).toEqual([['done', 'done', 'waits'], 1])

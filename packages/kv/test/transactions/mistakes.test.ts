@@ -1,7 +1,7 @@
 // Mistakes in the function of `atomically` are refused, and correct functions that resemble them still commit.
+import { sleep } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import type { KvTransaction } from '../../src/index.ts'
-import { pause } from '../../src/pause.ts'
 import { balances, collect, openBank, transfer } from '../support/bank.ts'
 import type { Accounts } from '../support/bank.ts'
 
@@ -52,7 +52,7 @@ describe('a missing await', () => {
     const { fleet, accounts } = await openBank()
     const done = accounts.atomically(async (tx) => {
       await add(tx, 'a', -30)
-      void helper(tx, (ms) => pause(fleet.clock, ms))
+      void helper(tx, (ms) => sleep(fleet.clock, ms))
     })
     await expect(fleet.run(done)).rejects.toMatchObject(refusal)
     await fleet.pass(2_000)
@@ -103,7 +103,7 @@ describe('a missing await', () => {
     await fleet.run(
       accounts.atomically(async (tx) => {
         await add(tx, 'a', -30)
-        await work(tx, (ms) => pause(fleet.clock, ms))
+        await work(tx, (ms) => sleep(fleet.clock, ms))
       }),
     )
     expect(await fleet.run(balances(accounts))).toEqual([70, 100])
@@ -165,11 +165,11 @@ describe('a write that bypasses tx', () => {
     const slow = accounts.atomically(async (tx) => {
       runs++
       await add(tx, 'a', 1_000)
-      await pause(fleet.clock, 1_500)
+      await sleep(fleet.clock, 1_500)
     })
     const writer = async (): Promise<void> => {
       for (let count = 0; count < 10; count++) {
-        await pause(fleet.clock, 300)
+        await sleep(fleet.clock, 300)
         await accounts.increment('a')
       }
     }

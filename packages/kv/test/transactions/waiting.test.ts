@@ -1,7 +1,7 @@
 // Plain reads and writes finish although transactions keep their keys locked or reserved.
+import { sleep } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { connect, jsonCodec, kvLimits, serveKv } from '../../src/index.ts'
-import { pause } from '../../src/pause.ts'
 import { collect, openBank, stopBefore, transfer } from '../support/bank.ts'
 import type { Fleet } from '../support/fleet.ts'
 import { outcomeOf } from '../support/outcome.ts'
@@ -14,10 +14,10 @@ async function underLoad<T>(
 ): Promise<T> {
   const stop = new AbortController()
   const running = loads.map(async (load, at) => {
-    await pause(fleet.clock, 30 * at)
+    await sleep(fleet.clock, 30 * at)
     while (!stop.signal.aborted) await load()
   })
-  const result = pause(fleet.clock, 1_000)
+  const result = sleep(fleet.clock, 1_000)
     .then(call)
     .finally(() => stop.abort())
   return (await fleet.run(Promise.all([result, ...running])))[0]
@@ -34,7 +34,7 @@ test('a plain write keeps its place among slow transactions on its key', async (
     return () =>
       view.atomically(async (tx) => {
         tx.put('z', Number(await tx.get('z')) + 1)
-        await pause(fleet.clock, 300)
+        await sleep(fleet.clock, 300)
       })
   })
   const write = (): Promise<number> => accounts.increment('z', 1_000, { timeoutMs: 3_000 })
@@ -44,7 +44,7 @@ test('a plain write keeps its place among slow transactions on its key', async (
 test('a scan finishes although the locks in its range overlap in time', async () => {
   const { fleet, accounts } = await openBank()
   const onPhase = async (phase: string): Promise<void> => {
-    if (phase === 'decide') await pause(fleet.clock, 100)
+    if (phase === 'decide') await sleep(fleet.clock, 100)
   }
   const loads = Array.from(
     { length: 8 },

@@ -1,8 +1,8 @@
 // One member of a group in one partition: sends heartbeats, and runs the handler while it owns the partition.
-import { isQuorateError } from '@quorate/core'
+import { backoffMs, isQuorateError, sleep } from '@quorate/core'
 import type { BatchHandler, ConsumeOptions, StoredRecord } from '../log.ts'
 import type { Scope } from '../tasks.ts'
-import { ignore, sleep, until } from '../tasks.ts'
+import { ignore, until } from '../tasks.ts'
 import type { Grant, Member } from '../wire/requests.ts'
 import { fetchPage } from './reader.ts'
 import type { Requester } from './requester.ts'
@@ -152,7 +152,7 @@ export class Claim {
     records: readonly StoredRecord[],
     skipped: number,
   ): Promise<boolean> {
-    const { requester, handler, onError, retries, backoffMs } = this.#context
+    const { requester, handler, onError, retries } = this.#context
     const { partition } = this.#member
     const { signal } = lease
     const tryOnce = async (attempt: number): Promise<boolean> => {
@@ -170,7 +170,7 @@ export class Claim {
     }
     for (let attempt = 1; !reading.signal.aborted; attempt++) {
       if (await this.#handle(lease, () => tryOnce(attempt))) return true
-      const delayMs = Math.min(backoffMs * 2 ** (attempt - 1), BACKOFF_MS_MAX)
+      const delayMs = backoffMs(attempt - 1, this.#context.backoffMs, BACKOFF_MS_MAX)
       await sleep(requester.context.clock, delayMs, reading.signal)
     }
     return false

@@ -1,7 +1,7 @@
 // The calls of a log over any channel: the broker of the same process, or connections to hosts.
 import type { AbortOptions, CallOptions } from '@quorate/core'
-import { checkId, QuorateError, rejectUnknownOptions } from '@quorate/core'
-import { checkInteger, checkTopicName, retentionChange, topicSettings } from '../checks.ts'
+import { checkId, checkInteger, QuorateError, rejectUnknownOptions } from '@quorate/core'
+import { checkTopicName, retentionChange, topicSettings } from '../checks.ts'
 import type {
   AppendOptions,
   BatchHandler,

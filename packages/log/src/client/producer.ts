@@ -2,13 +2,14 @@
 import {
   ByteWriter,
   checkId,
+  checkInteger,
   encodeUtf8,
   isBytes,
   isQuorateError,
   QuorateError,
 } from '@quorate/core'
 import { murmur3 } from '@quorate/ring'
-import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, checkInteger, isMissingTopic } from '../checks.ts'
+import { BATCH_BYTES_MAX, BATCH_RECORDS_MAX, isMissingTopic } from '../checks.ts'
 import type { AppendOptions, NewRecord, Position } from '../log.ts'
 import { until } from '../tasks.ts'
 import { writeRecord } from '../wire/batch.ts'

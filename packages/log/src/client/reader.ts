@@ -1,6 +1,5 @@
 // Reads a partition page by page. The next page is requested only when the last one is consumed.
-import { isQuorateError, QuorateError } from '@quorate/core'
-import { checkInteger, isInteger } from '../checks.ts'
+import { checkInteger, isInteger, isQuorateError, QuorateError } from '@quorate/core'
 import type { ReadOptions, StoredRecord } from '../log.ts'
 import { blocksOf, readBatch, recordsOf } from '../wire/batch.ts'
 import type { Address, Requests } from '../wire/requests.ts'

@@ -1,8 +1,7 @@
 // Repeats a request until it has an answer or its time is over, and keeps track of whether it may have had an effect.
 import type { CallOptions, Clock, ErrorCode, Logger, Random } from '@quorate/core'
-import { abortError, isQuorateError, QuorateError } from '@quorate/core'
-import { checkInteger } from '../checks.ts'
-import { Scope, sleep, until } from '../tasks.ts'
+import { abortError, checkInteger, isQuorateError, QuorateError, sleep } from '@quorate/core'
+import { Scope, until } from '../tasks.ts'
 import type { Message } from '../wire/message.ts'
 import { pack, unpackReply } from '../wire/message.ts'
 import type { Address, Op, Replies, Requests } from '../wire/requests.ts'

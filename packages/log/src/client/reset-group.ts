@@ -1,6 +1,5 @@
 // Moves a consumer group to other offsets. All offsets are resolved and checked before the first one changes.
-import { QuorateError } from '@quorate/core'
-import { checkInteger } from '../checks.ts'
+import { QuorateError, checkInteger } from '@quorate/core'
 import type { Position, ResetGroupOptions, Topic } from '../log.ts'
 import { settleAll } from '../tasks.ts'
 import { checkStart, locate } from './reader.ts'

@@ -6,6 +6,7 @@ import { registerBackupSection } from '@quorate/cluster'
 import { ClusterTime } from '@quorate/cluster/internal'
 import type { Closeable, ConsensusFactory, NodeId } from '@quorate/core'
 import {
+  checkInteger,
   closeAll,
   defaultLimits,
   membershipOf,
@@ -16,7 +17,6 @@ import {
 } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import { TopicsSection } from '../backup/topics-section.ts'
-import { checkInteger } from '../checks.ts'
 import { bufferBytesOf, LogClient } from '../client/log-client.ts'
 import { Requester } from '../client/requester.ts'
 import type { Files } from '../disk/files.ts'

@@ -1,9 +1,10 @@
 // Background work on the replicas of a host: retention, compaction and scrubbing, one partition at a time.
+import { sleep } from '@quorate/core'
 import type { Retention } from '../log.ts'
 import type { Placement } from '../placement/placement.ts'
 import type { HostContext } from '../replica/context.ts'
 import type { Partition } from '../replica/partition.ts'
-import { ignore, sleep, until } from '../tasks.ts'
+import { ignore, until } from '../tasks.ts'
 
 /** With the default `maintenanceMs`: ten minutes after the start, then daily. */
 const FIRST_SCRUB_ROUND = 60

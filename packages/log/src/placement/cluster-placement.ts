@@ -1,9 +1,9 @@
 // Topics as a kind of set: the cluster places, moves, repairs and balances their partitions, and this host opens them.
 import type { Cluster, KindHandle, OpeningShard, OpenShard, SetShard } from '@quorate/cluster'
-import { isQuorateError, QuorateError } from '@quorate/core'
+import { isQuorateError, QuorateError, sleep } from '@quorate/core'
 import type { HostContext } from '../replica/context.ts'
 import { Partition } from '../replica/partition.ts'
-import { Condition, ignore, Mutex, sleep } from '../tasks.ts'
+import { Condition, ignore, Mutex } from '../tasks.ts'
 import type { Address } from '../wire/requests.ts'
 import { keyOf } from '../wire/requests.ts'
 import { CATALOG_IDS_END, catalogGroupOf } from './catalog.ts'

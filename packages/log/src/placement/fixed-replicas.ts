@@ -1,11 +1,11 @@
 // Keeps this host's replicas in line with the catalog of a log on fixed hosts, and balances their leaders.
 import { createStoreReplica } from '@quorate/cluster/internal'
 import type { Replica } from '@quorate/core'
-import { isQuorateError } from '@quorate/core'
+import { isQuorateError, sleep } from '@quorate/core'
 import type { Topic } from '../log.ts'
 import type { HostContext } from '../replica/context.ts'
 import { Partition } from '../replica/partition.ts'
-import { settleAll, sleep } from '../tasks.ts'
+import { settleAll } from '../tasks.ts'
 import { pack } from '../wire/message.ts'
 import type { Address } from '../wire/requests.ts'
 import { ATTEMPT_MS, keyOf } from '../wire/requests.ts'

@@ -1,9 +1,9 @@
 // Replaces the damaged records of a replica: it gives up leadership and fetches a snapshot. Its consensus log is intact,
 // so it keeps voting, and its records are deleted only once a complete copy has arrived.
+import { backoffMs, sleep } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { PartitionMachine } from '../disk/partition-machine.ts'
-import { sleep } from '../tasks.ts'
 import { ATTEMPT_MS } from '../wire/requests.ts'
 
 const RETRY_MS = 200
@@ -32,7 +32,7 @@ export async function repair(
       await replica.refill({ signal, timeoutMs: REFILL_MS })
     } catch (error) {
       logger.debug({ group, error }, 'the repair of a partition replica will be retried')
-      await sleep(clock, Math.min(RETRY_MS * 2 ** attempt, RETRY_MS_MAX), signal)
+      await sleep(clock, backoffMs(attempt, RETRY_MS, RETRY_MS_MAX), signal)
     }
   }
   logger.info({ group }, 'a damaged partition replica has been repaired')

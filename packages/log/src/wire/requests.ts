@@ -1,9 +1,8 @@
 // What clients ask of hosts, and the replies. A host checks every field of a request.
 import type { Membership } from '@quorate/core'
-import { isId, QuorateError } from '@quorate/core'
+import { isId, isInteger, QuorateError } from '@quorate/core'
 import {
   BATCH_BYTES_MAX,
-  isInteger,
   isTopicName,
   LEASE_MS_MAX,
   LEASE_MS_MIN,

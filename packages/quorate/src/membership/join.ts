@@ -1,6 +1,6 @@
 // How a new host joins a running cluster: it sends its name and address to one of the hosts, and
 // receives the options of the cluster and the addresses of all others.
-import { isQuorateError, QuorateError } from '@quorate/core'
+import { isQuorateError, QuorateError, sleep } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
 import type { Host } from '@quorate/runtime'
 import { askHost, askInTurn } from './ask-host.ts'
@@ -90,7 +90,7 @@ export async function joinPlacement(
       const waits = isQuorateError(error) && (error.retryable || error.code === 'TIMEOUT')
       if (!waits || signal?.aborted === true || clock.now() > deadline) throw error
     }
-    await new Promise<void>((resolve) => clock.setTimer(RETRY_MS, resolve))
+    await sleep(clock, RETRY_MS)
   }
 }
 

@@ -1,12 +1,13 @@
 // The base of all algorithms that are not rings or tables: their members, and the list of replicas
 // by an order of preference.
+import { checkInteger } from '@quorate/core'
 import type { Key, NodeId } from '@quorate/core'
 import { checkHash } from '../hashes/hash.ts'
 import type { KeyHash } from '../hashes/hash.ts'
 import { readMembers } from '../members.ts'
 import type { Member, MemberOptions, MembershipChange } from '../members.ts'
 import { murmur3 } from '../hashes/murmur3.ts'
-import { balance, checkInteger, fingerprintOf, sharesById } from '../placement.ts'
+import { balance, fingerprintOf, sharesById } from '../placement.ts'
 import type {
   BalanceStats,
   Candidate,
@@ -47,7 +48,7 @@ export interface PlacementHead {
 /** Checks options. */
 export function readHead(options: PlacementOptions): PlacementHead {
   return {
-    version: checkInteger(options.version ?? 1, 'version', 1, Number.MAX_SAFE_INTEGER),
+    version: checkInteger('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER),
     members: readMembers(options.members),
     zones: readRules(options.zones),
     hash: checkHash(options.hash ?? murmur3),
@@ -115,7 +116,7 @@ export abstract class BasePlacement implements Placement {
 
   /** The replicas of a key: its owner, then the others by rank. */
   preferenceList(key: Key, n: number): readonly NodeId[] {
-    checkInteger(n, 'n', 1, Number.MAX_SAFE_INTEGER, 'INVALID_ARGUMENT')
+    checkInteger('n', n, 1, Number.MAX_SAFE_INTEGER, 'INVALID_ARGUMENT')
     return this.#pick(this.head.hash.hash(key), n).map((member) => this.ids[member]!)
   }
 

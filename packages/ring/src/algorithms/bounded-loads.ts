@@ -1,12 +1,12 @@
 // Consistent hashing with bounded loads (Mirrokni, Thorup and Zadimoghaddam, arXiv:1608.01350): no
 // member has more than (1 + epsilon) times its share, in slots or in current requests.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, checkInteger } from '@quorate/core'
 import type { Key, NodeId } from '@quorate/core'
 import { checkKey } from '../key.ts'
 import { indexById } from '../members.ts'
 import type { Member, MembershipChange } from '../members.ts'
 import { murmur3 } from '../hashes/murmur3.ts'
-import { balance, checkInteger, fingerprintOf, sharesById } from '../placement.ts'
+import { balance, fingerprintOf, sharesById } from '../placement.ts'
 import type {
   BalanceStats,
   Candidate,
@@ -75,7 +75,7 @@ export function checkEpsilon(epsilon: number): number {
  */
 export function boundedLoads(base: Placement, options: BoundedLoadsOptions = {}): BoundedLoads {
   const epsilon = checkEpsilon(options.epsilon ?? 0.25)
-  return new Bounded(base, epsilon, checkInteger(options.slots ?? 4096, 'slots', 1, SLOT_LIMIT))
+  return new Bounded(base, epsilon, checkInteger('slots', options.slots ?? 4096, 1, SLOT_LIMIT))
 }
 
 /** Restores a placement with bounded loads over a placement restored from `json.base`. */
@@ -169,7 +169,7 @@ class Bounded implements BoundedLoads {
   }
 
   preferenceList(key: Key, n: number): readonly NodeId[] {
-    checkInteger(n, 'n', 1, Number.MAX_SAFE_INTEGER, 'INVALID_ARGUMENT')
+    checkInteger('n', n, 1, Number.MAX_SAFE_INTEGER, 'INVALID_ARGUMENT')
     const first = this.locate(key)
     if (first === undefined) return []
     const slot = slotKey(this.#slot(murmur3.hash(key)))

@@ -1,12 +1,12 @@
 // Maglev hashing (Eisenbud and others, NSDI 2016): one look-up in a table of prime size, nearly
 // perfect balance, a little more movement than needed. Weights as Envoy takes them.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, checkInteger } from '@quorate/core'
 import { BasePlacement, readHead } from './base-placement.ts'
 import type { PlacementHead, PlacementOptions } from './base-placement.ts'
 import { changeMembers } from '../members.ts'
 import type { Member, MembershipChange } from '../members.ts'
 import { murmur3 } from '../hashes/murmur3.ts'
-import { checkInteger, checkJson } from '../placement.ts'
+import { checkJson } from '../placement.ts'
 import type { Placement, PlacementJson } from '../placement.ts'
 import { xxh64Modulo } from '../hashes/xxh64.ts'
 import type { ZoneRule } from '../zones.ts'
@@ -50,7 +50,7 @@ export interface Maglev extends Placement {
  */
 export function maglev(options: MaglevOptions): Maglev {
   const head = readHead(options)
-  const size = checkInteger(options.tableSize ?? 65_537, 'tableSize', 2, 5_000_011)
+  const size = checkInteger('tableSize', options.tableSize ?? 65_537, 2, 5_000_011)
   if (!isPrime(size)) throw new QuorateError('INVALID_OPTIONS', `tableSize ${size} is not a prime`)
   return new MaglevPlacement(head, size)
 }

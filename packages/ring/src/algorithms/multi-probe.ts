@@ -1,5 +1,6 @@
 // Multi-probe consistent hashing (Appleton and O'Reilly, arXiv:1505.00062): one point per member,
 // several probes per key, the nearest point wins. Even shares at the memory of one point each.
+import { checkInteger } from '@quorate/core'
 import { BasePlacement, readHead } from './base-placement.ts'
 import type { PlacementHead, PlacementOptions } from './base-placement.ts'
 import { mix32 } from '../hashes/hash.ts'
@@ -8,7 +9,7 @@ import { checkEven } from './jump.ts'
 import { changeMembers } from '../members.ts'
 import type { Member, MembershipChange } from '../members.ts'
 import { murmur3 } from '../hashes/murmur3.ts'
-import { checkInteger, checkJson } from '../placement.ts'
+import { checkJson } from '../placement.ts'
 import type { Placement, PlacementJson } from '../placement.ts'
 import { arcLengths, mergePoints, noPoints, pointAt } from '../ring/points.ts'
 import type { Points } from '../ring/points.ts'
@@ -53,7 +54,7 @@ export interface MultiProbe extends Placement {
 export function multiProbe(options: MultiProbeOptions): MultiProbe {
   const head = readHead(options)
   checkEven(head.members)
-  return new Probing(head, checkInteger(options.probes ?? 21, 'probes', 1, 256))
+  return new Probing(head, checkInteger('probes', options.probes ?? 21, 1, 256))
 }
 
 // With one point each, a member whose point falls on another's would own nothing, so the later of

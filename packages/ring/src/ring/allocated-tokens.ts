@@ -1,7 +1,7 @@
 // Tokens chosen with the others in view, so that few virtual nodes balance as well as very many
 // random ones. The aim is that of Cassandra's replica-aware allocation (CASSANDRA-7032): what a
 // member holds over all replicas, no more than 1 + 4 / (tokens * replicas) times its share.
-import { checkInteger } from '../placement.ts'
+import { checkInteger } from '@quorate/core'
 import { REPLICAS_MAX } from '../zones.ts'
 import type { TokenAllocator, TokenRequest } from './tokens.ts'
 
@@ -30,7 +30,7 @@ export interface AllocatedTokensOptions {
  * @throws QuorateError `INVALID_OPTIONS` where `replicas` is out of range
  */
 export function allocatedTokens(options: AllocatedTokensOptions = {}): TokenAllocator {
-  const replicas = checkInteger(options.replicas ?? 1, 'replicas', 1, REPLICAS_MAX)
+  const replicas = checkInteger('replicas', options.replicas ?? 1, 1, REPLICAS_MAX)
   return {
     name: `allocated/${replicas}`,
     stateful: true,

@@ -1,10 +1,9 @@
 // A ring as bytes: six for each point, read back without hashing anything.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, checkInteger } from '@quorate/core'
 import { checkHash } from '../hashes/hash.ts'
 import { ringOfParts, ringPartsOf } from './hash-ring.ts'
 import type { HashRing, HashRingOptions } from './hash-ring.ts'
 import { murmur3 } from '../hashes/murmur3.ts'
-import { checkInteger } from '../placement.ts'
 import { indexPoints } from './points.ts'
 import type { Points } from './points.ts'
 import { closeFrame, malformed, openFrame, readFrame } from '../snapshot-frame.ts'
@@ -43,7 +42,7 @@ export function decodeRing(
   const hash = checkHash(options.hash ?? murmur3)
   const tokens = options.tokens ?? randomTokens
   const { head, body } = readFrame(bytes, KIND, hash.name)
-  const virtualNodes = checkInteger(body.varint(), 'virtualNodes', 1, 65_536)
+  const virtualNodes = checkInteger('virtualNodes', body.varint(), 1, 65_536)
   const hashTags = body.uint8() === 1
   const name = body.text()
   if (name !== tokens.name) throw malformed(`it has ${name} tokens, not ${tokens.name}`)

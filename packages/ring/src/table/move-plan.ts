@@ -1,11 +1,10 @@
 // From one table of shards to the next as single moves, in batches that hosts can bear, with a
 // certificate that the moves are the fewest possible.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, checkInteger } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { countMoved, NONE } from './assignment.ts'
 import { level, lowerBound, settle } from './exchange.ts'
 import type { Member } from '../members.ts'
-import { checkInteger } from '../placement.ts'
 import { replicaAssignment, solveTable } from './replica-table.ts'
 import type { TableProblem } from './replica-table.ts'
 import { partsOf, renumber, saltsOf } from './shard-table.ts'
@@ -215,8 +214,8 @@ function isBest(parts: TableParts, zones: ZoneMap): boolean {
 
 function inBatches(moves: readonly Move[], limit: BatchLimit): readonly (readonly Move[])[] {
   const most = Number.MAX_SAFE_INTEGER
-  const perMember = checkInteger(limit.perMember, 'perMember', 1, most, 'INVALID_ARGUMENT')
-  const total = checkInteger(limit.total ?? most, 'total', 1, most, 'INVALID_ARGUMENT')
+  const perMember = checkInteger('perMember', limit.perMember, 1, most, 'INVALID_ARGUMENT')
+  const total = checkInteger('total', limit.total ?? most, 1, most, 'INVALID_ARGUMENT')
   const batches: Move[][] = []
   let rest = moves
   while (rest.length > 0) {

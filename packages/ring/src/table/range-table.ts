@@ -1,12 +1,12 @@
 // Keys in order: every shard is a range of keys, which can be split where it grows too large and
 // merged where it has become small. Ranges are assigned to members like the shards of any table.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, checkInteger } from '@quorate/core'
 import type { Key, NodeId, Partitioner, ShardId } from '@quorate/core'
 import { NONE } from './assignment.ts'
 import { checkKey } from '../key.ts'
 import { changeMembers, readMembers } from '../members.ts'
 import type { Member, MemberOptions, MembershipChange } from '../members.ts'
-import { checkInteger, fingerprintOf } from '../placement.ts'
+import { fingerprintOf } from '../placement.ts'
 import type { PlacementJson } from '../placement.ts'
 import { compareBytes, copyOfKey, keyBytes, keyText } from './range-key.ts'
 import { solveTable } from './replica-table.ts'
@@ -129,7 +129,7 @@ interface Parts {
  * twice or empty), `LIMIT_EXCEEDED`
  */
 export function rangeTable(options: RangeTableOptions): RangeTable {
-  const shards = checkInteger(options.shards ?? 1024, 'shards', 1, SHARDS_MAX)
+  const shards = checkInteger('shards', options.shards ?? 1024, 1, SHARDS_MAX)
   const starts = [new Uint8Array(0), ...(options.splits ?? []).map(copyOfKey)].sort(compareBytes)
   starts.forEach((start, i) => {
     if (i === 0 || compareBytes(starts[i - 1]!, start) !== 0) return
@@ -139,10 +139,10 @@ export function rangeTable(options: RangeTableOptions): RangeTable {
     throw new QuorateError('LIMIT_EXCEEDED', `${starts.length} ranges are more than ${shards}`)
   }
   return placed({
-    version: checkInteger(options.version ?? 1, 'version', 1, Number.MAX_SAFE_INTEGER),
+    version: checkInteger('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER),
     members: readTableMembers(options.members),
     shards,
-    replicas: checkInteger(options.replicas ?? 3, 'replicas', 1, REPLICAS_MAX),
+    replicas: checkInteger('replicas', options.replicas ?? 3, 1, REPLICAS_MAX),
     zones: readRules(options.zones),
     entries: starts.map((start, shard) => ({ shard, start, row: new Uint16Array(0) })),
   })
@@ -247,7 +247,7 @@ class Ranges implements RangeTable {
   }
 
   owners(shard: ShardId, n: number = this.replicas): readonly NodeId[] {
-    checkInteger(n, 'n', 1, Number.MAX_SAFE_INTEGER, 'INVALID_ARGUMENT')
+    checkInteger('n', n, 1, Number.MAX_SAFE_INTEGER, 'INVALID_ARGUMENT')
     const at = this.#byShard.get(shard)
     if (at === undefined) {
       throw new QuorateError('INVALID_ARGUMENT', `No range is shard ${String(shard)}`)
@@ -354,10 +354,10 @@ export function rangeTableFrom(json: RangeTableJson): RangeTable {
     entries.every(({ row }) => row.every((member) => member < members.length))
   if (!whole) throw new QuorateError('MALFORMED', 'The data is not a table of ranges in format 1')
   return new Ranges({
-    version: checkInteger(json.version, 'version', 1, Number.MAX_SAFE_INTEGER),
+    version: checkInteger('version', json.version, 1, Number.MAX_SAFE_INTEGER),
     members,
-    shards: checkInteger(json.shards, 'shards', 1, SHARDS_MAX),
-    replicas: checkInteger(json.replicas, 'replicas', 1, REPLICAS_MAX),
+    shards: checkInteger('shards', json.shards, 1, SHARDS_MAX),
+    replicas: checkInteger('replicas', json.replicas, 1, REPLICAS_MAX),
     zones: readRules(json.zones),
     entries,
   })

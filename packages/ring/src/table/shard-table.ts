@@ -1,6 +1,6 @@
 // Keys to a fixed number of shards, shards to members by an explicit table: the placement for a
 // replicated store, because moves can be planned, counted and proved minimal.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, checkInteger } from '@quorate/core'
 import type { Key, NodeId, Partitioner, ShardId } from '@quorate/core'
 import { NONE } from './assignment.ts'
 import type { KeyHash } from '../hashes/hash.ts'
@@ -8,7 +8,7 @@ import { checkKey } from '../key.ts'
 import { changeMembers, indexById, readMembers } from '../members.ts'
 import type { Member, MemberOptions, MembershipChange } from '../members.ts'
 import { murmur3 } from '../hashes/murmur3.ts'
-import { balance, checkInteger, checkJson, fingerprintOf, sharesById } from '../placement.ts'
+import { balance, checkJson, fingerprintOf, sharesById } from '../placement.ts'
 import type { BalanceStats, Explanation, Placement, PlacementJson } from '../placement.ts'
 import { solveTable } from './replica-table.ts'
 import type { Rows } from './replica-table.ts'
@@ -104,13 +104,13 @@ export function shardTable(options: ShardTableOptions): ShardTable {
 
 /** Makes a table with a rule of its own for the shards of keys. */
 export function tableByRule(options: ShardTableOptions, rule: ShardRule): ShardTable {
-  const shards = checkInteger(options.shards ?? 256, 'shards', 1, SHARDS_MAX)
+  const shards = checkInteger('shards', options.shards ?? 256, 1, SHARDS_MAX)
   return solved(
     {
-      version: checkInteger(options.version ?? 1, 'version', 1, Number.MAX_SAFE_INTEGER),
+      version: checkInteger('version', options.version ?? 1, 1, Number.MAX_SAFE_INTEGER),
       members: readTableMembers(options.members),
       shards,
-      replicas: checkInteger(options.replicas ?? 3, 'replicas', 1, REPLICAS_MAX),
+      replicas: checkInteger('replicas', options.replicas ?? 3, 1, REPLICAS_MAX),
       zones: readRules(options.zones),
       rule,
     },
@@ -228,14 +228,14 @@ class Table implements ShardTable {
 
   leader(shard: ShardId): NodeId | undefined {
     const { rows, shards } = this.parts
-    checkInteger(shard, 'shard', 0, shards - 1, 'INVALID_ARGUMENT')
+    checkInteger('shard', shard, 0, shards - 1, 'INVALID_ARGUMENT')
     return rows.width === 0 ? undefined : this.#ids[rows.owners[shard * rows.width]!]
   }
 
   owners(shard: ShardId, n: number = this.parts.replicas): readonly NodeId[] {
     const { rows, shards } = this.parts
-    checkInteger(shard, 'shard', 0, shards - 1, 'INVALID_ARGUMENT')
-    checkInteger(n, 'n', 1, Number.MAX_SAFE_INTEGER, 'INVALID_ARGUMENT')
+    checkInteger('shard', shard, 0, shards - 1, 'INVALID_ARGUMENT')
+    checkInteger('n', n, 1, Number.MAX_SAFE_INTEGER, 'INVALID_ARGUMENT')
     const owners: NodeId[] = []
     const first = shard * rows.width
     for (let i = first, end = first + Math.min(n, rows.width); i < end; i++) {
@@ -321,7 +321,7 @@ export function shardTableFrom(
 export function tableFromJson(json: ShardTableJson, rule: ShardRule): ShardTable {
   checkJson(json, 'table', rule.name)
   const members = readTableMembers(json.members)
-  const shards = checkInteger(json.shards, 'shards', 1, SHARDS_MAX)
+  const shards = checkInteger('shards', json.shards, 1, SHARDS_MAX)
   const width = json.owners[0]?.length ?? 0
   const whole =
     json.owners.length === shards &&
@@ -330,10 +330,10 @@ export function tableFromJson(json: ShardTableJson, rule: ShardRule): ShardTable
     throw new QuorateError('MALFORMED', 'The owners of a table must be one row for each shard')
   }
   return tableOf({
-    version: checkInteger(json.version, 'version', 1, Number.MAX_SAFE_INTEGER),
+    version: checkInteger('version', json.version, 1, Number.MAX_SAFE_INTEGER),
     members,
     shards,
-    replicas: checkInteger(json.replicas, 'replicas', 1, REPLICAS_MAX),
+    replicas: checkInteger('replicas', json.replicas, 1, REPLICAS_MAX),
     zones: readRules(json.zones),
     rule,
     rows: { width, owners: Uint16Array.from(json.owners.flat()) },

@@ -1,6 +1,6 @@
 // A table of shards as bytes: one or two for each replica.
+import { checkInteger } from '@quorate/core'
 import { murmur3 } from '../hashes/murmur3.ts'
-import { checkInteger } from '../placement.ts'
 import { partsOf, SHARDS_MAX, tableOf } from './shard-table.ts'
 import type { ShardTable, ShardTableOptions } from './shard-table.ts'
 import { equalArcs } from './table-parts.ts'
@@ -31,8 +31,8 @@ export function decodeTable(
 ): ShardTable {
   const rule = equalArcs(options.hash ?? murmur3, options.hashTags ?? true)
   const { head, body } = readFrame(bytes, KIND, rule.name)
-  const shards = checkInteger(body.varint(), 'shards', 1, SHARDS_MAX)
-  const replicas = checkInteger(body.varint(), 'replicas', 1, REPLICAS_MAX)
+  const shards = checkInteger('shards', body.varint(), 1, SHARDS_MAX)
+  const replicas = checkInteger('replicas', body.varint(), 1, REPLICAS_MAX)
   const width = body.varint()
   if (width > replicas || shards * width > body.remaining) throw malformed('its rows are cut off')
   const owners = new Uint16Array(shards * width)

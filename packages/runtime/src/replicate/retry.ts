@@ -1,7 +1,7 @@
 // Repeats a request to a group through elections and lost connections, until the caller's deadline.
-import { QuorateError, abortError, isQuorateError } from '@quorate/core'
+import { QuorateError, abortError, isQuorateError, sleep } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
-import { pause, timeoutOf } from '../time/waiting.ts'
+import { timeoutOf } from '../time/waiting.ts'
 
 /** A frozen leader never responds, so an attempt gets only this long. It doubles for a group that is merely slow. */
 const ATTEMPT_MS = 2_000
@@ -38,6 +38,6 @@ export async function retry<T, Options extends CallOptions>(
       }
     }
     attemptMs = Math.max(attemptMs, 2 * (clock.now() - began))
-    await pause(clock, pauseMs, signal ?? new AbortController().signal)
+    await sleep(clock, pauseMs, signal ?? new AbortController().signal)
   }
 }

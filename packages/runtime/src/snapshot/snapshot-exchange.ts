@@ -16,13 +16,20 @@ import type {
   SnapshotWriter,
   Timer,
 } from '@quorate/core'
-import { ByteReader, ByteWriter, isQuorateError, QuorateError } from '@quorate/core'
+import {
+  backoffMs,
+  ByteReader,
+  ByteWriter,
+  isQuorateError,
+  QuorateError,
+  sleep,
+} from '@quorate/core'
 import type { InWindow } from './chunk-windows.ts'
 import { isCheckpoint } from './checkpoint.ts'
 import type { LeaderlessContext } from './leaderless.ts'
 import { isLeaderless } from './leaderless.ts'
 import type { Meters } from '../metrics/metrics.ts'
-import { ignore, pause } from '../time/waiting.ts'
+import { ignore } from '../time/waiting.ts'
 
 /** The service with which hosts fetch chunks. */
 export const SNAPSHOT_SERVICE = 'quorate-snapshots'
@@ -316,7 +323,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
         // Another snapshot is fetched only after this request has ended. So it ends if the host that
         // offered this one has a newer one now, or is unreachable while the group has no leader.
         else if (gone || (await holdsUpGroup(meta, signal))) return false
-        await pause(clock, (100 + random.below(100)) * 2 ** Math.min(round, 5), signal)
+        await sleep(clock, backoffMs(round, 200, 6_400, random), signal)
       }
       return false
     } finally {
@@ -340,7 +347,7 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
     }
     // After a few failures the core suspects the snapshot, and has its leader take another.
     do {
-      if (isFull) await pause(clock, FULL_RETRY_MS, signal)
+      if (isFull) await sleep(clock, FULL_RETRY_MS, signal)
       // The disk is still full if the donor has dropped this snapshot: it would write the next one in vain.
       isFull &&= !signal.aborted && context.storage.spaceLow
       try {

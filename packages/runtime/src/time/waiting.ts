@@ -11,20 +11,6 @@ export function timeoutOf({ timeoutMs }: CallOptions): number {
   return numberOr(timeoutMs, DEFAULT_TIMEOUT_MS)
 }
 
-/** Resolves after `delayMs`, or as soon as `signal` is aborted. */
-export function pause(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    if (signal.aborted) return resolve()
-    const done = (): void => {
-      timer.cancel()
-      offAbort(signal, done)
-      resolve()
-    }
-    const timer: Timer = clock.setTimer(delayMs, done)
-    onAbort(signal, done)
-  })
-}
-
 /**
  * Waits for `work` within a time limit, or until `signal` is aborted; a later failure is passed to
  * `onLate`.

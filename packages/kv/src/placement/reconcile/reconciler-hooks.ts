@@ -7,10 +7,9 @@ import type {
   ReconcilerTools,
   ShardMap,
 } from '@quorate/cluster/internal'
-import { QuorateError } from '@quorate/core'
+import { QuorateError, finishesWithin } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { rangeFromJson } from '../../machine/key-range.ts'
-import { finishesWithin } from '../../pause.ts'
 import { isStoreRequest } from '../../protocol/admin.ts'
 import type { AdminRequest } from '../../protocol/admin.ts'
 import type { ShardMapChange } from '../../protocol/map-changes.ts'

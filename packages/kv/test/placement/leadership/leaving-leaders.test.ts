@@ -1,10 +1,10 @@
 // A leader that is moved away first offers its leadership to the hosts that stay. The move ends whatever comes of that.
+import { sleep } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import type { Kv } from '../../../src/index.ts'
-import { pause } from '../../../src/pause.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass } from '../../support/turns.ts'
 
@@ -36,7 +36,7 @@ test('a former leader of the map leaves it although its new replica of a shard o
   const host = await still.host('a')
   const create = host.createReplica.bind(host)
   host.createReplica = async (asked) => {
-    if (asked.group === 'kv-0') await pause(still.clock, 14_000)
+    if (asked.group === 'kv-0') await sleep(still.clock, 14_000)
     return create(asked)
   }
   const a = await still.store('a', options)

@@ -1,8 +1,8 @@
 // The log of a new replica is complete as soon as it has stored a snapshot, which its database may need long to restore.
+import { sleep } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import { pause } from '../../../src/pause.ts'
 import { FakeDatabase } from '../../support/fake-database.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass, tracked } from '../../support/turns.ts'
@@ -69,7 +69,7 @@ test('one of three replicas moves under a load that keeps its database behind', 
   const still = new StillHosts('a', 'b', 'c', 'd')
   const slowDatabase = (): FakeDatabase => {
     const database = new FakeDatabase()
-    database.beforeWrite = () => pause(still.clock, 200)
+    database.beforeWrite = () => sleep(still.clock, 200)
     return database
   }
   const options = {

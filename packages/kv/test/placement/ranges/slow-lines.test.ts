@@ -1,5 +1,6 @@
 // Range transfers, users and the map over a line of 2 Mbit/s, on which the longest value takes four seconds.
 import { encodeChange } from '@quorate/cluster/internal'
+import { sleep } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing, rangeTable } from '@quorate/ring'
@@ -8,7 +9,6 @@ import { describe, expect, test } from 'vitest'
 import { kvLimits } from '../../../src/index.ts'
 import type { Kv, ShardMap } from '../../../src/index.ts'
 import { decodeCommand } from '../../../src/machine/command.ts'
-import { pause } from '../../../src/pause.ts'
 import { readRequest } from '../../../src/protocol/wire.ts'
 import { storeOf } from '../../../src/create-kv.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
@@ -126,7 +126,7 @@ test('a host answers with its routes after a split while a large map is still on
   } as const
   let delayMs = 0
   const host = behindLine(await still.host('a'), async (request) => {
-    if (Buffer.from(request).includes('{"op":"placement"}')) await pause(still.clock, delayMs)
+    if (Buffer.from(request).includes('{"op":"placement"}')) await sleep(still.clock, delayMs)
   })
   const a = await still.store('a', { ...options, host })
   const b = storeOf(await still.store('b', options))
@@ -147,7 +147,7 @@ test('a host without the map finds a shard that has moved, by routes that take f
     managed: { mapHosts: ['a'], ranges: false },
   } as const
   const host = behindLine(await still.host('b'), async (request) => {
-    if (readRequest(request.subarray(4)).kind === 'map') await pause(still.clock, 4_000)
+    if (readRequest(request.subarray(4)).kind === 'map') await sleep(still.clock, 4_000)
   })
   const a = await still.store('a', options)
   await still.store('b', { ...options, host })
@@ -179,7 +179,7 @@ describe('the administration of a host, with a map that takes three seconds', ()
     const line = { losses: 0 }
     const host = behindLine(await still.host('a'), async (request) => {
       if (!Buffer.from(request).includes('{"op":"placement"}')) return
-      await pause(still.clock, line.losses-- > 0 ? 600_000 : 2_600)
+      await sleep(still.clock, line.losses-- > 0 ? 600_000 : 2_600)
     })
     const a = await still.store('a', { ...options, host })
     const b = await still.store('b', options)

@@ -1,9 +1,9 @@
 // How long a host without the map waits for the routes of another.
+import { sleep } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { FallbackRoutes } from '../../../src/placement/reconcile/fallback-routes.ts'
 import { storeOf } from '../../../src/create-kv.ts'
 import { initialShardMap } from '../../../src/placement/map/initial-map.ts'
-import { pause } from '../../../src/pause.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 
 test('a host that was late gets more time until its routes come in time again', async () => {
@@ -23,7 +23,7 @@ test('a host that was late gets more time until its routes come in time again', 
     store.ask = async (to, request) => {
       if (request.kind !== 'map') return ask(to, request)
       limits.push(request.timeoutMs)
-      await pause(still.clock, Math.min(delayMs, request.timeoutMs))
+      await sleep(still.clock, Math.min(delayMs, request.timeoutMs))
       if (delayMs < request.timeoutMs) return ask(to, request)
       const error = { message: '', leader: undefined, epoch: 0, retryable: true }
       return { ok: false, mapVersion: 0, error: { ...error, code: 'OUTCOME_UNKNOWN' } }

@@ -7,13 +7,12 @@ import type {
   ShardMap,
   ShardPlacement,
 } from '@quorate/cluster/internal'
-import { QuorateError, decodeUtf8, noMetrics, silentLogger } from '@quorate/core'
+import { QuorateError, decodeUtf8, noMetrics, silentLogger, sleep } from '@quorate/core'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { Access } from '../../../src/access/access.ts'
 import { reconcilerHooks } from '../../../src/placement/reconcile/reconciler-hooks.ts'
 import type { HookedStore } from '../../../src/placement/reconcile/reconciler-hooks.ts'
 import type { UserRequest } from '../../../src/users/requests.ts'
-import { pause } from '../../../src/pause.ts'
 import { decodeAdmin, encodeAdmin, encodeAnswerJson } from '../../../src/protocol/admin.ts'
 import type { AdminRequest } from '../../../src/protocol/admin.ts'
 import { answerForGroup } from '../../../src/placement/reconcile/group-requests.ts'
@@ -272,7 +271,7 @@ describe('a host that follows the map', () => {
   test('is prepared for a shard while another one takes longer than a poll to fail to open', async () => {
     const startReplica = async (shard: number): Promise<void> => {
       if (shard === 0) return void (host.isOpen = true)
-      await pause(host.clock, 300, over.signal)
+      await sleep(host.clock, 300, over.signal)
       throw new Error('a long log that is damaged')
     }
     const over = new AbortController()

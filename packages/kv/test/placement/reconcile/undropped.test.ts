@@ -1,10 +1,9 @@
 // A replica that has moved away from a host whose disk refuses at that moment to drop it, or is slow.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, sleep } from '@quorate/core'
 import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import { pause } from '../../../src/pause.ts'
 import { testCluster } from '../../support/cluster.ts'
 import { eventually } from '../../support/eventually.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
@@ -91,7 +90,7 @@ test('a shard keeps its keys if it returns to the leader of the map before its o
   const take = map.takeSnapshot.bind(map)
   map.takeSnapshot = async () => {
     map.takeSnapshot = take
-    await pause(still.clock, 25_000)
+    await sleep(still.clock, 25_000)
     return take()
   }
   await still.run(a.admin.move(0, 'a', 'b'))

@@ -1,6 +1,6 @@
 // Runs the transaction workloads, and kills or freezes their callers at each step of the commit protocol.
 import type { Clock, ErrorCode, Random } from '@quorate/core'
-import { isQuorateError } from '@quorate/core'
+import { isQuorateError, sleep } from '@quorate/core'
 import type { AtomicallyOptions, KvBackups, KvView } from '@quorate/kv'
 import { backupValues } from './backup-values.ts'
 import { Bank, auditProblem } from './bank.ts'
@@ -169,8 +169,4 @@ export class TransactionLoad {
   count(what: string): void {
     this.counts[what] = (this.counts[what] ?? 0) + 1
   }
-}
-
-function sleep(clock: Clock, ms: number): Promise<void> {
-  return new Promise((resolve) => void clock.setTimer(ms, () => resolve()))
 }
