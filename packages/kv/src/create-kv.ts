@@ -58,7 +58,8 @@ import { shownShard } from './operations/operations.ts'
 import { defaultQuotaBytes } from './embedded/memory-limits.ts'
 import { QUOTA_BYTES_MIN } from './replica/quota.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
-import { Store, hostsOf, shardsOf } from './replica/store.ts'
+import { hostsOf, shardsOf } from './replica/initial-placement.ts'
+import { Store } from './replica/store.ts'
 import { checkOptionNames } from './options.ts'
 import type { OptionNames } from './options.ts'
 
@@ -289,7 +290,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
   const kv = new EmbeddedKv(parts, {
     router: store.router,
     origin: { cluster: host.cluster, store: name },
-    status: (callOptions) => store.status(callOptions),
+    status: (callOptions) => store.reports.status(callOptions),
     commandBytesMax: store.commandBytesMax,
     valueBytesMax: valueBytesMaxOf(store.commandBytesMax),
     newName: operationNames(host.clock, host.random.fork(`kv/${name}/locks`)),

@@ -2,7 +2,7 @@
 import type { HostIdentity } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
-import { shardsOf } from '../replica/store.ts'
+import { shardsOf } from '../replica/initial-placement.ts'
 import type { Store } from '../replica/store.ts'
 
 /** Starts every replica that the partitioner places on this host. */

@@ -3,7 +3,7 @@ import { fingerprint, isRanged } from '@quorate/cluster/internal'
 import type { Layout } from '@quorate/cluster/internal'
 import { compareIds, crc32c, encodeUtf8 } from '@quorate/core'
 import type { NodeId, Partitioner } from '@quorate/core'
-import { hostsOf, shardsOf } from '../replica/store.ts'
+import { hostsOf, shardsOf } from '../replica/initial-placement.ts'
 
 /** The layout that options describe. `mapHosts` is empty unless the store is managed. */
 export function layoutOf(

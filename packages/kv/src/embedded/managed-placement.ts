@@ -6,7 +6,7 @@ import { initialShardMap } from '../placement/map/initial-map.ts'
 import { shardMapMachine } from '../placement/map/shard-map-machine.ts'
 import { rebalancerHooks } from '../placement/rebalancer-hooks.ts'
 import { reconcilerHooks } from '../placement/reconcile/reconciler-hooks.ts'
-import { hostsOf } from '../replica/store.ts'
+import { hostsOf } from '../replica/initial-placement.ts'
 import type { Store } from '../replica/store.ts'
 import type { ShardReplicas } from './shard-replicas.ts'
 

@@ -1,5 +1,6 @@
 // Requests to a host and their replies, the same between hosts as between a client and a host. A
 // command is passed on as the bytes that its sender wrote.
+import type { Reply } from '@quorate/cluster/internal'
 import { ByteReader, QuorateError } from '@quorate/core'
 import type { ByteWriter, ReadMode } from '@quorate/core'
 
@@ -8,6 +9,9 @@ export type { Reply as KvReply, ReplyError } from '@quorate/cluster/internal'
 
 const REQUEST_VERSION = 1
 const KINDS = ['command', 'query', 'watch', 'barrier', 'admin', 'map', 'report', 'status'] as const
+
+/** Receives the response to a request. */
+export type Respond = (reply: Reply) => void
 
 /** How a replica makes a read as fresh as it must be. */
 export interface ReadLevel {

@@ -1,79 +1,52 @@
-// A host's part of a store: its replicas, the service by which other hosts reach them, and the
-// router by which programs on this host reach all of them.
+// A host's part of a store: tracks the local replicas, and connects them with the router, the peer service and the
+// request dispatcher.
 import {
   ClusterTime,
   HostFeatures,
   SHORT_ANSWER_MS,
   Suspicion,
   fingerprint,
-  foreignHost,
   isCutOff,
   isRanged,
   serveOmittedGroups,
   watchRedundancy,
 } from '@quorate/cluster/internal'
 import type { Administration, PlacedStore } from '@quorate/cluster/internal'
-import { ByteReader, ByteWriter, QuorateError, compareIds, createEmitter } from '@quorate/core'
-import type {
-  CallOptions,
-  Emitter,
-  NodeId,
-  Partitioner,
-  Replica,
-  ShardId,
-  Unsubscribe,
-} from '@quorate/core'
+import { createEmitter } from '@quorate/core'
+import type { Emitter, NodeId, Partitioner, Replica, ShardId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { Access } from '../access/access.ts'
 import { HostGuard } from '../access/host-guard.ts'
 import { SessionOwners } from '../access/session-owners.ts'
-import type { KvEvents, KvStatus } from '../kv.ts'
-import { isBatch } from '../machine/command-batch.ts'
-import { keyCountOfGet } from '../machine/query.ts'
-import { answerBatch } from '../protocol/batch-reply.ts'
-import type { CommandRequest } from '../protocol/batch-reply.ts'
-import { peekHeader } from '../machine/command.ts'
-import { rangeOfBytes } from '../machine/key-range.ts'
-import type { KeyRange } from '../machine/key-range.ts'
+import type { KvEvents } from '../kv.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { Exchange } from '../routing/call-types.ts'
 import { RequestBatcher } from '../routing/request-batcher.ts'
 import { createRouter } from '../routing/router.ts'
 import type { Router } from '../routing/router.ts'
-import { encodeMap, routeTable } from '../routing/routes.ts'
+import { routeTable } from '../routing/routes.ts'
 import type { ClusterMap, RouteTable } from '../routing/routes.ts'
-import {
-  errorReply,
-  isIdlePoll,
-  okReply,
-  readReply,
-  readRequest,
-  writeReply,
-  writeRequest,
-} from '../protocol/wire.ts'
-import type { KvReply, KvRequest } from '../protocol/wire.ts'
+import { errorReply, isIdlePoll } from '../protocol/wire.ts'
+import type { KvReply, KvRequest, Respond } from '../protocol/wire.ts'
+import { Dispatcher } from './dispatcher.ts'
 import { FEATURES } from './features.ts'
 import type { Feature } from './features.ts'
 import { IdlePolls } from './idle-polls.ts'
+import { hostsOf, shardsOf } from './initial-placement.ts'
 import { withLatePolls, withLateReads } from './late-reads.ts'
 import type { Forward } from './late-reads.ts'
 import { neededFeature } from './needed-feature.ts'
+import { PeerService } from './peer-service.ts'
 import { Quota } from './quota.ts'
-import { decodeReport, encodeJson, replicaReport, statusOf } from './report.ts'
-import type { HostReport } from './report.ts'
 import { RequestTimes } from './request-times.ts'
 import { ShardReplica } from './shard-replica.ts'
-import { sendable } from '../protocol/watch-page.ts'
+import { StoreReports } from './store-reports.ts'
 import { TransactionRecovery } from './transaction-recovery.ts'
 
 /** Bytes that a command's wrapping may need on its way through the layers below. */
 const COMMAND_OVERHEAD_BYTES = 1_024
-const REPORT_TIMEOUT_MS = 1_000
-const scratch = new ByteWriter(4_096)
 
-type Respond = (reply: KvReply) => void
-
-/** What a host's part of a store is made of. */
+/** The options of a host's part of a store. */
 export interface StoreContext {
   readonly host: Host
   readonly name: string
@@ -93,7 +66,7 @@ export interface StoreContext {
   readonly rejects?: ((peer: NodeId) => boolean) | undefined
   /** The ids of the disks that bootstrapped the cluster; empty while unknown. */
   readonly clusterIds?: (() => readonly string[]) | undefined
-  /** Makes what answers for its placement; called before the store can be reached. */
+  /** Creates the handler of placement requests; called before the store can be reached. */
   readonly administration: (store: Store) => Administration
 }
 
@@ -106,9 +79,10 @@ export class Store implements PlacedStore {
   readonly router: Router
   readonly events: Emitter<KvEvents>
   readonly fingerprint: number
-  /** What its hosts know beyond the first release. */
+  readonly reports: StoreReports
+  /** The features that its hosts have added since 0.1.0. */
   readonly features: HostFeatures
-  /** The users of the store, and the check of their rights. */
+  /** The users of the store, and the check of their permissions. */
   readonly access: Access
   /** Limits the data on each host. */
   readonly quota: Quota
@@ -116,13 +90,13 @@ export class Store implements PlacedStore {
   readonly clusterIds: () => readonly string[]
   /** Which user has opened which session. */
   readonly owners: SessionOwners
-  /** Does a request of a client on another host. */
+  /** Forwards a client's request to another host. */
   readonly passOn: Forward
   /** The polls of idle watches, of clients and of this host. */
   readonly idlePolls: IdlePolls
-  /** Most bytes of one command. */
+  /** The maximum size of a command. */
   readonly commandBytesMax: number
-  /** Most bytes of a page of entries that is sure to fit into a frame. */
+  /** The maximum size of a page of entries that always fits into a frame. */
   readonly pageBytesMax: number
   /** Where this host serves clients in other ways, by name. */
   readonly services: Map<string, string> = new Map()
@@ -131,26 +105,20 @@ export class Store implements PlacedStore {
   readonly #shards = new Map<ShardId, ShardReplica>()
   /** The shards whose replica here has stopped, until it is removed or restarted. */
   readonly #failed = new Map<ShardId, Replica>()
-  readonly #addresses = new Map<NodeId, string>()
   #hosts: readonly NodeId[]
-  readonly #onDisk: boolean
   readonly #administration: Administration
-  readonly #rejects: StoreContext['rejects']
   readonly #time: ClusterTime
   readonly #suspicion: Suspicion
-  readonly #guard: HostGuard
-  readonly #times: RequestTimes
+  readonly #peers: PeerService
+  readonly #dispatcher: Dispatcher
   readonly #recovery: TransactionRecovery
   readonly #cleanup: Unsubscribe[] = []
-  #learning: Promise<void> | undefined
 
   constructor(context: StoreContext) {
     const { host, name, partitioner, version, suspectAfterMs, administration } = context
-    this.#onDisk = context.onDisk === true
     this.host = host
     this.name = name
     this.clusterIds = context.clusterIds ?? (() => [])
-    this.#rejects = context.rejects
     this.partitioner = partitioner
     this.fingerprint = fingerprint(partitioner)
     this.commandBytesMax = host.limits.commandBytesMax - COMMAND_OVERHEAD_BYTES
@@ -163,8 +131,9 @@ export class Store implements PlacedStore {
     this.#cleanup.push(() => this.idlePolls.close())
     this.#cleanup.push(this.access.onChange(() => this.idlePolls.wakeAll()))
     const ask = this.ask.bind(this)
-    this.#guard = new HostGuard({ access: this.access, host, ask })
-    this.#cleanup.push(() => this.#guard.close())
+    const guard = new HostGuard({ access: this.access, host, ask })
+    this.#cleanup.push(() => guard.close())
+    this.#peers = new PeerService(this, guard, context.rejects)
     const reached = (ids: readonly NodeId[]): readonly NodeId[] =>
       ids.filter((id) => id !== host.id && host.reachable(id))
     this.owners = new SessionOwners({
@@ -200,7 +169,7 @@ export class Store implements PlacedStore {
       routes: this.routes,
       shardOf: (key) => partitioner.shardOf(key),
       refresh: () => {
-        this.#believeReplicas()
+        this.#learnLocalLeaders()
         this.#administration.refresh()
       },
     })
@@ -215,12 +184,14 @@ export class Store implements PlacedStore {
     })
     this.#cleanup.push(() => this.#recovery.close())
     const hosts = (): readonly NodeId[] => this.#hosts
-    const replicas = (): number => this.#replicationFactor
+    const replicas = (): number => this.replicationFactor
     const held = (): readonly Replica[] => this.replicas()
     // This comes first, since it fails if the name is in use: nothing else has started by then.
-    this.#cleanup.push(host.serve(this.service, (request, { from }) => this.#serve(request, from)))
+    this.#cleanup.push(
+      host.serve(this.service, (request, { from }) => this.#peers.serve(request, from)),
+    )
     try {
-      this.#times = new RequestTimes(host, name)
+      const times = new RequestTimes(host, name)
       this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })
       this.#cleanup.push(() => this.#suspicion.close())
       this.features = new HostFeatures({ own: FEATURES, ask, clock, suspicion: this.#suspicion })
@@ -228,6 +199,15 @@ export class Store implements PlacedStore {
       this.#time = new ClusterTime({ host, store: name, service: `kvtime-${name}`, hosts })
       this.#cleanup.push(() => this.#time.close())
       this.#cleanup.push(serveOmittedGroups({ host, name }))
+      const parts = { shards: this.#shards, administration: this.#administration }
+      this.reports = new StoreReports({
+        ...parts,
+        store: this,
+        time: this.#time,
+        onDisk: context.onDisk === true,
+      })
+      const { routes, reports } = this
+      this.#dispatcher = new Dispatcher({ ...parts, host, routes, reports, times, commandBytesMax })
       this.quota = new Quota({
         host,
         store: name,
@@ -235,14 +215,14 @@ export class Store implements PlacedStore {
         routes: this.routes,
         replicas: this.#shards,
         hosts,
-        reportOf: (peer) => this.#reportOf(peer, SHORT_ANSWER_MS),
+        reportOf: (peer) => this.reports.reportOf(peer, SHORT_ANSWER_MS),
       })
       this.#cleanup.push(() => this.quota.close())
       this.#cleanup.push(watchRedundancy({ host, store: name, replicas, held }))
       this.#cleanup.push(
         host.on('peer', ({ peer, state }) => {
           // Clients may find it at another address since its last start.
-          if (state === 'reachable') this.#addresses.delete(peer)
+          if (state === 'reachable') this.reports.addresses.set(peer, undefined)
         }),
       )
       const all = (): readonly NodeId[] => [...this.#hosts, ...context.unlistedHosts()]
@@ -269,7 +249,7 @@ export class Store implements PlacedStore {
     return this.#administration.placement?.replicationFactor
   }
 
-  get #replicationFactor(): number {
+  get replicationFactor(): number {
     return this.replicasOverride ?? this.partitioner.replicas
   }
 
@@ -288,7 +268,7 @@ export class Store implements PlacedStore {
     return this.#shards.get(shard)
   }
 
-  /** Whether this host's replica of a shard has stopped for good. */
+  /** Whether this host's replica of a shard has stopped permanently. */
   hasFailed(shard: ShardId): boolean {
     return this.#failed.has(shard)
   }
@@ -300,7 +280,7 @@ export class Store implements PlacedStore {
       machine,
       clock,
       time: this.#time,
-      send: (to, request, respond) => this.#send(to, request, respond),
+      send: (to, request, respond) => this.#peers.send(to, request, respond),
       isCutOff: () => isCutOff(this.host, replica),
       commandBytesMax: this.commandBytesMax,
       quota: this.quota,
@@ -320,7 +300,7 @@ export class Store implements PlacedStore {
     this.#shards.set(shard, served)
     this.#recovery.notice(served)
     this.#failed.delete(shard)
-    this.#believe(shard, replica.consensus().leader)
+    this.#learnLeader(shard, replica.consensus().leader)
     this.routes.learn(shard, machine.epoch, machine.range)
     const onFailed = (error: Error): void => {
       this.markFailed(shard, replica)
@@ -330,7 +310,7 @@ export class Store implements PlacedStore {
     if (replica.status !== 'open') replica.readBarrier('local').catch(onFailed)
     served.onClose(
       replica.on('leadership', ({ leader, epoch }) => {
-        this.#believe(shard, leader)
+        this.#learnLeader(shard, leader)
         this.events.emit('leadership', { shard, leader, term: epoch })
       }),
       replica.on('failed', onFailed),
@@ -347,7 +327,7 @@ export class Store implements PlacedStore {
     return this.features.allHave(feature, this.#hosts)
   }
 
-  /** The hosts that cannot be reached from here, for a while by now. */
+  /** The hosts that have been unreachable from this host for some time. */
   suspects(): ReadonlySet<NodeId> {
     return this.#suspicion.suspects()
   }
@@ -366,7 +346,7 @@ export class Store implements PlacedStore {
     return this.#time.isAgreed
   }
 
-  /** What answers requests to this host's replicas. */
+  /** The request handlers of this host's replicas. */
   served(): readonly ShardReplica[] {
     return [...this.#shards.values()]
   }
@@ -376,7 +356,7 @@ export class Store implements PlacedStore {
     return this.served().map(({ replica }) => replica)
   }
 
-  /** The replicas that have stopped for good and still hold their logs. */
+  /** The replicas that have stopped permanently and still hold their logs. */
   stopped(): readonly Replica[] {
     return [...this.#failed.values()]
   }
@@ -402,112 +382,35 @@ export class Store implements PlacedStore {
   install(map: ClusterMap, hosts: readonly NodeId[]): void {
     this.routes.install(map)
     this.#hosts = hosts
-    // Clients would dial a removed host, with their credentials.
-    for (const id of this.#addresses.keys()) {
-      if (id !== this.host.id && !hosts.includes(id)) this.#addresses.delete(id)
-    }
+    this.reports.addresses.retain(hosts)
   }
 
   /** Handles a request from any source, and calls `respond` once. */
-  handle(request: KvRequest, respond: (reply: KvReply) => void): void {
+  handle(request: KvRequest, respond: Respond): void {
     try {
-      this.#dispatch(request, respond)
+      this.#dispatcher.dispatch(request, respond)
     } catch (error) {
       respond(errorReply(this.routes.version, error))
     }
   }
 
-  /** Does a request on this host, or on another one, which has `waitMs` or the request's timeout to answer. */
+  /** Executes a request on this host, or on another one, which has `waitMs` or the request's timeout to respond. */
   forward(to: NodeId, request: KvRequest, respond: Respond, waitMs?: number): void {
     if (to === this.host.id) this.handle(request, respond)
-    else this.#send(to, request, respond, waitMs)
+    else this.#peers.send(to, request, respond, waitMs)
   }
 
-  /** The state of this host's replicas. */
-  report(): HostReport {
-    const replicas = [...this.#shards]
-      .sort(([a], [b]) => a - b)
-      .map(([shard, served]) => replicaReport(this.host.id, shard, served))
-    const clockOffsetMs = this.#time.deviationMs
-    const address = this.#addresses.get(this.host.id)
-    const services = this.services.size === 0 ? undefined : Object.fromEntries(this.services)
-    const { votesInMap } = this.#administration
-    const spaceLow =
-      this.host.health().reasons.some(({ code }) => code === 'SPACE_LOW') || undefined
-    const quotaBytes = this.quota.bytes === Infinity ? undefined : this.quota.bytes
-    return {
-      host: this.host.id,
-      votesInMap,
-      address,
-      quotaBytes,
-      onDisk: this.#onDisk || undefined,
-      services,
-      replicas,
-      clockOffsetMs,
-      spaceLow,
-    }
-  }
-
-  /** The status of the whole store, from all hosts that answer. */
-  async status(options: CallOptions = {}): Promise<KvStatus> {
-    const [keys, others] = await Promise.all([
-      this.keyStatus(options),
-      this.#administration.setStatus?.(options),
-    ])
-    if (others === undefined) return keys
-    const failuresTolerated = Math.min(keys.failuresTolerated ?? Infinity, others.failuresTolerated)
-    return { ...keys, ...others, failuresTolerated }
-  }
-
-  /** The status without sets and services. */
-  async keyStatus(options: CallOptions): Promise<KvStatus> {
-    const timeoutMs = Math.min(options.timeoutMs ?? REPORT_TIMEOUT_MS, REPORT_TIMEOUT_MS)
-    const mapVoters = this.#administration.placement?.map?.hosts
-    const reports = await Promise.all(
-      [...new Set([...this.#hosts, ...(mapVoters ?? [])])].map(async (host) => {
-        if (host === this.host.id) return this.report()
-        return this.#reportOf(host, timeoutMs)
-      }),
-    )
-    return statusOf({
-      name: this.name,
-      cluster: this.host.cluster,
-      mapVersion: this.routes.version,
-      hosts: this.#hosts,
-      suspects: this.suspects(),
-      reports: reports.filter((report) => report !== undefined),
-      replicas: this.#replicationFactor,
-      mapVoters,
-      shards: this.routes.all,
-      ranged: this.routes.ranged,
-      group: (shard) => this.group(shard),
-    })
-  }
-
-  /** Does a request on a host and resolves with the reply, also where it is an error. */
+  /** Executes a request on a host and resolves with the reply, even if it is an error. */
   ask(to: NodeId, request: KvRequest): Promise<KvReply> {
     return new Promise((resolve) => this.forward(to, request, resolve))
   }
 
   /** Sets the address of this host for clients; `undefined`: none. */
   announce(address: string | undefined): void {
-    if (address === undefined) this.#addresses.delete(this.host.id)
-    else this.#addresses.set(this.host.id, address)
+    this.reports.addresses.set(this.host.id, address)
   }
 
-  /** This host's version of the map. */
-  map(): ClusterMap {
-    const { version, ranged, all } = this.routes
-    const shards = all.map(({ epoch, leader, members, range }) => ({
-      epoch,
-      leader,
-      members,
-      range,
-    }))
-    return { version, ranged, shards, addresses: this.#addresses }
-  }
-
-  /** Calls what is given when this ends. */
+  /** Registers a callback for {@link close}. */
   onClose(cleanup: Unsubscribe): void {
     this.#cleanup.push(cleanup)
   }
@@ -519,93 +422,6 @@ export class Store implements PlacedStore {
     for (const shard of this.#shards.values()) shard.close()
     this.#shards.clear()
     this.events.clear()
-  }
-
-  #dispatch(request: KvRequest, respond: (reply: KvReply) => void): void {
-    const { timeoutMs } = request
-    switch (request.kind) {
-      case 'command': {
-        if (isBatch(request.payload)) return this.#dispatchBatch(request, respond)
-        const { shard, epoch } = peekHeader(request.payload)
-        const timed = this.#times.timed('command', respond)
-        return this.#served(shard).command(
-          request.payload,
-          epoch,
-          timeoutMs,
-          timed,
-          request.isBatched,
-        )
-      }
-      case 'query':
-        return this.#served(request.shard).query(
-          request,
-          this.#times.timed('query', respond, keyCountOfGet(request.payload) || 1),
-        )
-      case 'watch':
-        return this.#served(request.shard).watch(request, respond)
-      case 'barrier':
-        return this.#served(request.shard).barrier(request.epoch, timeoutMs, respond)
-      case 'map':
-        return void Promise.all([this.#learnAddresses(), this.#administration.beforeMap()]).then(
-          () => respond(this.#ok(encodeMap(this.map()))),
-          (error: unknown) => respond(errorReply(this.routes.version, error)),
-        )
-      case 'report':
-        return respond(this.#ok(encodeJson(this.report())))
-      case 'status':
-        return void this.status({ timeoutMs }).then(
-          (status) => respond(this.#ok(encodeJson(status))),
-          (error: unknown) => respond(errorReply(this.routes.version, error)),
-        )
-      case 'admin':
-        return void this.#administration.answer(request.payload, timeoutMs).then(
-          (body) => respond(this.#ok(body)),
-          (error: unknown) => respond(errorReply(this.routes.version, error)),
-        )
-    }
-  }
-
-  /** The commands of a batch arrive together, so they share one log time and one latency measurement. */
-  #dispatchBatch(batch: CommandRequest, respond: Respond): void {
-    let served: ShardReplica | undefined
-    let timeMs: number | undefined
-    const handle = ({ payload, timeoutMs }: CommandRequest, then: Respond): void => {
-      try {
-        const { shard, epoch } = peekHeader(payload)
-        if (served?.machine.shard !== shard) {
-          served = this.#served(shard)
-          timeMs = served.nowMs
-        }
-        served.command(payload, epoch, timeoutMs, then, true, timeMs)
-      } catch (error) {
-        then(errorReply(this.routes.version, error))
-      }
-    }
-    const measure = this.#times.ofBatch()
-    answerBatch(batch, this.commandBytesMax, handle, (reply, replies) => {
-      if (served !== undefined) measure?.(replies)
-      respond(reply)
-    })
-  }
-
-  async #reportOf(host: NodeId, timeoutMs: number): Promise<HostReport | undefined> {
-    const reply = await this.ask(host, { kind: 'report', timeoutMs })
-    return reply.ok ? decodeReport(reply.body) : undefined
-  }
-
-  #ok(body: Uint8Array): KvReply {
-    return okReply(this.routes.version, body)
-  }
-
-  #served(shard: ShardId): ShardReplica {
-    const served = this.#shards.get(shard)
-    if (served !== undefined) return served
-    const route = this.routes.all[shard]
-    // Not a former member: two of them could name each other for ever.
-    const leader = route?.members.find((id) => id === route.leader)
-    throw new QuorateError('NOT_LEADER', `host ${this.host.id} has no replica of shard ${shard}`, {
-      details: leader === undefined || leader === this.host.id ? {} : { leader },
-    })
   }
 
   #exchange(): Exchange {
@@ -626,137 +442,17 @@ export class Store implements PlacedStore {
     }
   }
 
-  #send(to: NodeId, request: KvRequest, respond: Respond, timeoutMs = request.timeoutMs): void {
-    scratch.reset()
-    scratch.uint32(this.fingerprint)
-    writeRequest(scratch, request)
-    const response = this.#rejects?.(to)
-      ? Promise.reject(foreignHost(to))
-      : this.host.call(to, this.service, scratch.finish(), { timeoutMs })
-    response.then(
-      (bytes) => {
-        let reply: KvReply
-        try {
-          reply = readReply(bytes)
-        } catch (cause) {
-          // It was asked and it has answered: whatever it did is done.
-          const message = `host ${to} sent a malformed response`
-          reply = errorReply(0, new QuorateError('OUTCOME_UNKNOWN', message, { cause }))
-        }
-        respond(reply)
-      },
-      (error: unknown) => respond(errorReply(0, error)),
-    )
-  }
-
-  #serve(bytes: Uint8Array, from: NodeId): Promise<Uint8Array> {
-    return new Promise((resolve) => {
-      const respond = (reply: KvReply): void => {
-        scratch.reset()
-        writeReply(scratch, reply)
-        resolve(scratch.finish())
-      }
-      try {
-        if (this.#rejects?.(from)) throw foreignHost(from)
-        const reader = new ByteReader(bytes)
-        this.checkFingerprint(reader.uint32())
-        this.callers.add(from)
-        const request = readRequest(bytes.subarray(4))
-        const { frameBytesMax } = this.host.limits
-        const handle = (): void =>
-          this.handle(request, (reply) => respond(sendable(request, reply, frameBytesMax)))
-        if (this.#guard.isOpen(from, request)) return handle()
-        this.#guard.refusal(from).then(
-          (refusal) => {
-            if (refusal === undefined) handle()
-            else respond(errorReply(this.routes.version, refusal))
-          },
-          (error: unknown) => respond(errorReply(this.routes.version, error)),
-        )
-      } catch (error) {
-        respond(errorReply(this.routes.version, error))
-      }
-    })
-  }
-
-  /** Throws unless the other side sends keys to the same shards. */
-  checkFingerprint(theirs: number): void {
-    if (theirs === this.fingerprint) return
-    throw new QuorateError(
-      'INVALID_OPTIONS',
-      `store "${this.name}" is partitioned in another way here: compare shards and partitioner`,
-    )
-  }
-
   /** Local replicas have the best information about leaders. */
-  #believeReplicas(): void {
+  #learnLocalLeaders(): void {
     for (const [shard, { replica }] of this.#shards) {
       const { leader } = replica.consensus()
       // A hibernating replica does not notice the loss of its leader: after a failed request to the
       // leader, this replica gets the request itself.
-      if (leader !== this.routes.route(shard).failed) this.#believe(shard, leader)
+      if (leader !== this.routes.route(shard).failed) this.#learnLeader(shard, leader)
     }
   }
 
-  #believe(shard: ShardId, leader: NodeId | undefined): void {
+  #learnLeader(shard: ShardId, leader: NodeId | undefined): void {
     if (leader !== undefined) this.routes.route(shard).leader = leader
   }
-
-  /** Requests missing addresses of hosts. */
-  #learnAddresses(): Promise<void> {
-    this.#learning ??= this.#askAddresses().finally(() => {
-      this.#learning = undefined
-    })
-    return this.#learning
-  }
-
-  async #askAddresses(): Promise<void> {
-    const unknown = this.#hosts.filter(
-      (host) => !this.#addresses.has(host) && host !== this.host.id,
-    )
-    await Promise.all(
-      unknown.map(async (host) => {
-        const address = (await this.#reportOf(host, REPORT_TIMEOUT_MS))?.address
-        if (address !== undefined) this.#addresses.set(host, address)
-      }),
-    )
-  }
 }
-
-/** A shard as a partitioner has it. */
-export interface PlacedShard {
-  /** The hosts that should hold it; none where there is no shard of that number. */
-  readonly owners: readonly NodeId[]
-  /** The keys in it, where shards are sorted ranges. */
-  readonly range?: KeyRange | undefined
-}
-
-/** The shards of a partitioner, by number. */
-export function shardsOf(partitioner: Partitioner): readonly PlacedShard[] {
-  if (!isRanged(partitioner)) {
-    return Array.from({ length: partitioner.shards }, (_, shard) => ({
-      owners: partitioner.owners(shard),
-    }))
-  }
-  const shards: PlacedShard[] = []
-  for (const { shard, start, end, owners } of partitioner.ranges) {
-    while (shards.length <= shard) shards.push({ owners: [] })
-    const range = rangeOfBytes({ start, end: end ?? NO_BYTES })
-    shards[shard] = { owners, range }
-  }
-  return shards
-}
-
-interface WithMembers {
-  readonly members?: readonly { readonly id: NodeId }[]
-}
-
-/** The hosts of a new store, in order: also those that have no shard yet. */
-export function hostsOf(partitioner: Partitioner): readonly NodeId[] {
-  const { members = [] } = partitioner as Partitioner & WithMembers
-  const named = members.map(({ id }) => id)
-  const owners = shardsOf(partitioner).flatMap((shard) => shard.owners)
-  return [...new Set([...named, ...owners])].sort(compareIds)
-}
-
-const NO_BYTES = new Uint8Array(0)

@@ -339,7 +339,7 @@ class ClientConnection implements ConnectionHandlers {
       fingerprint: store.fingerprint,
       commandBytesMax: Math.min(store.commandBytesMax, fitting),
       inFlightMax,
-      map: store.map(),
+      map: store.reports.map(),
     })
     this.#announceCluster()
     this.#flush()

@@ -68,8 +68,8 @@ test('a host names no address of a removed host to clients', async () => {
   const store = storeOf(cluster.kv('a'))
   await eventually(async () => {
     await store.ask('a', { kind: 'map', timeoutMs: 5_000 })
-    return store.map().addresses.size === 3
+    return store.reports.map().addresses.size === 3
   })
-  store.install(store.map(), ['a', 'b'])
-  expect([...store.map().addresses.keys()].toSorted()).toEqual(['a', 'b'])
+  store.install(store.reports.map(), ['a', 'b'])
+  expect([...store.reports.map().addresses.keys()].toSorted()).toEqual(['a', 'b'])
 })

@@ -45,7 +45,7 @@ describe.each<[string, () => KvRequest, string]>([
   ['a barrier', () => barrier, 'barrier quorum'],
   ['the start of a watch', () => poll(undefined), 'barrier quorum'],
 ])('%s', (_, request, call) => {
-  test('goes to the core with its time, and fails with it', async () => {
+  test('passes its timeout to the core, and returns the error of the core', async () => {
     const shard = new ServedShard()
     const done = shard.ask(request())
     await settled()
@@ -58,7 +58,7 @@ describe.each<[string, () => KvRequest, string]>([
     expect(refused).toMatchObject([{ mapVersion: 1, error: { code: 'NOT_LEADER', leader: 'c' } }])
   })
 
-  test('of an older version of the shard is refused with the current one', () => {
+  test('with an older epoch is refused with the current epoch', () => {
     const shard = new ServedShard()
     fence(shard)
     expect(shard.ask(request())).toMatchObject([{ error: { code: 'EPOCH_MISMATCH', epoch: 2 } }])
@@ -88,7 +88,7 @@ test('a barrier and the start of a watch have the revision after the confirmatio
   expect(pageOf(second)).toEqual({ revision: 2, changes: [] })
 })
 
-test('a command gets the time of the cluster, and none is proposed that a host cannot apply', async () => {
+test('a command gets the cluster time, and is not proposed if a host cannot apply it', async () => {
   const shard = new ServedShard()
   shard.clock.advance(234)
   shard.ask(open())
@@ -150,7 +150,7 @@ describe('a follower read', () => {
     expect([codes(replies), shard.asked]).toEqual([[code], asked])
   })
 
-  test('asks the core where no leader is known', () => {
+  test('uses a read barrier if no leader is known', () => {
     const shard = follower()
     shard.status.leader = undefined
     shard.ask(get('follower'))
@@ -158,8 +158,8 @@ describe('a follower read', () => {
   })
 })
 
-describe('a read of a session', () => {
-  test('waits for its revision, and for its version of the shard', async () => {
+describe('a session read', () => {
+  test('waits for its revision and epoch', async () => {
     const shard = new ServedShard()
     const [plain, moved] = [shard.ask(get('local', 2)), shard.ask(get('local', 1, { epoch: 2 }))]
     const counts: number[][] = []
@@ -190,7 +190,7 @@ describe('a read of a session', () => {
   })
 })
 
-test('8,192 reads and as many polls may wait, again and again', async () => {
+test('8,192 reads and as many polls may wait, and free their slots afterwards', async () => {
   const shard = new ServedShard()
   const session = shard.log.open()
   const ends = [() => shard.clock.advance(700), () => shard.log.run(session, 1, [put('k', '')])]
@@ -209,7 +209,7 @@ test('8,192 reads and as many polls may wait, again and again', async () => {
   expect(codes(shard.ask(poll(9)))).toEqual(['CLOSED'])
 })
 
-test('a wait for a revision ends with it, or with its time', async () => {
+test('a wait for a revision ends when the revision is applied or the timeout passes', async () => {
   const { served, log, clock } = new ServedShard()
   await served.reached(0, 100)
   const [early, late] = [served.reached(1, 100), served.reached(2, 100)]
@@ -233,7 +233,7 @@ describe('a poll', () => {
     expect(pageOf(replies)).toEqual({ revision: 2, changes: [] })
   })
 
-  test('of a replica that is behind does not take the watch back', () => {
+  test('of a lagging replica does not lower the revision of the watch', () => {
     const shard = new ServedShard()
     const replies = shard.ask(poll(9))
     shard.log.run(shard.log.open(), 1, [put('k', '')])
@@ -241,7 +241,7 @@ describe('a poll', () => {
     expect(pageOf(replies)).toEqual({ revision: 9, changes: [] })
   })
 
-  test('for one key has no key that begins with it', () => {
+  test('for one key omits longer keys with that prefix', () => {
     const shard = new ServedShard()
     shard.log.run(shard.log.open(), 1, [put('k', ''), put('kk', '')])
     const count = (exact: boolean): number =>
@@ -278,7 +278,7 @@ describe('a poll', () => {
     expect(codes(polls.flatMap((one) => shard.ask(one)))).toEqual(['COMPACTED', 'ok', 'COMPACTED'])
   })
 
-  test('that no frame holds is COMPACTED, and other answers are LIMIT_EXCEEDED', () => {
+  test('above the frame limit is COMPACTED, and other responses are LIMIT_EXCEEDED', () => {
     const reply = ok(new Uint8Array(1_000))
     const sent = [sendable(poll(0), reply, 2_024), sendable(poll(0), reply, 2_023)]
     expect(codes([...sent, sendable(barrier, reply, 1)])).toEqual([
@@ -289,7 +289,7 @@ describe('a poll', () => {
   })
 })
 
-describe('a key that is due while no client writes', () => {
+describe('a key that expires while no client writes', () => {
   const mortal = (...lifetimes: number[]): ServedShard => {
     const shard = new ServedShard()
     const session = shard.log.open()
@@ -303,7 +303,7 @@ describe('a key that is due while no client writes', () => {
     return shard.log.machine.info().keys
   }
 
-  test('goes on time, also after a key with a longer lifetime', async () => {
+  test('is removed on time, even after a key with a longer TTL', async () => {
     const shard = mortal(200_000, 100)
     const keys: number[] = []
     for (const ms of [99, 1, 199_899, 1]) keys.push(await keysAfter(shard, ms))
@@ -331,7 +331,7 @@ describe('a key that is due while no client writes', () => {
     expect(await keysAfter(shard, 500)).toBe(0)
   })
 
-  test('holds up a command while more are due than it removes, for its time at most', async () => {
+  test('delays a command during an expiry backlog, up to its timeout', async () => {
     const shard = mortal(...Array.from({ length: 257 }, () => 100))
     shard.before = () => {
       throw new QuorateError('NO_SPACE', '')
@@ -358,8 +358,8 @@ test('requests are counted, and a bounded sample of their keys is kept for range
     shard.ask({ kind: 'command', timeoutMs: 1, payload: shard.log.command(1, 1, [put('w', '')]) })
     for (let count = 0; count < 64; count++) shard.ask(get('local'))
   }
-  expect([slots.served.requests, slots.served.asked()]).toEqual([65, []])
-  expect(ranges.served.asked()).toEqual(['77', '6b'])
+  expect([slots.served.requests, slots.served.sampledKeys()]).toEqual([65, []])
+  expect(ranges.served.sampledKeys()).toEqual(['77', '6b'])
   for (let count = 0; count < 4_096; count++) ranges.ask(get('local', 0, { epoch: 0 }, 'z'))
-  expect(ranges.served.asked()).toEqual(Array.from({ length: 64 }, () => '7a'))
+  expect(ranges.served.sampledKeys()).toEqual(Array.from({ length: 64 }, () => '7a'))
 })

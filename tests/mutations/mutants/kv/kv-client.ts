@@ -213,9 +213,9 @@ export const mutants: readonly Mutant[] = [
     also: [
       {
         file: 'packages/kv/src/replica/store.ts',
-        find: '    this.#cleanup.push(host.serve(this.service,',
+        find: '    // This comes first',
         replace:
-          '    this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })\n    this.#cleanup.push(host.serve(this.service,',
+          '    this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })\n    // This comes first',
       },
     ],
     breaks: 'A store whose name is taken leaves no timer.',
@@ -223,7 +223,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-reads-wait-without-bound',
-    file: 'packages/kv/src/replica/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard/reads.ts',
     find: 'if (this.#readsWaiting >= READS_MAX) {',
     replace: 'if (this.#readsWaiting >= READS_MAX * 10) {',
     breaks: 'Reads that wait for a replica to catch up have a bound.',
@@ -280,8 +280,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-told-old-addresses',
     file: 'packages/kv/src/replica/store.ts',
-    find: "if (state === 'reachable') this.#addresses.delete(peer)",
-    replace: 'if (peer === state) this.#addresses.delete(peer)',
+    find: "if (state === 'reachable')",
+    replace: 'if (peer === state)',
     breaks: 'Hosts tell clients the address that another one has since its last start.',
     killedBy: [{ file: addresses, name: 'since its last start' }],
   },
@@ -385,8 +385,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-client-address-of-removed-host-kept',
     file: 'packages/kv/src/replica/store.ts',
-    find: 'if (id !== this.host.id && !hosts.includes(id)) this.#addresses.delete(id)',
-    replace: 'void id',
+    find: 'this.reports.addresses.retain(hosts)',
+    replace: '',
     breaks: 'A host names the addresses of removed hosts to its clients.',
     killedBy: [
       {

@@ -32,9 +32,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-lifetimes-beside-old-hosts',
-    file: 'packages/kv/src/replica/shard-replica.ts',
-    find: 'if (refusal !== undefined) this.#refuse(respond, refusal)',
-    replace: "if (refusal?.code === 'CLOSED') this.#refuse(respond, refusal)",
+    file: 'packages/kv/src/replica/shard/feature-gate.ts',
+    find: 'refusal !== undefined',
+    replace: "refusal?.code === 'CLOSED'",
     breaks: 'No command reaches a log that a host of the store cannot apply.',
     killedBy: [{ file: features, name: 'another host leads' }],
   },

@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-redirect-to-former-member',
-    file: 'packages/kv/src/replica/store.ts',
+    file: 'packages/kv/src/replica/dispatcher.ts',
     find: 'route?.members.find((id) => id === route.leader)',
     replace: 'route?.leader',
     breaks: 'Two former leaders of a shard redirect its calls to each other for ever.',

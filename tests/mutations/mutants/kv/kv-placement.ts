@@ -215,7 +215,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-session-read-of-old-epoch',
-    file: 'packages/kv/src/replica/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard/reads.ts',
     find: 'machine.revision >= revisionMin && machine.epoch >= epoch',
     replace: 'machine.revision >= revisionMin && machine.epoch >= 0',
     breaks: 'A session sees what it has written while another shard had the keys.',

@@ -2,7 +2,6 @@
 import type { Mutant } from '../../src/mutant.ts'
 
 const time = 'packages/kv/src/time'
-const replica = 'packages/kv/src/replica/shard-replica.ts'
 const unit = 'packages/kv/test/time/cluster-time.test.ts'
 const leaders = 'packages/kv/test/time/changing-leaders.test.ts'
 const expiry = 'packages/kv/test/time/expiry.test.ts'
@@ -68,8 +67,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-ahead-of-a-slow-clock',
-    file: replica,
-    find: 'this.#time.found(context.time.now(), laterMs)',
+    file: 'packages/kv/src/replica/shard/expiry.ts',
+    find: 'this.#time.found(this.#context.time.now(), laterMs)',
     replace: 'this.#time.found(undefined, laterMs)',
     breaks: 'A host that had a slow clock while it was cut off ends no key early.',
     killedBy: ['packages/kv/test/time/corrected-times.test.ts'],
@@ -144,9 +143,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-due-key-read',
-    file: replica,
-    find: 'if (timeMs < this.#tickMs || !this.machine.showsDue(payload, timeMs)) {',
-    replace: 'if (timeMs >= 0 || !this.machine.showsDue(payload, timeMs)) {',
+    file: 'packages/kv/src/replica/shard/reads.ts',
+    find: 'timeMs < this.#context.expiry.nextMs',
+    replace: 'timeMs >= 0',
     breaks: 'The first read after a start returns no expired key.',
     killedBy: [{ file: expiry, name: 'a scan shows no expired key' }],
   },
@@ -176,41 +175,41 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-crowd-of-due-keys',
-    file: replica,
-    find: 'if (timeMs < this.#tickMs && !this.#pending.mayEndBy(timeMs)) return false',
-    replace: 'if (timeMs >= 0) return false',
+    file: 'packages/kv/src/replica/shard/expiry.ts',
+    find: 'timeMs < this.#tickMs && !this.#context.pending.mayEndBy(timeMs)',
+    replace: 'timeMs >= 0',
     breaks: 'A command finds no key that has expired, however many are due.',
     killedBy: [{ file: expiry, name: 'due at one moment' }],
   },
   {
     id: 'kv-time-crowd-of-one-moment',
-    file: replica,
-    find: 'timeMs > this.machine.timeMs ? kvLimits.expiredPerCommandMax : 0',
+    file: 'packages/kv/src/replica/shard/expiry.ts',
+    find: 'timeMs > this.#context.machine.timeMs ? kvLimits.expiredPerCommandMax : 0',
     replace: 'kvLimits.expiredPerCommandMax',
     breaks: 'A command finds no expired key, also at the log time at which others went before it.',
     killedBy: [{ file: expiry, name: 'due at one moment' }],
   },
   {
     id: 'kv-time-leader-behind-its-log',
-    file: replica,
+    file: 'packages/kv/src/replica/shard/commands.ts',
     find: 'if (!this.#isCurrent && appliedIndex < lastIndex)',
-    replace: 'if (!this.#isCurrent && this.#closed)',
+    replace: 'if (false)',
     breaks: 'The first command after a restart finds no key that has expired.',
     killedBy: [{ file: expiry, name: 'behind its log' }],
   },
   {
     id: 'kv-time-stamped-before-it-is-known',
-    file: replica,
-    find: 'if (timeMs === undefined) return this.#whenKnown(respond, again)',
-    replace: 'if (timeMs === undefined) return this.#propose(payload, 0, timeoutMs, respond)',
+    file: 'packages/kv/src/replica/shard/commands.ts',
+    find: 'if (timeMs === undefined)',
+    replace: 'if (timeMs === undefined) return this.#propose(payload, 0, call)\n    if (false)',
     breaks: 'Lifetimes begin with the time of the cluster, also in the first moments of a host.',
     killedBy: [{ file: expiry, name: 'stamped before' }],
   },
   {
     id: 'kv-time-found-unnoticed',
-    file: replica,
-    find: 'context.time.onFound(() => this.#lookAgain())',
-    replace: 'context.time.onFound(() => {})',
+    file: 'packages/kv/src/replica/shard/expiry.ts',
+    find: 'laterMs)\n    this.#reschedule()',
+    replace: 'laterMs)',
     breaks: 'Keys of an idle shard go in time after a start.',
     killedBy: [{ file: expiry, name: 'no client asks for' }],
   },
@@ -283,15 +282,15 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-unapplied-keys-not-counted',
-    file: replica,
-    find: 'this.#pending.addProposed(',
-    replace: 'this.#pending.add(',
+    file: 'packages/kv/src/replica/shard/commands.ts',
+    find: 'pending.addProposed(',
+    replace: 'pending.add(',
     breaks: 'A command finds no expired key behind unapplied writes of many short-lived keys.',
     killedBy: [{ file: expiry, name: 'finds no key past its end' }],
   },
   {
     id: 'kv-time-command-behind-unapplied-merge',
-    file: replica,
+    file: 'packages/kv/src/replica/shard/commands.ts',
     find: 'if (this.#awaitsKeys(payload, epoch))',
     replace: 'if (epoch < 0)',
     breaks: 'A key that a fresh read has found absent is not renewed behind a merge of ranges.',
@@ -299,8 +298,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-waits-for-keys-never-written',
-    file: replica,
-    find: 'this.#waits.checkAll()',
+    file: 'packages/kv/src/replica/shard/expiry.ts',
+    find: 'this.#context.waits.checkAll()',
     replace: '',
     breaks: 'A command does not wait for the removal of keys whose write has failed.',
     killedBy: [{ file: expiry, name: 'where the writes have failed' }],
@@ -358,7 +357,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-old-time-at-once',
-    file: 'packages/kv/src/replica/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard/commands.ts',
     find: 'const STARVED_MS = 250',
     replace: 'const STARVED_MS = 0',
     breaks: 'A command that waits briefly finds all or none of the keys of one moment.',
@@ -366,7 +365,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-waiting-command-starves',
-    file: replica,
+    file: 'packages/kv/src/replica/shard/commands.ts',
     find: 'const STARVED_MS = 250',
     replace: 'const STARVED_MS = Infinity',
     breaks: 'A shard takes writes while keys expire all the time.',
@@ -425,9 +424,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-time-answer-of-an-earlier-state',
-    file: 'packages/kv/src/replica/shard-replica.ts',
-    find: 'if (revisionOfAnswer(body) !== this.machine.revision) {',
-    replace: 'if (revisionOfAnswer(body) > this.machine.revision) {',
+    file: 'packages/kv/src/replica/shard/reads.ts',
+    find: 'revisionOfAnswer(body) !==',
+    replace: 'revisionOfAnswer(body) >',
     breaks: 'A read shows no expired key, also if a command removes it before the reply is sent.',
     killedBy: [{ file: 'packages/kv/test/time/expiry.test.ts', name: 'just after the state' }],
   },

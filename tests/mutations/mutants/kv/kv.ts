@@ -180,8 +180,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-own-replica-leads-back',
     file: 'packages/kv/src/replica/store.ts',
-    find: 'if (leader !== this.routes.route(shard).failed) this.#believe(shard, leader)',
-    replace: 'this.#believe(shard, leader)',
+    find: 'if (leader !== this.routes.route(shard).failed) ',
+    replace: '',
     breaks:
       'Where the leader cannot be asked, the others are, whatever a replica that sleeps believes.',
     killedBy: [
@@ -190,8 +190,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-follower-read-asks-no-core',
-    file: 'packages/kv/src/replica/shard-replica.ts',
-    find: 'DECIDED.has(reply.error.code) ? respond(reply) : askCore()',
+    file: 'packages/kv/src/replica/shard/reads.ts',
+    find: 'DECIDED.has(reply.error.code) ? respond(reply) : readWithBarrier()',
     replace: 'respond(reply)',
     breaks: 'A read at the level follower finds that the leader of a group that sleeps is gone.',
     killedBy: [
@@ -252,7 +252,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-founder-without-a-shard-unknown',
-    file: 'packages/kv/src/replica/store.ts',
+    file: 'packages/kv/src/replica/initial-placement.ts',
     find: 'new Set([...named, ...owners])',
     replace: 'new Set([...named.slice(0, 0), ...owners])',
     breaks: 'Every host that a store was founded with is one of its hosts.',

@@ -106,7 +106,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-follower-read-revives-key',
-    file: 'packages/kv/src/replica/shard-replica.ts',
+    file: 'packages/kv/src/replica/shard/reads.ts',
     find: "() => this.#read(local, 'local', true, respond))",
     replace: "() => this.#read(local, 'local', false, respond))",
     breaks:

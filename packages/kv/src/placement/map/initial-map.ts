@@ -4,7 +4,7 @@ import type { ShardMap } from '@quorate/cluster/internal'
 import { compareIds } from '@quorate/core'
 import type { NodeId, Partitioner } from '@quorate/core'
 import { rangeJson } from '../../machine/key-range.ts'
-import { hostsOf, shardsOf } from '../../replica/store.ts'
+import { hostsOf, shardsOf } from '../../replica/initial-placement.ts'
 
 /** The placement of a new store, as a partitioner has it. */
 export function initialShardMap(partitioner: Partitioner, mapHosts: readonly NodeId[]): ShardMap {

@@ -106,7 +106,7 @@ export class FallbackRoutes {
   async #askRange(shard: ShardId): Promise<void> {
     const { store, isOver } = this.#context
     if (isOver()) return
-    const before = store.map().shards
+    const before = store.reports.map().shards
     const options = { timeoutMs: ASK_TIMEOUT_MS }
     const info = await store.router.query(shard, { type: 'info' }, options, 'the range of a shard')
     for (const [other, route] of before.entries()) {

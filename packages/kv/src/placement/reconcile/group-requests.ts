@@ -50,7 +50,7 @@ export async function answerForGroup(
     case 'raise-revision':
       return encodeAnswerJson(await fenceShard(store, served, request, timeoutMs))
     case 'asked':
-      return encodeAnswerJson(served.asked())
+      return encodeAnswerJson(served.sampledKeys())
     case 'compare':
       return encodeAnswerJson(await compareReplicas(store, served, request.restore, timeoutMs))
     case 'capture': {
@@ -61,7 +61,7 @@ export async function answerForGroup(
         return encodeAnswerJson({ ...held, steps: machine.transactions.steps })
       }
       if (request.cut !== undefined)
-        return served.betweenTransactions(request.cut, timeoutMs, capture)
+        return served.backups.betweenTransactions(request.cut, timeoutMs, capture)
       if (machine.transactions.steps === 0) return capture()
       const message =
         'this store has transactions across shards, which a backup by an older client could split; upgrade the client'

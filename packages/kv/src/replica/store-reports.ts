@@ -1,0 +1,132 @@
+// Describes a store to clients and peers: this host's report, the cluster status, and the shard map.
+import type { Administration, ClusterTime, PlacedStore } from '@quorate/cluster/internal'
+import type { CallOptions, NodeId, ShardId } from '@quorate/core'
+import type { KvStatus } from '../kv.ts'
+import type { ClusterMap, RouteTable } from '../routing/routes.ts'
+import { ClientAddresses } from './client-addresses.ts'
+import type { Quota } from './quota.ts'
+import { decodeReport, replicaReport, statusOf } from './report.ts'
+import type { HostReport } from './report.ts'
+import type { ShardReplica } from './shard-replica.ts'
+
+const REPORT_TIMEOUT_MS = 1_000
+
+/** The sources of reports. */
+export interface StoreReportsContext {
+  readonly store: Pick<PlacedStore, 'host' | 'name' | 'ask' | 'suspects' | 'group'> & {
+    readonly hosts: readonly NodeId[]
+    readonly routes: RouteTable
+    readonly quota: Quota
+    readonly services: ReadonlyMap<string, string>
+    readonly replicationFactor: number
+  }
+  readonly shards: ReadonlyMap<ShardId, ShardReplica>
+  readonly administration: Administration
+  readonly time: ClusterTime
+  readonly onDisk: boolean
+}
+
+/** The reports of one host. */
+export class StoreReports {
+  readonly addresses: ClientAddresses
+  readonly #context: StoreReportsContext
+  readonly #store: StoreReportsContext['store']
+
+  constructor(context: StoreReportsContext) {
+    this.#context = context
+    this.#store = context.store
+    this.addresses = new ClientAddresses(
+      context.store.host.id,
+      async (host) => (await this.reportOf(host, REPORT_TIMEOUT_MS))?.address,
+    )
+  }
+
+  /** The state of this host's replicas. */
+  report(): HostReport {
+    const replicas = [...this.#context.shards]
+      .sort(([a], [b]) => a - b)
+      .map(([shard, served]) => replicaReport(this.#store.host.id, shard, served))
+    const clockOffsetMs = this.#context.time.deviationMs
+    const address = this.addresses.known.get(this.#store.host.id)
+    const services =
+      this.#store.services.size === 0 ? undefined : Object.fromEntries(this.#store.services)
+    const { votesInMap } = this.#context.administration
+    const spaceLow =
+      this.#store.host.health().reasons.some(({ code }) => code === 'SPACE_LOW') || undefined
+    const quotaBytes = this.#store.quota.bytes === Infinity ? undefined : this.#store.quota.bytes
+    return {
+      host: this.#store.host.id,
+      votesInMap,
+      address,
+      quotaBytes,
+      onDisk: this.#context.onDisk || undefined,
+      services,
+      replicas,
+      clockOffsetMs,
+      spaceLow,
+    }
+  }
+
+  /** The report of any host; `undefined` if it does not respond. */
+  async reportOf(host: NodeId, timeoutMs: number): Promise<HostReport | undefined> {
+    const reply = await this.#store.ask(host, { kind: 'report', timeoutMs })
+    return reply.ok ? decodeReport(reply.body) : undefined
+  }
+
+  /** The status of the whole store, from all hosts that respond. */
+  async status(options: CallOptions = {}): Promise<KvStatus> {
+    const [keys, others] = await Promise.all([
+      this.keyStatus(options),
+      this.#context.administration.setStatus?.(options),
+    ])
+    if (others === undefined) return keys
+    const failuresTolerated = Math.min(keys.failuresTolerated ?? Infinity, others.failuresTolerated)
+    return { ...keys, ...others, failuresTolerated }
+  }
+
+  /** The status without sets and services. */
+  async keyStatus(options: CallOptions): Promise<KvStatus> {
+    const timeoutMs = Math.min(options.timeoutMs ?? REPORT_TIMEOUT_MS, REPORT_TIMEOUT_MS)
+    const mapVoters = this.#context.administration.placement?.map?.hosts
+    const reports = await Promise.all(
+      [...new Set([...this.#store.hosts, ...(mapVoters ?? [])])].map(async (host) => {
+        if (host === this.#store.host.id) return this.report()
+        return this.reportOf(host, timeoutMs)
+      }),
+    )
+    return statusOf({
+      name: this.#store.name,
+      cluster: this.#store.host.cluster,
+      mapVersion: this.#store.routes.version,
+      hosts: this.#store.hosts,
+      suspects: this.#store.suspects(),
+      reports: reports.filter((report) => report !== undefined),
+      replicas: this.#store.replicationFactor,
+      mapVoters,
+      shards: this.#store.routes.all,
+      ranged: this.#store.routes.ranged,
+      group: (shard) => this.#store.group(shard),
+    })
+  }
+
+  /** This host's version of the map. */
+  map(): ClusterMap {
+    const { version, ranged, all } = this.#store.routes
+    const shards = all.map(({ epoch, leader, members, range }) => ({
+      epoch,
+      leader,
+      members,
+      range,
+    }))
+    return { version, ranged, shards, addresses: this.addresses.known }
+  }
+
+  /** The map after missing addresses have been fetched. */
+  async completeMap(): Promise<ClusterMap> {
+    await Promise.all([
+      this.addresses.fetchMissing(this.#store.hosts),
+      this.#context.administration.beforeMap(),
+    ])
+    return this.map()
+  }
+}
