@@ -31,8 +31,9 @@ const layers = {
     'sets identity',
     'hosts plan time',
     'map routing',
-    'api',
+    'api rpc',
     'protocol',
+    'compat',
     '*.ts',
   ],
   kv: [

@@ -50,7 +50,7 @@ export const failoverLesson: Lesson = {
         'A client whose leader does not answer asks the next host of the shard, so programs notice a delay and no error.',
       ],
       code: {
-        file: 'packages/cluster/src/routing/routed-call.ts',
+        file: 'packages/cluster/src/rpc/routed-call.ts',
         text: `    if (!anyReplica && route.leader !== undefined) return route.leader
     return route.members[this.#cursor % Math.max(1, route.members.length)]`,
         meaning:

@@ -110,7 +110,7 @@ export const readsLesson: Lesson = {
         'This choice cannot be avoided. While a network is broken, a host that is cut off can be consistent and silent, or available and possibly wrong. That is what the CAP theorem says.',
       ],
       code: {
-        file: 'packages/cluster/src/routing/routed-call.ts',
+        file: 'packages/cluster/src/rpc/routed-call.ts',
         text: `      const message = \`\${this.#spec.what} was not done \${within}\${why}\``,
         meaning:
           'The time of the call is over. A read had no effect, so the program can simply ask again.',

@@ -83,7 +83,7 @@ export const shardsLesson: Lesson = {
         `Host ${outsider(state)} has the same map as a client, and sent the read to the leader. A program can use any host for any key.`,
       ],
       code: {
-        file: 'packages/cluster/src/routing/routed-call.ts',
+        file: 'packages/cluster/src/rpc/routed-call.ts',
         text: `        route.leader = error.leader === target ? undefined : error.leader`,
         meaning:
           'If the host that was asked no longer leads, its refusal names the leader, and the route is corrected.',
@@ -102,7 +102,7 @@ export const shardsLesson: Lesson = {
         'Each write went directly to the leader of its shard. Shards do not wait for each other, which is why more hosts can take more writes. The price is that a transaction stays within one shard.',
       ],
       code: {
-        file: 'packages/cluster/src/routing/routed-call.ts',
+        file: 'packages/cluster/src/rpc/routed-call.ts',
         text: `    if (!anyReplica && route.leader !== undefined) return route.leader`,
         meaning: 'Each shard has its own `route`, with its own leader.',
       },

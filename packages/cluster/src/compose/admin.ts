@@ -11,7 +11,7 @@ import type { PlacementChange, ShardMapResult } from '../protocol/map-changes.ts
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { AskLeader } from '../reconcile/map-reader.ts'
 import type { LeaderRouter } from '../routing/peer-channel.ts'
-import type { GroupRoute } from '../routing/routed-call.ts'
+import type { GroupRoute } from '../rpc/call-spec.ts'
 
 /** What administration works with. */
 export interface PlacementAdminContext {

@@ -28,7 +28,7 @@ import { Rebalancer } from '../rebalance/rebalancer.ts'
 import type { RebalanceOptions, RebalancerContext } from '../rebalance/rebalancer.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import type { ReconcilerTools } from '../reconcile/reconciler.ts'
-import type { GroupRoute } from '../routing/routed-call.ts'
+import type { GroupRoute } from '../rpc/call-spec.ts'
 import type { LocalSets } from '../sets/local-sets.ts'
 
 const MAP_HOSTS = 5

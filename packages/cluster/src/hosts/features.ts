@@ -7,7 +7,7 @@ import { encodeRequest } from '../protocol/admin.ts'
 import { errorOf } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { AdminMessage } from '../routing/peer-channel.ts'
-import { SHORT_ANSWER_MS } from '../routing/slow-line.ts'
+import { SHORT_ANSWER_MS } from '../rpc/slow-line.ts'
 import type { Suspicion } from './suspicion.ts'
 
 /** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. */

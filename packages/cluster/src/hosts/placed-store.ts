@@ -7,7 +7,7 @@ import type { PlacementRequest } from '../protocol/admin.ts'
 import { errorOf } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { AdminMessage, LeaderRouter } from '../routing/peer-channel.ts'
-import type { GroupRoute } from '../routing/routed-call.ts'
+import type { GroupRoute } from '../rpc/call-spec.ts'
 import type { HostFeatures } from './features.ts'
 
 /** A key-value store, or the store without shards that `createCluster` makes. */

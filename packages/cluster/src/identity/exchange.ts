@@ -139,7 +139,7 @@ export class Exchange {
     const { store } = this.#context
     const reply = await store.ask(peer, { kind: 'report', ...CALL })
     // A store with users, which are data, withholds reports from a host that has not started.
-    if (!reply.ok) return reply.error.message.includes('rights of users') ? { hasData: true } : {}
+    if (!reply.ok) return reply.error.reason === 'unchecked-host' ? { hasData: true } : {}
     const { replicas } = JSON.parse(decodeUtf8(reply.body)) as LegacyReport
     if (replicas.length === 0) return {}
     const used = replicas.filter(({ lastIndex }) => lastIndex > 0)

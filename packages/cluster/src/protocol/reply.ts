@@ -1,6 +1,9 @@
 // The response to a request between hosts, with the details that a retry needs.
 import { ByteReader, QuorateError, isQuorateError } from '@quorate/core'
 import type { ByteWriter, ErrorCode, NodeId } from '@quorate/core'
+import { releasedReason } from '../compat/reasons.ts'
+import type { Reason } from '../reasons.ts'
+import { REASONS } from '../reasons.ts'
 
 /** Why a request was not done. */
 export interface ReplyError {
@@ -12,6 +15,10 @@ export interface ReplyError {
   readonly epoch: number
   /** Whether the same request can succeed later. */
   readonly retryable: boolean
+  /** Tells apart errors of one code. An error with a reason has no epoch. */
+  readonly reason?: Reason | undefined
+  /** The error that a caller in this process gets, with its details and cause. Not sent. */
+  readonly original?: QuorateError | undefined
 }
 
 /** The result of a request; an error without a reply of a host has version 0 of the map. */
@@ -19,19 +26,19 @@ export type Reply =
   | { readonly ok: true; readonly mapVersion: number; readonly body: Uint8Array }
   | { readonly ok: false; readonly mapVersion: number; readonly error: ReplyError }
 
-/** How the message begins where a request was handled and its answer cannot be sent: a retry does not help. */
-export const EXCEEDS_FRAME = 'the answer exceeds a frame'
+/** Earlier releases reject additional bytes, so values of the epoch field from here on encode a reason. */
+const FIRST_REASON = 2 ** 52
 
 /** Appends a reply. */
 export function writeReply(writer: ByteWriter, reply: Reply): void {
   writer.uint8(reply.ok ? 0 : reply.error.retryable ? 2 : 1)
   writer.varint(reply.mapVersion)
   if (reply.ok) return writer.raw(reply.body)
-  const { code, message, leader, epoch } = reply.error
+  const { code, message, leader, epoch, reason } = reply.error
   writer.text(code)
   writer.text(message)
   writer.text(leader ?? '')
-  writer.varint(epoch)
+  writer.varint(reason === undefined ? epoch : FIRST_REASON + REASONS.indexOf(reason))
 }
 
 /**
@@ -49,11 +56,14 @@ export function readReply(bytes: Uint8Array): Reply {
   if (!/^[A-Z_]{1,64}$/.test(code)) throw malformed('an error without a code')
   const message = reader.text()
   const leader = reader.text()
-  const epoch = reader.varint()
+  const field = reader.varint()
   reader.end()
+  const hasReason = field >= FIRST_REASON && code !== 'EPOCH_MISMATCH'
+  const epoch = hasReason ? 0 : field
+  const reason = hasReason ? REASONS[field - FIRST_REASON] : releasedReason({ code, message })
   const retryable = status === 2
   const error = { code, message, leader: leader === '' ? undefined : leader, epoch, retryable }
-  return { ok: false, mapVersion, error }
+  return { ok: false, mapVersion, error: { ...error, ...(reason && { reason }) } }
 }
 
 /** The reply to a successful request. */
@@ -75,12 +85,15 @@ export function replyError(error: unknown): ReplyError {
   const { code, message, retryable, details } = error
   const leader = typeof details['leader'] === 'string' ? details['leader'] : undefined
   const epoch = typeof details['epoch'] === 'number' ? details['epoch'] : 0
-  return { code, message, leader, epoch, retryable }
+  const reason = REASONS.find((known) => known === details['reason'])
+  return { code, message, leader, epoch, retryable, ...(reason && { reason }) }
 }
 
 /** The error of a reply for a caller. */
 export function errorOf(error: ReplyError, cause?: unknown): QuorateError {
+  if (error.original !== undefined) return error.original
   const details = {
+    ...(error.reason && { reason: error.reason }),
     ...(error.leader === undefined ? {} : { leader: error.leader }),
     ...(error.epoch === 0 ? {} : { epoch: error.epoch }),
   }

@@ -7,7 +7,7 @@ import { placementOf } from '../map/shards.ts'
 import { THE_MAP, encodeRequest } from '../protocol/admin.ts'
 import type { FailedReplicas, GroupView } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import { SHORT_ANSWER_MS } from '../routing/slow-line.ts'
+import { SHORT_ANSWER_MS } from '../rpc/slow-line.ts'
 
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
 

@@ -27,7 +27,7 @@ import type { ShardMap, ShardMove, ShardPlacement } from '../protocol/shard-map.
 import { lackMajority, nextMoves, planLeaders } from '../plan/planner.ts'
 import type { HostZones } from '../plan/zones.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
-import type { GroupRoute } from '../routing/routed-call.ts'
+import type { GroupRoute } from '../rpc/call-spec.ts'
 import { Failures, UnreachedHosts } from './failures.ts'
 import { rebalanceMap } from './map-rebalancer.ts'
 import { hasPromoted, targetOf } from './move-target.ts'

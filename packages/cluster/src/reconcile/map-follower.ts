@@ -14,7 +14,7 @@ import { decodeChangeResult } from '../protocol/map-changes.ts'
 import type { SetChange } from '../protocol/map-changes.ts'
 import { errorOf } from '../protocol/reply.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import type { AdminCallOptions, GroupRoute } from '../routing/routed-call.ts'
+import type { AdminCallOptions, GroupRoute } from '../rpc/call-spec.ts'
 import type { ReconcilerContext } from './context.ts'
 import { MapReader } from './map-reader.ts'
 

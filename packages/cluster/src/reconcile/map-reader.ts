@@ -14,9 +14,9 @@ import { decodeShardMap } from '../map/map-machine.ts'
 import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { PlacementRequest } from '../protocol/admin.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
-import { DEFAULT_TIMEOUT_MS } from '../routing/routed-call.ts'
-import type { AdminCallOptions } from '../routing/routed-call.ts'
-import { LONG_ANSWER_MS } from '../routing/slow-line.ts'
+import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
+import type { AdminCallOptions } from '../rpc/call-spec.ts'
+import { LONG_ANSWER_MS } from '../rpc/slow-line.ts'
 
 /** So many bytes take a fifth of a second on a line of 4 Mbit/s; a host may make several reads at a time. */
 const BRIEF_BYTES_MAX = 100_000

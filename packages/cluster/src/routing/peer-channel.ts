@@ -1,17 +1,14 @@
 // Carries opaque requests between hosts on one service: to a given host, or with retries to the leader of a group.
-import { ByteReader, ByteWriter, QuorateError, checkSignal, checkTimeout } from '@quorate/core'
+import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import type { MaybePromise, NodeId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import type { ShardCallOptions } from '../api/sets.ts'
 import { errorReply, okReply, readReply, writeReply } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
-import { deadlines } from './deadlines.ts'
-import { RoutedCall } from './routed-call.ts'
-import type { AdminCallOptions, GroupRoute, RequestSpec, RoutingContext } from './routed-call.ts'
-import { Silence } from './silence.ts'
+import type { AdminCallOptions, GroupRoute, RequestSpec } from '../rpc/call-spec.ts'
+import { RoutedCalls } from '../rpc/routed-calls.ts'
 
 const VERSION = 1
-const CALLS_MAX = 65_536
 
 /** An opaque request, and how long its sender waits. */
 export interface AdminMessage {
@@ -47,10 +44,9 @@ export interface PeerChannelContext {
 /** Both ends of a service. */
 export class PeerChannel implements LeaderRouter {
   readonly #context: PeerChannelContext
-  readonly #routing: RoutingContext<AdminMessage>
+  readonly #calls: RoutedCalls<AdminMessage>
   readonly #stopServing: Unsubscribe
-  #calls = 0
-  #closeReason: QuorateError | undefined
+  #isClosed = false
 
   constructor(context: PeerChannelContext) {
     const { host, service, refresh, mapVersion } = context
@@ -60,7 +56,7 @@ export class PeerChannel implements LeaderRouter {
       writeReply(writer, await this.#serve(bytes, from))
       return writer.finish()
     })
-    this.#routing = {
+    this.#calls = new RoutedCalls({
       clock: host.clock,
       random: host.random.fork(service),
       exchange: {
@@ -70,15 +66,12 @@ export class PeerChannel implements LeaderRouter {
           ),
         nearest: (hosts) => hosts[0],
       },
-      deadlines: deadlines(host.clock),
-      silence: new Silence(host.id),
+      own: host.id,
       refresh,
-      relearn: (_, done) => done(),
-      isClosed: () => this.#closeReason !== undefined,
       seenVersion(version) {
         if (version > mapVersion()) refresh()
       },
-    }
+    })
   }
 
   /** Sends a request once. Resolves with the reply, also if that is an error. */
@@ -118,30 +111,15 @@ export class PeerChannel implements LeaderRouter {
       request: (timeoutMs) => ({ kind: 'admin', timeoutMs, payload }),
       read: (value) => ({ value }),
     }
-    return new Promise((resolve, reject) => {
-      checkTimeout(options.timeoutMs)
-      checkSignal(options.signal)
-      if (this.#closeReason !== undefined) throw this.#closeReason
-      if (this.#calls >= CALLS_MAX) {
-        throw new QuorateError('LIMIT_EXCEEDED', `more than ${CALLS_MAX} calls are in flight`, {
-          retryable: true,
-        })
-      }
-      this.#calls++
-      new RoutedCall(this.#routing, spec, options, (error, value) => {
-        this.#calls--
-        if (error === undefined) resolve(value as Uint8Array)
-        else reject(error)
-      }).start()
-    })
+    return this.#calls.run(spec, options)
   }
 
   /** Ends all calls and the service. Later calls fail with `reason`. */
   close(reason: QuorateError): void {
-    if (this.#closeReason !== undefined) return
-    this.#closeReason = reason
+    if (this.#isClosed) return
+    this.#isClosed = true
     this.#stopServing()
-    this.#routing.deadlines.expireAll()
+    this.#calls.close(reason)
   }
 
   async #serve(bytes: Uint8Array, from: NodeId): Promise<Reply> {

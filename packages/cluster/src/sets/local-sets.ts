@@ -15,7 +15,7 @@ import {
 } from '../map/shards.ts'
 import { memoized } from '../memoized.ts'
 import type { PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
-import type { GroupRoute } from '../routing/routed-call.ts'
+import type { GroupRoute } from '../rpc/call-spec.ts'
 import { SetMonitor } from './set-monitor.ts'
 
 /** A replica of a set on this host. */

@@ -3,7 +3,7 @@ import { decodeUtf8 } from '@quorate/core'
 import type { Clock, NodeId } from '@quorate/core'
 import type { KindHandle } from '../api/sets.ts'
 import type { VerifyOptions, VerifyProblem, VerifyResult } from '../api/status.ts'
-import { DEFAULT_TIMEOUT_MS } from '../routing/routed-call.ts'
+import { DEFAULT_TIMEOUT_MS } from '../rpc/routed-call.ts'
 import { TAGS, tagged } from './tags.ts'
 
 /** Verifies all shards within `timeoutMs`. */

@@ -100,7 +100,9 @@ export class HostGuard {
       const message = isOlder
         ? `host ${from} runs an earlier release, which does not check the rights of users: upgrade it`
         : `host ${from} has not confirmed yet that it checks the rights of users`
-      return new QuorateError(isOlder ? 'UNAUTHORIZED' : 'UNAVAILABLE', message)
+      return new QuorateError(isOlder ? 'UNAUTHORIZED' : 'UNAVAILABLE', message, {
+        details: { reason: 'unchecked-host' },
+      })
     }
     if (!isCurrent) return new QuorateError('UNAVAILABLE', `host ${from} has to be asked again`)
     const { wasOn } = JSON.parse(decodeUtf8(reply.body)) as UsersSeen

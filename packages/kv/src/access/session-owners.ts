@@ -1,6 +1,6 @@
 // Which user has opened which session. The answers of a session are kept for commands that are sent again: without
 // this, another user could ask for them by the number of the session, or use up the numbers of its commands.
-import { EXCEEDS_FRAME, LONG_ANSWER_MS } from '@quorate/cluster/internal'
+import { LONG_ANSWER_MS } from '@quorate/cluster/internal'
 import type { NodeId, ShardId } from '@quorate/core'
 import { decodeUtf8 } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
@@ -137,8 +137,8 @@ export class SessionOwners {
 }
 
 /** A read can be repeated also where its answer was lost. */
-function isWorthRepeating({ code, message, retryable }: ReplyError): boolean {
-  return retryable || (code === 'OUTCOME_UNKNOWN' && !message.startsWith(EXCEEDS_FRAME))
+function isWorthRepeating({ code, reason, retryable }: ReplyError): boolean {
+  return retryable || (code === 'OUTCOME_UNKNOWN' && reason !== 'exceeds-frame')
 }
 
 function ownerOf(answer: Uint8Array): string | null {

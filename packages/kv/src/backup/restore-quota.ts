@@ -33,7 +33,7 @@ export function checkQuotas(
     isRanged && shards.some(({ voters }) => voters.length > 0 && voters.length < hosts.length)
   if (canSpread && needs.reduce((sum, { needed, free }) => sum + free - needed, 0) >= 0) return
   const message = `${QUOTA_EXCEEDED}the restore adds ${full.needed} bytes to host ${full.id}, whose quota has ${full.free} left; nothing was restored: raise quotaBytes (--quota-bytes), add hosts, or restore a part with prefix (--prefix)`
-  throw new QuorateError('NO_SPACE', message)
+  throw new QuorateError('NO_SPACE', message, { details: { reason: 'quota-exceeded' } })
 }
 
 function peakOf(

@@ -1,6 +1,5 @@
 // What a poll of a watch is answered with: the changes of one shard after a revision, or how far
 // there were none.
-import { EXCEEDS_FRAME } from '@quorate/cluster/internal'
 import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
 import { CHANGE_BYTES_MIN, readChange, writeChange } from '../machine/change.ts'
 import type { ReadChange } from '../machine/change.ts'
@@ -63,10 +62,13 @@ export function sendable({ kind }: KvRequest, reply: KvReply, frameBytesMax: num
     if (body !== undefined) return { ...reply, body }
     const isWrite = kind === 'command' || kind === 'admin'
     const why =
-      `${EXCEEDS_FRAME}: it has ${reply.body.length} bytes, and frameBytesMax is ${frameBytesMax}; ` +
+      `the answer exceeds a frame: it has ${reply.body.length} bytes, and frameBytesMax is ${frameBytesMax}; ` +
       `raise that limit of the hosts or ask for less${isWrite ? '. The call may have been done' : ''}`
     const code = isWrite ? 'OUTCOME_UNKNOWN' : 'LIMIT_EXCEEDED'
-    return errorReply(reply.mapVersion, new QuorateError(code, why, { retryable: false }))
+    return errorReply(
+      reply.mapVersion,
+      new QuorateError(code, why, { retryable: false, details: { reason: 'exceeds-frame' } }),
+    )
   }
   const message =
     `the next changes have ${reply.body.length} bytes, more than the limit frameBytesMax lets a host send: ` +

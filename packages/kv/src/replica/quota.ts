@@ -111,7 +111,9 @@ export class Quota {
       return new QuorateError('NO_SPACE', message, { retryable: true })
     }
     this.#monitor.refused()
-    return new QuorateError('NO_SPACE', quotaMessage(fullest))
+    return new QuorateError('NO_SPACE', quotaMessage(fullest), {
+      details: { reason: 'quota-exceeded' },
+    })
   }
 
   /** Notes that the size or the members of a shard may have changed. */

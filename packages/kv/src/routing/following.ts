@@ -1,14 +1,17 @@
-// Repeats calls whose keys have moved to another range meanwhile: the first attempt had no effect,
-// and the next one uses the new range, within the caller's time limit.
-import { DEFAULT_TIMEOUT_MS, KeysInTransitError, KeysMovedError } from '@quorate/cluster/internal'
-import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
+// Finds the shards of keys, and hands a call whose keys have moved to another range back to the retry loop.
+import {
+  KeysInTransitError,
+  KeysMovedError,
+  replyError,
+  retryOperation,
+} from '@quorate/cluster/internal'
+import { QuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { Router } from './router.ts'
 
-const WAIT_MIN_MS = 1
-const WAIT_MAX_MS = 20
-/** Most attempts without a wait. */
-const TURNS_MAX = 4
+const BACKOFF_MAX_MS = 20
+/** Most retries without fetching the map. */
+const MOVES_MAX = 4
 
 /**
  * The shard of a key.
@@ -63,12 +66,33 @@ export function following<T, Options extends CallOptions>(
   attempt: (left: Options) => Promise<T>,
 ): Promise<T> {
   if (!router.ranged) return attempted(attempt, options)
-  const timeoutMs = options.timeoutMs ?? DEFAULT_TIMEOUT_MS
-  const deadline = router.clock.now() + timeoutMs
+  const nestedSinceMs = router.clock.now()
   // Keys rarely move, so the first attempt does without the loop.
-  return attempted(attempt, timeoutMs >= 1 ? options : { ...options, timeoutMs: 1 }).catch(
-    (error: unknown) => retryMoved(router, options, what, attempt, { error, deadline }),
-  )
+  const first = (options.timeoutMs ?? 1) >= 1 ? options : { ...options, timeoutMs: 1 }
+  return attempted(attempt, first).catch((firstError: unknown) => {
+    if (!(firstError instanceof KeysMovedError)) throw firstError
+    let moves = 0
+    return retryOperation(
+      {
+        clock: router.clock,
+        closed: router.closed,
+        what,
+        write: false,
+        nestedSinceMs,
+        backoffMaxMs: BACKOFF_MAX_MS,
+        attempt: (leftMs) => attempted(attempt, { ...options, timeoutMs: Math.max(1, leftMs) }),
+        relearn: (done) => void router.relearn().then(done, done),
+        failureOf(error) {
+          if (!(error instanceof KeysMovedError)) return undefined
+          const needsMap = error instanceof KeysInTransitError || ++moves >= MOVES_MAX
+          return replyError(
+            new QuorateError(needsMap ? 'CROSS_SHARD' : 'UNAVAILABLE', 'its keys are being moved'),
+          )
+        },
+      },
+      options,
+    )
+  })
 }
 
 function attempted<T, Options>(
@@ -80,50 +104,4 @@ function attempted<T, Options>(
   } catch (error) {
     return Promise.reject(error as Error)
   }
-}
-
-async function retryMoved<T, Options extends CallOptions>(
-  router: Router,
-  options: Options,
-  what: string,
-  attempt: (left: Options) => Promise<T>,
-  { error, deadline }: { readonly error: unknown; readonly deadline: number },
-): Promise<T> {
-  const { clock } = router
-  let wait = WAIT_MIN_MS
-  for (let turn = 0; error instanceof KeysMovedError; turn++) {
-    // The error for moved keys includes their new place.
-    if (error instanceof KeysInTransitError || turn >= TURNS_MAX) {
-      if (options.signal?.aborted === true) throw abortError(options.signal, what)
-      if (router.closed.aborted) throw new QuorateError('CLOSED', 'the store is closed')
-      if (clock.now() + wait >= deadline) {
-        const message = `${what} was not done within ${options.timeoutMs ?? DEFAULT_TIMEOUT_MS} ms: its keys are being moved`
-        throw new QuorateError('TIMEOUT', message)
-      }
-      await relearnWithin(router, deadline - clock.now() - wait, options.signal)
-      const delay = wait
-      wait = Math.min(WAIT_MAX_MS, wait * 2)
-      await new Promise<void>((resolve) => void clock.setTimer(delay, resolve))
-    }
-    try {
-      return await attempt({ ...options, timeoutMs: Math.max(1, deadline - clock.now()) })
-    } catch (next) {
-      error = next
-    }
-  }
-  throw error
-}
-
-/** Waits for the map no longer than the caller does: the host that is asked may not answer. */
-function relearnWithin(router: Router, ms: number, signal: AbortSignal | undefined): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      timer.cancel()
-      if (signal !== undefined) offAbort(signal, end)
-      resolve()
-    }
-    const timer = router.clock.setTimer(ms, end)
-    if (signal !== undefined) onAbort(signal, end)
-    router.relearn().then(end, end)
-  })
 }

@@ -1,6 +1,5 @@
 // Sends the writes of one turn for one shard as one request, and likewise its gets (ADR 66). Only first attempts are
 // batched: deadlines, aborts and retries stay with each call.
-import { EXCEEDS_FRAME } from '@quorate/cluster/internal'
 import type { Attempts } from '@quorate/cluster/internal'
 import type { Clock, NodeId, ShardId } from '@quorate/core'
 import {
@@ -75,8 +74,8 @@ class Batch implements Attempts {
     const { calls } = this
     const { mapVersion } = reply
     if (!reply.ok) {
-      const { code, message, retryable } = reply.error
-      if (message.startsWith(EXCEEDS_FRAME)) return calls.map(() => omittedReply(mapVersion))
+      const { code, reason, retryable } = reply.error
+      if (reason === 'exceeds-frame') return calls.map(() => omittedReply(mapVersion))
       // These may be about the format, or about one of the keys.
       const isDoubtful =
         !retryable &&

@@ -1,5 +1,4 @@
 // Whose sessions are: an owner is known as long as a shard keeps the session.
-import { EXCEEDS_FRAME } from '@quorate/cluster/internal'
 import { QuorateError, createRandom, sleep } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
@@ -90,7 +89,10 @@ test('a host learns of sessions although the first answer is lost, and the next 
 
 test('a host is not asked again for sessions that exceed a frame', async () => {
   let count = 0
-  const reply = errorReply(1, new QuorateError('OUTCOME_UNKNOWN', EXCEEDS_FRAME))
+  const reply = errorReply(
+    1,
+    new QuorateError('OUTCOME_UNKNOWN', 'too large', { details: { reason: 'exceeds-frame' } }),
+  )
   const ask = (): Promise<KvReply> => {
     count++
     return Promise.resolve(reply)

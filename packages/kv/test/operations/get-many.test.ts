@@ -107,6 +107,7 @@ test('keys that move while they are read have nothing of what they were before',
   let requests = 0
   const router = {
     ranged: true,
+    closed: new AbortController().signal,
     clock: systemClock(),
     shardOf: () => 0,
     query(_: number, { keys }: { readonly keys: readonly Uint8Array[] }) {

@@ -85,7 +85,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'documented-store-kv-refused-retry-reported-as-not-done',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'if (!this.#mayHaveRun) return refused',
     replace: 'if (this.#waiting === undefined) return refused',
     breaks:

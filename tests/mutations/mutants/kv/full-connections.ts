@@ -55,7 +55,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'full-connections-long-answer-repeated',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'error.message.startsWith(EXCEEDS_FRAME)',
     replace: 'error.message === EXCEEDS_FRAME',
     breaks: 'A transaction whose answer exceeds a frame is repeated until its time is over.',

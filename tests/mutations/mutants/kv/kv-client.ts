@@ -97,7 +97,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-attempts-bounded',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'if (remaining <= 0) return this.#timeOut()',
     replace: 'if (remaining <= 0 || this.#delays > 256) return this.#timeOut()',
     breaks: 'A call is tried as long as its caller allows.',
@@ -105,7 +105,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-waits-for-frozen-leader',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'const givenUp = ++waiting.looks > 1 && silent && this.#spec.polls !== true',
     replace: 'const givenUp = ++waiting.looks > 1000 && silent',
     breaks: 'A leader that answers nothing is left within three seconds.',
@@ -113,7 +113,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-returns-to-frozen-leader',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: '      if (silent) this.#distrust(waiting.target)\n',
     replace: '',
     breaks: 'Calls with short deadlines leave a leader that answers nothing.',
@@ -121,7 +121,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-leaves-slow-leader',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'silence.answered(target)',
     replace: '',
     breaks: 'A leader that is slow and answers others is not left.',
@@ -129,7 +129,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-late-answer-lost',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: "if ('value' in read) this.#end(undefined, read.value)",
     replace: "if ('value' in read && read.value === undefined) this.#end(undefined, read.value)",
     breaks: 'What an attempt has done after it was given up is done.',
@@ -137,7 +137,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-renews-without-pause',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: '    this.#renewed = true\n',
     replace: '',
     breaks: 'A shard that forgets every session is not asked without a pause.',
@@ -297,7 +297,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-waits-in-a-full-session',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'const isStuck = ++this.#fullCount > FULL_MAX',
     replace: 'const isStuck = ++this.#fullCount < 0',
     breaks: 'One call that never gets its answer holds up no others of its client.',

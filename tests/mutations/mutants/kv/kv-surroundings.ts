@@ -4,7 +4,7 @@ import type { Mutant } from '../../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'kv-surroundings-short-attempts',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'if (tookMs > SLOW_MS) route.isSlow = true',
     replace: 'if (tookMs > SLOW_MS) route.isSlow = false',
     breaks: 'A call between distant hosts is done if it has time for its round trips.',
@@ -64,7 +64,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-surroundings-unanswered-route-not-slow',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: '++this.#unansweredCount > 1',
     replace: '++this.#unansweredCount < 0',
     breaks: 'A distant host that does not hold the map reads it.',

@@ -139,7 +139,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-route-epoch-not-learnt',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: '        route.epoch = error.epoch\n',
     replace: '',
     breaks: 'A stale client heals with the first reply.',
@@ -147,7 +147,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-retry-in-new-session',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'if (this.#mayHaveRun || this.#spec.renew === undefined) {',
     replace: 'if (this.#spec.renew === undefined) {',
     breaks: 'A command that may have run is never sent again under another session.',
@@ -163,7 +163,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-unknown-read-stays',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'this.#mayHaveRun = this.#spec.write',
     replace: 'this.#mayHaveRun = true',
     breaks: 'A read follows its keys to another shard, whatever became of an attempt.',

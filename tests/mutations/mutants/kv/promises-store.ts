@@ -47,7 +47,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'promises-store-abort-between-attempts-denied',
-    file: 'packages/cluster/src/routing/routed-call.ts',
+    file: 'packages/cluster/src/rpc/routed-call.ts',
     find: 'if (!this.#unknown()) return this.#end(abortError(signal, this.#spec.what))',
     replace:
       'if (!this.#spec.write || !this.#waiting) return this.#end(abortError(signal, this.#spec.what))',

@@ -1,0 +1,15 @@
+// Reasons tell apart errors that share a code. An error carries its reason in `details.reason`.
+
+/** Only append: replies encode a reason by its position. */
+export const REASONS = [
+  // The request was handled, but its response fits no frame. A retry does not help.
+  'exceeds-frame',
+  // A host has reached its quota; its disk is not full.
+  'quota-exceeded',
+  // The store has users, and the requesting host is not known to check their permissions.
+  'unchecked-host',
+  // The host serves blobs, but has none of that name.
+  'no-such-blob',
+] as const
+
+export type Reason = (typeof REASONS)[number]

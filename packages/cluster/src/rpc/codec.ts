@@ -1,0 +1,45 @@
+// What a store supplies so that the shared connection can speak its protocol.
+import type { NodeId } from '@quorate/core'
+import type { Reply } from '../protocol/reply.ts'
+
+export interface TimedRequest {
+  /** The time within which the host should respond. */
+  readonly timeoutMs: number
+}
+
+/** What a connection needs from the handshake. */
+export interface HostWelcome {
+  readonly host: NodeId
+  /** Most bytes of requests that share a frame. With 0, each request has its own. */
+  readonly commandBytesMax: number
+}
+
+/** Builds the frames of one connection. */
+export interface RequestWriter<Request> {
+  readonly length: number
+  /** @param target - the host to forward the request to, or empty */
+  request(id: number, target: string, request: Request): void
+  /** Returns the frame and starts a new one. */
+  take(): Uint8Array
+}
+
+/** The client's side of a protocol. */
+export interface Codec<Request, Welcome> {
+  /** The first frame of a connection. */
+  hello(): Uint8Array
+  /** Decodes the response to it, or throws. */
+  readWelcome(body: Uint8Array, address: string): Welcome
+  writer(): RequestWriter<Request>
+  /** Visits the records of a frame, by the id of their request or an id of `frames.ts`. */
+  read(frame: Uint8Array, visit: (id: number, reply: Reply) => void): void
+  /** The bytes of a request, apart from a header of up to 64. */
+  sizeOf(request: Request): number
+  /** Whether the response to a pending request also serves its retry, which is then not sent. */
+  isSame(pending: Request, retry: Request): boolean
+  /** A cheap request that tests the connection while requests are parked. An error counts as a response. */
+  readonly ping?: Request
+  /** Whether the host may hold a request for minutes. It fails when a ping does. */
+  isParked?(request: Request): boolean
+  /** Whether only a stalled host misses a timeout, so that its connection is replaced at once. */
+  readonly closesOnTimeout?: boolean
+}

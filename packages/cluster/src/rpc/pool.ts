@@ -1,0 +1,320 @@
+// The connections of a client: discovers hosts, stays within one cluster, and picks the connection for each request.
+import { QuorateError, abortError, isQuorateError, sleep } from '@quorate/core'
+import type {
+  CallOptions,
+  ClientDialer,
+  Clock,
+  ErrorCode,
+  Logger,
+  NodeId,
+  Random,
+  Timer,
+} from '@quorate/core'
+import { errorOf, errorReply } from '../protocol/reply.ts'
+import type { Reply } from '../protocol/reply.ts'
+import type { Attempts, RequestExchange } from './call-spec.ts'
+import type { Codec, HostWelcome, TimedRequest } from './codec.ts'
+import { Link } from './link.ts'
+import { DEFAULT_TIMEOUT_MS } from './routed-call.ts'
+import { SILENT_AFTER_MS } from './silence.ts'
+
+/** The pause between requests to any host. */
+const PAUSE_MS = 50
+/** Handshake errors that a retry does not fix. */
+const FINAL: readonly ErrorCode[] = [
+  'CLUSTER_MISMATCH',
+  'INVALID_ARGUMENT',
+  'INVALID_OPTIONS',
+  'NOT_SUPPORTED',
+  'UNAUTHORIZED',
+  'WIRE_VERSION_MISMATCH',
+]
+
+interface PoolOptions<Request, Welcome> {
+  /** The addresses that the user gave. They are always redialled. */
+  readonly addresses: readonly string[]
+  readonly dialer: ClientDialer
+  readonly codec: Codec<Request, Welcome>
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  /** The request that `refresh` sends. */
+  readonly discovery: Request
+  /** Gets its response, and passes the addresses in it to `learn`. */
+  onDiscovery(body: Uint8Array): void
+  /** Throws to reject a host. `isReplaced`: its cluster is not the known one, as after a restore. */
+  verify?(welcome: Welcome, address: string, isReplaced: boolean): void
+  /** A host was accepted. With `isReplaced`, the client must forget its routes and sessions. */
+  onWelcome?(welcome: Welcome, isReplaced: boolean): void
+  /** Gets what a host sends unasked. */
+  onMessage?(message: Uint8Array): void
+}
+
+export class Pool<
+  Request extends TimedRequest,
+  Welcome extends HostWelcome,
+> implements RequestExchange<Request> {
+  readonly #options: PoolOptions<Request, Welcome>
+  readonly #byAddress = new Map<string, Link<Request, Welcome>>()
+  readonly #byHost = new Map<NodeId, Link<Request, Welcome>>()
+  /** A discovery response is used however late it is: on a slow link the next would be as late. */
+  readonly #refreshes: Attempts = { untilMs: Infinity, unanswered: [] }
+  #clusterIds: readonly string[] = []
+  #members: ReadonlySet<NodeId> = new Set()
+  #connecting: { resolve(welcome: Welcome): void; reject(error: unknown): void } | undefined
+  #lastFailure: unknown
+  #refreshAfterMs = 0
+  #forwardTurn = 0
+  /** Separate from `#forwardTurn`: each failed attempt refreshes, and would skip the next host. */
+  #refreshTurn = 0
+  #isClosed = false
+
+  constructor(options: PoolOptions<Request, Welcome>) {
+    this.#options = options
+  }
+
+  get open(): readonly Link<Request, Welcome>[] {
+    return [...this.#byAddress.values()].filter((link) => link.open)
+  }
+
+  /** Resolves with the first welcome, or rejects with `code` after the timeout. Close the pool if it rejects. */
+  async connect(
+    { signal, timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions,
+    code: ErrorCode = 'UNAVAILABLE',
+  ): Promise<Welcome> {
+    if (signal?.aborted === true) throw abortError(signal, 'connecting')
+    let onAbort = (): void => {}
+    const welcome = new Promise<Welcome>((resolve, reject) => {
+      this.#connecting = { resolve, reject }
+      onAbort = () => reject(abortError(signal as AbortSignal, 'connecting'))
+    })
+    signal?.addEventListener('abort', onAbort, { once: true })
+    const timer = this.#options.clock.setTimer(timeoutMs, () => {
+      const tried = this.#options.addresses.join(', ')
+      const cause = this.#lastFailure
+      const why = cause instanceof Error ? `: ${cause.message.trim()}` : ''
+      const where = why.includes(tried) ? '' : ` at ${tried}`
+      const message = `no host answered within ${timeoutMs} ms${where}${why}`
+      this.#connecting?.reject(new QuorateError(code, message, { cause }))
+    })
+    for (const address of this.#options.addresses) this.#link(address).dial()
+    try {
+      return await welcome
+    } finally {
+      this.#connecting = undefined
+      timer.cancel()
+      signal?.removeEventListener('abort', onAbort)
+    }
+  }
+
+  /** Records addresses. Lost connections to `members` are redialled in the background, others on demand. */
+  learn(addresses: Iterable<readonly [NodeId, string]>, members: Iterable<NodeId>): void {
+    if (this.#isClosed) return
+    this.#members = new Set(members)
+    for (const [host, address] of addresses) {
+      const link = this.#link(address)
+      if (this.#recorded(host)?.open !== true) this.#byHost.set(host, link)
+    }
+  }
+
+  /** Forgets the disconnected hosts that are not members. */
+  prune(): void {
+    for (const host of this.#byHost.keys())
+      if (!this.#members.has(host) && this.#recorded(host)?.open !== true) this.#byHost.delete(host)
+    for (const link of this.#byAddress.values()) if (!link.open) this.#keep(link)
+  }
+
+  /** Sends the discovery request, unless one is in flight or has just ended. */
+  refresh(): void {
+    const { clock, discovery, onDiscovery } = this.#options
+    if (clock.now() < this.#refreshAfterMs) return
+    const link = inTurn(this.#usable(), this.#refreshTurn++)
+    if (link === undefined) return
+    this.#refreshAfterMs = Infinity
+    let isFirst = true
+    const onReply = (reply: Reply): void => {
+      // After a late response, another request may be in flight.
+      if (isFirst) this.#refreshAfterMs = clock.now() + PAUSE_MS
+      isFirst = false
+      if (reply.ok) onDiscovery(reply.body)
+    }
+    link.send(discovery, '', onReply, this.#refreshes)
+  }
+
+  dialAll(): void {
+    for (const link of this.#byAddress.values()) link.dial()
+  }
+
+  /** The open links that are not silent, or all open links if all are. */
+  responsive(): readonly Link<Request, Welcome>[] {
+    const open = this.#usable()
+    const responding = open.filter((link) => !link.isSilent)
+    return responding.length > 0 ? responding : open
+  }
+
+  nearest(hosts: readonly NodeId[]): NodeId | undefined {
+    return hosts.find((host) => this.#direct(host)?.open === true)
+  }
+
+  /** Sends a request to a host, through another host if it is not connected. */
+  send(to: NodeId, request: Request, respond: (reply: Reply) => void, attempts?: Attempts): void {
+    const direct = this.#direct(to)
+    if (direct?.open === true) return direct.send(request, '', respond, attempts)
+    direct?.dial()
+    const other = inTurn(this.responsive(), this.#forwardTurn++)
+    if (other !== undefined) return other.send(request, to, respond, attempts)
+    if (direct === undefined) return respond(errorReply(0, this.unreachable()))
+    // The host that has refused this client may have no replica, and so get no request itself.
+    const onReply = (reply: Reply): void => {
+      const isUnsent = !reply.ok && reply.error.code === 'UNAVAILABLE'
+      const refusal = isUnsent ? this.#refusal() : undefined
+      respond(refusal === undefined ? reply : errorReply(0, refusal))
+    }
+    // Requests outside a call share their attempts, and one would take the response of another host at this address.
+    direct.send(request, '', onReply, attempts?.hasEnded === undefined ? undefined : attempts)
+  }
+
+  /** The error of a request that no host can get. */
+  unreachable(): QuorateError {
+    const why = this.#lastFailure instanceof Error ? `: ${this.#lastFailure.message}` : ''
+    return this.#refusal() ?? new QuorateError('UNAVAILABLE', `no host can be reached${why}`)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    this.#refreshAfterMs = Infinity
+    await Promise.all([...this.#byAddress.values()].map((link) => link.close()))
+  }
+
+  /** Sends a read to any host. Until `deadline`, it starts over if all fail; then it throws the last failure. */
+  async askAny(request: Request, deadline: number): Promise<Uint8Array> {
+    const { clock } = this.#options
+    for (;;) {
+      try {
+        return await this.#askEach(request)
+      } catch (error) {
+        const isOver = this.#isClosed || clock.now() + PAUSE_MS >= deadline
+        if (isOver || !mayRetryRead(error)) throw error
+      }
+      await sleep(clock, PAUSE_MS)
+    }
+  }
+
+  /** Asks one host after another until one responds. A silent host delays the next by its share of the timeout. */
+  #askEach(request: Request): Promise<Uint8Array> {
+    const links = [...this.#usable()]
+    if (links.length === 0) return Promise.reject(this.unreachable())
+    const shareMs = Math.min(request.timeoutMs / links.length, SILENT_AFTER_MS)
+    let unanswered = links.length
+    let timer: Timer | undefined
+    return new Promise((resolve, reject) => {
+      const askNext = (): void => {
+        timer?.cancel()
+        const link = links.shift()
+        if (links.length > 0) timer = this.#options.clock.setTimer(shareMs, askNext)
+        link?.send(request, '', (reply) => {
+          if (reply.ok) {
+            links.length = 0
+            timer?.cancel()
+            resolve(reply.body)
+          } else if (--unanswered === 0) reject(errorOf(reply.error))
+          else askNext()
+        })
+      }
+      askNext()
+    })
+  }
+
+  /** The open links. Without one it dials all addresses, since some may never have been needed. */
+  #usable(): readonly Link<Request, Welcome>[] {
+    const { open } = this
+    if (open.length === 0) this.dialAll()
+    return open
+  }
+
+  /** A host's refusal of this client, unless another host has accepted it. */
+  #refusal(): QuorateError | undefined {
+    if (this.open.length > 0) return undefined
+    return [...this.#byAddress.values()].find((link) => link.refusal !== undefined)?.refusal
+  }
+
+  /** An open link to a host, which may advertise another address; otherwise the link to dial. */
+  #direct(host: NodeId): Link<Request, Welcome> | undefined {
+    const link = this.#recorded(host)
+    return link?.open === true ? link : (this.open.find((one) => one.host === host) ?? link)
+  }
+
+  /** The link to a host's address, unless another host has that address now. */
+  #recorded(host: NodeId): Link<Request, Welcome> | undefined {
+    const link = this.#byHost.get(host)
+    return link?.open === true && link.host !== host ? undefined : link
+  }
+
+  #link(address: string): Link<Request, Welcome> {
+    const known = this.#byAddress.get(address)
+    if (known !== undefined) return known
+    const link: Link<Request, Welcome> = new Link({
+      ...this.#options,
+      address,
+      onWelcome: (welcome) => this.#onWelcome(link, welcome),
+      onFailed: (error) => this.#onFailed(address, error),
+      staysOpen: () => this.#isKnownCluster(link),
+      shouldRedial: () => this.#keep(link),
+    })
+    this.#byAddress.set(address, link)
+    return link
+  }
+
+  #onFailed(address: string, error: unknown): void {
+    const { logger } = this.#options
+    this.#lastFailure = error
+    if (!isQuorateError(error) || !FINAL.includes(error.code))
+      return logger.debug({ address, error }, 'a host could not be reached')
+    logger.warn({ address, error }, 'a host refused this client')
+    this.#connecting?.reject(error)
+  }
+
+  /** Whether a lost link leads to a given address or to a member. One that leads to no host is removed. */
+  #keep(link: Link<Request, Welcome>): boolean {
+    if (this.#options.addresses.includes(link.address)) return true
+    const hosts = [...this.#byHost.keys()].filter((host) => this.#byHost.get(host) === link)
+    if (hosts.length === 0) {
+      this.#byAddress.delete(link.address)
+      link.close().catch(() => {})
+    }
+    return hosts.some((host) => this.#members.has(host))
+  }
+
+  #isKnownCluster({ clusterIds }: Link<Request, Welcome>): boolean {
+    if (this.#clusterIds.length === 0) this.#clusterIds = clusterIds
+    return clusterIds.length === 0 || clusterIds.some((id) => this.#clusterIds.includes(id))
+  }
+
+  #onWelcome(link: Link<Request, Welcome>, welcome: Welcome): void {
+    const isReplaced = this.#clusterIds.length > 0 && !this.#isKnownCluster(link)
+    this.#options.verify?.(welcome, link.address, isReplaced)
+    if (!this.#isKnownCluster(link)) {
+      if (this.open.some(({ clusterIds }) => clusterIds.length > 0)) {
+        const message = `${link.address} belongs to another cluster of the same name than the connected hosts`
+        throw new QuorateError('CLUSTER_MISMATCH', message)
+      }
+      this.#clusterIds = link.clusterIds
+      this.#byHost.clear()
+    }
+    this.#lastFailure = undefined
+    this.#byHost.set(welcome.host, link)
+    this.#options.onWelcome?.(welcome, isReplaced)
+    // These requests name sessions of the old cluster, so their calls must encode them again.
+    if (isReplaced) for (const each of this.#byAddress.values()) each.releaseWaiting()
+    this.#connecting?.resolve(welcome)
+  }
+}
+
+function inTurn<T>(links: readonly T[], turn: number): T | undefined {
+  return links[turn % Math.max(1, links.length)]
+}
+
+/** A read is safe to retry even if it may have been handled. */
+export function mayRetryRead(error: unknown): boolean {
+  return isQuorateError(error) && (error.retryable || error.code === 'OUTCOME_UNKNOWN')
+}

@@ -1,0 +1,29 @@
+// The protocol of key clients, for the shared connection.
+import { eachReply } from '@quorate/cluster/internal'
+import type { Codec } from '@quorate/cluster/internal'
+import { equalBytes } from '@quorate/core'
+import { encodeAdmin } from '../protocol/admin.ts'
+import { isIdlePoll } from '../protocol/wire.ts'
+import type { KvRequest } from '../protocol/wire.ts'
+import { FrameWriter, readWelcome } from './frames.ts'
+import type { Welcome } from './frames.ts'
+
+export function kvCodec(store: string): Codec<KvRequest, Welcome> {
+  return {
+    hello() {
+      const frame = new FrameWriter()
+      frame.hello(store)
+      return frame.take()
+    },
+    readWelcome,
+    writer: () => new FrameWriter(),
+    read: eachReply,
+    sizeOf: (request) =>
+      ('payload' in request ? request.payload : 'prefix' in request ? request.prefix : '').length,
+    // The attempts of a command can differ in session, floor and epoch. A refusal of one says nothing about another.
+    isSame: (a, b) =>
+      a.kind !== 'command' || b.kind !== 'command' || equalBytes(a.payload, b.payload),
+    ping: { kind: 'admin', timeoutMs: 2_000, payload: encodeAdmin({ op: 'where' }) },
+    isParked: isIdlePoll,
+  }
+}
