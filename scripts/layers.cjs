@@ -4,9 +4,11 @@
 /** The rows of each package's `src`, top first. `*.ts` stands for the files of `src` that no other row names. */
 const layers = {
   runtime: [
-    'index.ts',
+    'index.ts internal.ts',
     'host offline replicate',
-    'replica',
+    'program',
+    'compat',
+    'replica json',
     'space',
     'lanes',
     'snapshot',

@@ -17,6 +17,7 @@ export const longTests = [
   'packages/blobs/test/processes.test.ts',
   'packages/blobs/test/repair.test.ts',
   'packages/cluster/test/backup/custom-store.test.ts',
+  'packages/cluster/test/store/',
   'packages/cluster/test/sharded-store.test.ts',
   'packages/conformance/test/clients.test.ts',
   'packages/conformance/test/consensus-guide.test.ts',
@@ -225,6 +226,8 @@ export const mainJobTests = ['tests/integration/test/recovery/failover.test.ts']
 export const sampleSizes = {
   BLOBS_SEEDS: '1',
   COMPOUND_SEEDS: '5',
+  DEPLOY_PROCESS_SEEDS: '1',
+  DEPLOY_SEEDS: '4',
   EVENTS_SEEDS: '8',
   KEPT_SEEDS: '6',
   KV_FAULT_ROUNDS: '2',

@@ -39,5 +39,10 @@ export type {
   ShardPlacement,
 } from './protocol/shard-map.ts'
 export type { RebalanceOptions } from './rebalance/rebalancer.ts'
+export { defineStore } from './store/define-store.ts'
+export type * from './store/definition.ts'
+export { hostStore } from './store/hosted-store.ts'
+export type { HostStoreOptions, HostedStore } from './store/hosted-store.ts'
+export type { AllShards, StoreClient } from './store/store-client.ts'
 export { shardedStore } from './store/sharded-store.ts'
 export type { ShardedStore, ShardedStoreOptions } from './store/sharded-store.ts'

@@ -1,6 +1,6 @@
 // A custom store through growth, failures and operator mistakes, on simulated hosts.
 import { describe, expect, test } from 'vitest'
-import { openCounters, simulated } from './support/world.ts'
+import { machineOf, openCounters, simulated } from './support/world.ts'
 
 const SHARDS = [0, 1, 2, 3]
 
@@ -106,10 +106,12 @@ test('setReplicas shrinks and grows a store, and a power loss keeps its state', 
 
 test('verify finds and restores a replica that differs', () =>
   simulated(
-    (cluster) => openCounters(cluster, 2, () => Number(cluster.host.id === 'b')),
-    async ({ on }) => {
+    (cluster) => openCounters(cluster, 2),
+    async ({ on, eventually }) => {
       const { cluster, part } = on('a')
       await part.shard(1).add()
+      await eventually(() => expect(machineOf(on('b').part, 1).state['count']).toBe(1))
+      machineOf(on('b').part, 1).state['count'] = 7
       const problems = async (restore: boolean) =>
         (await cluster.admin.verify({ restore, timeoutMs: 60_000 }))[0]?.problems
       expect(await problems(false)).toEqual([{ item: 'shard 1', host: 'b', result: 'different' }])

@@ -8,6 +8,7 @@
  *
  * @packageDocumentation
  */
+export { defineStore } from '@quorate/cluster'
 export { openStore } from './host/open-store.ts'
 export type { OpenedStore, Store } from './host/open-store.ts'
 export type { StoreHttpOptions, StoreOptions } from './host/options.ts'

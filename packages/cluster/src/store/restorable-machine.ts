@@ -1,6 +1,6 @@
 // Lets a restore replace the state of a running shard. A snapshot travels through the log in pages, and every replica
 // switches to it at the same entry.
-import type { Command, MaybePromise, StateMachine } from '@quorate/core'
+import type { Command, LogIndex, MaybePromise, StateMachine } from '@quorate/core'
 import { PAGE_BYTES, pagesOf, recordsOf } from '../backup/records.ts'
 import { fromJson, toJson } from '../backup/section-protocol.ts'
 import { decodeWithData } from '../protocol/admin.ts'
@@ -29,11 +29,14 @@ export class RestorableMachine implements StateMachine {
   /** Whether a command or restore was ever applied. */
   hasData = false
   readonly #inner: StateMachine
+  readonly #onRestored: ((index: LogIndex) => void) | undefined
   #upload = ''
   #committed = ''
   #pages: Uint8Array[] = []
 
-  constructor(inner: StateMachine) {
+  /** @param onRestored - gets the index of the entry that has replaced the state */
+  constructor(inner: StateMachine, onRestored?: (index: LogIndex) => void) {
+    this.#onRestored = onRestored
     this.#inner = inner
   }
 
@@ -44,12 +47,16 @@ export class RestorableMachine implements StateMachine {
       this.hasData ||= payload[0] === TAGS.command
       if (payload[0] !== TAGS.backup) results.push(...(await this.#inner.apply([command])))
       else
-        results.push(toJson(await this.#step(decodeWithData(payload.subarray(1)) as RestoreStep)))
+        results.push(
+          toJson(
+            await this.#step(decodeWithData(payload.subarray(1)) as RestoreStep, command.index),
+          ),
+        )
     }
     return results
   }
 
-  async #step({ op, upload, page, data }: RestoreStep): Promise<string | null> {
+  async #step({ op, upload, page, data }: RestoreStep, index: LogIndex): Promise<string | null> {
     if (upload === this.#committed) return null
     if (op === 'stage' && page === 0 && upload !== this.#upload) {
       this.#upload = upload
@@ -69,6 +76,7 @@ export class RestorableMachine implements StateMachine {
       // Throwing would stop every replica, also at each replay of this entry.
       return 'the snapshot is damaged or comes from a newer release'
     }
+    this.#onRestored?.(index)
     this.#committed = upload
     this.hasData = true
     return null

@@ -1,7 +1,9 @@
 // The backup requests to one replica of a custom store: it streams its snapshot, and proposes the steps of a restore.
 import { QuorateError } from '@quorate/core'
-import type { NodeId, Replica, StateMachine } from '@quorate/core'
+import type { NodeId, Replica } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
+import { inTurns } from '@quorate/runtime/internal'
+import type { ProgramReplica } from '@quorate/runtime/internal'
 import { PAGE_BYTES } from '../backup/records.ts'
 import { isSectionRequest, toJson } from '../backup/section-protocol.ts'
 import { decodeWithData } from '../protocol/admin.ts'
@@ -17,16 +19,21 @@ export type ShardBackupRequest = SectionRequest | RestoreStep | { readonly op: '
 export interface ShardDescription {
   readonly host: NodeId
   readonly hasData: boolean
+  /** The version of the state, if its snapshot has format 2. */
+  readonly version?: number | undefined
+  /** Whether all hosts read snapshots of format 2. */
+  readonly readsFormat2?: boolean | undefined
 }
 
 /** Answers the backup requests of one replica. */
 export class ShardBackup {
   readonly #replica: Replica
   readonly #machine: RestorableMachine
+  readonly #program: ProgramReplica
   readonly #server: SectionServer
 
-  /** @param state - the user's state machine, without any wrapper */
-  constructor(host: Host, replica: Replica, machine: RestorableMachine, state: StateMachine) {
+  constructor(host: Host, replica: Replica, machine: RestorableMachine, program: ProgramReplica) {
+    this.#program = program
     this.#replica = replica
     this.#machine = machine
     const refuse = (): Promise<never> =>
@@ -36,7 +43,8 @@ export class ShardBackup {
       async *export(options) {
         // The replica may have restarted since `describe`.
         await replica.readBarrier('quorum', options)
-        yield* sliced(state.snapshot(), PAGE_BYTES)
+        while (program.machine.applying !== undefined) await program.machine.applying
+        yield* sliced(inTurns(host.clock, program.machine.snapshot()), PAGE_BYTES)
         return { counts: {} }
       },
       check: refuse,
@@ -52,6 +60,8 @@ export class ShardBackup {
     return toJson({
       host: this.#replica.id,
       hasData: this.#machine.hasData,
+      version: this.#program.machine.ledger?.version,
+      readsFormat2: (await this.#program.blockingHost()) === undefined,
     } satisfies ShardDescription)
   }
 

@@ -14,7 +14,6 @@ import type { RestoreStep } from './restorable-machine.ts'
 import type { ShardBackupRequest, ShardDescription } from './shard-backup.ts'
 import { TAGS, tagged } from './tags.ts'
 
-const VERSION = 1
 /** The first byte of a record. A snapshot without an `end` is superseded by the next `begin`. */
 const RECORDS = { begin: 0, data: 1, end: 2 } as const
 const ATTEMPTS_MAX = 5
@@ -30,7 +29,10 @@ const REPLICA_LOST = new Set([
 ])
 
 interface Manifest {
+  /** The highest format of the snapshots: 1 or 2. */
   readonly version: number
+  /** The highest version of the store's definition among the shards. Default 1. */
+  readonly storeVersion: number
   readonly shards: number
   /** The fingerprint of the partitioner. */
   readonly hashing: number
@@ -60,8 +62,15 @@ export class StoreSection implements BackupSection {
   async *export(options: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
     const shards = await this.#existingShards(options)
     let bytes = 0
-    for (let shard = 0; shard < shards; shard++) bytes += yield* this.#exportShard(shard, options)
-    const manifest: Manifest = { version: VERSION, shards, hashing: this.#store.hashing }
+    const manifest = { version: 1, storeVersion: 1, shards, hashing: this.#store.hashing }
+    for (let shard = 0; shard < shards; shard++) {
+      bytes += yield* this.#exportShard(shard, options)
+      // Asked afterwards, because a migration may have come just before the snapshot.
+      const { version } = await this.#describe(shard, options)
+      if (version === undefined) continue
+      manifest.version = 2
+      manifest.storeVersion = Math.max(manifest.storeVersion, version)
+    }
     return { counts: { shards, bytes }, manifest }
   }
 
@@ -93,8 +102,8 @@ export class StoreSection implements BackupSection {
     { manifest }: SectionSummary,
     { overwrite, ...options }: SectionRestoreOptions,
   ): Promise<void> {
-    const { version, shards, hashing } = (manifest ?? {}) as Partial<Manifest>
-    if (version !== VERSION) {
+    const { version, storeVersion = 1, shards, hashing } = (manifest ?? {}) as Partial<Manifest>
+    if (version !== 1 && version !== 2) {
       throw new QuorateError(
         'STORAGE_VERSION_MISMATCH',
         `${this.name} was backed up by a newer release: upgrade the hosts`,
@@ -103,6 +112,14 @@ export class StoreSection implements BackupSection {
     if (shards !== this.#store.shards || hashing !== this.#store.hashing) {
       const message = `${this.name} was backed up with another partitioner, of ${shards} shards: open the store with that partitioner`
       throw new QuorateError('INVALID_OPTIONS', message)
+    }
+    if (storeVersion > this.#store.storeVersion) {
+      const message = `${this.name} was backed up at version ${storeVersion}, and this host runs version ${this.#store.storeVersion}: deploy version ${storeVersion} first`
+      throw new QuorateError('STORAGE_VERSION_MISMATCH', message)
+    }
+    if (version === 2 && (await this.#describe(0, options)).readsFormat2 !== true) {
+      const message = `${this.name} was backed up by a release after 0.2.0: upgrade and start all hosts`
+      throw new QuorateError('STORAGE_VERSION_MISMATCH', message)
     }
     if ((await this.#shardsWithData(options)) > 0 && !overwrite)
       throw new QuorateError('CONFLICT', `${this.name} has data`)

@@ -1,45 +1,64 @@
 // One replica of a custom store. It handles commands, queries, verification and backups.
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
-import type { CallOptions, Command, LogIndex, MaybePromise, StateMachine } from '@quorate/core'
-import { murmur3 } from '@quorate/ring'
-import type { Host, SnapshotPolicy } from '@quorate/runtime'
-import type { OpenShard, OpeningShard } from '../api/sets.ts'
+import { ProgramMachine, ProgramReplica, snapshotPolicyOf } from '@quorate/runtime/internal'
+import type { ProgramEnvironment } from '@quorate/runtime/internal'
+import type { Cluster } from '../api/cluster.ts'
+import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
+import { MarkedMachine } from './marked-machine.ts'
 import { RestorableMachine } from './restorable-machine.ts'
 import { ShardBackup } from './shard-backup.ts'
-import { TAGS } from './tags.ts'
+import type { StoreSpec } from './spec.ts'
+import { TAGS, tagged } from './tags.ts'
 
-/** Concurrent verifications each need their digest. */
-const DIGESTS_MAX = 8
+/** What the shards of a store share on one host. */
+export interface StoreContext {
+  readonly cluster: Cluster
+  readonly spec: StoreSpec
+  handle(): KindHandle
+}
 
-/** Opens a replica of `inner`. `refetch` replaces its state with a copy from the others. */
+/** This host's replica of a shard. */
+export interface StoreShard extends OpenShard {
+  readonly program: ProgramReplica
+}
+
 export async function openStoreShard(
-  host: Host,
-  shard: OpeningShard,
-  inner: StateMachine,
-  snapshots: SnapshotPolicy | undefined,
-  refetch: (options: CallOptions) => Promise<void>,
-): Promise<OpenShard> {
-  const machine = new MarkedMachine(inner)
-  const restorable = new RestorableMachine(machine)
-  const replica = await shard.createReplica({ stateMachine: restorable, snapshots })
-  const backup = new ShardBackup(host, replica, restorable, inner)
+  context: StoreContext,
+  opening: OpeningShard,
+): Promise<StoreShard> {
+  const { cluster, spec, handle } = context
+  const { host } = cluster
+  const machine = new ProgramMachine(spec.program, host.clock)
+  const marked = new MarkedMachine(machine, host.clock)
+  const stateMachine = new RestorableMachine(marked, (index) => machine.revise(index))
+  const snapshots = snapshotPolicyOf(machine, spec.snapshots)
+  const replica = await opening.createReplica({ stateMachine, snapshots })
+  const program = new ProgramReplica(environmentOf(context, opening), machine, replica)
+  const backup = new ShardBackup(host, replica, stateMachine, program)
   return {
     replica,
-    close: async () => backup.close(),
-    bytes: () => machine.bytes,
+    program,
+    async close() {
+      for (const part of [program, backup, marked]) part.close()
+    },
+    bytes: () => machine.tree.bytes,
     async answer(request, timeoutMs) {
       const [body, within] = [request.subarray(1), { timeoutMs }]
       switch (request[0]) {
         case TAGS.command:
+        case TAGS.commands:
+          return program.submit(body, within)
+        case TAGS.query:
+          return program.query(body, within)
+        case TAGS.program:
+          return program.answer(body)
         case TAGS.mark:
           return replica.propose(request, within)
-        case TAGS.query:
-          return replica.query(body, within)
         case TAGS.digest:
           await replica.readBarrier('quorum', within)
-          return encodeUtf8(machine.digestAt(Number(decodeUtf8(body))))
+          return encodeUtf8(await marked.digestAt(Number(decodeUtf8(body))))
         case TAGS.refetch:
-          await refetch(within)
+          await handle().refetch(opening.set.id, opening.shard, within)
           return new Uint8Array(0)
         case TAGS.backup:
           return backup.answer(request, timeoutMs)
@@ -53,68 +72,18 @@ export async function openStoreShard(
   }
 }
 
-/** Adds marks to a state machine: log entries at which every replica keeps a digest of its state. */
-class MarkedMachine implements StateMachine {
-  readonly restoresAtomically: boolean | undefined
-  /** The size of the last snapshot. */
-  bytes = 0
-  readonly #inner: StateMachine
-  readonly #digests = new Map<LogIndex, string>()
-
-  constructor(inner: StateMachine) {
-    this.#inner = inner
-    this.restoresAtomically = inner.restoresAtomically
-  }
-
-  async apply(commands: readonly Command[]): Promise<readonly Uint8Array[]> {
-    const results: Uint8Array[] = []
-    for (const { index, payload } of commands) {
-      if (payload[0] === TAGS.command)
-        results.push(...(await this.#inner.apply([{ index, payload: payload.subarray(1) }])))
-      else if (payload[0] === TAGS.mark) results.push(await this.#mark(index))
-      else
-        throw new QuorateError(
-          'STATE_MACHINE_FAILED',
-          'a newer release wrote this log entry: upgrade this host',
-        )
-    }
-    return results
-  }
-
-  query(query: Uint8Array): MaybePromise<Uint8Array> {
-    return this.#inner.query(query)
-  }
-
-  snapshot(): AsyncIterable<Uint8Array> {
-    return this.#measured(this.#inner.snapshot())
-  }
-
-  restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    return this.#inner.restore(this.#measured(chunks))
-  }
-
-  digestAt(index: LogIndex): string {
-    const digest = this.#digests.get(index)
-    if (digest !== undefined) return digest
-    throw new QuorateError('COMPACTED', 'the replica got this state from another replica')
-  }
-
-  async #mark(index: LogIndex): Promise<Uint8Array> {
-    let digest = 0
-    for await (const chunk of this.snapshot()) digest = murmur3.hash(chunk, digest)
-    this.#digests.set(index, String(digest))
-    if (this.#digests.size > DIGESTS_MAX) this.#digests.delete(Math.min(...this.#digests.keys()))
-    return encodeUtf8(String(index))
-  }
-
-  async *#measured(
-    chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
-  ): AsyncIterable<Uint8Array> {
-    let bytes = 0
-    for await (const chunk of chunks) {
-      bytes += chunk.length
-      yield chunk
-    }
-    this.bytes = bytes
+function environmentOf(
+  { cluster, spec, handle }: StoreContext,
+  { set, shard }: SetShard,
+): ProgramEnvironment {
+  return {
+    host: cluster.host,
+    name: `shard ${shard} of store "${spec.name}"`,
+    logFields: { store: spec.name, shard },
+    ask: (host, request, options) =>
+      handle().call(set.id, shard, tagged(TAGS.program, request), { ...options, host }),
+    wrap: (entry) => tagged(TAGS.command, entry),
+    candidates: () => cluster.view().hosts.map(({ id }) => id),
+    timeMs: () => cluster.timeMs(),
   }
 }

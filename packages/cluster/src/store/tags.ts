@@ -1,7 +1,16 @@
 // The first byte of each request and log entry of a custom store says what it is.
 
-/** The first byte of a request. `command` and `mark` are proposed as they are. */
-export const TAGS = { command: 0, mark: 1, query: 2, digest: 3, refetch: 4, backup: 255 } as const
+/** The first byte of a request. The entries of a program have `command` too, and `commands` has several requests. */
+export const TAGS = {
+  command: 0,
+  mark: 1,
+  query: 2,
+  digest: 3,
+  refetch: 4,
+  commands: 5,
+  program: 6,
+  backup: 255,
+} as const
 
 /** A request or log entry. */
 export function tagged(tag: number, body: Uint8Array = new Uint8Array(0)): Uint8Array {

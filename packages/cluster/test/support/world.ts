@@ -1,26 +1,28 @@
 // Runs a scenario on simulated hosts, each with a cluster and by default a store of counters.
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
+import type { ProgramMachine } from '@quorate/runtime/internal'
 import { simCluster } from '@quorate/sim'
 import type { SimCluster } from '@quorate/sim'
 import { createCluster, shardedStore } from '../../src/index.ts'
 import type { Cluster, SetStatus, StandaloneCluster } from '../../src/index.ts'
+import type { CustomStore } from '../../src/store/hosted-store.ts'
 
 const seed = Number(process.env.SOAK_SEED ?? 1)
 
-/** `skew` makes the replicas of one host differ. */
-export const openCounters = (cluster: Cluster, shards = 4, skew = (): number => 0) =>
+/** The state machine of a host's replica. */
+export function machineOf(store: object, shard = 0): ProgramMachine {
+  const { handle } = store as CustomStore
+  return handle.local(handle.sets()[0]!.id, shard)!.program.machine
+}
+
+export const openCounters = (cluster: Cluster, shards = 4) =>
   shardedStore({
     cluster,
     name: 'counters',
     partitioner: { shards, shardOf: (key) => key.length % shards },
-    initial: { count: 0, drift: 0 },
-    commands: {
-      add(state) {
-        state.drift += skew()
-        return ++state.count
-      },
-    },
+    initial: { count: 0 },
+    commands: { add: (state) => ++state.count },
     queries: { get: (state) => state.count },
     snapshots: { everyEntries: 10, keepEntries: 2 },
   })

@@ -1,5 +1,6 @@
 // A store in one call: checks the options, starts the host, and serves programs elsewhere.
 import type { HostedBlobs } from '@quorate/blobs'
+import type { StoreClient, StoreDefinition } from '@quorate/cluster'
 import type { Closeable } from '@quorate/core'
 import type { Kv, KvServer } from '@quorate/kv'
 import { serveKv } from '@quorate/kv'
@@ -37,6 +38,16 @@ export interface Store extends Closeable {
   readonly blobs?: HostedBlobs | undefined
   /** Partitioned logs with consumer groups; `undefined` without the option `topics`. */
   readonly topics?: Log | undefined
+  /**
+   * The commands and queries of a custom store.
+   *
+   * @typeParam Commands - the commands of the store, by name
+   * @typeParam Queries - the queries of the store, by name
+   * @throws QuorateError `INVALID_ARGUMENT` unless the option `stores` lists the store
+   */
+  use<Commands, Queries>(
+    definition: StoreDefinition<Commands, Queries>,
+  ): StoreClient<Commands, Queries>
 }
 
 /** A store that is known to have the parts that its options turn on. */
@@ -80,6 +91,7 @@ async function startStore(options: StoreOptions): Promise<Store> {
   const started = await startHost(withMetrics(options, measured), async (parts) => ({
     blobs: parts.blobs,
     topics: parts.topics,
+    stores: parts.stores,
     ...(await serveClients(options, parts, measured)),
   }))
   const { host, kv, blobs, topics, server, clientAddress } = started
@@ -94,6 +106,7 @@ async function startStore(options: StoreOptions): Promise<Store> {
     httpAddress: measured && clientAddress && httpOrigin(clientAddress),
     blobs,
     topics,
+    use: (definition) => started.stores.use(definition),
     get status() {
       return host.status
     },

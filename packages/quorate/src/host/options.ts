@@ -1,5 +1,6 @@
 // What a store is opened with. The names are a table too, so that a misspelt one is refused.
 import type { BlobsOptions } from '@quorate/blobs'
+import type { StoreDefinition } from '@quorate/cluster'
 import type {
   ClientListener,
   ConsensusFactory,
@@ -79,6 +80,8 @@ export interface StoreOptions {
         >
       >
     | undefined
+  /** The custom stores to run, from `defineStore`. Set it on every host. Call them with `store.use`. Default: none. */
+  readonly stores?: readonly StoreDefinition[] | undefined
   /**
    * A number of hash shards, or `'auto'`: sorted ranges that start as one shard, and split and merge by size and load.
    * Fixed when the store is created. Default 16. Not together with `partitioner`.
@@ -126,6 +129,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   http: true,
   blobs: true,
   topics: true,
+  stores: true,
   shards: true,
   replicas: true,
   rejoin: true,

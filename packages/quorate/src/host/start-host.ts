@@ -24,6 +24,8 @@ import { checkDirectory, checkNewStore } from './new-store.ts'
 import { planStore } from './plan.ts'
 import type { StartOptions } from './start-options.ts'
 import { stateOf } from './state.ts'
+import type { HostStores } from './stores.ts'
+import { planStores } from './stores.ts'
 import { planTopics } from './topics.ts'
 
 const FOLLOW_MS = 1_000
@@ -35,6 +37,7 @@ export interface HostParts {
   readonly kv: HostedKv
   readonly blobs: HostedBlobs | undefined
   readonly topics: Log | undefined
+  readonly stores: HostStores
   readonly consensus: ConsensusFactory
   /** `undefined` with a partitioner of the caller. */
   readonly layout: Layout | undefined
@@ -67,6 +70,7 @@ export async function startHost<Served extends object>(
 ): Promise<StartedHost & Served> {
   const blobOptions = planBlobs(options)
   const openTopics = planTopics(options)
+  const stores = await planStores(options)
   const state = await stateOf(options)
   const layout = options.partitioner === undefined ? await layoutOf(options) : undefined
   await checkDirectory(options, layout)
@@ -100,11 +104,14 @@ export async function startHost<Served extends object>(
     if (blobs !== undefined) open.push(blobs)
     const topics = await openTopics?.(host, kv, plan.kv.consensus, layout)
     if (topics !== undefined) open.push(topics)
+    open.push(stores)
+    stores.start(kv.cluster, host.logger)
     const parts = {
       host,
       kv,
       blobs,
       topics,
+      stores,
       consensus: plan.kv.consensus,
       layout,
       open,

@@ -14,6 +14,9 @@ import type {
 import { decode, encode, encodeUtf8, decodeUtf8, QuorateError } from '@quorate/core'
 import { isPromise } from '../time/waiting.ts'
 
+/** Stands for `undefined`. Release 0.2.0 reads it as `null`. */
+const UNDEFINED_JSON = 'null '
+
 /** A replicated program in its own types. */
 export interface TypedStateMachineOptions<Command, Result, Query, Answer> {
   /** How commands travel. */
@@ -91,17 +94,18 @@ export function typedStateMachine<Command, Result, Query, Answer>(
 }
 
 /**
- * A codec for plain JSON values: simple, not compact. Not for values whose text could differ
+ * A codec for plain JSON values and `undefined`: simple, not compact. Not for values whose text could differ
  * between versions of a program, such as objects whose keys have another order. The text has a length prefix, so
  * `at` of a store refuses this codec: use `jsonCodec` of `@quorate/kv` there.
  */
 export function jsonCodec<T>(): Codec<T> {
   const codec: Codec<T> = {
-    write: (writer, value) => writer.bytes(encodeUtf8(JSON.stringify(value ?? null))),
+    write: (writer, value) =>
+      writer.bytes(encodeUtf8(value === undefined ? UNDEFINED_JSON : JSON.stringify(value))),
     read(reader) {
       const text = decodeUtf8(reader.bytes())
       try {
-        return JSON.parse(text) as T
+        return (text === UNDEFINED_JSON ? undefined : JSON.parse(text)) as T
       } catch (cause) {
         throw new QuorateError('MALFORMED', 'not JSON', { cause })
       }

@@ -1,6 +1,7 @@
-// A typed replicated state machine in one call: a command machine on a replica, with a method for each command.
-import { QuorateError, rejectUnknownOptions } from '@quorate/core'
+// A typed replicated state machine in one call: a program on a replica, with a method for each command.
+import { QuorateError, crc32c, encodeUtf8, rejectUnknownOptions } from '@quorate/core'
 import type {
+  AbortOptions,
   CallOptions,
   Closeable,
   ConsensusFactory,
@@ -8,12 +9,17 @@ import type {
   NodeId,
   ReadMode,
   Replica,
+  Unsubscribe,
 } from '@quorate/core'
 import type { Host, SnapshotPolicy } from '../api/host.ts'
-import { commandClient } from './command-client.ts'
-import { commandMachine } from './command-machine.ts'
+import { ProgramMachine } from '../program/machine.ts'
+import { ProgramReplica } from '../program/program-replica.ts'
+import { programOf } from '../program/program.ts'
+import { requestBatcher } from '../program/request-batcher.ts'
+import { retry } from '../program/retry.ts'
+import { SessionClient } from '../program/session-client.ts'
+import { snapshotPolicyOf } from '../program/upgrade.ts'
 import type { StateDefinition, StateFunctions } from './command-machine.ts'
-import { retry } from './retry.ts'
 
 /** Options of {@link replicate}; the same on every host. */
 export interface ReplicateOptions<State, Commands> extends Omit<
@@ -66,7 +72,7 @@ const RESERVED = ['read', 'with', 'replica', 'status', 'close', 'then']
 
 /**
  * Starts this host's replica of a state. Commands can be called on any replica: they are forwarded to the leader,
- * retried until their timeout, and run exactly once. Only after `OUTCOME_UNKNOWN` is it unknown whether one has run.
+ * retried until their timeout, and take effect exactly once. Only after `OUTCOME_UNKNOWN` is it unknown whether one has run.
  *
  * @typeParam Commands - the functions that change the state, by name
  * @throws QuorateError `INVALID_OPTIONS`, and the errors of {@link Host.createReplica}; TypeError unless `initial` is JSON
@@ -90,7 +96,8 @@ export async function replicate<State extends object, Commands extends StateFunc
 ): Promise<Replicated<State, Commands>> {
   rejectUnknownOptions(options, OPTIONS, 'replicate')
   const { group, consensus, voters, initial, commands, snapshots } = options
-  const stateMachine = commandMachine({ initial, commands })
+  const { clock, random, limits } = host
+  const stateMachine = new ProgramMachine(programOf({ initial, commands }), clock)
   const names = Object.keys(commands)
   const taken = names.find((name) => RESERVED.includes(name))
   if (taken !== undefined) {
@@ -99,24 +106,40 @@ export async function replicate<State extends object, Commands extends StateFunc
       `rename the command "${taken}": ${RESERVED.join(', ')} are reserved`,
     )
   }
-  const { clock, random } = host
-  const client = commandClient({
+  const replica = await host.createReplica({
+    group,
+    consensus,
+    stateMachine,
+    members: voters && { voters },
+    snapshots: snapshotPolicyOf(stateMachine, snapshots),
+  })
+  const [program, stop] = serveProgram(host, stateMachine, replica)
+  const client = new SessionClient({
     clock,
     random: random.fork(`replicate/${group}`),
-    initial,
-    propose: (command, how) => replica.propose(command, { ...how, forward: true }),
+    initial: stateMachine.program.initial,
+    send: requestBatcher(
+      (requests, _, how) => program.submitToLeader(requests, how),
+      limits.commandBytesMax,
+    ),
   })
-  const members = voters && { voters }
-  const replica = await host.createReplica({ group, consensus, stateMachine, members, snapshots })
+  const close = async (how?: AbortOptions): Promise<void> => {
+    await client.drain(how)
+    stop()
+    await replica.close(how)
+  }
   const handle: ReplicatedState<State, Commands> = {
     replica,
     get status() {
       return replica.status
     },
-    async read(select, how = {}) {
+    async read<T>(select: (state: State) => T, how: StateReadOptions = {}) {
       rejectUnknownOptions(how, [...CALL_OPTIONS, 'mode'], 'read')
-      await retry(clock, 'the read', how, (left) => replica.readBarrier(how.mode ?? 'quorum', left))
-      return stateMachine.read(select)
+      const read = (): T => stateMachine.read(select)
+      const mode = how.mode ?? 'quorum'
+      return (await retry(clock, 'the read', how, (left) =>
+        program.whenReadable(mode, left, read),
+      )) as T
     },
     with(how) {
       rejectUnknownOptions(how, CALL_OPTIONS, 'with')
@@ -126,8 +149,41 @@ export async function replicate<State extends object, Commands extends StateFunc
       ])
       return Object.fromEntries(calls) as Calls<Commands>
     },
-    close: (how) => replica.close(how),
-    [Symbol.asyncDispose]: () => replica.close(),
+    close,
+    [Symbol.asyncDispose]: () => close(),
   }
   return Object.assign(handle, handle.with({}))
+}
+
+/** Stops the program of a group. A replica can also end without its handle, as by `dropReplica`. */
+const served = new WeakMap<Host, Map<GroupId, Unsubscribe>>()
+
+/** Connects the program to the other replicas, until the returned function is called. */
+function serveProgram(
+  host: Host,
+  machine: ProgramMachine,
+  replica: Replica,
+): readonly [ProgramReplica, Unsubscribe] {
+  const { group } = replica
+  const service = `program-${crc32c(encodeUtf8(group))}-${group.slice(0, 40)}`
+  const program = new ProgramReplica(
+    {
+      host,
+      name: `group "${group}"`,
+      logFields: { group },
+      ask: (to, request, how) => host.call(to, service, request, how),
+    },
+    machine,
+    replica,
+  )
+  const groups = served.get(host) ?? new Map<GroupId, Unsubscribe>()
+  groups.get(group)?.()
+  const stopServing = host.serve(service, (request) => program.answer(request))
+  const stop = (): void => {
+    program.close()
+    stopServing()
+    if (groups.get(group) === stop) groups.delete(group)
+  }
+  served.set(host, groups.set(group, stop))
+  return [program, stop]
 }

@@ -1,37 +1,14 @@
-// Keeps a state that commands mutate equal to what a snapshot of it would restore: a tree of JSON values.
-// A proxy records each write, so a command costs only as much as it assigns, and a failed one is undone.
-import { exactJson } from '@quorate/core'
+// Runs a command of a log that release 0.2.0 wrote, on the state itself. The result must equal that release's, including
+// the order of keys after a rollback, so this file must not change.
+import { checkDense, checkKey, copyOf, isContainer } from '../json/values.ts'
+import type { Container } from '../json/values.ts'
 
-/** An object or array of the state. */
-export type Container = Record<string, unknown>
-
-/** Far below the stack limit, which differs between replicas. */
-const DEPTH_MAX = 100
-
-export function isContainer(value: unknown): value is Container {
-  return typeof value === 'object' && value !== null
-}
-
-/** A checked copy of a JSON value. */
-export function copyOf<T>(value: T, name: string): T {
-  return withoutPrototypes(JSON.parse(exactJson(value, name)) as T, DEPTH_MAX)
-}
-
-/** Removes the prototypes of parsed objects, so that `constructor` and `__proto__` are ordinary keys. */
-export function withoutPrototypes<T>(value: T, depthMax: number = Infinity): T {
-  if (!isContainer(value)) return value
-  if (depthMax === 0) throw new TypeError(`a value must have at most ${DEPTH_MAX} levels`)
-  if (!Array.isArray(value)) Object.setPrototypeOf(value, null)
-  for (const item of Object.values(value)) withoutPrototypes(item, depthMax - 1)
-  return value
-}
-
-/** One function's access to the state. */
-export class Draft {
+/** One command's access to the state. */
+export class ReplayDraft {
   readonly #proxies = new Map<Container, Container>()
   /** The previous values of the written properties; `undefined`: absent. */
   readonly #written = new Map<Container, Map<string, unknown>>()
-  #isWritable: boolean
+  #isWritable = true
   readonly #traps: ProxyHandler<Container> = {
     get: (target, key: string) => {
       const value = target[key]
@@ -53,10 +30,6 @@ export class Draft {
     defineProperty: () => false,
     preventExtensions: () => false,
     setPrototypeOf: () => false,
-  }
-
-  constructor(isWritable: boolean) {
-    this.#isWritable = isWritable
   }
 
   /** The proxy of a part of the state. */
@@ -95,23 +68,11 @@ export class Draft {
   #remember(target: Container, key: string | symbol): void {
     if (!this.#isWritable) throw new TypeError('only a running command can change the state')
     const isArray = Array.isArray(target)
-    if (typeof key === 'symbol' || (isArray && !/^(length|0|[1-9]\d{0,8})$/.test(key))) {
-      throw new TypeError(`JSON cannot restore the property ${String(key)}`)
-    }
+    checkKey(target, key)
     const previous =
       this.#written.get(target) ??
       new Map<string, unknown>(isArray ? [['length', target.length]] : [])
     this.#written.set(target, previous)
     if (!previous.has(key)) previous.set(key, target[key])
   }
-}
-
-/** JSON would turn a hole into null. Only written and added positions can be holes. */
-function checkDense(array: readonly unknown[], previous: ReadonlyMap<string, unknown>): void {
-  const check = (at: number): void => {
-    if (!(at < array.length) || array[at] !== undefined) return
-    throw new TypeError(`JSON cannot restore an array without a value at index ${at}`)
-  }
-  for (const key of previous.keys()) check(Number(key))
-  for (let at = previous.get('length') as number; at < array.length; at++) check(at)
 }

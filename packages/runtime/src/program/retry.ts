@@ -1,5 +1,5 @@
 // Repeats a request to a group through elections and lost connections, until the caller's deadline.
-import { QuorateError, abortError, isQuorateError, sleep } from '@quorate/core'
+import { QuorateError, abortError, backoffMs, isQuorateError, sleep } from '@quorate/core'
 import type { CallOptions, Clock } from '@quorate/core'
 import { timeoutOf } from '../time/waiting.ts'
 
@@ -20,7 +20,9 @@ export async function retry<T, Options extends CallOptions>(
 ): Promise<T> {
   const { signal } = options
   const deadline = clock.now() + timeoutOf(options)
-  for (let attemptMs = ATTEMPT_MS, pauseMs = 5; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
+  let reason: string | undefined
+  for (let attemptMs = ATTEMPT_MS, retries = 0; ; retries++) {
+    const pauseMs = backoffMs(retries, 5, PAUSE_MAX_MS)
     if (signal?.aborted === true) throw abortError(signal, what)
     const began = clock.now()
     try {
@@ -32,12 +34,15 @@ export async function retry<T, Options extends CallOptions>(
       if (!isQuorateError(cause)) throw cause
       if (!cause.retryable && cause.code !== 'TIMEOUT' && cause.code !== 'OUTCOME_UNKNOWN')
         throw cause
+      // The last attempt is short, and often fails for that alone.
+      if (reason === undefined || deadline - began > 2 * PAUSE_MAX_MS)
+        reason = `${cause.code}: ${cause.message}`
       if (clock.now() + pauseMs >= deadline) {
-        const message = `${what} did not finish within ${timeoutOf(options)} ms (${cause.code}); check that a majority of the voters is running and connected`
+        const message = `${what} did not finish within ${timeoutOf(options)} ms (${reason}); check that a majority of the voters is running and connected`
         throw new QuorateError('TIMEOUT', message, { cause })
       }
     }
     attemptMs = Math.max(attemptMs, 2 * (clock.now() - began))
-    await sleep(clock, pauseMs, signal ?? new AbortController().signal)
+    await sleep(clock, pauseMs, signal)
   }
 }

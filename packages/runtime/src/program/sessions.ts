@@ -32,11 +32,21 @@ export class Sessions {
   }
 
   /** Returns a new id. The nonce keeps ids apart if a restore from a backup sets the counter back. */
-  open(nonce: number): string {
+  open(nonce: number | string): string {
     const id = `${++this.opened}-${nonce}`
     this.#sessions.set(id, { floor: 0, responses: new Map() })
     this.#evict()
     return id
+  }
+
+  /** Whether a call may still run, or has its response here. */
+  accepts(id: string, seq: number): boolean {
+    return seq >= (this.#sessions.get(id)?.floor ?? Infinity)
+  }
+
+  /** The response to a call that has run. */
+  responseTo(id: string, seq: number): string | undefined {
+    return this.#sessions.get(id)?.responses.get(seq)
   }
 
   /** The response to a call, which runs unless it has run before; `undefined` if the session or the call has ended. */

@@ -1,0 +1,133 @@
+// Checks the definition of a custom store, so that a mistake fails when its module is imported.
+import { QuorateError, checkInteger, checkOptionNames } from '@quorate/core'
+import type { OptionNames } from '@quorate/core'
+import { hashRing } from '@quorate/ring'
+import type { StateFunctions } from '@quorate/runtime'
+import { programOf } from '@quorate/runtime/internal'
+import type { Functions, Program } from '@quorate/runtime/internal'
+import { SET_SHARDS_MAX } from '../map/set-changes.ts'
+import type { DefineStoreOptions, StoreDefinition } from './definition.ts'
+import { checkSchemas, validating } from './schemas.ts'
+import { SPEC, checkSpec } from './spec.ts'
+
+type AnyOptions = DefineStoreOptions<unknown, Functions, Functions>
+
+const OPTIONS: OptionNames<AnyOptions> = {
+  name: true,
+  version: true,
+  shards: true,
+  partitioner: true,
+  initial: true,
+  migrations: true,
+  commands: true,
+  queries: true,
+  schemas: true,
+  replicas: true,
+  snapshots: true,
+}
+
+/**
+ * Defines a sharded, replicated store with your own state and commands. Export the result from a module that both hosts
+ * and clients import.
+ *
+ * @typeParam Commands - the functions that change the state of a shard, by name
+ * @typeParam Queries - the functions that read the state of a shard, by name
+ * @throws QuorateError `INVALID_OPTIONS`; TypeError unless `initial` is a JSON object or array
+ *
+ * @example
+ * ```ts
+ * export const seats = defineStore({
+ *   name: 'seats',
+ *   shards: 8,
+ *   initial: { holders: {} as Record<string, string> },
+ *   commands: {
+ *     hold(state, seat: string, guest: string) {
+ *       if (state.holders[seat]) throw new Error(`${seat} is taken`)
+ *       state.holders[seat] = guest
+ *       this.schedule(seat, 600_000, 'release', seat)
+ *     },
+ *     release(state, seat: string) {
+ *       delete state.holders[seat]
+ *     },
+ *   },
+ *   queries: { holder: (state, seat: string) => state.holders[seat] },
+ * })
+ * ```
+ */
+export function defineStore<
+  State extends object,
+  Commands extends StateFunctions<State>,
+  Queries extends StateFunctions<State>,
+>(
+  options: DefineStoreOptions<State, Commands, Queries>,
+): StoreDefinition<Commands, string extends keyof Queries ? unknown : Queries> {
+  const given = options as unknown as AnyOptions
+  checkOptionNames('defineStore', given, OPTIONS)
+  const { name, commands, queries = {}, replicas, snapshots } = given
+  if (replicas !== undefined) checkInteger('replicas of defineStore', replicas, 1)
+  const [partitioner, program] = [partitionerOf(given), versionedProgram(given)]
+  const spec = checkSpec('defineStore', { name, partitioner, program, replicas, snapshots })
+  const definition = {
+    name,
+    version: program.version,
+    shards: partitioner.shards,
+    commands,
+    queries,
+  }
+  // Not enumerable: a copy with other properties would silently run the original.
+  return Object.freeze(Object.defineProperty(definition, SPEC, { value: spec })) as never
+}
+
+function partitionerOf({
+  shards,
+  partitioner,
+}: AnyOptions): NonNullable<AnyOptions['partitioner']> {
+  if (partitioner !== undefined && shards !== undefined)
+    throw invalid('pass shards or partitioner, not both')
+  const count = checkInteger('shards of defineStore', shards ?? 1, 1, SET_SHARDS_MAX)
+  return partitioner ?? hashRing({ members: [], shards: count })
+}
+
+function versionedProgram(options: AnyOptions): Program {
+  const { initial, commands, queries } = programOf(options)
+  const { version = 1, migrations = {}, schemas = {} } = options
+  checkInteger('version of defineStore', version, 1)
+  checkMigrations(version, migrations)
+  const functions = { ...commands, ...queries }
+  for (const [name, one] of Object.entries(functions)) {
+    if (Object.prototype.toString.call(one) !== '[object Function]')
+      throw invalid(`"${name}" must be a synchronous function`)
+    if (name === 'then')
+      throw invalid('rename "then", which would make a shard look like a promise')
+  }
+  checkSchemas(schemas, functions)
+  return {
+    version,
+    initial,
+    migrations,
+    commands: validating(commands, schemas),
+    queries: validating(queries, schemas),
+    hasContext: true,
+  }
+}
+
+/** A forgotten or deleted migration would silently relabel an old state, such as that of a backup. */
+function checkMigrations(version: number, migrations: Program['migrations']): void {
+  for (let each = 2; each <= version; each++) {
+    if (migrations[each] === null || typeof migrations[each] === 'function') continue
+    throw invalid(
+      `migrations needs a function for version ${each}, or { ${each}: null } if the state stays as it is`,
+    )
+  }
+  const unused = Object.keys(migrations).find(
+    (key) => !(Number(key) >= 2 && Number(key) <= version),
+  )
+  if (unused === undefined) return
+  throw invalid(
+    `migration ${unused} would never run at version ${version}; its key must be the version that it leads to`,
+  )
+}
+
+function invalid(rule: string): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `defineStore: ${rule}`)
+}

@@ -1,0 +1,89 @@
+// The types of a custom store's definition.
+import type { Partitioner } from '@quorate/core'
+import type { SnapshotPolicy } from '@quorate/runtime'
+
+/** `this` in a query. */
+export interface QueryContext {
+  /** The remote caller's user name. `undefined` for a call on a host, and in a cluster without users. */
+  readonly user: string | undefined
+}
+
+/** `this` in a command. In the command of a timer, `user` is the caller who scheduled it. */
+export interface CommandContext extends QueryContext {
+  /** The time that a majority of the hosts agree on, in milliseconds since 1970. */
+  now(): number
+  /**
+   * Sets a durable timer that runs a command on this shard once, at the earliest after `delayMs`. It replaces the shard's
+   * timer with the same `id`.
+   */
+  schedule(id: string, delayMs: number, command: string, ...args: unknown[]): void
+  /** Deletes a timer of this shard, and returns whether it existed. */
+  cancel(id: string): boolean
+}
+
+/** A [Standard Schema](https://standardschema.dev), such as one of Zod, Valibot or ArkType. It must be synchronous. */
+export interface ArgumentSchema {
+  /** The property by which schema libraries implement the standard. */
+  readonly '~standard': Readonly<Record<'validate', (value: unknown) => unknown>>
+}
+
+/**
+ * Options of {@link defineStore}.
+ *
+ * @typeParam Commands - the functions that change the state of a shard, by name
+ * @typeParam Queries - the functions that read the state of a shard, by name
+ */
+export interface DefineStoreOptions<State, Commands, Queries> {
+  /** 1 to 48 of `A-Z a-z 0-9 _ -`. */
+  readonly name: string
+  /** Raise it when the previous code cannot work with the new state, or the new code with the previous state. Default 1. */
+  readonly version?: number | undefined
+  /** The number of shards, fixed at the first call. Each shard has its own state. Default 1. */
+  readonly shards?: number | undefined
+  /** Maps keys to shards, instead of `shards`. Default: `hashRing({ members: [], shards })`. */
+  readonly partitioner?: Pick<Partitioner, 'shards' | 'shardOf'> | undefined
+  /** The state of a new shard: a JSON object or array. Fields that a later release adds are added to existing shards. */
+  readonly initial: State
+  /**
+   * For each version from 2 to `version`, a function that changes the previous version's state in place, or `null` if the
+   * state stays as it is. It takes effect once per shard, when a majority of the shard's voters runs the new version.
+   */
+  readonly migrations?:
+    | Readonly<Record<number, ((state: NoInfer<State>) => void) | null>>
+    | undefined
+  /**
+   * Synchronous functions that change the state in place. They may use clocks and random values. One host runs a command,
+   * possibly more than once, and the changes of one run are replicated. If a command throws, it changes nothing.
+   */
+  readonly commands: Commands & ThisType<CommandContext>
+  /** Synchronous functions that read the state. */
+  readonly queries?: (Queries & ThisType<QueryContext>) | undefined
+  /**
+   * By command or query, a schema for each argument. The function gets the schemas' outputs, and other calls fail with
+   * `INVALID_ARGUMENT`. Default: any JSON values are passed.
+   */
+  readonly schemas?: Readonly<Record<string, readonly ArgumentSchema[]>> | undefined
+  /** The replication factor, fixed at the first call. Default: it follows the cluster's. */
+  readonly replicas?: number | undefined
+  /** When replicas take snapshots. Default: as the host's. */
+  readonly snapshots?: SnapshotPolicy | undefined
+}
+
+/**
+ * A custom store, for hosts to run and for clients to call.
+ *
+ * @typeParam Commands - the functions that change the state of a shard, by name
+ * @typeParam Queries - the functions that read the state of a shard, by name
+ */
+export interface StoreDefinition<Commands = unknown, Queries = unknown> {
+  /** The name of the store. */
+  readonly name: string
+  /** The version of this definition. */
+  readonly version: number
+  /** The number of shards. */
+  readonly shards: number
+  /** The commands, as given. */
+  readonly commands: Commands
+  /** The queries, as given. */
+  readonly queries: Queries
+}

@@ -1,0 +1,168 @@
+// A custom store on one host: registers its kind and backup section, and creates its shards at the first call.
+import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
+import type { CallOptions, ShardId } from '@quorate/core'
+import type { Cluster } from '../api/cluster.ts'
+import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
+import { registerBackupSection } from '../backup/section.ts'
+import { fingerprint } from '../routing/fingerprint.ts'
+import type { StoreDefinition } from './definition.ts'
+import { specOf } from './spec.ts'
+import type { StoreSpec } from './spec.ts'
+import { ShardCalls } from './store-client.ts'
+import type { StoreClient } from './store-client.ts'
+import { StoreSection } from './store-section.ts'
+import { openStoreShard } from './store-shard.ts'
+import type { StoreShard } from './store-shard.ts'
+import { verifyStore } from './verify-store.ts'
+
+/**
+ * A custom store on one host. It reaches every shard, wherever its leader is.
+ *
+ * @typeParam Commands - the commands of the store, by name
+ * @typeParam Queries - the queries of the store, by name
+ */
+export interface HostedStore<Commands, Queries>
+  extends StoreClient<Commands, Queries>, AsyncDisposable {
+  /** Closes this host's replicas. Idempotent. */
+  close(): Promise<void>
+}
+
+/** Options of {@link hostStore}. */
+export interface HostStoreOptions {
+  /**
+   * Called once a local replica's state has the version of the definition. From then on, an earlier version cannot serve the
+   * store. `openStore` records this, and refuses to start with one. It must not throw.
+   */
+  readonly onVersionInUse?: (() => void) | undefined
+}
+
+/**
+ * Runs a custom store on a host that you have composed; call it on every host. With `openStore`, pass `stores` instead.
+ *
+ * @typeParam Commands - the commands of the store, by name
+ * @typeParam Queries - the queries of the store, by name
+ * @param cluster - `kv.cluster` of a managed store, or the result of `createCluster`
+ * @throws QuorateError `INVALID_OPTIONS`, `CONFLICT` if the host has a store of that name
+ *
+ * @example
+ * ```ts
+ * const counter = defineStore({ name: 'counter', initial: { count: 0 }, commands: { add: (state) => ++state.count } })
+ * console.log(await hostStore(cluster, counter).shard(0).add())
+ * ```
+ */
+export function hostStore<Commands, Queries>(
+  cluster: Cluster | undefined,
+  definition: StoreDefinition<Commands, Queries>,
+  options: HostStoreOptions = {},
+): HostedStore<Commands, Queries> {
+  requirePart(
+    'the cluster of a custom store',
+    cluster,
+    ['register'],
+    'kv.cluster of a managed store',
+  )
+  rejectUnknownOptions(options, ['onVersionInUse'], 'hostStore')
+  return new CustomStore(cluster as Cluster, specOf(definition), options) as never
+}
+
+/** A {@link HostedStore} without types. */
+export class CustomStore extends ShardCalls {
+  readonly spec: StoreSpec
+  readonly handle: KindHandle<StoreShard>
+  readonly #hashing: number
+  readonly #unregister: () => void
+  #creating: Promise<ShardSet> | undefined
+
+  constructor(cluster: Cluster, spec: StoreSpec, options: HostStoreOptions) {
+    const { id, clock, random, limits } = cluster.host
+    super(spec, {
+      clock,
+      random: random.fork(`store/${id}/${spec.name}`),
+      commandBytesMax: limits.commandBytesMax,
+      send: (shard, request, within) => this.send(shard, request, within),
+    })
+    this.spec = spec
+    this.#hashing = fingerprint(spec.partitioner)
+    const kind = `store-${spec.name}`
+    const section = new StoreSection({
+      cluster,
+      kind,
+      shards: this.shards,
+      hashing: this.#hashing,
+      storeVersion: spec.program.version,
+      exists: () => this.handle.sets().length > 0,
+      send: (shard, request, within) => this.send(shard, request, within),
+    })
+    this.#unregister = registerBackupSection(cluster.host, section)
+    try {
+      this.handle = this.#register(cluster, kind, options)
+    } catch (error) {
+      this.#unregister()
+      throw error
+    }
+  }
+
+  /** Sends a tagged request to a shard. */
+  async send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> {
+    return this.handle.call((await this.#set(options)).id, shard, request, options)
+  }
+
+  async close(): Promise<void> {
+    this.#unregister()
+    await this.drain()
+    await this.handle.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  #register(cluster: Cluster, kind: string, options: HostStoreOptions): KindHandle<StoreShard> {
+    const { spec } = this
+    let { onVersionInUse } = options
+    const watchVersion = ({ program }: StoreShard): void => {
+      const check = (): void => {
+        if (program.machine.version !== spec.program.version) return
+        stop()
+        onVersionInUse?.()
+        onVersionInUse = undefined
+      }
+      const stop = program.onChange(check)
+      check()
+    }
+    return cluster.register({
+      name: kind,
+      open: async (opening) => {
+        const shard = await openStoreShard({ cluster, spec, handle: () => this.handle }, opening)
+        watchVersion(shard)
+        return shard
+      },
+      verify: async (how) => {
+        await cluster.refresh(how)
+        return verifyStore(this.handle, cluster.host.clock, how)
+      },
+    })
+  }
+
+  /** The store's set, which the first call creates. */
+  async #set({ timeoutMs }: CallOptions): Promise<ShardSet> {
+    const { name, replicas } = this.spec
+    const { shards } = this
+    let [set] = this.handle.sets()
+    if (set === undefined) {
+      this.#creating ??= this.handle
+        .create({ name, shards, replicas, settings: { hashing: this.#hashing } }, { timeoutMs })
+        .finally(() => (this.#creating = undefined))
+      set = await this.#creating
+    }
+    if (
+      set.shards === shards &&
+      (set.settings as { readonly hashing: number }).hashing === this.#hashing
+    )
+      return set
+    throw new QuorateError(
+      'INVALID_OPTIONS',
+      `store "${name}" was created with another partitioner, of ${set.shards} shards: use that partitioner or number of shards`,
+    )
+  }
+}

@@ -1,0 +1,44 @@
+// A custom store without its types, as hosts and clients work with it.
+import { QuorateError, isId, requirePart } from '@quorate/core'
+import type { Partitioner } from '@quorate/core'
+import type { SnapshotPolicy } from '@quorate/runtime'
+import type { Program } from '@quorate/runtime/internal'
+import { SET_SHARDS_MAX } from '../map/set-changes.ts'
+import { isRanged } from '../routing/fingerprint.ts'
+
+/** The property of a definition that holds its spec. A program may load several copies of this package. */
+export const SPEC: unique symbol = Symbol.for('quorate.storeSpec')
+
+export interface StoreSpec {
+  readonly name: string
+  readonly partitioner: Pick<Partitioner, 'shards' | 'shardOf'>
+  readonly program: Program
+  readonly replicas: number | undefined
+  readonly snapshots: SnapshotPolicy | undefined
+}
+
+/** @throws QuorateError `INVALID_OPTIONS` unless `definition` is a result of `defineStore` */
+export function specOf(definition: unknown): StoreSpec {
+  const spec = (definition as { readonly [SPEC]?: StoreSpec } | null | undefined)?.[SPEC]
+  if (spec !== undefined) return spec
+  throw new QuorateError('INVALID_OPTIONS', 'a custom store must be a result of defineStore({ … })')
+}
+
+/** Returns the spec that the function `of` was given. */
+export function checkSpec(of: string, spec: StoreSpec): StoreSpec {
+  const { name, partitioner, program } = spec
+  const example = 'hashRing({ members: [], shards: 16 })'
+  requirePart(`the partitioner of ${of}`, partitioner, ['shardOf'], example)
+  const demand = (isMet: boolean, rule: string): void => {
+    if (!isMet) throw new QuorateError('INVALID_OPTIONS', `${of}: ${rule}`)
+  }
+  demand(isId(name) && name.length <= 48, 'name must be 1 to 48 of A-Z, a-z, 0-9, "_" and "-"')
+  const { shards } = partitioner
+  demand(
+    !isRanged(partitioner) && Number.isInteger(shards) && shards >= 1 && shards <= SET_SHARDS_MAX,
+    `the partitioner must have a fixed number of 1 to ${SET_SHARDS_MAX} shards`,
+  )
+  const twice = Object.keys(program.queries).find((each) => Object.hasOwn(program.commands, each))
+  demand(twice === undefined, `"${twice}" must not be both a command and a query`)
+  return spec
+}

@@ -1,0 +1,139 @@
+// The typed calls of a custom store, over any way of reaching its shards.
+import { QuorateError, rejectUnknownOptions } from '@quorate/core'
+import type { CallOptions, Clock, Key, Random, ShardId } from '@quorate/core'
+import type { Calls } from '@quorate/runtime'
+import { SessionClient, requestBatcher } from '@quorate/runtime/internal'
+import type { ShardCallOptions } from '../api/sets.ts'
+import type { StoreSpec } from './spec.ts'
+import { TAGS, tagged } from './tags.ts'
+
+/**
+ * Queries that run on every shard, and resolve with the results in the order of the shards.
+ *
+ * @typeParam Queries - the queries of the store, by name
+ */
+export type AllShards<Queries> = {
+  readonly [Name in keyof Queries]: Queries[Name] extends (
+    state: never,
+    ...args: infer Args
+  ) => infer Result
+    ? (...args: Args) => Promise<Result[]>
+    : never
+}
+
+/**
+ * Calls a custom store. Commands take effect exactly once, and queries are linearizable within a shard. A call rejects with
+ * what its function throws, or with `OUTCOME_UNKNOWN` if a command may have taken effect.
+ *
+ * @typeParam Commands - the commands of the store, by name
+ * @typeParam Queries - the queries of the store, by name
+ */
+export interface StoreClient<Commands, Queries> {
+  /** The number of shards. */
+  readonly shards: number
+  /** The commands and queries of the shard that holds `key`. */
+  key(key: Key, options?: CallOptions): Calls<Commands & Queries>
+  /** The commands and queries of a shard, by its number. */
+  shard(shard: ShardId, options?: CallOptions): Calls<Commands & Queries>
+  /** The queries of all shards. Each shard is read at its own moment. */
+  all(options?: CallOptions): AllShards<Queries>
+}
+
+/** How a client reaches the shards of one store. */
+export interface ShardChannel {
+  readonly clock: Clock
+  readonly random: Random
+  readonly commandBytesMax: number
+  /** Sends a tagged request to the leader of a shard. */
+  send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
+}
+
+type UntypedCalls = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
+
+/** A {@link StoreClient} without types. */
+export class ShardCalls {
+  readonly shards: number
+  readonly #spec: StoreSpec
+  readonly #channel: ShardChannel
+  readonly #sessions = new Map<ShardId, SessionClient>()
+  /** The calls without options. */
+  readonly #defaults: UntypedCalls[] = []
+
+  constructor(spec: StoreSpec, channel: ShardChannel) {
+    this.shards = spec.partitioner.shards
+    this.#spec = spec
+    this.#channel = channel
+  }
+
+  key(key: Key, options?: CallOptions): UntypedCalls {
+    return this.shard(this.#spec.partitioner.shardOf(key), options)
+  }
+
+  shard(shard: ShardId, options?: CallOptions): UntypedCalls {
+    if (!Number.isInteger(shard) || shard < 0 || shard >= this.shards) {
+      const message = `the shard must be from 0 to ${this.shards - 1}, got ${String(shard)}`
+      throw new QuorateError('INVALID_ARGUMENT', message)
+    }
+    if (options === undefined) return (this.#defaults[shard] ??= this.#callsOf(shard, {}))
+    return this.#callsOf(shard, options)
+  }
+
+  all(options: CallOptions = {}): UntypedCalls {
+    return bound(this.#spec.program.queries, options, (name, args) =>
+      Promise.all(
+        Array.from({ length: this.shards }, (_, shard) =>
+          this.#sessionOf(shard).query(name, args, options),
+        ),
+      ),
+    )
+  }
+
+  /** Waits up to a second for the commands in flight. */
+  protected async drain(): Promise<void> {
+    await Promise.all([...this.#sessions.values()].map((session) => session.drain()))
+  }
+
+  #callsOf(shard: ShardId, options: CallOptions): UntypedCalls {
+    const { commands, queries } = this.#spec.program
+    const session = this.#sessionOf(shard)
+    return {
+      ...bound(commands, options, (name, args) => session.call(name, args, options)),
+      ...bound(queries, options, (name, args) => session.query(name, args, options)),
+    }
+  }
+
+  #sessionOf(shard: ShardId): SessionClient {
+    const { clock, random, commandBytesMax, send } = this.#channel
+    // A leader of release 0.2.0 refuses `commands`. It would log a `command` for replay.
+    const { initial, hasContext } = this.#spec.program
+    const session =
+      this.#sessions.get(shard) ??
+      new SessionClient({
+        clock,
+        random: random.fork(`${shard}`),
+        initial: hasContext ? {} : initial,
+        send: requestBatcher(
+          (requests, count, options) =>
+            send(shard, tagged(count > 1 || hasContext ? TAGS.commands : TAGS.command, requests), {
+              ...options,
+              once: true,
+            }),
+          commandBytesMax,
+        ),
+        query: (query, options) => send(shard, tagged(TAGS.query, query), options),
+      })
+    this.#sessions.set(shard, session)
+    return session
+  }
+}
+
+function bound(
+  functions: object,
+  options: CallOptions,
+  call: (name: string, args: unknown[]) => Promise<unknown>,
+): UntypedCalls {
+  rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
+  return Object.fromEntries(
+    Object.keys(functions).map((name) => [name, (...args: unknown[]) => call(name, args)]),
+  )
+}

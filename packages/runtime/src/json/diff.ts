@@ -1,0 +1,104 @@
+// Finds the changes that turn one tree into another, in steps of bounded size.
+import { exactJson } from '@quorate/core'
+import { arrangeText, deleteText, setText } from './changes.ts'
+import type { Path } from './changes.ts'
+import type { Capture } from './capture.ts'
+import { isInteger } from './key-index.ts'
+import { LINE_SIZE } from './snapshot.ts'
+import { DEPTH_MAX, emptyLike, isContainer } from './values.ts'
+import type { Container } from './values.ts'
+
+/** What comparing one member counts towards a step. */
+const MEMBER_COST = 16
+
+/**
+ * Yields the JSON of the changes from `before` to `after`; a step may have none. Neither tree may change meanwhile.
+ *
+ * @throws TypeError if `after` is not JSON
+ */
+export function* diff(
+  capture: Capture,
+  path: Path,
+  before: Container,
+  after: Container,
+): Generator<readonly string[]> {
+  const differ = new Differ(capture)
+  yield* differ.compare(path, before, after)
+  yield differ.take()
+}
+
+class Differ {
+  readonly #capture: Capture
+  #changes: string[] = []
+  #cost = 0
+
+  constructor(capture: Capture) {
+    this.#capture = capture
+  }
+
+  take(): readonly string[] {
+    this.#cost = 0
+    return this.#changes.splice(0)
+  }
+
+  *compare(path: Path, before: Container, after: Container): Generator<readonly string[]> {
+    if (path.length > 2 * DEPTH_MAX) throw new TypeError('the state is circular or too deep')
+    let text: string | undefined
+    const at = (): string => (text ??= JSON.stringify(path))
+    const isArray = Array.isArray(after)
+    /** The keys that both objects have, in their previous order. */
+    const kept: string[] = []
+    if (isArray && after.length < (before['length'] as number))
+      this.#add(arrangeText(at(), after.length))
+    for (const key of isArray ? [] : this.#capture.keysOf(before)) {
+      if (!Object.hasOwn(after, key) || after[key] === undefined)
+        this.#add(deleteText(at(), `${key}`))
+      else if (!isInteger(`${key}`)) kept.push(`${key}`)
+      if (this.#isStepOver()) yield this.take()
+    }
+    let inOrder = 0
+    for (const key of isArray ? after.keys() : Object.keys(after)) {
+      const value = after[key]
+      if (value === undefined && !isArray) continue
+      let old = before[key]
+      // A key can only be added last, so all keys after the first that is new or out of order are added again.
+      if (kept[inOrder] === key) inOrder++
+      else if (typeof key === 'string' && !isInteger(key)) {
+        inOrder = kept.length
+        if (old !== undefined) this.#add(deleteText(at(), key))
+        old = undefined
+      }
+      if (isPlain(value) && isContainer(old) && Array.isArray(old) === Array.isArray(value))
+        yield* this.compare([...path, `${key}`], old, value)
+      else if (value !== old || value === undefined) yield* this.#assign(path, at(), key, value)
+      if (this.#isStepOver()) yield this.take()
+    }
+  }
+
+  *#assign(
+    path: Path,
+    at: string,
+    key: string | number,
+    value: unknown,
+  ): Generator<readonly string[]> {
+    const isSplit = isPlain(value) && this.#capture.sizeOf(value, LINE_SIZE / 8) > LINE_SIZE / 8
+    const first = isSplit ? emptyLike(value) : value
+    this.#add(setText(at, key, exactJson(first, `the state's ${key}`)))
+    if (isSplit) yield* this.compare([...path, `${key}`], first as Container, value)
+  }
+
+  #add(change: string): void {
+    this.#changes.push(change)
+    this.#cost += change.length
+  }
+
+  #isStepOver(): boolean {
+    return (this.#cost += MEMBER_COST) > LINE_SIZE
+  }
+}
+
+function isPlain(value: unknown): value is Container {
+  if (!isContainer(value)) return false
+  const prototype: unknown = Object.getPrototypeOf(value)
+  return Array.isArray(value) || prototype === null || Object.getPrototypeOf(prototype) === null
+}

@@ -1,0 +1,34 @@
+// Finds the fields that a release has added to `initial`. Comparing with the state alone would bring back the fields that
+// commands have deleted, so a group records the initial states that it has seen.
+import type { Path } from './changes.ts'
+import { isContainer } from './values.ts'
+import type { Container } from './values.ts'
+
+/** A field of `initial`. */
+export type Field = readonly [path: Path, key: string, value: unknown]
+
+/** The outermost fields of `initial` that `known` lacks. Array elements are not fields. */
+export function newFields(known: unknown, initial: unknown, path: Path = []): Field[] {
+  if (!isObject(known) || !isObject(initial)) return []
+  return Object.entries(initial).flatMap(([key, value]) =>
+    Object.hasOwn(known, key) && known[key] !== undefined
+      ? newFields(known[key], value, [...path, key])
+      : [[path, key, value] as const],
+  )
+}
+
+/** The parts of `fields` that `state` lacks, although it has the object that they belong to. */
+export function missingFields(state: Container, fields: readonly Field[]): Field[] {
+  return fields.flatMap(([path, key, value]) =>
+    newFields(valueAt(state, path), { [key]: value }, path),
+  )
+}
+
+/** The value at a path, if there is one. */
+export function valueAt(root: Container, path: Path): unknown {
+  return path.reduce<unknown>((value, key) => (isContainer(value) ? value[key] : undefined), root)
+}
+
+function isObject(value: unknown): value is Container {
+  return isContainer(value) && !Array.isArray(value)
+}

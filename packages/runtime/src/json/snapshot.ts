@@ -1,0 +1,77 @@
+// A JSON tree of any size as lines of about 64 KiB, since engines limit the length of a string. A line lists
+// [depth, key, value] in document order; a large container is listed empty, followed by its members.
+import { ByteWriter, QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { Capture } from './capture.ts'
+import { Tree } from './tree.ts'
+import { emptyLike, isContainer, withoutPrototypes } from './values.ts'
+import type { Container } from './values.ts'
+
+/** Roughly the most JSON that is processed in one step. */
+export const LINE_SIZE = 65_536
+const NEWLINE = 10
+
+type Item = readonly [depth: number, key: string, value: unknown]
+
+/** The items of each line. They share objects with the tree, and are valid until its next change. */
+function* itemsOf(capture: Capture, root: object): Generator<readonly Item[]> {
+  const items: Item[] = []
+  let size = 0
+  function* members(parent: Container, depth: number): Generator<readonly Item[]> {
+    for (const key of capture.keysOf(parent)) {
+      const value = capture.member(parent, key)
+      const valueSize = capture.sizeOf(value, LINE_SIZE)
+      const isSplit = valueSize > LINE_SIZE && isContainer(value)
+      items.push([depth, `${key}`, isSplit ? emptyLike(value) : capture.restored(value)])
+      size += `${key}`.length + valueSize
+      if (size > LINE_SIZE) {
+        yield items.splice(0)
+        size = 0
+      }
+      if (isSplit) yield* members(value, depth + 1)
+    }
+  }
+  yield* members(root as Container, 0)
+  yield items
+}
+
+/** The lines of an object whose members may belong to the captured tree. */
+export function* encodeTree(capture: Capture, root: object): Generator<Uint8Array> {
+  for (const items of itemsOf(capture, root)) yield encodeUtf8(`${JSON.stringify(items)}\n`)
+}
+
+/** Copies the members of `root` into `copy`, and yields after each line's worth. Strings are shared. */
+export function* copyTree(capture: Capture, root: object, copy: Container): Generator<void> {
+  const parents: unknown[] = [copy]
+  for (const items of itemsOf(capture, root)) {
+    for (const [depth, key, value] of items)
+      parents[depth + 1] = (parents[depth] as Container)[key] = cloned(value)
+    yield
+  }
+}
+
+function cloned(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(cloned)
+  if (!isContainer(value)) return value
+  const copy = emptyLike(value)
+  for (const key in value) copy[key] = cloned(value[key])
+  return copy
+}
+
+/** Reads the lines of {@link encodeTree}, however storage has split them. */
+export async function decodeTree(chunks: AsyncIterable<Uint8Array>): Promise<Tree> {
+  const tree = new Tree()
+  const parents: unknown[] = [tree.root]
+  const line = new ByteWriter()
+  for await (const chunk of chunks) {
+    let from = 0
+    for (let end; (end = chunk.indexOf(NEWLINE, from)) >= 0; from = end + 1) {
+      line.raw(chunk.subarray(from, end))
+      for (const [depth, key, value] of JSON.parse(decodeUtf8(line.view())) as Item[])
+        tree.put(parents[depth] as Container, key, (parents[depth + 1] = withoutPrototypes(value)))
+      line.reset()
+    }
+    line.raw(chunk.subarray(from))
+  }
+  if (line.length === 0) return tree
+  throw new QuorateError('MALFORMED', 'the snapshot is incomplete, or of another state machine')
+}

@@ -1,0 +1,61 @@
+// The values of a replicated state: a tree of JSON values whose objects have no prototype.
+import { exactJson } from '@quorate/core'
+
+/** An object or array of the state. */
+export type Container = Record<string, unknown>
+
+/** Far below the stack limit, which differs between replicas. */
+export const DEPTH_MAX = 100
+
+export function isContainer(value: unknown): value is Container {
+  return typeof value === 'object' && value !== null
+}
+
+/** A checked copy of a JSON value. */
+export function copyOf<T>(value: T, name: string): T {
+  return withoutPrototypes(JSON.parse(exactJson(value, name)) as T, DEPTH_MAX)
+}
+
+/** Removes the prototypes of parsed objects, so that `constructor` and `__proto__` are ordinary keys. */
+export function withoutPrototypes<T>(value: T, depthMax: number = Infinity): T {
+  if (!isContainer(value)) return value
+  if (depthMax === 0) throw new TypeError(`a value must have at most ${DEPTH_MAX} levels`)
+  if (!Array.isArray(value)) Object.setPrototypeOf(value, null)
+  for (const item of Object.values(value)) withoutPrototypes(item, depthMax - 1)
+  return value
+}
+
+/** An empty container of the same type. */
+export function emptyLike(container: Container): Container {
+  return (Array.isArray(container) ? [] : Object.setPrototypeOf({}, null)) as Container
+}
+
+/** An estimate of the heap that one member of a container takes, in bytes; 0 if the member is absent. */
+export function footprint(parent: Container, key: string | number, value: unknown): number {
+  if (value === undefined) return 0
+  let bytes = Array.isArray(parent) ? 8 : 24 + String(key).length
+  if (typeof value === 'string') return bytes + 16 + value.length
+  if (!isContainer(value)) return bytes
+  for (const each of Array.isArray(value) ? value.keys() : Object.keys(value))
+    bytes += footprint(value, each, value[each])
+  return bytes + 32
+}
+
+/** Throws unless JSON can hold the property. */
+export function checkKey(target: Container, key: string | symbol): asserts key is string {
+  if (typeof key === 'symbol' || (Array.isArray(target) && !/^(length|0|[1-9]\d{0,8})$/.test(key)))
+    throw new TypeError(`JSON cannot restore the property ${String(key)}`)
+}
+
+/** JSON would turn a hole into null. Only written and added positions can be holes. */
+export function checkDense(
+  array: readonly unknown[],
+  previous: ReadonlyMap<string, unknown>,
+): void {
+  const check = (at: number): void => {
+    if (!(at < array.length) || array[at] !== undefined) return
+    throw new TypeError(`JSON cannot restore an array without a value at index ${at}`)
+  }
+  for (const key of previous.keys()) check(Number(key))
+  for (let at = previous.get('length') as number; at < array.length; at++) check(at)
+}

@@ -1,0 +1,159 @@
+// Runs commands on the applied state, collects their effects, and undoes them. A batch must be used and undone without
+// an `await`. Its responses count only once its effects are applied at the revision that it has read.
+import { QuorateError } from '@quorate/core'
+import { Draft } from '../json/draft.ts'
+import type { AddedKeys } from '../json/draft.ts'
+import type { ProgramContext } from './context.ts'
+import { lineOf } from './entries.ts'
+import type { Step } from './entries.ts'
+import { EXPIRED, errorResponse, isErrorResponse, valueResponse } from './messages.ts'
+import type { CallRequest, Invocation, OpenRequest, Request } from './messages.ts'
+import { invoke } from './program.ts'
+import type { StoredTimer, StoredTimers } from './timers.ts'
+
+/** A timer whose command this host lacks waits this long for a host that has it. */
+const POSTPONE_MS = 5_000
+
+/** A command or timer that has run. */
+export interface Outcome {
+  readonly kind: 'command' | 'timer'
+  readonly name: string
+  /** The response, if the function has thrown. */
+  readonly failure: string | undefined
+}
+
+export class Batch {
+  /** The length of the effects, in characters. */
+  length = 0
+  readonly outcomes: Outcome[] = []
+  readonly #context: Pick<ProgramContext, 'machine' | 'checkGrowth'>
+  readonly #nowMs: number | undefined
+  readonly #steps: string[] = []
+  readonly #drafts: Draft[] = []
+  readonly #added: AddedKeys = new Map()
+  /** For a retry that arrives in the same batch. */
+  readonly #responses = new Map<string, string>()
+  #opened = 0
+  #growth = 0
+  /** Set if the current command has asked for the time while it is unknown. */
+  #timeError: QuorateError | undefined
+
+  constructor(context: Pick<ProgramContext, 'machine' | 'checkGrowth'>, nowMs: number | undefined) {
+    this.#context = context
+    this.#nowMs = nowMs
+  }
+
+  /** The effects, in lines that are quick to apply. */
+  *lines(): Generator<string> {
+    for (let at = 0; at < this.#steps.length; at += 2_048)
+      yield lineOf(this.#steps.slice(at, at + 2_048))
+  }
+
+  /** Runs a request, unless it has run before, and returns its response. Throws if it cannot run now. */
+  run(request: Request): string {
+    return request.type === 'open' ? this.#open(request) : this.#call(request)
+  }
+
+  /** Deletes a timer and runs its command, unless the batch has cancelled or postponed it. */
+  fire(id: string): void {
+    const { tree, program } = this.#context.machine
+    const timer = (tree.root['timers'] as StoredTimers)[id]
+    if (timer === undefined || timer.at > this.#now()) return
+    const isKnown = Object.hasOwn(program.commands, timer.name)
+    const draft = new Draft(tree.root, this.#added)
+    timersOf(draft)[id] = isKnown ? undefined : { ...timer, at: this.#now() + POSTPONE_MS }
+    this.#keep(draft, draft.finish().changes)
+    // The command may change its arguments, which are part of the applied state.
+    this.#invoke('timer', JSON.parse(JSON.stringify(timer)) as StoredTimer)
+  }
+
+  undo(): void {
+    for (const draft of this.#drafts.splice(0).reverse()) draft.undo()
+  }
+
+  #open({ nonce, user }: OpenRequest): string {
+    this.#add(JSON.stringify(['open', ownedBy(user, `${nonce}`)] satisfies Step))
+    return valueResponse(`${this.#context.machine.sessions.opened + ++this.#opened}-${nonce}`)
+  }
+
+  #call(call: CallRequest): string {
+    const { sessions } = this.#context.machine
+    const { seq, floor } = call
+    const session = ownedBy(call.user, call.session)
+    if (!sessions.accepts(session, seq)) return EXPIRED
+    const id = `${seq}/${session}`
+    const earlier = sessions.responseTo(session, seq) ?? this.#responses.get(id)
+    if (earlier !== undefined) return earlier
+    const response = this.#invoke('command', call)
+    this.#responses.set(id, response)
+    this.#add(JSON.stringify(['respond', session, seq, floor, response] satisfies Step))
+    return response
+  }
+
+  #invoke(kind: Outcome['kind'], call: Invocation): string {
+    const { tree, program } = this.#context.machine
+    const draft = new Draft(tree.root, this.#added)
+    const self = program.hasContext ? this.#thisOf(draft, call.user) : program.commands
+    let response: string
+    try {
+      response = invoke(program, 'commands', call, draft.root['state'], self)
+      if (this.#timeError !== undefined) throw this.#timeError
+      const { changes, growth } = draft.finish()
+      // A timer has no caller who could try again.
+      if (growth > 0 && kind === 'command') this.#context.checkGrowth?.(this.#growth + growth)
+      this.#growth += growth
+      this.#keep(draft, changes)
+    } catch (error) {
+      draft.undo()
+      const timeError = this.#timeError
+      this.#timeError = undefined
+      if (timeError !== undefined) throw timeError
+      response = errorResponse(error)
+    }
+    const failure = isErrorResponse(response) ? response : undefined
+    this.outcomes.push({ kind, name: call.name, failure })
+    return response
+  }
+
+  #thisOf(draft: Draft, user: string | undefined): object {
+    const { commands } = this.#context.machine.program
+    return {
+      user,
+      now: (): number => this.#now(),
+      schedule: (id: string, delayMs: number, name: string, ...given: unknown[]): void => {
+        if (typeof id !== 'string' || !Number.isFinite(delayMs) || !Object.hasOwn(commands, name)) {
+          const message = `schedule needs a string id, a delay in milliseconds and the name of a command, got ${typeof id}, ${delayMs} and "${name}"`
+          throw new QuorateError('INVALID_ARGUMENT', message)
+        }
+        const args = Object.assign({ length: given.length }, given)
+        timersOf(draft)[id] = { at: Math.ceil(this.#now() + delayMs), name, args, user }
+      },
+      cancel: (id: string): boolean => id in timersOf(draft) && delete timersOf(draft)[id],
+    }
+  }
+
+  #now(): number {
+    if (this.#nowMs !== undefined) return this.#nowMs
+    const message = 'the hosts do not agree on the time yet; check their clocks'
+    throw (this.#timeError = new QuorateError('UNAVAILABLE', message))
+  }
+
+  #keep(draft: Draft, changes: readonly string[]): void {
+    this.#drafts.push(draft)
+    for (const change of changes) this.#add(change)
+  }
+
+  #add(step: string): void {
+    this.#steps.push(step)
+    this.length += step.length
+  }
+}
+
+function timersOf(draft: Draft): StoredTimers {
+  return draft.root['timers'] as StoredTimers
+}
+
+/** The id under which a session is stored. A client cannot name another user's. */
+function ownedBy(user: string | undefined, id: string): string {
+  return user === undefined ? id : `${id.replaceAll('@', '')}@${user}`
+}

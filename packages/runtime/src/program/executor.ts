@@ -1,0 +1,179 @@
+// Runs the commands and timers of a group on this host, one batch at a time. If another entry changes the state first, the
+// batch is ignored and runs again. Any replica can therefore be the executor, and two at once are only slow.
+import { QuorateError } from '@quorate/core'
+import { Batch } from './batch.ts'
+import type { ProgramContext } from './context.ts'
+import { pageLength } from './entries.ts'
+import type { Request } from './messages.ts'
+import { Upload, catchUp, declare } from './proposer.ts'
+
+const BATCH_TIMERS_MAX = 256
+/** Slow commands leave time for other groups. */
+const BATCH_MS_MAX = 20
+const PROPOSAL_MS_MIN = 1_000
+
+/** The response to a request, or why it has not run. */
+export type Result = string | Error
+
+/** Requests that arrived together. Without any, the job only runs due timers. */
+interface Job {
+  readonly requests: readonly Request[]
+  readonly bytes: number
+  readonly untilMs: number
+  /** The results of the first requests, which are final. */
+  readonly results: Result[]
+  resolve(results: readonly Result[]): void
+}
+
+export class Executor {
+  readonly #context: ProgramContext
+  readonly #checkNoMigration: () => void
+  #jobs: Job[] = []
+  #requests = 0
+  #bytes = 0
+  #isRunning = false
+
+  constructor(context: ProgramContext, checkNoMigration: () => void) {
+    this.#context = context
+    this.#checkNoMigration = checkNoMigration
+  }
+
+  /** Resolves with a result for each request. No request starts after `timeoutMs`. */
+  run(requests: readonly Request[], bytes: number, timeoutMs: number): Promise<readonly Result[]> {
+    const { clock, limits } = this.#context.host
+    if (this.#requests >= limits.pendingCallsMax || this.#bytes >= limits.uncommittedBytesMax)
+      throw new QuorateError('LIMIT_EXCEEDED', 'too many commands are pending', { retryable: true })
+    this.#requests += requests.length
+    this.#bytes += bytes
+    return new Promise((resolve) => {
+      this.#jobs.push({ requests, bytes, untilMs: clock.now() + timeoutMs, results: [], resolve })
+      if (!this.#isRunning) void this.#runAll()
+    })
+  }
+
+  async #runAll(): Promise<void> {
+    const { machine } = this.#context
+    this.#isRunning = true
+    // Requests that arrive together share the first batch.
+    await Promise.resolve()
+    while (this.#jobs.length > 0) {
+      try {
+        if (machine.applying !== undefined) await machine.applying
+        else if (machine.fitsProgram) await this.#runBatch()
+        else await this.#prepare()
+      } catch (error) {
+        for (const job of this.#jobs.splice(0)) this.#finish(job, notRun(error as Error))
+      }
+    }
+    this.#isRunning = false
+  }
+
+  async #prepare(): Promise<void> {
+    const { machine, name, host } = this.#context
+    await catchUp(this.#context)
+    const { version, ledger, program } = machine
+    if (machine.fitsProgram || machine.applying !== undefined) return
+    if (version === 0 || ledger?.version === program.version) return declare(this.#context)
+    const message = `${name} has version ${version}, and host ${host.id} cannot run it with version ${program.version}`
+    throw new QuorateError('UNAVAILABLE', message)
+  }
+
+  async #runBatch(): Promise<void> {
+    const { machine, host } = this.#context
+    this.#checkNoMigration()
+    const base = machine.ledger?.revision as number
+    const beganMs = host.clock.now()
+    this.#finishWhere(({ untilMs }) => untilMs <= beganMs)
+    const { batch, pending } = this.#execute(beganMs)
+    const untilMs = this.#jobs[pending.size - 1]?.untilMs ?? 0
+    const timeoutMs = Math.max(PROPOSAL_MS_MIN, untilMs - beganMs)
+    const isEmpty = batch.length === 0 && this.#requests === 0
+    const outcome =
+      isEmpty || (await this.#replicate(batch, base, timeoutMs).catch((error: Error) => error))
+    if (outcome !== false) {
+      for (const [job, results] of pending)
+        for (const result of results) job.results.push(outcome === true ? result : outcome)
+      this.#finishWhere((job) => pending.has(job) && job.results.length === job.requests.length)
+    }
+    if (outcome === true) this.#report(batch)
+    else if (outcome !== false) throw outcome
+    // A follower gets the result before it has applied the entry.
+    if (!isEmpty && machine.ledger?.revision === base) await catchUp(this.#context, { timeoutMs })
+  }
+
+  /** Runs due timers and the first requests. Timers get at most half of the batch, so that requests never starve. */
+  #execute(beganMs: number): { batch: Batch; pending: Map<Job, Result[]> } {
+    const { machine, host, timeMs } = this.#context
+    const nowMs = timeMs?.()
+    const batch = new Batch(this.#context, nowMs)
+    const pending = new Map<Job, Result[]>()
+    const lengthMax = pageLength(host.limits.commandBytesMax) * 0.75
+    const isFull = (share: number): boolean =>
+      batch.length > share * lengthMax || host.clock.now() - beganMs > share * BATCH_MS_MAX
+    try {
+      for (const id of nowMs === undefined ? [] : machine.timers.due(nowMs, BATCH_TIMERS_MAX)) {
+        batch.fire(id)
+        if (isFull(0.5)) break
+      }
+      for (const job of this.#jobs) {
+        const results: Result[] = []
+        pending.set(job, results)
+        for (const request of job.requests.slice(job.results.length)) {
+          results.push(resultOf(batch, request))
+          if (isFull(1)) return { batch, pending }
+        }
+      }
+      return { batch, pending }
+    } finally {
+      batch.undo()
+    }
+  }
+
+  async #replicate(batch: Batch, base: number, timeoutMs: number): Promise<boolean> {
+    const upload = new Upload(this.#context, base)
+    for (const line of batch.lines()) if (!(await upload.write(line))) return false
+    return upload.commit({ timeoutMs })
+  }
+
+  #report({ outcomes }: Batch): void {
+    const { host, logFields, onRun } = this.#context
+    for (const { kind, failure } of outcomes) onRun?.(kind, failure !== undefined)
+    const failed = outcomes.filter(({ kind, failure }) => kind === 'timer' && failure !== undefined)
+    const [first] = failed
+    if (first?.failure === undefined) return
+    const cause = JSON.parse(first.failure) as object
+    const fields = { ...logFields, command: first.name, count: failed.length, ...cause }
+    host.logger.error(fields, 'the command of a timer has failed')
+  }
+
+  #finishWhere(isOver: (job: Job) => boolean): void {
+    this.#jobs = this.#jobs.filter((job) => !isOver(job) || this.#finish(job))
+  }
+
+  /** @param reason - why the remaining requests have not run. Default: the job's deadline. */
+  #finish({ requests, results, bytes, resolve }: Job, reason?: Error): false {
+    this.#requests -= requests.length
+    this.#bytes -= bytes
+    let error = reason
+    while (results.length < requests.length)
+      results.push((error ??= new QuorateError('PROPOSAL_DROPPED', 'the command waited too long')))
+    resolve(results)
+    return false
+  }
+}
+
+function resultOf(batch: Batch, request: Request): Result {
+  try {
+    return batch.run(request)
+  } catch (error) {
+    return error as Error
+  }
+}
+
+/** The unknown outcome of another entry says nothing about the requests that were waiting behind it. */
+export function notRun(cause: Error): Error {
+  if ((cause as QuorateError).code !== 'OUTCOME_UNKNOWN') return cause
+  return new QuorateError('PROPOSAL_DROPPED', `the command has not run: ${cause.message}`, {
+    cause,
+  })
+}

@@ -1,0 +1,307 @@
+// The state machine of a program: a JSON state with its timers and client sessions. It applies the effects of commands
+// without running them (ADR 76). Until a `declare` entry, it replays commands as release 0.2.0 did.
+import { QuorateError, encodeUtf8 } from '@quorate/core'
+import type { Clock, Command, LogIndex, MaybePromise, NodeId, StateMachine } from '@quorate/core'
+import { ReplayDraft } from '../compat/replay-draft.ts'
+import { Draft } from '../json/draft.ts'
+import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
+import { decodeTree, encodeTree } from '../json/snapshot.ts'
+import { Tree } from '../json/tree.ts'
+import { copyOf, emptyLike } from '../json/values.ts'
+import type { Container } from '../json/values.ts'
+import { inTurns } from '../snapshot/in-turns.ts'
+import { ignore, isPromise } from '../time/waiting.ts'
+import { APPLIED, STALE, decodeEntry } from './entries.ts'
+import type { Claim, Declaration, Page, Step } from './entries.ts'
+import { EXPIRED, errorResponse, parse, valueResponse } from './messages.ts'
+import type { CallRequest, Invocation, Request, Response } from './messages.ts'
+import { invoke } from './program.ts'
+import type { Program } from './program.ts'
+import { Sessions } from './sessions.ts'
+import type { SavedSessions } from './sessions.ts'
+import { TimerQueue } from './timers.ts'
+import type { StoredTimers } from './timers.ts'
+
+/** The result of a request that was proposed for replay after the group had switched to effects. */
+export const NOT_REPLAYED: string = errorResponse(
+  new QuorateError('NOT_SUPPORTED', 'this group no longer replays commands: upgrade this host'),
+)
+
+/** What a group records once it replicates effects. */
+interface Ledger {
+  /** The version of the program that the state belongs to. */
+  readonly version: number
+  /** The index of the entry that made the current state. */
+  readonly revision: LogIndex
+  /** The fields that `initial` has had in this version. */
+  readonly initial: Container
+  /** The host that is migrating the state. */
+  readonly migrator?: NodeId
+  /** The first pages of a batch. */
+  readonly staged?: { readonly upload: string; readonly pages: readonly string[] }
+}
+
+/** A snapshot. Format 2 adds `ledger` and `timers`. */
+interface Saved {
+  readonly format: number
+  readonly sessions: SavedSessions
+  readonly ledger?: Ledger
+}
+
+export class ProgramMachine implements StateMachine {
+  readonly restoresAtomically: boolean = true
+  readonly program: Program
+  /** Has the members `state` and `timers`. */
+  tree: Tree = new Tree()
+  timers: TimerQueue = new TimerQueue({})
+  sessions: Sessions = new Sessions()
+  /** `undefined` while the group is unused, or replays commands. */
+  ledger: Ledger | undefined
+  /** Set while a large batch is applied in steps. The state must not be read until it is `undefined`. */
+  applying: Promise<void> | undefined
+  /** The index of the switch to effects, if the log before it has commands for replay. */
+  replayedUntil: LogIndex | undefined
+  /** Called after entries or a snapshot were applied. */
+  onChange: () => void = ignore
+  readonly #clock: Pick<Clock, 'defer'>
+  /** A `ledger.initial` that has all fields of this program. */
+  #declared: Container | undefined
+
+  constructor(program: Program, clock: Pick<Clock, 'defer'>) {
+    this.program = program
+    this.#clock = clock
+    this.tree.put(this.tree.root, 'state', program.initial)
+  }
+
+  get state(): Container {
+    return this.tree.root['state'] as Container
+  }
+
+  /** The version of the state; 0 while the group is unused. */
+  get version(): number {
+    return this.ledger?.version ?? Math.min(1, this.sessions.opened)
+  }
+
+  /** Whether the state has this program's version, and has got all fields of its `initial`. */
+  get fitsProgram(): boolean {
+    if (this.ledger?.version !== this.program.version) return false
+    const { initial } = this.ledger
+    if (this.#declared !== initial && newFields(initial, this.program.initial).length === 0)
+      this.#declared = initial
+    return this.#declared === initial
+  }
+
+  apply(entries: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
+    const results: Uint8Array[] = []
+    for (const entry of entries) {
+      const result = this.#applyEntry(entry)
+      if (isPromise(result)) {
+        const rest = entries.slice(results.length + 1)
+        return result.then(async (last) => [...results, last, ...(await this.apply(rest))])
+      }
+      results.push(result)
+    }
+    this.onChange()
+    return results
+  }
+
+  query(query: Uint8Array): Uint8Array {
+    return encodeUtf8(this.answer(parse(query)))
+  }
+
+  /** The response of a query on the local state. */
+  answer(query: Invocation): string {
+    try {
+      const context = { user: query.user }
+      return invoke(this.program, 'queries', query, new Draft(this.state).root, context)
+    } catch (error) {
+      return errorResponse(error)
+    }
+  }
+
+  /** A copy of what `select` returns for the local state. */
+  read<T>(select: (state: never) => T): T {
+    const response = valueResponse(select(new Draft(this.state).root as never))
+    return (JSON.parse(response) as Response).value as T
+  }
+
+  snapshot(): Iterable<Uint8Array> {
+    const { ledger, tree, state } = this
+    const sessions = this.sessions.save()
+    if (ledger !== undefined) {
+      const saved = { format: 2, sessions, ledger, state, timers: tree.root['timers'] }
+      return tree.captured((capture) => encodeTree(capture, saved))
+    }
+    // Replayed commands bypass the tree, so its captures and its index do not hold.
+    const saved = { format: 1, sessions, state: sessions.opened > 0 ? state : null }
+    return [...new Tree().captured((capture) => encodeTree(capture, saved))]
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const tree = await decodeTree(inTurns(this.#clock, chunks))
+    const { root } = tree
+    const { format, sessions, ledger } = root as unknown as Saved
+    if (format !== (ledger === undefined ? 1 : 2)) throw unknownFormat('snapshot')
+    for (const key of ['format', 'sessions', 'ledger']) tree.put(root, key, undefined)
+    if (root['state'] === null) tree.put(root, 'state', this.program.initial)
+    const timers = new TimerQueue((root['timers'] ?? {}) as StoredTimers)
+    Object.assign(this, { tree, ledger, timers, sessions: new Sessions(sessions) })
+    this.onChange()
+  }
+
+  /** Gives the state a new revision, which ends any migration or upload. A state from a backup needs one of this log. */
+  revise(revision: LogIndex): void {
+    if (this.ledger === undefined) return
+    this.ledger = { version: this.ledger.version, revision, initial: this.ledger.initial }
+  }
+
+  #applyEntry({ index, payload }: Command): MaybePromise<Uint8Array> {
+    const [header, text] = decodeEntry(payload)
+    switch (header.type) {
+      case 'page':
+        return this.#applyPage(header, text, index)
+      case 'declare':
+        return this.#declare(header, index)
+      case 'claim':
+        return this.#claim(header, index)
+      case 'open':
+      case 'call':
+        return encodeUtf8(this.ledger === undefined ? this.#replay(header) : NOT_REPLAYED)
+      default:
+        throw unknownFormat('log entry')
+    }
+  }
+
+  #applyPage(header: Page, text: string, index: LogIndex): MaybePromise<Uint8Array> {
+    const { base, upload = '', page = 0, more } = header
+    const { ledger } = this
+    if (ledger?.revision !== base) return STALE
+    const pages = ledger.staged?.upload === upload ? ledger.staged.pages : []
+    if (page > pages.length) return STALE
+    if (more === true) {
+      if (page === pages.length)
+        this.ledger = { ...ledger, staged: { upload, pages: [...pages, text] } }
+      return APPLIED
+    }
+    this.revise(index)
+    if (page === 0) {
+      this.#applyLines(text)
+      return APPLIED
+    }
+    this.applying = this.#applyInTurns([...pages, text])
+    return this.applying.then(() => APPLIED)
+  }
+
+  async #applyInTurns(pages: readonly string[]): Promise<void> {
+    let rest = ''
+    for (const page of pages) {
+      await new Promise<void>((resolve) => this.#clock.defer(resolve))
+      rest = page.includes('\n') ? this.#applyLines(rest + page) : rest + page
+    }
+    this.applying = undefined
+  }
+
+  /** Returns the text after the last whole line. */
+  #applyLines(text: string): string {
+    const lines = text.split('\n')
+    const rest = lines.pop() as string
+    for (const line of lines) for (const step of JSON.parse(line) as Step[]) this.#applyStep(step)
+    return rest
+  }
+
+  #applyStep(step: Step): void {
+    switch (step[0]) {
+      case 'open':
+        this.sessions.open(step[1])
+        return
+      case 'respond':
+        this.sessions.once(step[1], step[2], step[3], () => step[4])
+        return
+      case 'version': {
+        const initial = copyOf(step[2] as Container, 'initial')
+        this.ledger = { ...(this.ledger as Ledger), version: step[1], initial }
+        return
+      }
+      case 'set':
+      case 'delete':
+      case 'arrange':
+        this.tree.apply(step)
+        if (step[1][0] === 'timers') this.timers.changed(step[2] as string)
+        return
+      default:
+        throw unknownFormat('log entry')
+    }
+  }
+
+  #declare(declaration: Declaration, revision: LogIndex): Uint8Array {
+    const { version } = declaration
+    if (this.ledger === undefined) return this.#switchToEffects(declaration, revision)
+    const fields = newFields(this.ledger.initial, declaration.initial)
+    if (version !== this.ledger.version || fields.length === 0) return STALE
+    const initial = copyOf(this.ledger.initial, 'initial')
+    for (const [path, key, value] of fields)
+      (valueAt(initial, path) as Container)[key] = copyOf(value, key)
+    for (const [path, key, value] of missingFields(this.state, fields))
+      this.tree.apply(['set', ['state', ...path], key, value])
+    this.ledger = { version, revision, initial }
+    return APPLIED
+  }
+
+  #switchToEffects(declared: Declaration, revision: LogIndex): Uint8Array {
+    const isUsed = this.version > 0
+    const version = isUsed ? 1 : declared.version
+    const initial = copyOf(
+      (version === declared.version ? declared.initial : {}) as Container,
+      'initial',
+    )
+    const [tree, timers] = [new Tree(), emptyLike({})]
+    tree.put(tree.root, 'state', isUsed ? this.state : copyOf(initial, 'initial'))
+    tree.put(tree.root, 'timers', timers)
+    this.tree = tree
+    this.timers = new TimerQueue(timers as StoredTimers)
+    this.ledger = { version, revision, initial }
+    if (isUsed) this.replayedUntil = revision
+    return APPLIED
+  }
+
+  #claim({ host, version, base }: Claim, revision: LogIndex): Uint8Array {
+    const { ledger } = this
+    if (ledger?.version !== version) return STALE
+    if (ledger.migrator !== undefined && ledger.revision !== base) return STALE
+    this.ledger = { version, revision, initial: ledger.initial, migrator: host }
+    return APPLIED
+  }
+
+  #replay(request: Request): string {
+    const { sessions, tree } = this
+    if (request.type === 'call') {
+      const { session, seq, floor } = request
+      return sessions.once(session, seq, floor, () => this.#replayCall(request)) ?? EXPIRED
+    }
+    if (sessions.opened === 0) tree.put(tree.root, 'state', copyOf(request.initial, 'initial'))
+    return valueResponse(sessions.open(request.nonce))
+  }
+
+  #replayCall(call: CallRequest): string {
+    const { commands, version } = this.program
+    if (!Object.hasOwn(commands, call.name) || version > 1) {
+      // Skipping the command, or running other code, would make this replica differ.
+      const message = `"${call.name}" is not defined on this host as it was when it was logged; restart the host with version 1 of the program, which must define it`
+      throw new QuorateError('STATE_MACHINE_FAILED', message)
+    }
+    const draft = new ReplayDraft()
+    try {
+      const response = invoke(this.program, 'commands', call, draft.of(this.state), {})
+      draft.commit()
+      return response
+    } catch (error) {
+      draft.rollBack()
+      return errorResponse(error)
+    }
+  }
+}
+
+function unknownFormat(what: string): QuorateError {
+  const message = `the ${what} was written by another state machine or a newer release; use another group or upgrade`
+  return new QuorateError('STATE_MACHINE_FAILED', message)
+}

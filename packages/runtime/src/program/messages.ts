@@ -1,0 +1,82 @@
+// What a command client and a group exchange, as JSON. Release 0.2.0 stored the requests in the log.
+import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { copyOf, isContainer } from '../json/values.ts'
+import type { Container } from '../json/values.ts'
+import { ignore, isPromise } from '../time/waiting.ts'
+
+const RESPONSE_LENGTH_MAX = 1_048_576
+
+/** A call of a command or query. The arguments are an object, because JSON has no `undefined` in arrays. */
+export interface Invocation {
+  readonly name: string
+  readonly args: ArrayLike<unknown>
+  /** The caller. A server of remote clients must set it, whatever the client has sent. */
+  readonly user?: string | undefined
+}
+
+/** A call of a command in a session. */
+export interface CallRequest extends Invocation {
+  readonly type: 'call'
+  readonly session: string
+  readonly seq: number
+  /** The client no longer waits for calls with a lower number. */
+  readonly floor: number
+}
+
+/** Opens a session, which only the same user can use. */
+export interface OpenRequest extends Pick<Invocation, 'user'> {
+  readonly type: 'open'
+  readonly nonce: number
+  /** The initial state of a group that replays commands. */
+  readonly initial: object
+}
+
+export type Request = OpenRequest | CallRequest
+
+/** The result of a function, what it threw, or that it was not run because its session has ended. */
+export interface Response {
+  readonly value?: unknown
+  readonly error?: { readonly name: string; readonly message: string; readonly code?: string }
+  readonly expired?: true
+}
+
+/** The response to a call whose session has ended. */
+export const EXPIRED = '{"expired":true}'
+
+export function parse<T>(bytes: Uint8Array): T {
+  return JSON.parse(decodeUtf8(bytes)) as T
+}
+
+/** The response for a value of any size. */
+export function valueResponse(value: unknown): string {
+  if (isPromise(value)) {
+    value.then(ignore, ignore)
+    throw new TypeError('a command or read must be synchronous, but returned a promise')
+  }
+  return JSON.stringify({ value: value === undefined ? value : copyOf(value, 'the result') })
+}
+
+/** The response for what the function `name` has returned. */
+export function resultResponse(name: string, value: unknown): string {
+  const response = valueResponse(value)
+  if (response.length <= RESPONSE_LENGTH_MAX) return response
+  const message = `the result of ${name} must have at most ${RESPONSE_LENGTH_MAX} characters of JSON, got ${response.length}`
+  throw new QuorateError('LIMIT_EXCEEDED', message)
+}
+
+/** The response for what a function has thrown. */
+export function errorResponse(thrown: unknown): string {
+  const { name, message, code } = isContainer(thrown)
+    ? thrown
+    : ({ message: String(thrown) } as Container)
+  const text = (value: unknown): string | undefined =>
+    typeof value === 'string' ? value.slice(0, 4_096) : undefined
+  return JSON.stringify({
+    error: { name: text(name) ?? 'Error', message: text(message) ?? '', code: text(code) },
+  })
+}
+
+/** Whether {@link errorResponse} has made a response. */
+export function isErrorResponse(response: string): boolean {
+  return response.startsWith('{"error"')
+}

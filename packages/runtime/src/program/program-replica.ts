@@ -1,0 +1,272 @@
+// One replica of a program. It passes commands and queries to a host that runs the version of the state, and starts
+// timers, migrations and the upgrade from release 0.2.0 when they are due.
+import { ByteReader, QuorateError, encodeUtf8 } from '@quorate/core'
+import type { CallOptions, NodeId, ReadMode, Replica, Unsubscribe } from '@quorate/core'
+import { releaseOf } from '../compat/releases.ts'
+import { ignore, timeoutOf } from '../time/waiting.ts'
+import { BackgroundJob } from './background.ts'
+import type { ProgramContext, ProgramEnvironment } from './context.ts'
+import { Executor, notRun } from './executor.ts'
+import type { ProgramMachine } from './machine.ts'
+import { isErrorResponse, parse } from './messages.ts'
+import type { Invocation, Request } from './messages.ts'
+import { Migrator } from './migrator.ts'
+import { PEER_REQUESTS, askPeer, majorityVersion, noHostError, surveyMembers } from './peers.ts'
+import type { Report } from './peers.ts'
+import { catchUp, declare } from './proposer.ts'
+import { encodeResults, linesOf } from './request-batcher.ts'
+import { blockingHost, needsUpgrade, proposeForReplay, upgradeStep } from './upgrade.ts'
+
+/** How often background work that waits for other hosts is tried. */
+const POLL_MS = 500
+/** A follower suspects its leader once a timer is this late. */
+const OVERDUE_MS = 1_000
+const BACKGROUND: CallOptions = { timeoutMs: 2_000 }
+
+export class ProgramReplica {
+  readonly machine: ProgramMachine
+  readonly #context: ProgramContext
+  readonly #executor: Executor
+  readonly #migrator: Migrator
+  readonly #jobs: readonly BackgroundJob[]
+  readonly #listeners = new Set<() => void>()
+  #leader: NodeId | undefined
+  /** The member that runs a version of the state that this host does not. */
+  #delegate: { readonly version: number; readonly host: Promise<NodeId> } | undefined
+
+  constructor(environment: ProgramEnvironment, machine: ProgramMachine, replica: Replica) {
+    const { host, name } = environment
+    const random = host.random.fork(`program/${replica.group}`)
+    const context = { ...environment, machine, replica, random }
+    this.machine = machine
+    this.#context = context
+    this.#migrator = new Migrator(context)
+    this.#executor = new Executor(context, () => {
+      if (this.#migrator.isClaimed)
+        throw new QuorateError('UNAVAILABLE', `${name} is being migrated`)
+    })
+    this.#jobs = [
+      this.#job(
+        () => this.#timerDueInMs(),
+        () => this.#fireTimers(),
+      ),
+      this.#job(
+        () => (this.#migrator.hasWork ? 0 : Infinity),
+        () => this.#migrator.step(),
+      ),
+      this.#job(
+        () => (needsUpgrade(machine) ? 0 : Infinity),
+        () => upgradeStep(context),
+      ),
+    ]
+    machine.onChange = () => {
+      for (const job of this.#jobs) job.update()
+      for (const listener of this.#listeners) listener()
+    }
+    const follow = ({ leader }: { readonly leader: NodeId | undefined }): void => {
+      this.#leader = leader
+      for (const job of this.#jobs) job.update()
+    }
+    replica.on('leadership', follow)
+    follow(replica.consensus())
+  }
+
+  /** This host's version of the program, and why its migration has failed. */
+  get report(): Report {
+    const failure = this.#migrator.hasWork ? this.#migrator.failure : undefined
+    return { version: this.machine.program.version, failure }
+  }
+
+  /** Calls `listener`, which must not throw, whenever the local state may have changed. */
+  onChange(listener: () => void): Unsubscribe {
+    this.#listeners.add(listener)
+    return () => void this.#listeners.delete(listener)
+  }
+
+  /** A host whose release cannot apply effects. */
+  blockingHost(): Promise<NodeId | undefined> {
+    return blockingHost(this.#context)
+  }
+
+  /**
+   * Runs a message of `requestBatcher` on the leader. It may take longer than `timeoutMs`.
+   *
+   * @throws QuorateError `OUTCOME_UNKNOWN` if a request may have run; any other code if none has
+   */
+  async submit(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const { host, machine } = this.#context
+    if (this.#leader !== host.id) throw this.#notLeader()
+    const { commandBytesMax: limit } = host.limits
+    if (requests.length > limit) {
+      const message = `the command has ${requests.length} bytes, the limit is ${limit}`
+      throw new QuorateError('LIMIT_EXCEEDED', message, {
+        details: { limit, size: requests.length },
+      })
+    }
+    if (machine.ledger === undefined && (await this.#mustReplay(options)))
+      return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
+    if ((machine.version || 1) === machine.program.version) return this.#execute(requests, options)
+    return this.#askDelegate('execute', requests, options)
+  }
+
+  /** Like {@link ProgramReplica.submit} on any replica, and within `timeoutMs`. */
+  async submitToLeader(requests: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const { host, machine, replica } = this.#context
+    // This throws the reason.
+    if (replica.status !== 'open') await replica.readBarrier('local')
+    const leader = this.#leader
+    if (leader === undefined) throw this.#notLeader()
+    if (machine.ledger === undefined && (await releaseOf(host, leader)) === 'old')
+      return encodeResults(await proposeForReplay(this.#context, linesOf(requests), options))
+    return askPeer(this.#context, leader, 'submit', requests, options).catch((error: unknown) => {
+      this.#checkLeader()
+      throw error
+    })
+  }
+
+  /** Runs a linearizable query, here or on a member that runs the version of the state. */
+  async query(query: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    return (await this.#queryHere(query, options)) ?? this.#askDelegate('query', query, options)
+  }
+
+  /** Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version. */
+  async whenReadable<T>(
+    mode: ReadMode,
+    options: CallOptions,
+    read: () => T,
+  ): Promise<T | undefined> {
+    const { machine, replica } = this.#context
+    await replica.readBarrier(mode, options)
+    for (;;) {
+      if (machine.applying !== undefined) await machine.applying
+      else if (machine.version > 0 && machine.version !== machine.program.version) return undefined
+      else if (machine.ledger === undefined || machine.fitsProgram) return read()
+      else await declare(this.#context, options)
+    }
+  }
+
+  /** Handles a request of another replica. */
+  async answer(request: Uint8Array): Promise<Uint8Array> {
+    const reader = new ByteReader(request)
+    const [type, options] = [reader.uint8(), { timeoutMs: reader.varint() }]
+    const body = reader.raw(reader.remaining)
+    switch (type) {
+      case PEER_REQUESTS.report:
+        return encodeUtf8(JSON.stringify(this.report))
+      case PEER_REQUESTS.submit:
+        return this.submit(body, options)
+      case PEER_REQUESTS.execute:
+        return this.#execute(body, options)
+      case PEER_REQUESTS.query: {
+        const response = await this.#queryHere(body, options)
+        if (response !== undefined) return response
+        throw new QuorateError('UNAVAILABLE', `the version of ${this.#context.name} has changed`)
+      }
+      default:
+        throw new QuorateError('NOT_SUPPORTED', 'this host does not know the request: upgrade it')
+    }
+  }
+
+  /** Stops the background work. The replica stays open. */
+  close(): void {
+    for (const job of this.#jobs) job.close()
+  }
+
+  async #execute(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const requests = linesOf(message).map((line) => JSON.parse(line) as Request)
+    return encodeResults(await this.#executor.run(requests, message.length, timeoutOf(options)))
+  }
+
+  #queryHere(query: Uint8Array, options: CallOptions): Promise<Uint8Array | undefined> {
+    const invocation = parse<Invocation>(query)
+    return this.whenReadable('quorum', options, () => {
+      const response = this.machine.answer(invocation)
+      this.#context.onRun?.('query', isErrorResponse(response))
+      return encodeUtf8(response)
+    })
+  }
+
+  async #mustReplay(options: CallOptions): Promise<boolean> {
+    const { machine } = this
+    if (machine.version === 0) await catchUp(this.#context, options)
+    const isBlocked = (await this.blockingHost()) !== undefined
+    if (machine.ledger !== undefined) return false
+    if (!isBlocked && machine.version > 0)
+      await declare(this.#context, options).catch((error: Error) => Promise.reject(notRun(error)))
+    return isBlocked
+  }
+
+  async #askDelegate(
+    type: 'execute' | 'query',
+    body: Uint8Array,
+    options: CallOptions,
+  ): Promise<Uint8Array> {
+    const { version } = this.machine
+    if (this.#delegate?.version !== version)
+      this.#delegate = { version, host: this.#findDelegate() }
+    const delegate = this.#delegate
+    try {
+      return await askPeer(this.#context, await delegate.host, type, body, options)
+    } catch (error) {
+      if (this.#delegate === delegate) this.#delegate = undefined
+      throw error
+    }
+  }
+
+  /** An unused group starts with the version of the majority, so that a minority can still be rolled back. */
+  async #findDelegate(): Promise<NodeId> {
+    const survey = await surveyMembers(this.#context)
+    await catchUp(this.#context, BACKGROUND)
+    const version = this.machine.version || majorityVersion(this.#context, survey)
+    const hosts = [this.#context.host.id, ...survey.keys()]
+    const found = hosts.find((id) => survey.get(id)?.version === version)
+    if (found !== undefined) return found
+    throw noHostError(this.#context, survey, version)
+  }
+
+  #notLeader(): QuorateError {
+    const { host, name } = this.#context
+    const details = this.#leader === undefined ? {} : { leader: this.#leader }
+    this.#checkLeader()
+    return new QuorateError('NOT_LEADER', `host ${host.id} does not lead ${name}`, { details })
+  }
+
+  /** A hibernating group notices the loss of its leader only when it gets a request. */
+  #checkLeader(): void {
+    this.#context.replica.readBarrier('quorum', BACKGROUND).catch(ignore)
+  }
+
+  #timerDueInMs(): number {
+    const { nextAt } = this.machine.timers
+    if (nextAt === Infinity) return nextAt
+    const nowMs = this.#context.timeMs?.()
+    if (nowMs === undefined) return POLL_MS
+    return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)
+  }
+
+  /** Every batch runs the timers that are due, so an empty message is enough. */
+  async #fireTimers(): Promise<void> {
+    const { ledger } = this.machine
+    await this.submit(new Uint8Array(0), BACKGROUND)
+    // The delegate may have been restarted with another version.
+    if (ledger === this.machine.ledger) this.#delegate = undefined
+  }
+
+  /** A job continues at once after it has changed the state, and otherwise waits. */
+  #job(dueInMs: () => number, step: () => Promise<void>): BackgroundJob {
+    const { host, replica, logFields, machine } = this.#context
+    return new BackgroundJob(host.clock, {
+      dueInMs: () => (replica.status === 'open' ? dueInMs() : Infinity),
+      async run() {
+        const { ledger } = machine
+        try {
+          await step()
+          return ledger === machine.ledger ? POLL_MS : 0
+        } catch (error) {
+          host.logger.debug({ ...logFields, error }, 'background work of a store will be retried')
+          return POLL_MS
+        }
+      },
+    })
+  }
+}

@@ -1,0 +1,61 @@
+// The application's code on one host, and how its functions are called.
+import { QuorateError } from '@quorate/core'
+import { copyOf, isContainer } from '../json/values.ts'
+import type { Container } from '../json/values.ts'
+import { resultResponse } from './messages.ts'
+import type { Invocation } from './messages.ts'
+
+const ARGUMENTS_MAX = 131_072
+
+/** Functions of a state, by name. */
+export type Functions = Readonly<Record<string, (state: never, ...args: never[]) => unknown>>
+
+/** A checked definition. */
+export interface Program {
+  readonly version: number
+  readonly initial: Container
+  readonly commands: Functions
+  readonly queries: Functions
+  /** By the version that they lead to; `null` if the state stays as it is. */
+  readonly migrations: Readonly<Record<number, ((state: never) => unknown) | null>>
+  /**
+   * Whether the functions get a context as `this`, and may be nondeterministic, so that they are never logged for replay.
+   * Otherwise `this` is the object that holds them.
+   */
+  readonly hasContext: boolean
+}
+
+/** @throws TypeError unless `initial` is a JSON object or array, and all commands are functions */
+export function programOf(definition: {
+  readonly initial: unknown
+  readonly commands: Functions
+  readonly queries?: Functions | undefined
+}): Program {
+  const { commands, queries = {} } = definition
+  const initial = copyOf(definition.initial, 'initial')
+  if (!isContainer(initial))
+    throw new TypeError('initial must be an object or array, such as { count: 0 }')
+  if (!isContainer(commands) || Object.values(commands).some((one) => typeof one !== 'function'))
+    throw new TypeError('commands must be an object of functions')
+  return { version: 1, initial, commands, queries, migrations: {}, hasContext: false }
+}
+
+/** Calls a function and returns its response. Throws what the function throws. */
+export function invoke(
+  program: Program,
+  kind: 'commands' | 'queries',
+  { name, args }: Invocation,
+  state: unknown,
+  context: object,
+): string {
+  const functions = program[kind]
+  if (!Object.hasOwn(functions, name)) {
+    const message = `"${name}" is not among the ${kind} of the running program (version ${program.version}); check the name, or finish deploying the release that adds it`
+    throw new QuorateError('NOT_SUPPORTED', message)
+  }
+  if (args.length > ARGUMENTS_MAX)
+    throw new QuorateError('LIMIT_EXCEEDED', `a call must have at most ${ARGUMENTS_MAX} arguments`)
+  const self = program.hasContext ? context : functions
+  const result = functions[name]?.call(self, state as never, ...(Array.from(args) as never[]))
+  return resultResponse(name, result)
+}

@@ -1,0 +1,127 @@
+// The caller's side of a program: numbers the calls of a session and retries them, so that each runs once.
+import { QuorateError, encodeUtf8, exactJson, isQuorateError, sleep } from '@quorate/core'
+import type { AbortOptions, CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
+import { timeoutOf, within } from '../time/waiting.ts'
+import { parse } from './messages.ts'
+import type { Request, Response } from './messages.ts'
+import { retry } from './retry.ts'
+
+/** Most concurrent calls of one client. */
+const CALLS_MAX = 65_536
+const DRAIN_MS = 1_000
+
+/** How a {@link SessionClient} reaches its group. */
+export interface SessionChannel {
+  readonly clock: Clock
+  readonly random: Random
+  /** The initial state, for a group that replays commands. */
+  readonly initial: object
+  /** Sends a request once. If it may have run, it must fail with `OUTCOME_UNKNOWN`. */
+  send(request: string, options: CallOptions): Promise<string>
+  query?: ((query: Uint8Array, options: CallOptions) => Promise<Uint8Array>) | undefined
+}
+
+/** Calls the functions of one group. Its session opens with the first command. */
+export class SessionClient {
+  readonly #group: SessionChannel
+  /** The numbers of the calls in flight, ascending. */
+  readonly #pending = new Set<number>()
+  #seq = 0
+  #session: string | undefined
+  #opening: Promise<void> | undefined
+
+  constructor(channel: SessionChannel) {
+    this.#group = channel
+  }
+
+  async call(name: string, args: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
+    if (this.#pending.size >= CALLS_MAX) {
+      throw new QuorateError('LIMIT_EXCEEDED', `${CALLS_MAX} commands are already in flight`, {
+        retryable: true,
+      })
+    }
+    const invocation = invocationOf(name, args)
+    const seq = ++this.#seq
+    // Only this session can tell whether an attempt without a response has run.
+    let uncertainIn: string | undefined
+    const attempt = async (left: CallOptions): Promise<Response> => {
+      const { clock } = this.#group
+      const deadline = clock.now() + timeoutOf(left)
+      const known = uncertainIn ?? this.#session
+      const session = known ?? (await this.#open(left))
+      const [floor = seq] = this.#pending
+      const rest =
+        known !== undefined
+          ? left
+          : { ...left, timeoutMs: Math.max(1, Math.ceil(deadline - clock.now())) }
+      const request = `{"type":"call","session":${JSON.stringify(session)},"seq":${seq},"floor":${floor},${invocation}}`
+      const response = await this.#send(request, rest).catch((error: unknown) => {
+        if (isQuorateError(error, 'OUTCOME_UNKNOWN')) uncertainIn = session
+        throw error
+      })
+      if (response.expired !== true) return response
+      if (this.#session === session) this.#session = undefined
+      throw new QuorateError('SESSION_EXPIRED', 'the session was evicted', {
+        retryable: uncertainIn === undefined,
+      })
+    }
+    this.#pending.add(seq)
+    const response = await retry(this.#group.clock, name, options, attempt)
+      .catch((cause: Error) => {
+        if (uncertainIn === undefined) throw cause
+        throw new QuorateError('OUTCOME_UNKNOWN', `${name} may have run: ${cause.message}`, {
+          cause,
+        })
+      })
+      .finally(() => this.#pending.delete(seq))
+    return valueOf(response)
+  }
+
+  async query(name: string, args: readonly unknown[], options: CallOptions = {}): Promise<unknown> {
+    const { query } = this.#group
+    if (query === undefined) throw new TypeError('commandClient needs the option query for this')
+    const bytes = encodeUtf8(`{${invocationOf(name, args)}}`)
+    return valueOf(
+      parse(await retry(this.#group.clock, name, options, (left) => query(bytes, left))),
+    )
+  }
+
+  /** Waits up to a second for the commands in flight. */
+  async drain({ signal }: AbortOptions = {}): Promise<void> {
+    const { clock } = this.#group
+    const untilMs = clock.now() + DRAIN_MS
+    while (this.#pending.size > 0 && clock.now() < untilMs && signal?.aborted !== true)
+      await sleep(clock, 2, signal)
+  }
+
+  /** Concurrent calls share one request, which none of their signals may abort. */
+  async #open(options: CallOptions): Promise<string> {
+    const { clock, random, initial } = this.#group
+    const timeoutMs = timeoutOf(options)
+    this.#opening ??= this.#send(
+      JSON.stringify({ type: 'open', nonce: random.below(2 ** 30), initial } satisfies Request),
+      { timeoutMs },
+    )
+      .then((response) => void (this.#session = valueOf(response) as string))
+      .finally(() => (this.#opening = undefined))
+    await within(clock, this.#opening, timeoutMs, options)
+    if (this.#session !== undefined) return this.#session
+    throw new QuorateError('TIMEOUT', 'the session was not opened in time')
+  }
+
+  async #send(request: string, options: CallOptions): Promise<Response> {
+    return JSON.parse(await this.#group.send(request, options)) as Response
+  }
+}
+
+/** The JSON members of an invocation. Made once, since the caller may change the arguments before a retry. */
+function invocationOf(name: string, args: readonly unknown[]): string {
+  const text = exactJson(Object.assign({ length: args.length }, args), 'arguments')
+  return `"name":${JSON.stringify(name)},"args":${text}`
+}
+
+function valueOf({ value, error }: Response): unknown {
+  if (error === undefined) return value
+  if (error.name === 'QuorateError') throw new QuorateError(error.code as ErrorCode, error.message)
+  throw Object.assign(new (error.name === 'TypeError' ? TypeError : Error)(error.message), error)
+}

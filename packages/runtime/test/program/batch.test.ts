@@ -1,0 +1,150 @@
+// Batches on a program's state machine without consensus: revisions, pages, sessions, timers and messages.
+import { QuorateError, createRandom } from '@quorate/core'
+import { expect, test } from 'vitest'
+import { Batch } from '../../src/program/batch.ts'
+import { APPLIED, STALE, encodeEntry } from '../../src/program/entries.ts'
+import type { Header } from '../../src/program/entries.ts'
+import { NOT_REPLAYED, ProgramMachine } from '../../src/program/machine.ts'
+import { EXPIRED } from '../../src/program/messages.ts'
+import type { Request } from '../../src/program/messages.ts'
+import { programOf } from '../../src/program/program.ts'
+import { encodeResults, linesOf, requestBatcher } from '../../src/program/request-batcher.ts'
+import { TimerQueue } from '../../src/program/timers.ts'
+import type { StoredTimers } from '../../src/program/timers.ts'
+
+const seed = Number(process.env['SOAK_SEED'] ?? 1)
+const initial = { count: 0 }
+const commands = {
+  add: (state: typeof initial) => ++state.count,
+  stamp(this: { now(): number }, state: typeof initial) {
+    state.count++
+    try {
+      return this.now()
+    } catch {
+      return 0
+    }
+  },
+}
+const newMachine = (): ProgramMachine =>
+  new ProgramMachine(
+    { ...programOf({ initial, commands }), hasContext: true },
+    { defer: (next) => void setImmediate(next) },
+  )
+const call = (seq: number, user = 'ada', name = 'add'): Request => ({
+  type: 'call',
+  session: '1-7',
+  seq,
+  floor: 1,
+  name,
+  args: [],
+  user,
+})
+
+let index = 0
+const apply = async (machine: ProgramMachine, header: Header, text?: string) =>
+  (await machine.apply([{ index: ++index, payload: encodeEntry(header, text) }]))[0]
+
+function run(machine: ProgramMachine, ...requests: Request[]) {
+  const batch = new Batch({ machine }, undefined)
+  const responses = requests.map((request) => batch.run(request))
+  batch.undo()
+  const header = { type: 'page', base: machine.ledger?.revision ?? 0 } as const
+  const text = [...batch.lines()].join('')
+  return { responses, header, text, commit: () => apply(machine, header, text) }
+}
+
+async function opened(): Promise<ProgramMachine> {
+  const machine = newMachine()
+  await apply(machine, { type: 'declare', version: 1, initial })
+  await run(machine, { type: 'open', nonce: 7, initial, user: 'ada' }).commit()
+  return machine
+}
+
+test('of two batches that have read one revision, only the first is applied', async () => {
+  const machine = await opened()
+  const [first, second] = [run(machine, call(1), call(2)), run(machine, call(3))]
+  expect(machine.state['count']).toBe(0)
+  expect([await first.commit(), await second.commit(), await first.commit()]).toEqual([
+    APPLIED,
+    STALE,
+    STALE,
+  ])
+  expect(machine.state['count']).toBe(2)
+})
+
+test('a retry gets the first response, in the same batch or a later one, and another user gets none', async () => {
+  const machine = await opened()
+  const batch = run(machine, call(1), call(1))
+  await batch.commit()
+  expect(batch.responses).toEqual(['{"value":1}', '{"value":1}'])
+  expect(run(machine, call(1), call(1, 'bob'))).toMatchObject({
+    responses: ['{"value":1}', EXPIRED],
+    text: '',
+  })
+})
+
+test('staged pages survive a snapshot and duplicates, and belong to one upload', async () => {
+  const [leader, follower] = [await opened(), newMachine()]
+  const { header, text } = run(leader, call(1))
+  for (const _ of [1, 2])
+    await apply(leader, { ...header, upload: 'u', more: true }, text.slice(0, 9))
+  await follower.restore(
+    (async function* () {
+      yield* leader.snapshot()
+    })(),
+  )
+  expect(await apply(follower, { ...header, upload: 'other', page: 1 }, text.slice(9))).toBe(STALE)
+  expect(await apply(follower, { ...header, upload: 'u', page: 1 }, text.slice(9))).toBe(APPLIED)
+  expect([leader.state['count'], follower.state['count']]).toEqual([0, 1])
+})
+
+test('a command that was proposed for replay is refused after the switch to effects', async () => {
+  const machine = await opened()
+  expect(linesOf((await apply(machine, call(1) as never))!)).toEqual([NOT_REPLAYED])
+})
+
+test('a command that needs an unknown time has no effect, even if it catches the error', async () => {
+  const machine = await opened()
+  expect(() => run(machine, call(1, 'ada', 'stamp'))).toThrow('agree on the time')
+  expect(machine.state['count']).toBe(0)
+})
+
+test(`the timer queue lists due timers in order through replacements and cancellations (SOAK_SEED=${seed})`, () => {
+  const [random, timers] = [createRandom(seed), {} as StoredTimers]
+  const queue = new TimerQueue(timers)
+  for (let step = 1; step <= 6_000; step++) {
+    const id = `t${random.below(40)}`
+    if (random.below(3) === 0) delete timers[id]
+    else timers[id] = { at: random.below(100), name: '', args: [] }
+    queue.changed(id)
+    if (step % 50 > 0) continue
+    const times = Object.values(timers)
+      .map((timer) => timer!.at)
+      .sort((a, b) => a - b)
+    expect(queue.due(30, 8).map((due) => timers[due]?.at)).toEqual(
+      times.filter((at) => at <= 30).slice(0, 8),
+    )
+  }
+})
+
+test('requests without a response are sent again alone, and stay uncertain if they may have run', async () => {
+  const counts: number[] = []
+  const send = requestBatcher(async (_, count) => {
+    const dropped = new QuorateError('PROPOSAL_DROPPED', '')
+    if (counts.push(count) > 1) throw dropped
+    return encodeResults([
+      '{}',
+      dropped,
+      new QuorateError('OUTCOME_UNKNOWN', ''),
+      'x'.repeat(300_000),
+    ])
+  }, 1_000)
+  const results = [1, 2, 3, 4].map(() => send('{}', {}).catch(({ code }: QuorateError) => code))
+  expect(await Promise.all(results)).toEqual([
+    '{}',
+    'PROPOSAL_DROPPED',
+    'OUTCOME_UNKNOWN',
+    'OUTCOME_UNKNOWN',
+  ])
+  expect(counts).toEqual([4, 1, 1, 1])
+})
