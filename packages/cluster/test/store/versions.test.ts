@@ -121,7 +121,7 @@ test('a rollback works until the migration, and is then refused with the reason'
   }))
 
 test.each<[string, (state: State) => unknown]>([
-  ['is not a function', (state) => void (state.score++, (state['score'] as never as () => void)())],
+  ['is not a function', (state) => (++state.score as never as () => void)()],
   ['(Date)', (state) => void (state['at'] = new Date(0))],
   ['in place', (state) => ({ ...state, more: 1 })],
 ])(

@@ -1,6 +1,7 @@
 // Runs the commands and timers of a group on this host, one batch at a time. If another entry changes the state first, the
 // batch is ignored and runs again. Any replica can therefore be the executor, and two at once are only slow.
 import { QuorateError } from '@quorate/core'
+import { ignore } from '../time/waiting.ts'
 import { Batch } from './batch.ts'
 import type { ProgramContext } from './context.ts'
 import { pageLength } from './entries.ts'
@@ -47,7 +48,7 @@ export class Executor {
     this.#bytes += bytes
     return new Promise((resolve) => {
       this.#jobs.push({ requests, bytes, untilMs: clock.now() + timeoutMs, results: [], resolve })
-      if (!this.#isRunning) void this.#runAll()
+      if (!this.#isRunning) this.#runAll().catch(ignore)
     })
   }
 

@@ -2,7 +2,7 @@
 // cannot be read never makes replicas differ.
 import { describe, expect, it } from 'vitest'
 import type { Codec, Replica, StateMachine } from '@quorate/core'
-import { encode, encodeUtf8 } from '@quorate/core'
+import { decode, encode, encodeUtf8 } from '@quorate/core'
 import { jsonCodec, typedStateMachine } from '@quorate/runtime'
 
 const number: Codec<number> = {
@@ -82,4 +82,10 @@ describe('a typed state machine', () => {
     expect(() => machine.apply([{ index: 1, payload }])).toThrow(malformed as Error)
     expect(() => machine.query(encodeUtf8('no'))).toThrow(malformed as Error)
   })
+})
+
+it('jsonCodec keeps undefined and null apart', () => {
+  const codec = jsonCodec()
+  const values = [undefined, null]
+  expect(values.map((value) => decode(codec, encode(codec, value)))).toStrictEqual(values)
 })
