@@ -25,8 +25,9 @@ const packageSections = {
 const internalFiles = [
   /^blobs\/src\/blocks\//,
   /^cluster\/src\/identity\/offline\./,
-  /^core\/src\/(byte-pool|call-table|memory-limits|options|response-budget|shared|sleep|system-code)\./,
+  /^core\/src\/(active-calls|byte-pool|call-table|fair-queue|memory-limits|options|response-budget|shared|sleep|system-code)\./,
   /^kv\/src\/(machine|recovery)\//,
+  /^kv\/src\/embedded\/service-access\./,
   /^log\/src\/recovery\//,
   /^(raft|paxos)\/src\/wire\//,
   /^runtime\/src\/(api\/guard|host\/leave-guards|host\/record-storage)\./,

@@ -1,7 +1,7 @@
 // The calls of an open blob store: each checks its arguments and runs as a task that closing aborts.
 import { registerBackupSection } from '@quorate/cluster'
 import type { AbortOptions, Lifecycle, NodeId, Unsubscribe } from '@quorate/core'
-import { QuorateError, checkId, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError, activeCalls, checkId, rejectUnknownOptions } from '@quorate/core'
 import type {
   BlobBody,
   BlobDownload,
@@ -36,6 +36,7 @@ export class BlobStore implements HostedBlobs {
   readonly #context: BlobsContext
   readonly #maintenance: Maintenance
   readonly #registrations: Unsubscribe[]
+  readonly #calls = activeCalls(this)
   #closing: Promise<void> | undefined
 
   /** Takes the name of the service first, so that a second store of this name on the host fails before it changes anything. */
@@ -69,7 +70,7 @@ export class BlobStore implements HostedBlobs {
 
   async put(name: string, body: BlobBody, options: BlobPutOptions = {}): Promise<BlobInfo> {
     rejectUnknownOptions(options, ['ifVersion', 'type', 'signal'], 'put')
-    return this.#context.tasks.run(options.signal, (signal) => {
+    return this.#run(options, (signal) => {
       checkName(name)
       optionalInteger('ifVersion', options.ifVersion, 0)
       if (options.type !== undefined) checkText('the type of a blob', options.type, TYPE_BYTES_MAX)
@@ -83,7 +84,12 @@ export class BlobStore implements HostedBlobs {
       const range = { ...options }
       optionalInteger('end', range.end, optionalInteger('start', range.start, 0) ?? 0)
       const blob = await this.#context.catalog.current(name, signal)
-      return blob && { info: infoOf(name, blob), body: download(this.#context, name, blob, range) }
+      return (
+        blob && {
+          info: infoOf(name, blob),
+          body: download(this.#context, name, blob, range, this.#calls),
+        }
+      )
     })
   }
 
@@ -112,8 +118,9 @@ export class BlobStore implements HostedBlobs {
     checkText('prefix', options.prefix ?? '', NAME_BYTES_MAX)
     // The successor of a name is one byte longer.
     checkText('start', options.start ?? '', NAME_BYTES_MAX + 1)
-    await tasks.run(options.signal, (signal) => this.ready(signal))
+    await this.#run(options, (signal) => this.ready(signal))
     const rows = catalog.names.scan(options)
+    this.#calls.enter()
     try {
       for (;;) {
         const { value: row } = await tasks.run(options.signal, (signal) =>
@@ -123,6 +130,7 @@ export class BlobStore implements HostedBlobs {
         if (row.value.blob !== undefined) yield infoOf(row.key, row.value.blob)
       }
     } finally {
+      this.#calls.leave()
       rows.return(undefined).catch(() => {})
     }
   }
@@ -185,6 +193,10 @@ export class BlobStore implements HostedBlobs {
     this.status = 'closed'
   }
 
+  #run<T>({ signal }: AbortOptions, task: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#calls.run(() => this.#context.tasks.run(signal, task))
+  }
+
   async #call<T>(
     what: string,
     options: AbortOptions,
@@ -192,7 +204,7 @@ export class BlobStore implements HostedBlobs {
     task: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
     rejectUnknownOptions(options, [...known, 'signal'], what)
-    return this.#context.tasks.run(options.signal, async (signal) => {
+    return this.#run(options, async (signal) => {
       if (this.status === 'opening') await this.ready(signal)
       return task(signal)
     })

@@ -1,4 +1,5 @@
 // The body of one `get`: fetches a block when the reader needs it, and passes on only verified bytes.
+import type { ActiveCalls } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { BlobGetOptions } from './blobs.ts'
 import type { Failures } from './blocks/exchange.ts'
@@ -7,12 +8,13 @@ import type { StoredBlob } from './catalog/catalog.ts'
 import type { BlobsContext } from './context.ts'
 import { attempts } from './tasks.ts'
 
-/** Streams a range of one version of a blob. */
+/** Streams a range of one version of a blob. From its first read to its end, it counts among `calls`. */
 export function download(
   context: BlobsContext,
   name: string,
   blob: StoredBlob,
   options: BlobGetOptions,
+  calls?: ActiveCalls,
 ): ReadableStream<Uint8Array> {
   const { host, tasks, catalog, registry, exchange, leaseMs, stepTimeoutMs } = context
   const end = Math.min(options.end ?? Infinity, blob.sizeBytes)
@@ -20,6 +22,13 @@ export function download(
   const cancelled = new AbortController()
   let position = options.start ?? 0
   let renewedMs = host.clock.now()
+  let isActive = false
+
+  function setActive(active: boolean): void {
+    if (active && !isActive) calls?.enter()
+    if (!active && isActive) calls?.leave()
+    isActive = active
+  }
 
   async function fetchBlock(index: number, signal: AbortSignal): Promise<readonly Uint8Array[]> {
     // A short read writes nothing: the lease that a replaced version gets covers it.
@@ -50,10 +59,14 @@ export function download(
     {
       async pull(controller) {
         if (position < end) {
+          setActive(true)
           const index = Math.floor(position / blob.blockBytes)
-          const chunks = await tasks.run([options.signal, cancelled.signal], (signal) =>
-            fetchBlock(index, signal),
-          )
+          const chunks = await tasks
+            .run([options.signal, cancelled.signal], (signal) => fetchBlock(index, signal))
+            .catch((error: unknown) => {
+              setActive(false)
+              throw error
+            })
           let offset = index * blob.blockBytes
           for (const chunk of chunks) {
             const wanted = chunk.subarray(Math.max(0, position - offset), Math.max(0, end - offset))
@@ -62,9 +75,14 @@ export function download(
           }
           position = (index + 1) * blob.blockBytes
         }
-        if (position >= end) controller.close()
+        if (position < end) return
+        setActive(false)
+        controller.close()
       },
-      cancel: (reason) => cancelled.abort(reason),
+      cancel(reason) {
+        setActive(false)
+        cancelled.abort(reason)
+      },
     },
     { highWaterMark: 0 },
   )

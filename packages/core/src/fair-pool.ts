@@ -4,6 +4,8 @@ import type { Clock } from './clock.ts'
 
 /** Among shares that have made progress about this recently, the size decides which is evicted. */
 const RECENT_MS = 100
+/** Bounds the cost of an eviction: only so many of the longest-idle shares are compared. */
+const CANDIDATES_MAX = 256
 
 /** The part of a pool that one connection or request holds. After `close` or an eviction, it stays empty. */
 export interface PoolShare {
@@ -15,6 +17,8 @@ export interface PoolShare {
   set(amount: number): void
   /** Records progress. Of a user's shares, the one with the highest product of amount and idle time is evicted. */
   touch(): void
+  /** Moves it to another user, after a sign-in. */
+  assign(user: string | undefined): void
   /** Returns everything to the pool. Idempotent. */
   close(): void
 }
@@ -55,7 +59,7 @@ export function fairPool(
   return new Pool(capacity, clock, options)
 }
 
-/** The non-empty shares of one user. */
+/** The non-empty shares of one user, longest idle first. */
 interface Account {
   total: number
   readonly shares: Set<Share>
@@ -63,14 +67,14 @@ interface Account {
 
 class Pool implements FairPool {
   readonly capacity: number
-  readonly clock: Pick<Clock, 'now'>
+  readonly #clock: Pick<Clock, 'now'>
   readonly #options: FairPoolOptions
   readonly #accounts = new Map<string, Account>()
   used = 0
 
   constructor(capacity: number, clock: Pick<Clock, 'now'>, options: FairPoolOptions) {
     this.capacity = capacity
-    this.clock = clock
+    this.#clock = clock
     this.#options = options
   }
 
@@ -96,6 +100,12 @@ class Pool implements FairPool {
     account.total += change
     this.used += change
     this.#options.onChange?.(this.used)
+  }
+
+  touch(share: Share): void {
+    share.progressMs = this.#clock.now()
+    const shares = this.#accounts.get(share.user)?.shares
+    if (shares?.delete(share) === true) shares.add(share)
   }
 
   admit(share: Share, amount: number): boolean {
@@ -137,12 +147,13 @@ class Pool implements FairPool {
 
   /** Evicts the slowest share of a user; `false` if none qualifies. */
   #evictFrom(account: Account | undefined, idleMsMin: number, spared?: Share): boolean {
-    const nowMs = this.clock.now()
+    const nowMs = this.#clock.now()
     let slowest: Share | undefined
-    let highest = 0
+    let [highest, candidates] = [0, 0]
     for (const share of account?.shares ?? []) {
       const idleMs = nowMs - share.progressMs
-      if (share === spared || share.evict === undefined || idleMs < idleMsMin) continue
+      if (idleMs < idleMsMin || ++candidates > CANDIDATES_MAX) break
+      if (share === spared || share.evict === undefined) continue
       const cost = share.amount * (idleMs + RECENT_MS)
       if (cost > highest) [slowest, highest] = [share, cost]
     }
@@ -155,7 +166,7 @@ class Pool implements FairPool {
 }
 
 class Share implements PoolShare {
-  readonly user: string
+  user: string
   readonly evict: (() => void) | undefined
   readonly #pool: Pool
   #isClosed = false
@@ -183,7 +194,14 @@ class Share implements PoolShare {
   }
 
   touch(): void {
-    this.progressMs = this.#pool.clock.now()
+    this.#pool.touch(this)
+  }
+
+  assign(user: string | undefined): void {
+    const { amount } = this
+    this.#pool.record(this, 0)
+    this.user = user ?? ''
+    this.#pool.record(this, amount)
   }
 
   close(): void {

@@ -2,7 +2,7 @@
 import type { Clock } from './clock.ts'
 import { QuorateError } from './errors.ts'
 import { fairPool } from './fair-pool.ts'
-import type { FairPool } from './fair-pool.ts'
+import type { FairPool, PoolShare } from './fair-pool.ts'
 import { memoryLimits, spareBytes } from './memory-limits.ts'
 import type { Metrics } from './observability.ts'
 import { sharedState } from './shared.ts'
@@ -11,7 +11,7 @@ const MIB = 1_048_576
 /** Holds the largest response, a Redis reply of 64 MiB. */
 const MIB_MIN = 80
 const MIB_MAX = 384
-const STALLED_AFTER_MS = 1_000
+const STALLED_AFTER_MS = 5_000
 
 /**
  * Returns the response budget of a host, in bytes. The first call for a host object creates it.
@@ -28,11 +28,25 @@ export function responseBudget(
   return budget
 }
 
-/** The error for a read whose response does not fit the budget. */
-export function responseBudgetError(): QuorateError {
+/** The error for a read whose response, of `size` bytes so far, does not fit the budget. */
+export function responseBudgetError(size?: number): QuorateError {
   const message =
     'the host has no memory left for responses: retry, read less at once, or use another host'
-  return new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
+  return new QuorateError('LIMIT_EXCEEDED', message, {
+    retryable: true,
+    details: { reason: 'response-budget', size },
+  })
+}
+
+/**
+ * Charges a share for data that a request has read, or refunds it if `bytes` is negative.
+ *
+ * @throws QuorateError `LIMIT_EXCEEDED` (`retryable`) if it does not fit, or the share was evicted
+ */
+export function chargeResponse(share: PoolShare, bytes: number): void {
+  if (bytes <= 0) share.set(Math.max(0, share.amount + bytes))
+  else if (!share.request(bytes)) throw responseBudgetError(share.amount + bytes)
+  share.touch()
 }
 
 function defaultBytes(): number {

@@ -18,7 +18,16 @@ import type {
   KvIdentity,
   ManagedPlacement,
 } from '@quorate/cluster/internal'
-import { QuorateError, isId, memoryLimits, requirePart, sharedState } from '@quorate/core'
+import {
+  ActiveCalls,
+  QuorateError,
+  activeCalls,
+  isId,
+  memoryLimits,
+  requirePart,
+  responseBudget,
+  sharedState,
+} from '@quorate/core'
 import type {
   AbortOptions,
   ConsensusFactory,
@@ -57,6 +66,7 @@ import type { LockingContext } from './locks/locks.ts'
 import { shownShard } from './operations/operations.ts'
 import { defaultQuotaBytes } from './embedded/memory-limits.ts'
 import { QUOTA_BYTES_MIN } from './replica/quota.ts'
+import { offerServiceAccess } from './embedded/service-access.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
 import { hostsOf, shardsOf } from './replica/initial-placement.ts'
 import { Store } from './replica/store.ts'
@@ -289,6 +299,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
   }
   const kv = new EmbeddedKv(parts, {
     router: store.router,
+    calls: new ActiveCalls(),
     origin: { cluster: host.cluster, store: name },
     status: (callOptions) => store.reports.status(callOptions),
     commandBytesMax: store.commandBytesMax,
@@ -458,6 +469,8 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
       parts.options && new HostCluster({ ...parts, options: parts.options, members: store.hosts })
     this.access = store.access
     this.#forUsers = { access: store.access, store: context, admin }
+    offerServiceAccess(this, this.#forUsers, () => responseBudget(store.host))
+    activeCalls(this, context.calls)
     this.name = store.name
     this.host = store.host.id
   }

@@ -3,6 +3,7 @@
 import type { Socket } from 'node:net'
 import type { Timer } from '@quorate/core'
 import type { KvCaller, KvStore } from '@quorate/kv'
+import { ClientShares, TOO_MANY_CLIENTS } from './client-shares.ts'
 import { shownText, wrongCount } from './commands/arguments.ts'
 import { hasArity } from './commands/command.ts'
 import { credentialsIn, isOpenToAll } from './commands/connection.ts'
@@ -63,6 +64,7 @@ export class Client implements Session {
   watched: Watched | undefined
   hasWrongDatabase = false
   readonly pipeline: Pipeline
+  readonly #shares: ClientShares
   readonly #backlog: Backlog
   #deadlockTimer: Timer | undefined
   readonly #socket: Socket
@@ -85,8 +87,9 @@ export class Client implements Session {
   constructor(server: ServerState, socket: Socket, id: number, limits: RequestLimits) {
     this.server = server
     this.id = id
-    this.pipeline = new Pipeline(server.lanes)
-    this.#backlog = new Backlog(server.backlogBudget)
+    this.pipeline = new Pipeline(server.lanes, this)
+    this.#shares = new ClientShares(server.pools, socket)
+    this.#backlog = new Backlog(this.#shares.backlog)
     this.#socket = socket
     this.#limits = limits
     this.local = { host: socket.localAddress ?? '', port: socket.localPort ?? 0 }
@@ -102,6 +105,7 @@ export class Client implements Session {
       this.#signInTimer.stop()
       this.#deadlockTimer?.cancel()
       this.#backlog.clear()
+      this.pipeline.resume()
     })
     socket.on('data', (chunk: Buffer) => {
       if (this.#isEnding || this.#expiry === 'closing') return
@@ -112,6 +116,7 @@ export class Client implements Session {
     socket.on('drain', () => {
       this.#deadlockTimer?.cancel()
       this.#deadlockTimer = undefined
+      this.pipeline.resume()
       this.#pump()
     })
     // What follows is the end of the connection, which the server hears of.
@@ -122,6 +127,12 @@ export class Client implements Session {
 
   get kv(): KvStore {
     return this.server.users.storeOf(this.caller)
+  }
+
+  /** Whether its client must read replies before further commands run. */
+  get isBlocked(): boolean {
+    const socket = this.#socket
+    return !socket.destroyed && socket.writableLength + this.#replies.length >= UNREAD_BYTES_MAX
   }
 
   /** Whether it may send more than what signs it in. */
@@ -193,14 +204,14 @@ export class Client implements Session {
   #throttle(): void {
     const socket = this.#socket
     const isUnread = socket.writableLength >= UNREAD_BYTES_MAX && !socket.destroyed
-    if (this.#isEnding || (isUnread && this.#isKnown && !this.#backlog.isFull))
+    if (this.#isEnding || (isUnread && this.#isKnown && this.#backlog.mayGrow()))
       return void socket.resume()
     socket.pause()
     if (!isUnread) return
     const { clock, logger } = this.server.lanes.context
     this.#deadlockTimer ??= clock.setTimer(DEADLOCK_MS, () => {
       this.#deadlockTimer = undefined
-      if (this.#isKnown && !this.#backlog.isFull) return this.#pump()
+      if (this.#isKnown && this.#backlog.mayGrow()) return this.#pump()
       if (socket.writableLength < UNREAD_BYTES_MAX) return this.#pump()
       logger.warn(
         { client: this.remote },
@@ -217,7 +228,7 @@ export class Client implements Session {
       this.#due.length < DUE_MAX &&
       this.#inFlight < IN_FLIGHT_MAX &&
       this.#inFlightBytes < IN_FLIGHT_BYTES_MAX &&
-      this.#socket.writableLength + this.#replies.length < UNREAD_BYTES_MAX
+      !this.isBlocked
     )
   }
 
@@ -297,6 +308,10 @@ export class Client implements Session {
   ): Promise<Reply> {
     try {
       this.named = await this.server.users.signIn(user, password, this.remote.host)
+      if (this.named !== undefined && !this.#shares.assign(this.named.user)) {
+        this.end()
+        return new Failure(TOO_MANY_CLIENTS)
+      }
       const reply = this.#runAtOnce(command, args)
       if (this.named !== undefined && this.caller === this.named && !this.#socket.destroyed) {
         this.#expiry = undefined
@@ -389,10 +404,10 @@ export class Client implements Session {
 
   #flush(): void {
     this.#isFlushing = false
+    const parts = this.#replies.take()
     if (this.#socket.destroyed) return
-    this.#socket.cork()
-    for (const part of this.#replies.take()) this.#socket.write(part)
-    this.#socket.uncork()
+    this.#shares.write(parts)
+    this.pipeline.resume()
     if (!this.#isEnding) this.#pump()
     else if (this.#due.length === 0) this.#close()
   }

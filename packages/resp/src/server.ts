@@ -7,18 +7,21 @@ import type { Server as SecureServer, TlsOptions } from 'node:tls'
 import {
   QuorateError,
   createRandom,
+  noMetrics,
   randomSeed,
+  readableErrors,
   rejectUnknownOptions,
   requirePart,
-  readableErrors,
+  responseBudget,
   silentLogger,
   systemClock,
 } from '@quorate/core'
 import type { AbortOptions, Clock, Closeable, Lifecycle, Logger } from '@quorate/core'
-import { kvLimits } from '@quorate/kv'
+import { kvLimits, serviceAccess } from '@quorate/kv'
 import type { Consistency, KvStore, KvView } from '@quorate/kv'
 import { checkKey } from './certificate-key.ts'
 import { Client } from './client.ts'
+import { TOO_MANY_CLIENTS, clientPools } from './client-shares.ts'
 import { cursors } from './commands/cursors.ts'
 import type { ServerState } from './commands/session.ts'
 import { commands } from './commands/table.ts'
@@ -213,12 +216,15 @@ class Listening implements RedisServer {
     const users = new Users(kv, options.signIn)
     const engine = findEngine()
     if (engine === undefined) logger.warn({}, `Redis ${NO_ENGINE}`)
+    const clock = this.#clock
+    const hosted = serviceAccess(kv)
+    const responses = hosted?.responses ?? responseBudget({ clock, metrics: noMetrics })
     this.#state = {
       users,
       signInTtlMs,
-      lanes: new Lanes({ kv, users, clock: this.#clock, timeoutMs, consistency, logger }),
-      clock: this.#clock,
-      backlogBudget: { bytes: options.pipelineBytesMax ?? 268_435_456 },
+      lanes: new Lanes({ kv, hosted, responses, users, clock, timeoutMs, consistency, logger }),
+      clock,
+      pools: clientPools(clock, responses, options.connectionsMax, options.pipelineBytesMax),
       scripts: new ScriptCache(),
       lua: new LuaThreads(engine, this.#clock, Math.ceil(timeoutMs / 2)),
       cursors: cursors(random),
@@ -311,10 +317,10 @@ class Listening implements RedisServer {
   }
 
   #accept(socket: Socket): void {
-    const { totals } = this.#state
-    if (this.#clients.size >= (this.#options.connectionsMax ?? 10_000)) {
+    const { totals, pools, users } = this.#state
+    if (pools.connections.used >= pools.connections.capacity && !users.areNeeded) {
       socket.on('error', () => {})
-      socket.end('-ERR max number of clients reached\r\n', () => socket.destroy())
+      socket.end(`-${TOO_MANY_CLIENTS}\r\n`, () => socket.destroy())
       return
     }
     socket.setKeepAlive(true, KEEP_ALIVE_MS)

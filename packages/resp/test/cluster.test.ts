@@ -1,4 +1,5 @@
 // Clients of clusters get to know all hosts from one, share them, and go on without one that has stopped.
+import { serviceAccess } from '@quorate/kv'
 import { redisSlot, redisSlotHash } from '@quorate/ring'
 import { Cluster } from 'ioredis'
 import { createCluster } from 'redis'
@@ -70,7 +71,7 @@ describe('a cluster whose shards are ranges of slots', () => {
   it('gets each command of a cluster client on the leader of its shard', async () => {
     await using store = await openCluster(redisSlotHash)
     const [{ kv, server }] = store.hosts as [ServedHost]
-    const reads = store.hosts.map((host) => vi.spyOn(host.kv, 'get'))
+    const reads = store.hosts.map((host) => vi.spyOn(serviceAccess(host.kv)!, 'trusted'))
     for (const key of KEYS) await kv.put(key, 'v')
     for (;;) {
       const { shards: before } = await kv.status()

@@ -120,7 +120,7 @@ it('names the package to install when the engine is missing', async () => {
 
 it('evicts the least recently used scripts', () => {
   const cache = new ScriptCache()
-  const [used, unused] = [cache.add('used'), cache.add('unused')]
+  const [used, unused] = [cache.add('used'), cache.add('unused'.padEnd(1_000_000))]
   for (let count = 0; count < 17; count++) {
     cache.add(String(count).padEnd(1_000_000))
     expect(cache.get(used)).toBe('used')

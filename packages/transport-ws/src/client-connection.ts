@@ -22,6 +22,8 @@ export interface ConnectionLimits {
   readonly sentBytesMax?: number | undefined
   /** Most bytes that wait to be sent. */
   readonly queueBytesMax: number
+  /** Whether the host is short of memory, so that senders should wait early. */
+  readonly isTight?: (() => boolean) | undefined
 }
 
 /** The socket under a connection. */
@@ -41,6 +43,7 @@ export interface ClientSocket {
 /** A connection over a socket. Its owner passes the events of the socket to it. */
 export class ClientConnection implements Connection {
   identity: string | undefined
+  userName: string | undefined
   readonly frameBytesMax: number
   readonly #socket: ClientSocket
   readonly #limits: ConnectionLimits
@@ -78,7 +81,9 @@ export class ClientConnection implements Connection {
 
   mustWait(bytes: number, onRoom: () => void): boolean {
     const held = this.#queue.heldBytes
-    if (this.#closing || held === 0 || held + bytes <= this.#limits.queueBytesMax) return false
+    const { queueBytesMax, isTight } = this.#limits
+    const bytesMax = Math.min(queueBytesMax, isTight?.() === true ? MESSAGE_BYTES : Infinity)
+    if (this.#closing || held === 0 || held + bytes <= bytesMax) return false
     this.#waiter = onRoom
     return true
   }

@@ -3,15 +3,17 @@ import type { IncomingMessage } from 'node:http'
 import type { TlsOptions } from 'node:tls'
 import {
   QuorateError,
+  fairPool,
   rejectUnknownOptions,
   type AbortOptions,
   type ClientListener,
   type Connection,
   type ConnectionHandlers,
+  type FairPool,
   type Lifecycle,
+  type ListenerContext,
   type MaybePromise,
   type Timer,
-  type TransportContext,
 } from '@quorate/core'
 import { nodeConnection, type NodeConnection } from './client-socket.ts'
 import { Listening, type Accepted, type ListenOptions } from './listening.ts'
@@ -20,7 +22,6 @@ import { positive } from './positive.ts'
 import { Sockets } from './sockets.ts'
 import { sparseWarnings } from './sparse-log.ts'
 import { checkComplete } from './usable-certificates.ts'
-import { WaitingBudget } from './waiting-budget.ts'
 
 /** Options of {@link webSocketListener}. */
 export interface WebSocketListenerOptions extends ListenOptions {
@@ -39,6 +40,8 @@ export interface WebSocketListenerOptions extends ListenOptions {
   readonly authenticate?:
     | ((request: IncomingMessage) => MaybePromise<string | undefined>)
     | undefined
+  /** The user behind a result of `authenticate`. Users share the limits below fairly. Default: the identity itself. */
+  readonly userOf?: ((identity: string) => string | undefined) | undefined
   /** Most connections at a time. Default 10,000. */
   readonly connectionsMax?: number | undefined
   /** Most connections at a time from one address. Default 1,000. */
@@ -49,7 +52,8 @@ export interface WebSocketListenerOptions extends ListenOptions {
   readonly queueBytesMax?: number | undefined
   /**
    * Most bytes queued for all clients together, plus those of incomplete incoming messages. Above
-   * it, the client with most of them is disconnected. Default 268,435,456 (256 MiB).
+   * it, the slowest client is disconnected. Default: queued bytes count towards the host's response budget, and
+   * incoming messages may take 268,435,456 (256 MiB).
    */
   readonly waitingBytesMax?: number | undefined
   /**
@@ -73,8 +77,6 @@ export interface WebSocketListener extends ClientListener {
   reload(tls: TlsOptions): void
 }
 
-type ListenerContext = Pick<TransportContext, 'clock' | 'limits' | 'logger' | 'metrics'>
-
 const OPTIONS = [
   'port',
   'host',
@@ -84,6 +86,7 @@ const OPTIONS = [
   'origins',
   'hosts',
   'authenticate',
+  'userOf',
   'connectionsMax',
   'connectionsPerAddressMax',
   'frameBytesMax',
@@ -101,7 +104,7 @@ class WsListener implements WebSocketListener {
   readonly #connections = new Set<NodeConnection>()
   readonly #checkIntervalMs: number
   readonly #queueBytesMax: number
-  readonly #budget: WaitingBudget
+  readonly #waiting: FairPool
   #status: Lifecycle = 'opening'
   #context: ListenerContext | undefined
   #listening: Listening | undefined
@@ -116,7 +119,8 @@ class WsListener implements WebSocketListener {
     this.#checkIntervalMs = positive('checkIntervalMs', options.checkIntervalMs, 10_000)
     this.#queueBytesMax = positive('queueBytesMax', options.queueBytesMax, 8_388_608)
     const { waitingBytesMax } = options
-    this.#budget = new WaitingBudget(positive('waitingBytesMax', waitingBytesMax, 268_435_456))
+    const clock = { now: (): number => this.#context?.clock.now() ?? 0 }
+    this.#waiting = fairPool(positive('waitingBytesMax', waitingBytesMax, 268_435_456), clock)
   }
 
   get status(): Lifecycle {
@@ -152,6 +156,7 @@ class WsListener implements WebSocketListener {
         .flat()
         .flatMap((name) => (typeof name === 'string' ? name.toLowerCase() : [])),
       authenticate: options.authenticate,
+      userOf: options.userOf,
       payloadBytesMax: payloadBytesMax(this.#frameBytesMax(context)),
     }
     this.#listening = new Listening(options, gate, {
@@ -188,19 +193,24 @@ class WsListener implements WebSocketListener {
     return positive('frameBytesMax', this.#options.frameBytesMax, context.limits.frameBytesMax)
   }
 
-  #accepted({ ws, socket, identity, settled }: Accepted): void {
+  #accepted({ ws, socket, identity, user, settled }: Accepted): void {
     settled()
     this.#sockets.add(ws)
     const context = this.#context
     if (this.#status !== 'open' || context === undefined) return ws.terminate()
     const frameBytesMax = this.#frameBytesMax(context)
+    const incoming = this.#waiting
+    const outgoing =
+      this.#options.waitingBytesMax === undefined ? (context.responses ?? incoming) : incoming
     const limits = {
       frameBytesMax,
       // A host sizes its answers by its own limit.
       sentBytesMax: Math.max(frameBytesMax, context.limits.frameBytesMax),
       queueBytesMax: this.#queueBytesMax,
+      isTight: () => outgoing.isTight,
     }
-    const each = nodeConnection(ws, socket, limits, this.#budget)
+    const each = nodeConnection(ws, socket, limits, { user, incoming, outgoing })
+    each.connection.userName = user
     each.connection.identity = identity
     this.#connections.add(each)
     ws.once('close', () => this.#connections.delete(each))

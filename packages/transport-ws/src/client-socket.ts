@@ -1,12 +1,12 @@
 // A client's connection over a socket of `ws`, at either end: what Node adds to the part that
 // also runs in a browser.
 import type { Socket } from 'node:net'
+import type { FairPool } from '@quorate/core'
 import type { RawData, WebSocket } from 'ws'
 import { ClientConnection, type ConnectionLimits } from './client-connection.ts'
 import { Liveness } from './liveness.ts'
 import { PacedSender } from './paced-sender.ts'
 import { PartialMessage } from './partial-message.ts'
-import type { WaitingBudget } from './waiting-budget.ts'
 import { printable } from './wire.ts'
 
 // Frames leave when the current callback ends: waiting for another turn would add latency. Bound when the module is
@@ -20,12 +20,21 @@ export interface NodeConnection {
   check(): void
 }
 
+/** The pools that a connection's memory is charged to. */
+export interface ConnectionBudget {
+  readonly user: string | undefined
+  /** For incomplete incoming messages. */
+  readonly incoming: FairPool
+  /** For unsent messages. */
+  readonly outgoing: FairPool
+}
+
 /** Makes a connection over an open socket; its memory counts in `budget`, if there is one. */
 export function nodeConnection(
   ws: WebSocket,
   socket: Socket,
   limits: ConnectionLimits,
-  budget?: WaitingBudget,
+  budget?: ConnectionBudget,
 ): NodeConnection {
   const connection = new ClientConnection(
     {
@@ -35,6 +44,7 @@ export function nodeConnection(
       send(message, written) {
         sender.send(message, () => {
           written()
+          outgoing?.touch()
           count()
         })
       },
@@ -54,20 +64,20 @@ export function nodeConnection(
     connection.ended(reason)
     ws.terminate()
   }
-  let isEvicted = false
-  const holder = {
-    abort(reason: string): void {
-      // Its writes end before its socket reports the close: counted again, it would evict another client.
-      isEvicted = true
-      abort(reason)
-    },
+  const release = (): void => {
+    incoming?.close()
+    outgoing?.close()
   }
-  const partial = budget && new PartialMessage(ws, socket, () => count())
-  const count = (): void => {
-    if (partial === undefined || isEvicted || ws.readyState === ws.CLOSED) return
-    budget?.set(holder, partial.heldBytes + connection.heldBytes)
+  const evict = (): void => {
+    release()
+    abort('client buffers are full, and this client is the slowest')
   }
-  ws.once('close', () => budget?.set(holder, 0))
+  const incoming = budget?.incoming.open(budget.user, evict)
+  const outgoing = budget?.outgoing.open(budget.user, evict)
+  const partial: PartialMessage | undefined =
+    incoming && new PartialMessage(ws, socket, () => incoming.set(partial?.heldBytes ?? 0))
+  const count = (): void => outgoing?.set(connection.heldBytes)
+  ws.once('close', release)
   socket.setNoDelay(true)
   ws.on('message', (data: RawData, isBinary: boolean) => {
     const fault = isBinary ? connection.receive(data as Buffer) : 'a text message'

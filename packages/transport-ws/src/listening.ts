@@ -7,10 +7,14 @@ import type { Duplex } from 'node:stream'
 import type { TlsOptions, TLSSocket } from 'node:tls'
 import { QuorateError, type Clock, type MaybePromise, type Timer } from '@quorate/core'
 import { WebSocketServer, type WebSocket } from 'ws'
+import { ConnectionSlots, type Slot } from './connection-slots.ts'
 import { FRAGMENTS_MAX } from './paced-sender.ts'
 import { answerPings } from './pongs.ts'
 import { checkKey, checkUsable } from './usable-certificates.ts'
 import { printable } from './wire.ts'
+
+/** Sockets that may authenticate above the limits, since their user may be entitled to a slot. */
+const CANDIDATES_MAX = 64
 
 /** Where to accept connections. */
 export interface ListenOptions {
@@ -45,6 +49,8 @@ export interface GateOptions {
   readonly authenticate?:
     | ((request: IncomingMessage) => MaybePromise<string | undefined>)
     | undefined
+  /** The user of an identity. Default: the identity itself. */
+  readonly userOf?: ((identity: string) => string | undefined) | undefined
 }
 
 /** An accepted connection, with a deadline until {@link Accepted.settled}. */
@@ -54,6 +60,7 @@ export interface Accepted {
   readonly request: IncomingMessage
   /** Who it is, where that was asked. */
   readonly identity: string | undefined
+  readonly user: string | undefined
   /** The handshake is over: the deadline no longer applies. */
   settled(): void
 }
@@ -72,6 +79,8 @@ interface Counted {
   readonly socket: Socket
   /** Until its handshake is over. */
   deadline: Timer | undefined
+  /** Absent for a candidate above the limits. */
+  slot: Slot | undefined
 }
 
 /** A port or a path of a server on which WebSockets are accepted. */
@@ -85,7 +94,8 @@ export class Listening {
   readonly #sockets = new Set<Counted>()
   /** Sockets of the own port, by name: under TLS, what is upgraded is not the socket that was counted. */
   readonly #named = new Map<string, Counted>()
-  readonly #perAddress = new Map<string, number>()
+  readonly #slots: ConnectionSlots
+  readonly #candidates = new Set<Counted>()
   /** Ends of upgrades to paths of others that nothing has answered yet. */
   readonly #unclaimed = new Set<() => void>()
   #listened: Promise<void> | undefined
@@ -95,6 +105,11 @@ export class Listening {
     this.#options = options
     this.#gate = gate
     this.#context = context
+    this.#slots = new ConnectionSlots(
+      context.clock,
+      gate.connectionsMax,
+      gate.connectionsPerAddressMax,
+    )
     this.#owned = !options.server
     const { tls } = context
     if (tls !== undefined && this.#owned) checkUsable(tls)
@@ -203,31 +218,42 @@ export class Listening {
 
   #count(socket: Socket): Counted | undefined {
     const address = socket.remoteAddress ?? ''
-    const ofAddress = this.#perAddress.get(address) ?? 0
-    if (this.#sockets.size >= this.#gate.connectionsMax) {
-      this.#context.onRejected('too many connections', address)
+    const slot = this.#slots.take(address, undefined, () => socket.destroy())
+    const isFull = typeof slot === 'string'
+    if (
+      isFull &&
+      (this.#gate.authenticate === undefined || this.#candidates.size >= CANDIDATES_MAX)
+    ) {
+      this.#context.onRejected(slot, address)
       return undefined
     }
-    if (ofAddress >= this.#gate.connectionsPerAddressMax) {
-      this.#context.onRejected('too many connections of one address', address)
-      return undefined
-    }
-    this.#perAddress.set(address, ofAddress + 1)
     const { clock } = this.#context
     const deadline = clock.setTimer(this.#gate.handshakeTimeoutMs, () => {
       this.#context.onRejected('no handshake in time', address)
       socket.destroy()
     })
-    const counted: Counted = { socket, deadline }
+    const counted: Counted = { socket, deadline, slot: isFull ? undefined : slot }
+    if (isFull) this.#candidates.add(counted)
     this.#sockets.add(counted)
     socket.once('close', () => {
       settle(counted)
       this.#sockets.delete(counted)
-      const left = (this.#perAddress.get(address) ?? 1) - 1
-      if (left === 0) this.#perAddress.delete(address)
-      else this.#perAddress.set(address, left)
+      this.#candidates.delete(counted)
+      counted.slot?.close()
     })
     return counted
+  }
+
+  /** Counts a socket for its user; returns the reason if it gets no slot. */
+  #assign(counted: Counted, user: string | undefined): string | undefined {
+    const { socket } = counted
+    const slot =
+      counted.slot ?? this.#slots.take(socket.remoteAddress ?? '', user, () => socket.destroy())
+    if (typeof slot === 'string') return slot
+    slot.assign(user)
+    counted.slot = slot
+    this.#candidates.delete(counted)
+    return undefined
   }
 
   readonly #onUpgrade = (request: IncomingMessage, stream: Duplex, head: Buffer): void => {
@@ -240,12 +266,15 @@ export class Listening {
     const counted = this.#owned ? this.#named.get(nameOf(stream)) : this.#count(stream)
     if (counted === undefined) return this.#reject(request, stream, 503, undefined)
     const upgrade = (identity: string | undefined): void => {
+      const user = identity ? (this.#gate.userOf?.(identity) ?? identity) : undefined
+      const refusal = this.#assign(counted, user)
+      if (refusal !== undefined) return this.#reject(request, stream, 503, refusal)
       this.#wss.handleUpgrade(request, stream, head, (ws) => {
         // The new owner adds its own listener; an error without a listener would end the process.
         ws.on('error', () => {})
         answerPings(ws)
         const settled = (): void => settle(counted)
-        this.#context.onAccepted({ ws, socket: stream, request, identity, settled })
+        this.#context.onAccepted({ ws, socket: stream, request, identity, user, settled })
       })
     }
     if (this.#gate.authenticate === undefined) return upgrade(undefined)

@@ -68,3 +68,33 @@ test.skipIf(process.platform !== 'linux')(
     }
   },
 )
+
+test.each(['connectionsMax', 'connectionsPerAddressMax'])(
+  'a user who has reached %s loses a connection to another user, but not to a stranger',
+  async (limit) => {
+    const identities = ['bob 1', 'bob 2', 'bob 3', undefined, 'ann 1', 'bob 4']
+    const listener = webSocketListener({
+      port: 0,
+      [limit]: 2,
+      authenticate: () => identities.shift(),
+      userOf: (identity) => identity.slice(0, 3),
+    })
+    await listener.start(context('a', { clock: new ManualClock() }), () => new Caller())
+    const clients: Awaited<ReturnType<typeof raw>>[] = []
+    try {
+      while (identities.length > 0) {
+        const client = await raw(listener.port!)
+        clients.push(client)
+        client.socket.write(upgradeRequest())
+        await once(client.socket, 'data')
+      }
+      expect(clients.map(({ received }) => received().slice(9, 12)).join(' ')).toBe(
+        '101 101 503 401 101 503',
+      )
+      await clients[0]?.closed
+      expect(clients[1]?.socket.destroyed).toBe(false)
+    } finally {
+      await listener.close({ signal: AbortSignal.abort() })
+    }
+  },
+)

@@ -1,4 +1,5 @@
 // What a listener counts as the memory of a client does not grow while the client holds nothing.
+import { fairPool } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { webSocketListener } from '../src/index.ts'
 import { frame, upgraded } from './raw.ts'
@@ -19,6 +20,24 @@ test('pings after a message in parts count for nothing', async () => {
       await Promise.race([new Promise((resolve) => socket.once('data', resolve)), closed])
     }
     expect(caller.lines).toEqual(['12'])
+  } finally {
+    socket.destroy()
+    await listener.close({ signal: AbortSignal.abort() })
+  }
+})
+
+test("a client that does not read is dropped at the host's response budget", async () => {
+  const [caller, clock] = [new Caller(), new ManualClock()]
+  const responses = fairPool(1_000_000, clock)
+  const listener = webSocketListener({ port: 0 })
+  await listener.start({ ...context('a', { clock }), responses }, (connection) => {
+    for (let count = 0; count < 8; count++) connection.send(new Uint8Array(1_000_000))
+    return caller
+  })
+  const { socket } = await upgraded(listener.port!)
+  try {
+    await caller.until('closed: client buffers are full, and this client is the slowest')
+    expect(responses.used).toBe(0)
   } finally {
     socket.destroy()
     await listener.close({ signal: AbortSignal.abort() })

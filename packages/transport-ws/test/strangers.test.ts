@@ -302,7 +302,7 @@ describe('too much:', () => {
         const each = await upgraded(port)
         each.socket.write(frame(new Uint8Array(size), { length: 1_000_000 }))
       }
-      await callers[1]!.until('closed: client buffers are full, and this one is the largest')
+      await callers[1]!.until('closed: client buffers are full, and this client is the slowest')
       await stillServes(port)
       expect([callers[0]!.lines, callers[2]!.lines]).toEqual([[], []])
     })
@@ -316,7 +316,7 @@ describe('too much:', () => {
         each.socket.write(Uint8Array.of(0))
         await new Promise<void>((resolve) => setImmediate(resolve))
       }
-      expect(closed()).toEqual(['closed: client buffers are full, and this one is the largest'])
+      expect(closed()).toEqual(['closed: client buffers are full, and this client is the slowest'])
     })
 
     test('answers that are not read count too, and whole messages do not', async () => {

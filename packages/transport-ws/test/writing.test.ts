@@ -2,7 +2,7 @@
 // gets, pings, and what the last moments of a connection still send.
 import { EventEmitter } from 'node:events'
 import type { Socket } from 'node:net'
-import { defaultLimits } from '@quorate/core'
+import { defaultLimits, fairPool, type FairPool } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { WebSocket } from 'ws'
 import { readFrames } from '../src/batch.ts'
@@ -11,7 +11,6 @@ import { nodeConnection } from '../src/client-socket.ts'
 import type { Peer } from '../src/handshake.ts'
 import { PacedSender } from '../src/paced-sender.ts'
 import { answerPings } from '../src/pongs.ts'
-import { WaitingBudget } from '../src/waiting-budget.ts'
 import { kind } from '../src/wire.ts'
 import { Caller } from './rig.ts'
 
@@ -72,9 +71,10 @@ function ofPeer(ws: SlowSocket) {
   }
 }
 
-function ofClient(ws: SlowSocket, budget?: WaitingBudget) {
+function ofClient(ws: SlowSocket, pool?: FairPool) {
   const caller = new Caller()
   const limits = { frameBytesMax: 1_000_000, queueBytesMax: 8_000_000 }
+  const budget = pool && { user: undefined, incoming: pool, outgoing: pool }
   const { connection, check } = nodeConnection(...ws.parts, limits, budget)
   connection.attach(caller)
   return {
@@ -245,22 +245,8 @@ test('of the pings that come while 60 answers wait, only the last is answered', 
 })
 
 describe('the budget of all clients', () => {
-  test('may be used up, and above it only the largest goes', () => {
-    const budget = new WaitingBudget(100)
-    const aborted: string[] = []
-    const [a, b, c] = ['a', 'b', 'c'].map((name) => ({ abort: () => void aborted.push(name) }))
-    budget.set(a!, 30)
-    budget.set(b!, 60)
-    budget.set(b!, 50)
-    budget.set(c!, 20)
-    expect(aborted).toEqual([])
-    budget.set(c!, 21)
-    budget.set(c!, 70)
-    expect(aborted).toEqual(['b'])
-  })
-
   test('does not count a disconnected client while its socket closes', async () => {
-    const budget = new WaitingBudget(4_000_000)
+    const budget = fairPool(4_000_000, { now: () => 0 })
     const sockets = [new SlowSocket(), new SlowSocket()]
     const [first, second] = sockets.map((ws) => ofClient(ws, budget))
     for (let frame = 0; frame < 5; frame++) first!.send(600_000)
@@ -272,7 +258,7 @@ describe('the budget of all clients', () => {
   })
 
   test.each(['has read them', 'has left'])('gets bytes back from a client that %s', async (how) => {
-    const budget = new WaitingBudget(1_000)
+    const budget = fairPool(1_000, { now: () => 0 })
     const sockets = [new SlowSocket(), new SlowSocket()]
     const [first, second] = sockets.map((ws) => ofClient(ws, budget))
     first!.send(600)

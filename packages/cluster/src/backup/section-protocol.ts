@@ -12,6 +12,8 @@ export type SectionRequest =
       readonly pageBytes: number
       /** The time limit of the section's own requests. */
       readonly timeoutMs: number
+      /** Whose share of the limit it takes; set by the host that the client has asked. */
+      readonly user?: string | undefined
     }
   /** Transfers page number `step`, from 0. A step without `data` reads a page, or ends an upload. */
   | {

@@ -1,6 +1,6 @@
 // Runs exports and imports on a host for remote callers. A stream holds one page at a time, so the slower side sets the pace.
-import { QuorateError, abortError, encodeUtf8, isQuorateError } from '@quorate/core'
-import type { Timer } from '@quorate/core'
+import { QuorateError, abortError, encodeUtf8, fairPool, isQuorateError } from '@quorate/core'
+import type { FairPool, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { PAGE_BYTES, pagesOf, recordsOf, transformed } from './records.ts'
 import { STATUS, fromJson, response, toJson } from './section-protocol.ts'
@@ -17,6 +17,7 @@ type Step = (data: Uint8Array | undefined) => Promise<Uint8Array>
 
 interface Stream {
   readonly abort: AbortController
+  readonly slot: PoolShare
   readonly next: Step
   idle: Timer
   /** The number and response of the latest step, for retries. */
@@ -34,6 +35,7 @@ export class SectionServer {
     string,
     { readonly stream: string; readonly ended: Promise<unknown> }
   >()
+  readonly #slots: FairPool
   #opened = 0
 
   constructor(
@@ -42,16 +44,21 @@ export class SectionServer {
   ) {
     this.#host = host
     this.#find = find
+    this.#slots = fairPool(STREAMS_MAX, host.clock)
   }
 
   async answer(request: SectionRequest): Promise<Uint8Array> {
+    let slot: PoolShare | undefined
     try {
-      if (request.op === 'section-open')
-        return response(STATUS.more, encodeUtf8(this.#open(request)))
+      if (request.op === 'section-open') {
+        slot = this.#slots.open(request.user)
+        return response(STATUS.more, encodeUtf8(this.#open(request, slot)))
+      }
       if (request.op === 'section-step') return await this.#step(request)
       this.#close(request.stream)
       return response(STATUS.done)
     } catch (error) {
+      slot?.close()
       const code = isQuorateError(error) ? error.code : 'STATE_MACHINE_FAILED'
       return response(
         STATUS.failed,
@@ -65,12 +72,15 @@ export class SectionServer {
     for (const id of this.#streams.keys()) this.#close(id)
   }
 
-  #open({ section: name, mode, overwrite, timeoutMs, pageBytes }: OpenRequest): string {
+  #open(
+    { section: name, mode, overwrite, timeoutMs, pageBytes }: OpenRequest,
+    slot: PoolShare,
+  ): string {
     const { id: host, clock, limits } = this.#host
     const section = this.#find(name)
     if (section === undefined)
       throw new QuorateError('UNAVAILABLE', `host ${host} no longer provides it: retry`)
-    if (this.#streams.size >= STREAMS_MAX) {
+    if (!slot.request(1)) {
       throw new QuorateError(
         'LIMIT_EXCEEDED',
         `host ${host} already runs ${STREAMS_MAX} backups or restores: retry later`,
@@ -99,6 +109,7 @@ export class SectionServer {
     const idle = clock.setTimer(IDLE_MS, () => this.#close(id))
     this.#streams.set(id, {
       abort,
+      slot,
       next,
       idle,
       step: -1,
@@ -150,6 +161,7 @@ export class SectionServer {
   #close(id: string): void {
     const stream = this.#streams.get(id)
     this.#streams.delete(id)
+    stream?.slot.close()
     stream?.idle.cancel()
     stream?.abort.abort()
   }

@@ -1,7 +1,7 @@
 // States of shards for backups: each is kept as it was at one position of the log, while the shard
 // continues. Nothing is copied; only overwritten values are kept.
-import { ByteReader, ByteWriter, QuorateError } from '@quorate/core'
-import type { Clock, MaybePromise, Timer } from '@quorate/core'
+import { ByteReader, ByteWriter, QuorateError, fairPool } from '@quorate/core'
+import type { Clock, FairPool, MaybePromise, PoolShare, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { kvLimits } from '../limits.ts'
 import { prefixEnd, rawKey, rawKeyBytes } from '../key.ts'
@@ -26,6 +26,7 @@ export interface BackupEntry {
 
 interface Held extends ShardCapture {
   readonly timeMs: number
+  readonly slot: PoolShare
   idleTimer: Timer
 }
 
@@ -34,6 +35,7 @@ class Captures {
   readonly #machine: ReplicaMachine
   readonly #clock: Clock
   readonly #held = new Map<number, Held>()
+  readonly #slots: FairPool
   readonly #newId: () => number
   /** States without readers, which cost nothing and stay until the shard changes. */
   readonly #idle = new Set<number>()
@@ -41,20 +43,27 @@ class Captures {
   constructor(machine: ReplicaMachine, clock: Clock, newId: () => number) {
     this.#machine = machine
     this.#clock = clock
+    this.#slots = fairPool(CAPTURES_MAX, clock)
     this.#newId = newId
     machine.onApplied(() => this.#dropIdle())
   }
 
-  hold(timeMs: number): { readonly id: number; readonly state: Held } {
+  hold(timeMs: number, user: string | undefined): { readonly id: number; readonly state: Held } {
     this.#dropIdle()
-    if (this.#held.size >= CAPTURES_MAX) {
+    const slot = this.#slots.open(user)
+    if (!slot.request(1)) {
       const message = `${CAPTURES_MAX} backups read from shard ${this.#machine.shard} already`
       throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
     }
     const id = this.#newId()
-    const state = { ...this.#machine.capture(), timeMs, idleTimer: this.#releaseLater(id) }
-    this.#held.set(id, state)
-    return { id, state }
+    try {
+      const state = { ...this.#machine.capture(), timeMs, slot, idleTimer: this.#releaseLater(id) }
+      this.#held.set(id, state)
+      return { id, state }
+    } catch (error) {
+      slot.close()
+      throw error
+    }
   }
 
   /** A page of a state, which is released with the last page. */
@@ -111,6 +120,7 @@ class Captures {
   #release(id: number): void {
     this.#held.get(id)?.idleTimer.cancel()
     this.#held.get(id)?.entries.release()
+    this.#held.get(id)?.slot.close()
     this.#held.delete(id)
     this.#idle.delete(id)
   }
@@ -143,6 +153,7 @@ export function holdState(
   host: CaptureHost,
   timeMs: number,
   start?: string,
+  user?: string,
 ): HeldState {
   if (closedMachines.has(machine))
     throw new QuorateError('UNAVAILABLE', 'the replica has closed', { retryable: true })
@@ -157,7 +168,7 @@ export function holdState(
     held = new Captures(machine, host.clock, () => nextId(host))
     captures.set(machine, held)
   }
-  const { id, state } = held.hold(timeMs)
+  const { id, state } = held.hold(timeMs, user)
   const range = state.range && rangeJson(state.range)
   return { capture: id, host: host.id, revision: state.revision, epoch, ...(range && { range }) }
 }

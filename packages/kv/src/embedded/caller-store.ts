@@ -12,7 +12,7 @@ import type { TransactionBody } from '../machine/command.ts'
 import type { KvAnswer, KvQuery } from '../machine/query.ts'
 import { checkSignal } from '../options.ts'
 import { kvAdmin } from '../placement/admin.ts'
-import { decodeAdmin, encodeAdmin } from '../protocol/admin.ts'
+import { decodeAdmin, encodeAdmin, withUser } from '../protocol/admin.ts'
 import type { AdminContext, KvAdmin } from '../placement/admin.ts'
 import type { DoneResult, Router } from '../routing/router.ts'
 import type { Access, KvCaller } from '../access/access.ts'
@@ -159,7 +159,8 @@ class CheckedRouter implements Router {
         (own) => this.#router.admin(route, bytes, own, what),
       )
     let answer: Uint8Array
-    if (this.#access.isOn || demand.operation !== 'user-add') answer = await send(payload)
+    if (this.#access.isOn || demand.operation !== 'user-add')
+      answer = await send(withUser(payload, this.#caller?.user))
     else {
       // The first user turns the checks on, which would end its own call: another one shows that there are none.
       await send(encodeAdmin({ op: 'user-list' }))

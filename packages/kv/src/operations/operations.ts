@@ -1,7 +1,7 @@
 // The operations of a store, on top of a router: what a caller passes is checked and becomes
 // transactions and queries of single shards.
 import { DEFAULT_TIMEOUT_MS, KeysMovedError } from '@quorate/cluster/internal'
-import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
+import { ActiveCalls, QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, Codec, Key, ShardId } from '@quorate/core'
 import { keyBytes, rawKey, shownKey } from '../key.ts'
 import type {
@@ -120,6 +120,8 @@ export interface OperationsContext {
   readonly valueBytesMax?: number | undefined
   /** Most writes of a batch that go to a shard together, unless the batch is atomic. Default: all. */
   readonly partOpsMax?: number | undefined
+  /** Counts calls for a store that finishes them when it closes. */
+  readonly calls?: ActiveCalls | undefined
   /** The sessions of batches. Default: those of the router. */
   readonly sessions?: SessionCallOptions['sessions']
 }
@@ -129,10 +131,12 @@ const TRANSACTION: OptionNames<StepTransaction> = { if: true, do: true, else: tr
 /** The operations of a store. */
 export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
   readonly #context: OperationsContext
+  readonly #calls: ActiveCalls
   readonly #format: ValueFormat<In, Out>
 
   constructor(context: OperationsContext, format: ValueFormat<In, Out>) {
     this.#context = context
+    this.#calls = context.calls ?? new ActiveCalls()
     this.#format = {
       ...format,
       store: context.router.routes,
@@ -161,8 +165,10 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     const bytes = storedKey(this.#format, key)
     const { router } = this.#context
     const query = { type: readType(options), keys: [bytes] } as const
-    const { found } = await following(router, options, 'get', (left) =>
-      router.query(shardOf(router, bytes), query, left, 'get'),
+    const { found } = await this.#calls.run(() =>
+      following(router, options, 'get', (left) =>
+        router.query(shardOf(router, bytes), query, left, 'get'),
+      ),
     )
     return found[0] && entryOf(this.#format, bytes, found[0])
   }
@@ -174,15 +180,25 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     checkList('what getMany asks for', keys)
     checkCallOptions('getMany', options, READ)
     const bytes = keys.map((key) => storedKey(this.#format, key))
-    const { ranged, clock } = this.#context.router
-    if (!ranged) return this.#readByShard(bytes, options)
+    const { ranged } = this.#context.router
+    return this.#calls.run(() =>
+      ranged ? this.#readRanges(bytes, options) : this.#readByShard(bytes, options),
+    )
+  }
+
+  /** Reads keys of sorted ranges, in a transaction if a split has separated keys of one tag. */
+  async #readRanges(
+    bytes: readonly Uint8Array[],
+    options: ReadOptions,
+  ): Promise<readonly (KvEntry<Out> | undefined)[]> {
+    const { clock } = this.#context.router
     const deadline = clock.now() + (options.timeoutMs ?? DEFAULT_TIMEOUT_MS)
     const shards: ShardId[] = []
     const entries = await this.#readByShard(bytes, options, shards)
     if (!hasSplitTag(bytes, shards, options)) return entries
     const left = { ...options, timeoutMs: Math.max(1, deadline - clock.now()) }
     const relative = bytes.map((key) => relativeKey(this.#format, key))
-    return (await readAtomically<Out>(this, relative, left)) ?? entries
+    return (await readAtomically<Out>(this.#nested(), relative, left)) ?? entries
   }
 
   /** Reads each shard's keys at one point in time, and records the shard of each key in `shards`. */
@@ -365,7 +381,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     options: AtomicallyOptions = {},
   ): Promise<T> {
     checkCallOptions('atomically', options, ATOMICALLY)
-    return runAtomically(this.#context, this.#format, run, options)
+    return this.#calls.run(() => runAtomically(this.#context, this.#format, run, options))
   }
 
   transact<Do extends readonly TransactionStep<In>[]>(
@@ -440,9 +456,15 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     checkCallOptions('scan', options, SCAN)
     const range = rangeOf(this.#format, options)
     const format = range.keysOnly ? { ...plainValues, prefix: this.#format.prefix } : this.#format
-    for await (const found of readRange(this.#steady(), range, options)) {
-      if (options.signal?.aborted === true) throw abortError(options.signal, 'the scan')
-      yield entryOf<unknown>(format, found.key, found)
+    this.#calls.check()
+    this.#calls.enter()
+    try {
+      for await (const found of readRange(this.#steady(), range, options)) {
+        if (options.signal?.aborted === true) throw abortError(options.signal, 'the scan')
+        yield entryOf<unknown>(format, found.key, found)
+      }
+    } finally {
+      this.#calls.leave()
     }
   }
 
@@ -468,12 +490,14 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
 
   async count(options: CountOptions = {}): Promise<number> {
     checkCallOptions('count', options, COUNT)
-    return countRange(this.#steady(), rangeOf(this.#format, options), options)
+    return this.#calls.run(() =>
+      countRange(this.#steady(), rangeOf(this.#format, options), options),
+    )
   }
 
   async deleteRange(options: DeleteRangeOptions): Promise<number> {
     checkCallOptions('deleteRange', options, DELETE_RANGE)
-    return deleteKeys(this, options, this.#context.commandBytesMax)
+    return this.#calls.run(() => deleteKeys(this.#nested(), options, this.#context.commandBytesMax))
   }
 
   watch(options: KvWatchOptions = {}): KvWatch<Out> {
@@ -493,10 +517,15 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
   async restore(source: BackupSource, options: RestoreOptions = {}): Promise<BackupProgress> {
     checkCallOptions('restore', options, RESTORE)
     const { router, commandBytesMax } = this.#context
-    const store = new Operations({ ...this.#context, sessions: new Map() }, plainValues)
+    const store = new Operations(
+      { ...this.#context, calls: undefined, sessions: new Map() },
+      plainValues,
+    )
     const checkSize = (key: Uint8Array, value: Uint8Array): void =>
       store.#checkSize(plain([store.#op({ type: 'put', key, value })]))
-    return restoreInto({ store, router, commandBytesMax, checkSize }, source, options)
+    return this.#calls.run(() =>
+      restoreInto({ store, router, commandBytesMax, checkSize }, source, options),
+    )
   }
 
   async status(options: CallOptions = {}): Promise<KvStatus> {
@@ -544,8 +573,10 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     written: readonly Uint8Array[] = keys,
   ): Promise<T> {
     const { router } = this.#context
-    return bypassingWritesOf(router).write(written, () =>
-      afterWatchStarts(router, keys, options, (left) => following(router, left, what, attempt)),
+    return this.#calls.run(() =>
+      bypassingWritesOf(router).write(written, () =>
+        afterWatchStarts(router, keys, options, (left) => following(router, left, what, attempt)),
+      ),
     )
   }
 
@@ -561,6 +592,11 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     return this.#writing([key], options, what, (left) =>
       router.transact(shardOf(router, key), body, left, shown),
     )
+  }
+
+  /** This view for the steps of a call that has begun, which a closing store must not refuse. */
+  #nested(): Operations<In, Out> {
+    return new Operations({ ...this.#context, calls: undefined }, this.#format)
   }
 
   /** A router for reads that belong together. */

@@ -41,6 +41,14 @@ export function decodeAdmin(bytes: Uint8Array): AdminRequest {
   return decodeRequest(bytes, isStoreRequest)
 }
 
+/** Names the user in a request that begins a backup or restore, whose limits users share. Older hosts ignore it. */
+export function withUser(bytes: Uint8Array, user: string | undefined): Uint8Array {
+  const request = decodeAdmin(bytes)
+  return request.op === 'capture' || request.op === 'section-open'
+    ? encodeAdmin({ ...request, user })
+    : bytes
+}
+
 /** Whether this is one of the requests that the store adds to those of the cluster. */
 export function isStoreRequest(value: object): boolean {
   const { op, shard, epoch, above } = value as Partial<Record<string, unknown>>

@@ -11,6 +11,8 @@ export type CaptureRequest =
       readonly start?: string | undefined
       /** Names the backup for which transactions across shards pause; absent from earlier releases. */
       readonly cut?: number | undefined
+      /** Whose share of the limit it takes; set by the host that the client has asked. */
+      readonly user?: string | undefined
     }
   /** To the host that holds it: the entries of a range, from the beginning of that. */
   | {

@@ -5,6 +5,7 @@ import type { KvCaller } from '../access/access.ts'
 import { demandOf } from '../access/demands.ts'
 import type { Demand } from '../access/demands.ts'
 import { isBatch } from '../machine/command-batch.ts'
+import { withUser } from '../protocol/admin.ts'
 import { answerBatch } from '../protocol/batch-reply.ts'
 import { decodeResult } from '../machine/result.ts'
 import { errorReply } from '../protocol/wire.ts'
@@ -63,6 +64,8 @@ export function handleFor(
     return refuse(new QuorateError('UNAUTHORIZED', 'only hosts of the cluster may ask for this'))
   }
   if (demand.isNoted === true) {
+    if (request.kind === 'admin')
+      request = { ...request, payload: withUser(request.payload, caller?.user) }
     return go((reply) => {
       if (reply.ok) access.note(caller, demand, reply.body)
       respond(reply)

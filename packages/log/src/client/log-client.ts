@@ -1,6 +1,12 @@
 // The calls of a log over any channel: the broker of the same process, or connections to hosts.
 import type { AbortOptions, CallOptions } from '@quorate/core'
-import { checkId, checkInteger, QuorateError, rejectUnknownOptions } from '@quorate/core'
+import {
+  QuorateError,
+  activeCalls,
+  checkId,
+  checkInteger,
+  rejectUnknownOptions,
+} from '@quorate/core'
 import { checkTopicName, retentionChange, topicSettings } from '../checks.ts'
 import type {
   AppendOptions,
@@ -40,11 +46,14 @@ export class LogClient extends Resource implements Log {
   readonly #requester: Requester
   readonly #producer: Producer
   readonly #consumers = new Set<Consumer>()
+  readonly #calls = activeCalls(this)
 
   constructor(requester: Requester, bufferBytes: number) {
     super()
     this.#requester = requester
     this.#producer = new Producer(this.#requester, bufferBytes)
+    this.#calls.stopCallers = (options) =>
+      this.#consumers.size > 0 ? this.#closeConsumers(options) : undefined
   }
 
   async createTopic(
@@ -54,7 +63,7 @@ export class LogClient extends Resource implements Log {
     checkTopicName(name)
     // JSON would turn NaN into a default. The host checks the number of replicas.
     topicSettings(options, Number.MAX_SAFE_INTEGER)
-    const { head } = await this.#requester.call({ signal, timeoutMs }, (limit) =>
+    const { head } = await this.#call({ signal, timeoutMs }, (limit) =>
       this.#requester.ask('createTopic', { name, options }, limit),
     )
     await this.#producer.forget(name, head.id)
@@ -80,9 +89,8 @@ export class LogClient extends Resource implements Log {
 
   async topics(options: CallOptions = {}): Promise<readonly Topic[]> {
     rejectUnknownOptions(options, CALL, 'topics')
-    return (
-      await this.#requester.call(options, (signal) => this.#requester.ask('topics', {}, signal))
-    ).head.topics
+    return (await this.#call(options, (signal) => this.#requester.ask('topics', {}, signal))).head
+      .topics
   }
 
   async append(
@@ -92,9 +100,7 @@ export class LogClient extends Resource implements Log {
   ): Promise<readonly Position[]> {
     checkTopicName(topic)
     rejectUnknownOptions(options, [...CALL, 'partition', 'producer'], 'append')
-    return this.#requester.call(options, (signal) =>
-      this.#producer.append(topic, records, options, signal),
-    )
+    return this.#call(options, (signal) => this.#producer.append(topic, records, options, signal))
   }
 
   read(topic: string, partition: number, options: ReadOptions = {}): AsyncIterable<StoredRecord> {
@@ -118,6 +124,7 @@ export class LogClient extends Resource implements Log {
   ): Consumer {
     checkTopicName(topic)
     if (this.status !== 'open') throw new QuorateError('CLOSED', 'the log is closed')
+    this.#calls.check()
     const consumer = new GroupConsumer(this.#requester, topic, group, handler, options)
     this.#consumers.add(consumer)
     const forget = (): boolean => this.#consumers.delete(consumer)
@@ -180,8 +187,16 @@ export class LogClient extends Resource implements Log {
   }
 
   protected async release(options: AbortOptions): Promise<void> {
-    await Promise.all([...this.#consumers].map((consumer) => consumer.close(options)))
+    await this.#closeConsumers(options)
     await this.#requester.close()
+  }
+
+  #closeConsumers(options: AbortOptions | undefined): Promise<unknown> {
+    return Promise.all([...this.#consumers].map((consumer) => consumer.close(options)))
+  }
+
+  #call<T>(options: CallOptions, job: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    return this.#calls.run(() => this.#requester.call(options, job))
   }
 
   async #withTopic<T>(
@@ -192,7 +207,7 @@ export class LogClient extends Resource implements Log {
   ): Promise<T> {
     checkTopicName(name)
     rejectUnknownOptions(options, CALL, call)
-    return this.#requester.call(options, async (signal) =>
+    return this.#call(options, async (signal) =>
       job((await this.#requester.ask('topic', { name }, signal)).head, signal),
     )
   }

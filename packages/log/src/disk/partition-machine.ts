@@ -1,7 +1,7 @@
 // A partition as a durable state machine. The manifest is the only commit point: it has the state and the length of each
 // segment. A start ignores all other bytes, and the consensus log supplies the commands after it.
 import type { Command, DurableStateMachine } from '@quorate/core'
-import { QuorateError } from '@quorate/core'
+import { FairQueue, QuorateError } from '@quorate/core'
 import type { TopicSettings } from '../log.ts'
 import { Condition, Mutex } from '../tasks.ts'
 import type { Batch } from '../wire/batch.ts'
@@ -51,7 +51,7 @@ export class PartitionMachine implements DurableStateMachine {
   readonly #writer: SegmentWriter
   readonly #changes = new Mutex()
   /** One read at a time bounds the memory of pages. */
-  readonly #reads = new Mutex()
+  readonly #reads = new FairQueue(1)
   #cleaned: Cleaned
   /** Segments that are no longer used, but may be in the durable manifest. */
   #retired: Segment[] = []
@@ -190,8 +190,8 @@ export class PartitionMachine implements DurableStateMachine {
   }
 
   /** Reads from the current records, whose files stay meanwhile. */
-  read<T>(job: (view: View) => Promise<T> | T): Promise<T> {
-    return this.#reads.run(() => this.#pinned(job))
+  read<T>(job: (view: View) => Promise<T> | T, user?: string): Promise<T> {
+    return this.#reads.run(user, () => this.#pinned(job))
   }
 
   /** Deletes the segments before the first offset, and compacts if that is due and the time is known. Calls must not overlap. */
@@ -215,7 +215,7 @@ export class PartitionMachine implements DurableStateMachine {
 
   /** Call it after the replica is closed and `clean` has ended. */
   close(): Promise<void> {
-    return this.#reads.run(() =>
+    return this.#reads.run(undefined, () =>
       this.#changes.run(() => {
         this.#failure = {
           error: new QuorateError('UNAVAILABLE', 'the partition is closed on this host'),

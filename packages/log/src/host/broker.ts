@@ -25,6 +25,8 @@ const ENDPOINT_VALID_MS = 5_000
 
 /** The sender of a request, if it is not a host. */
 export interface RemoteClient {
+  /** Whose turn its reads take at a partition. */
+  readonly user?: string | undefined
   readonly authorize: Authorize | undefined
   /** Tells it where its request was forwarded to. */
   hint(leader: LeaderHint): void
@@ -52,8 +54,8 @@ export class Broker {
     this.#instance = context.newId()
     this.#random = context.host.random.fork('log-routes')
     this.close = context.host.serve(context.peers.service, (bytes) => {
-      const { head, body } = readRequest(bytes)
-      if ('partition' in head) return this.#answerHere(head, body)
+      const { head, body, user } = readRequest(bytes)
+      if ('partition' in head) return this.#answerHere(head, body, user)
       if (head.op === 'endpoint') return this.#endpoint()
       // The other host only asks whether this release knows the command.
       if (head.op === 'changeTopic') return pack({})
@@ -73,8 +75,11 @@ export class Broker {
     const to = this.#leaderOf(head, hosts)
     this.#leaders.set(hosts, to)
     try {
-      if (to === host.id) return await this.#answerHere(head, body)
-      const reply = await host.call(to, peers.service, bytes, {
+      if (to === host.id) return await this.#answerHere(head, body, client?.user)
+      // The leader trusts the user that a host names. Only reads need one, and they have no body.
+      const isAppend = head.op === 'append' || head.op === 'import'
+      const forwarded = isAppend ? bytes : pack({ ...head, user: client?.user })
+      const reply = await host.call(to, peers.service, forwarded, {
         timeoutMs: ATTEMPT_MS + (head.op === 'fetch' ? POLL_MS : 0),
       })
       if (client !== undefined) this.#hint(client, head, to).catch(ignore)
@@ -164,7 +169,11 @@ export class Broker {
     return true
   }
 
-  async #answerHere(request: PartitionRequest, body: Uint8Array): Promise<Uint8Array> {
+  async #answerHere(
+    request: PartitionRequest,
+    body: Uint8Array,
+    user: string | undefined,
+  ): Promise<Uint8Array> {
     const partition = this.#placement.find(request)
     if (partition?.replica.status !== 'open') {
       const cause = this.#placement.failureOf(request) ?? partition?.machine.error
@@ -175,7 +184,7 @@ export class Broker {
       )
     }
     if (request.op === 'scrub') return pack({ end: await partition.scrub(request.offset) })
-    return partition.answer(request, body).catch((error: unknown) => {
+    return partition.answer(request, body, user).catch((error: unknown) => {
       throw retryableIfLocal(error, partition.isImpaired)
     })
   }

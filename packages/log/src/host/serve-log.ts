@@ -73,8 +73,10 @@ export async function serveLog(options: ServeLogOptions): Promise<Closeable> {
   const { host } = broker.context
   const requests = fairPool(SERVER_BYTES_MAX, host.clock)
   const accept = (connection: Connection): ConnectionHandlers => {
-    const pending = requests.open(connection.userName ?? connection.identity)
+    const user = connection.userName ?? connection.identity
+    const pending = requests.open(user)
     const client: RemoteClient = {
+      user,
       authorize: authorize && ((action) => authorize(action, connection)),
       hint: (leader) => void connection.send(numbered(HINT_CALL, pack(leader))),
     }

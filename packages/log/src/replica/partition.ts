@@ -1,7 +1,7 @@
 // One replica of a partition: answers requests while it leads, and decides what retention deletes.
 import type { OpeningShard } from '@quorate/cluster'
-import type { CallOptions, Clock, Replica } from '@quorate/core'
-import { QuorateError } from '@quorate/core'
+import type { CallOptions, Clock, PoolShare, Replica } from '@quorate/core'
+import { QuorateError, chargeResponse, responseBudget } from '@quorate/core'
 import { BATCH_RECORDS_MAX } from '../checks.ts'
 import type { View } from '../disk/partition-machine.ts'
 import { isAppend, PartitionMachine } from '../disk/partition-machine.ts'
@@ -91,6 +91,7 @@ export class Partition {
   async answer(
     request: Exclude<PartitionRequest, { op: 'scrub' }>,
     body: Uint8Array,
+    user?: string,
   ): Promise<Uint8Array> {
     const epoch = this.#leaderEpoch()
     if (request.op === 'append') {
@@ -117,19 +118,24 @@ export class Partition {
         if (request.wait && request.offset === machine.state.next) {
           await machine.grown.wait(this.#clock, POLL_MS, this.#closing.signal)
         }
-        return machine.read((view) => page(view, request.offset))
+        return machine.read((view) => {
+          // After an eviction, the next charge fails, and the client retries.
+          const memory = responseBudget(this.#context.host).open(user, ignore)
+          return page(view, request.offset, memory).finally(() => memory.close())
+        }, user)
       case 'seek':
-        return pack({ offset: await machine.read((view) => seek(view, request.timeMs)) })
+        return pack({ offset: await machine.read((view) => seek(view, request.timeMs), user) })
       case 'offsets':
-        return machine.read(({ first, next, segments }) =>
-          pack({ first, next, bytes: sizeOf(segments) }),
+        return machine.read(
+          ({ first, next, segments }) => pack({ first, next, bytes: sizeOf(segments) }),
+          user,
         )
       case 'lag':
         return machine.read(() => {
           const { first, next, groups } = machine.state
           const committed = groups.get(request.group)?.offset
           return pack({ committed, behind: next - Math.max(first, committed ?? 0) })
-        })
+        }, user)
       case 'groups':
         return machine.read(() => {
           const { first, next, groups } = machine.state
@@ -139,7 +145,7 @@ export class Partition {
           const { producers } = machine.state.save()
           const details = { voters, learners, producers, fence: machine.state.fence }
           return pack({ first, next, committed, details })
-        })
+        }, user)
       default:
         if (this.#leaderEpoch() !== epoch)
           throw new QuorateError('NOT_LEADER', 'the leader has changed')
@@ -237,7 +243,7 @@ function countRecords(records: Uint8Array, { compact }: TopicSettings): number {
   return count
 }
 
-async function page(view: View, offset: number): Promise<Uint8Array> {
+async function page(view: View, offset: number, memory: PoolShare): Promise<Uint8Array> {
   const { first, next, cleaned } = view
   const details = { first, next }
   if (offset < first)
@@ -255,6 +261,7 @@ async function page(view: View, offset: number): Promise<Uint8Array> {
   const parts: Uint8Array[] = []
   let size = 0
   for await (const { bytes, end } of view.scan({ offset })) {
+    chargeResponse(memory, bytes.length)
     parts.push(bytes)
     size += bytes.length
     if (size >= PAGE_BYTES) return pack({ end, cleaned }, concat(parts))

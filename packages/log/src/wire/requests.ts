@@ -180,7 +180,9 @@ const FIELDS: { readonly [O in Op]: Record<Exclude<keyof Requests[O], 'topicName
 }
 
 /** Checks a request, and drops unknown fields so that they reach no command. */
-export function readRequest(bytes: Uint8Array): Message<Request> & { readonly topicName: unknown } {
+export function readRequest(
+  bytes: Uint8Array,
+): Message<Request> & { readonly topicName: unknown; readonly user: string | undefined } {
   if (bytes.length > BATCH_BYTES_MAX + 1_024) {
     throw new QuorateError('LIMIT_EXCEEDED', `a request of ${bytes.length} bytes is too large`)
   }
@@ -195,7 +197,8 @@ export function readRequest(bytes: Uint8Array): Message<Request> & { readonly to
       throw new QuorateError('MALFORMED', `invalid ${name} in a request "${op}"`)
     request[name] = head[name]
   }
-  return { head: request as Request, body, topicName: head['topicName'] }
+  const user = typeof head['user'] === 'string' ? head['user'] : undefined
+  return { head: request as Request, body, topicName: head['topicName'], user }
 }
 
 /** Reads a hint; `undefined` if it is malformed. */

@@ -1,6 +1,9 @@
 // Turns the option `blobs` of a host into the options of its blob store.
 import { join } from 'node:path'
 import type { BlobsOptions } from '@quorate/blobs'
+import { defined } from '@quorate/core'
+import type { HostedKv } from '@quorate/kv'
+import { serviceAccess } from '@quorate/kv'
 import { idOf, invalid } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
 
@@ -19,4 +22,11 @@ export function planBlobs(options: StartOptions): Omit<BlobsOptions, 'host' | 'k
   throw invalid(
     "blobs need a directory: pass data instead of storage, or blobs: { directory: './blocks' }",
   )
+}
+
+/** The store for blob metadata, which uploads still need while `kv` refuses new calls. */
+export function metadataStore(kv: HostedKv): BlobsOptions['kv'] {
+  const { cluster, identity, name } = kv
+  const store = defined(serviceAccess(kv), 'the store runs on this host').trusted()
+  return Object.assign(store, { cluster, identity, name })
 }

@@ -71,8 +71,8 @@ export async function servePort(
   open.push(httpOf === undefined ? gracefulClose(http, 0) : gracefulClose(http))
   const remedy = 'stop the program that uses it, or choose another client port'
   const address = `ws://${urlHost(name)}:${await listen(http, port, bind, remedy)}`
-  const { authenticate, callerOf } = connectionUsers(signIn)
-  const clients = { server: http, authenticate }
+  const { authenticate, userOf, callerOf } = connectionUsers(signIn)
+  const clients = { server: http, authenticate, userOf }
   const listener = webSocketListener(clients)
   const advertise = isShared ? address : undefined
   const server = await serveKv({ kv, listener, callerOf, advertise })

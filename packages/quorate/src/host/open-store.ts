@@ -1,7 +1,7 @@
 // A store in one call: checks the options, starts the host, and serves programs elsewhere.
 import type { HostedBlobs } from '@quorate/blobs'
 import type { StoreClient, StoreDefinition } from '@quorate/cluster'
-import type { Closeable } from '@quorate/core'
+import type { AbortOptions, Closeable } from '@quorate/core'
 import type { Kv, KvServer } from '@quorate/kv'
 import { serveKv } from '@quorate/kv'
 import type { Log } from '@quorate/log'
@@ -14,6 +14,7 @@ import { fanOutMetrics, hostMetrics } from '../server/monitor/metrics.ts'
 import { checkStoreOptions } from './checks.ts'
 import type { ClientPort } from './clients.ts'
 import { servePort } from './clients.ts'
+import { finishCalls } from './finish-calls.ts'
 import { hostHttp } from './http-server.ts'
 import type { StoreOptions } from './options.ts'
 import { openShared } from './shared-stores.ts'
@@ -22,7 +23,10 @@ import { startHost } from './start-host.ts'
 
 const HTTP_PORT = 7_401
 
-/** An open store, and what it is composed of. */
+/**
+ * An open store, and what it is composed of. `close` refuses new calls, and waits up to `host.drainTimeoutMs` for those
+ * that have begun.
+ */
 export interface Store extends Closeable {
   /** Its operations: `put`, `get`, `scan`, `transact`, `watch` … */
   readonly kv: Kv
@@ -98,6 +102,11 @@ async function startStore(options: StoreOptions): Promise<Store> {
   const { peers, secret, transport } = options
   if (peers !== undefined && secret === undefined && transport === undefined)
     warnOfOpenHosts(kv.access, host.logger)
+  let closing: Promise<void> | undefined
+  const close = (how?: AbortOptions): Promise<void> =>
+    (closing ??= finishCalls(started, how, options.host?.drainTimeoutMs).then(() =>
+      started.close(how),
+    ))
   return {
     host,
     kv,
@@ -108,10 +117,10 @@ async function startStore(options: StoreOptions): Promise<Store> {
     topics,
     use: (definition) => started.stores.use(definition),
     get status() {
-      return host.status
+      return closing !== undefined && host.status === 'open' ? 'closing' : host.status
     },
-    close: (how) => started.close(how),
-    [Symbol.asyncDispose]: () => started.close(),
+    close,
+    [Symbol.asyncDispose]: () => close(),
   }
 }
 

@@ -17,7 +17,7 @@ import { CATALOG_GROUP } from '../server/topics/names.ts'
 import { areTopicsMigrated } from '../server/topics/migrated.ts'
 import type { StartStep } from './after-decision.ts'
 import { afterDecision } from './after-decision.ts'
-import { planBlobs } from './blobs.ts'
+import { metadataStore, planBlobs } from './blobs.ts'
 import type { Layout } from './layout.ts'
 import { checkAutoShards, checkStored, layoutOf, tablePath } from './layout.ts'
 import { checkDirectory, checkNewStore } from './new-store.ts'
@@ -100,7 +100,7 @@ export async function startHost<Served extends object>(
         host.logger.error({ error }, 'the host could not complete its start')
         fail(error)
       })
-    const blobs = blobOptions && startBlobs({ ...blobOptions, host, kv })
+    const blobs = blobOptions && startBlobs({ ...blobOptions, host, kv: metadataStore(kv) })
     if (blobs !== undefined) open.push(blobs)
     const topics = await openTopics?.(host, kv, plan.kv.consensus, layout)
     if (topics !== undefined) open.push(topics)

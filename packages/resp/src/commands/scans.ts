@@ -1,7 +1,7 @@
 // Commands that look through all keys of the store, in the order of their bytes.
-import { isQuorateError } from '@quorate/core'
+import { chargeResponse, isQuorateError } from '@quorate/core'
 import { kvLimits, prefixEnd } from '@quorate/kv'
-import { Failure } from '../protocol/replies.ts'
+import { EncodedList, Failure } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'
 import type { Arguments } from '../protocol/requests.ts'
 import { glob } from '../store/glob.ts'
@@ -19,43 +19,60 @@ const COUNT_MAX = 100_000n
 const NEAR = 100
 const PLACE_BYTES = 8
 
-interface Found {
-  readonly keys: Buffer[]
+/** A reply is charged to the response budget in steps of this size. */
+const CHARGE_STEP_BYTES = 16_384
+/** The length and line ends of an encoded key. */
+const FRAMING_BYTES = 8
+
+interface Found<Keys> {
+  readonly keys: Keys
   /** The last key that was looked at, where there may be more. */
   readonly last: Uint8Array | undefined
 }
 
-/** Looks at keys from a place on. */
-async function look(
-  { kv, server: { lanes, users } }: Session,
+/** Adds the matching keys after `after` to `keys`. */
+async function look<Keys extends EncodedList | Buffer[]>(
+  { kv, caller, server: { lanes, users } }: Session,
+  keys: Keys,
   pattern: Buffer,
   after: Uint8Array | undefined,
   count?: number,
-): Promise<Found> {
+): Promise<Found<Keys>> {
   const { prefix, matches } = glob(pattern)
   const next = after && Buffer.concat([after, Buffer.alloc(1)])
   const start = next !== undefined && Buffer.compare(next, prefix) > 0 ? next : prefix
-  const { consistency, timeoutMs } = lanes.context
+  const { consistency, timeoutMs, hosted, responses } = lanes.context
   const { pageEntriesMax: pageEntries } = kvLimits
   const range = { start, end: prefixEnd(prefix), limit: count, pageEntries }
-  const keys: Buffer[] = []
-  let looked = 0
-  let bytes = 0
+  let [looked, bytes, unchargedBytes] = [0, 0, 0]
   const options = { keysOnly: true, consistency, timeoutMs, signal: users.untilNeeded }
   const isOwn = ownRecords(lanes.context.kv, { timeoutMs })
-  for await (const entry of kv.scan({ ...range, ...options })) {
-    const key = Buffer.from(entry.key.buffer, entry.key.byteOffset, entry.key.length)
-    looked++
-    if (matches(key) && !(await isOwn(key))) {
-      keys.push(key)
-      bytes += key.length
-      if (bytes > REPLY_BYTES_MAX) {
-        throw new Refusal('ERR the reply would be too long: use SCAN, and a pattern')
+  // After an eviction, the next charge fails.
+  const memory = responses.open(caller?.user, () => {})
+  const store =
+    (users.areNeeded ? hosted?.forCaller(caller, memory) : hosted?.trusted(memory)) ?? kv
+  try {
+    for await (const entry of store.scan({ ...range, ...options })) {
+      const key = Buffer.from(entry.key.buffer, entry.key.byteOffset, entry.key.length)
+      looked++
+      if (matches(key) && !(await isOwn(key))) {
+        keys.push(key)
+        bytes += key.length
+        unchargedBytes += key.length + FRAMING_BYTES
+        if (bytes > REPLY_BYTES_MAX) {
+          throw new Refusal('ERR the reply would be too long: use SCAN, and a pattern')
+        }
       }
+      if (unchargedBytes >= CHARGE_STEP_BYTES) {
+        chargeResponse(memory, unchargedBytes)
+        unchargedBytes = 0
+      }
+      if (looked === count) return { keys, last: entry.key }
     }
-    if (looked === count) return { keys, last: entry.key }
+    return { keys, last: undefined }
+  } finally {
+    memory.close()
   }
-  return { keys, last: undefined }
 }
 
 async function scan(session: Session, args: Arguments): Promise<Reply> {
@@ -83,7 +100,7 @@ async function scan(session: Session, args: Arguments): Promise<Reply> {
     )
   }
   const most = Number(count < COUNT_MAX ? count : COUNT_MAX)
-  const { keys, last } = await look(session, pattern, after, most)
+  const { keys, last } = await look(session, new EncodedList(), pattern, after, most)
   return [last === undefined ? '0' : cursors.add(user, last), type === STRING ? keys : []]
 }
 
@@ -111,11 +128,17 @@ async function randomKey(session: Session): Promise<Reply> {
       place[at] = least + random.below(Math.max(...different) - least + 1)
     }
   }
-  let found = await look(session, ALL, random.below(8) === 0 ? undefined : place, NEAR)
+  let found = await look<Buffer[]>(
+    session,
+    [],
+    ALL,
+    random.below(8) === 0 ? undefined : place,
+    NEAR,
+  )
   // Behind the last key, or among keys that are not shown.
-  if (found.keys.length === 0) found = await look(session, ALL, undefined, NEAR)
+  if (found.keys.length === 0) found = await look<Buffer[]>(session, [], ALL, undefined, NEAR)
   while (found.keys.length === 0 && found.last !== undefined) {
-    found = await look(session, ALL, found.last, NEAR)
+    found = await look<Buffer[]>(session, [], ALL, found.last, NEAR)
   }
   return found.keys[random.below(Math.max(1, found.keys.length))] ?? null
 }
@@ -144,7 +167,7 @@ function lone(
 export const scanCommands: readonly TaskCommand[] = [
   lone('scan', -2, [0, 0, 0], scan),
   lone('keys', 2, [0, 0, 0], async (session, args) => {
-    const { keys } = await look(session, args[1] as Buffer, undefined)
+    const { keys } = await look(session, new EncodedList(), args[1] as Buffer, undefined)
     return keys
   }),
   lone('dbsize', 1, [0, 0, 0], databaseSize),

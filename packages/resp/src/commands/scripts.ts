@@ -30,7 +30,7 @@ function bind(name: string, session: Session, args: Arguments): ScriptCall {
     server: { scripts, lua },
   } = session
   const [given, keys] = [args[1] as Buffer, declaredKeys(args)]
-  const sha = name.startsWith('evalsha') ? shaIn(given) : scripts.add(textOf(given))
+  const sha = name.startsWith('evalsha') ? shaIn(given) : scripts.add(textOf(given), caller?.user)
   const source = scripts.get(sha)
   const evaluate = async (view: View): Promise<Reply> => {
     const count = integer(args[2] as Buffer)
@@ -108,7 +108,7 @@ async function script(
         .catch(abortFailure)
       if (typeof problem === 'string')
         return new Failure(`ERR Error compiling script (new function): ${problem}`)
-      return problem instanceof Failure ? problem : scripts.add(source)
+      return problem instanceof Failure ? problem : scripts.add(source, caller?.user)
     }
     case 'EXISTS':
       if (rest.length === 0) return wrongCount('script|exists')

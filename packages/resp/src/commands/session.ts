@@ -7,7 +7,7 @@ import type { Endpoint, RedisHosts } from '../store/hosts.ts'
 import type { Lanes } from '../store/lanes.ts'
 import type { Pipeline } from '../store/pipeline.ts'
 import type { Call, ScriptCall, Watched } from '../store/work.ts'
-import type { BacklogBudget } from '../protocol/backlog.ts'
+import type { ClientPools } from '../client-shares.ts'
 import type { LuaThreads } from '../scripts/lua-threads.ts'
 import type { ScriptCache } from '../scripts/script-cache.ts'
 import { keysOf } from './command.ts'
@@ -22,7 +22,7 @@ export interface ServerState {
   /** How long a sign-in lasts. */
   readonly signInTtlMs: number
   readonly lanes: Lanes
-  readonly backlogBudget: BacklogBudget
+  readonly pools: ClientPools
   readonly scripts: ScriptCache
   readonly lua: LuaThreads
   readonly clock: Clock

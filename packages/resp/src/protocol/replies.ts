@@ -12,6 +12,7 @@ export type Reply =
   | Failure
   | Fields
   | Report
+  | EncodedList
   | typeof noList
   | readonly Reply[]
 
@@ -66,6 +67,20 @@ export type Version = 2 | 3
 /** Values from this size on are written without a copy. */
 const COPIED_BYTES_MAX = 4_096
 
+/** Text leaves the heap in parts of this size. */
+const TEXT_BYTES_MAX = 65_536
+
+/** A list of values that are encoded as they arrive. As objects, short values take many times their bytes. */
+export class EncodedList {
+  readonly items: ReplyBuffer = new ReplyBuffer()
+  count = 0
+
+  push(value: Uint8Array): void {
+    this.items.add(value, 2)
+    this.count++
+  }
+}
+
 /** Collects replies for one connection until they are written. */
 export class ReplyBuffer {
   #text = ''
@@ -103,7 +118,17 @@ export class ReplyBuffer {
     return parts
   }
 
-  #composed(reply: Failure | Fields | Report | readonly Reply[], version: Version): void {
+  #composed(
+    reply: Failure | Fields | Report | EncodedList | readonly Reply[],
+    version: Version,
+  ): void {
+    if (reply instanceof EncodedList) {
+      this.#line(`*${reply.count}`)
+      this.#cut()
+      this.#bytes += reply.items.length
+      for (const part of reply.items.take()) this.#parts.push(part)
+      return
+    }
     if (reply instanceof Failure) return this.#line(`-${reply.text}`)
     if (reply instanceof Report) {
       if (version === 2) return this.add(reply.text, version)
@@ -132,6 +157,7 @@ export class ReplyBuffer {
       this.#bytes += value.length
     }
     this.#text += '\r\n'
+    if (this.#text.length >= TEXT_BYTES_MAX) this.#cut()
   }
 
   #line(text: string): void {

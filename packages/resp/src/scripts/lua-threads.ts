@@ -2,11 +2,14 @@
 // A named import would collide with the `createRequire` in the banner of many bundles.
 import nodeModule from 'node:module'
 import { Worker } from 'node:worker_threads'
+import { FairQueue } from '@quorate/core'
 import type { Clock, Timer } from '@quorate/core'
 import { luaProgram } from './lua-program.ts'
 import type { LuaJob, LuaMessage, LuaValue } from './lua-program.ts'
 
-const THREADS_MAX = 2
+/** One more than a user may occupy, so that endless scripts of one user do not delay the others. */
+const THREADS_MAX = 3
+const THREADS_PER_USER_MAX = 2
 export const NO_ENGINE =
   'scripts need the optional dependency lua-redis-wasm: run "npm install lua-redis-wasm@1.5" and restart the host'
 
@@ -35,10 +38,9 @@ export class LuaThreads {
   readonly #clock: Clock
   readonly #timeLimitMs: number
   readonly #threads = new Set<LuaThread>()
-  /** Free places; `undefined` is one without a thread. */
-  readonly #free: (LuaThread | undefined)[] = Array.from({ length: THREADS_MAX })
-  /** At most one for each batch in flight. */
-  readonly #waiting: ((thread: LuaThread | undefined) => void)[] = []
+  readonly #free: LuaThread[] = []
+  /** At most one job waits for each batch in flight. */
+  readonly #queue = new FairQueue(THREADS_MAX, THREADS_PER_USER_MAX)
   #isClosed = false
 
   constructor(enginePath: string | undefined, clock: Clock, timeLimitMs: number) {
@@ -49,18 +51,24 @@ export class LuaThreads {
 
   /** @throws ScriptAborted, or what `host` throws */
   async run(job: LuaJob, host?: LuaHost): Promise<LuaValue> {
-    if (this.#enginePath === undefined) throw new ScriptAborted(NO_ENGINE)
-    let thread =
-      this.#free.length > 0
-        ? this.#free.pop()
-        : await new Promise<LuaThread | undefined>((resolve) => void this.#waiting.push(resolve))
+    const enginePath = this.#enginePath
+    if (enginePath === undefined) throw new ScriptAborted(NO_ENGINE)
+    return this.#queue.run(job.user, () => this.#run(enginePath, job, host))
+  }
+
+  async #run(enginePath: string, job: LuaJob, host: LuaHost | undefined): Promise<LuaValue> {
+    // The user's own last thread, or else the last one: a user whose scripts end threads pays for their restart.
+    let [thread] = this.#free.splice(
+      this.#free.findLastIndex(({ user }) => user === job.user),
+      1,
+    )
     let timer: Timer | undefined
     try {
       if (this.#isClosed) throw new ScriptAborted('the server is closing')
       host?.begin()
       if (thread === undefined || thread.hasEnded) {
         if (thread !== undefined) this.#threads.delete(thread)
-        thread = new LuaThread(this.#enginePath)
+        thread = new LuaThread(enginePath)
         this.#threads.add(thread)
         await thread.receive()
       }
@@ -70,9 +78,7 @@ export class LuaThreads {
       return await thread.run(job, host)
     } finally {
       timer?.cancel()
-      const next = this.#waiting.shift()
-      if (next === undefined) this.#free.push(thread)
-      else next(thread)
+      if (thread !== undefined) this.#free.push(thread)
     }
   }
 
@@ -84,6 +90,8 @@ export class LuaThreads {
 }
 
 class LuaThread {
+  /** The user of its last job. */
+  user: string | undefined
   exited: Promise<unknown> = Promise.resolve()
   readonly #worker: Worker
   readonly #replied = new Int32Array(new SharedArrayBuffer(4))
@@ -109,6 +117,7 @@ class LuaThread {
   }
 
   async run(job: LuaJob, host: LuaHost | undefined): Promise<LuaValue> {
+    this.user = job.user
     this.#worker.postMessage(job, [])
     try {
       for (;;) {

@@ -1,36 +1,26 @@
 // The scripts that `EVALSHA` can name. Clients send a script again after `NOSCRIPT`, so the cache may forget any.
 import { createHash } from 'node:crypto'
+import { FairCache } from '../store/fair-cache.ts'
 
 const BYTES_MAX = 16_777_216
 const ENTRY_OVERHEAD_BYTES = 256
 
 /** The most recently used scripts of a server. */
 export class ScriptCache {
-  readonly #sources = new Map<string, string>()
-  #bytes = 0
+  readonly #sources = new FairCache<string>(BYTES_MAX)
 
   /** Returns the SHA-1 of the script. */
-  add(source: string): string {
+  add(source: string, user?: string): string {
     const sha = createHash('sha1').update(source, 'latin1').digest('hex')
-    if (this.get(sha) !== undefined) return sha
-    this.#sources.set(sha, source)
-    this.#bytes += source.length + ENTRY_OVERHEAD_BYTES
-    for (const [oldest, { length }] of this.#sources) {
-      if (this.#bytes <= BYTES_MAX) break
-      this.#sources.delete(oldest)
-      this.#bytes -= length + ENTRY_OVERHEAD_BYTES
-    }
+    this.#sources.add(user, sha, source, source.length + ENTRY_OVERHEAD_BYTES)
     return sha
   }
 
   get(sha: string): string | undefined {
-    const source = this.#sources.get(sha)
-    if (this.#sources.delete(sha)) this.#sources.set(sha, source as string)
-    return source
+    return this.#sources.get(sha)
   }
 
   clear(): void {
     this.#sources.clear()
-    this.#bytes = 0
   }
 }

@@ -1,7 +1,7 @@
 // Executes a batch as one read or one transaction of the store, so that no client sees its commands out of order.
-import { QuorateError, isQuorateError } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
-import type { KvTransaction } from '@quorate/kv'
+import { QuorateError, chargeResponse, isQuorateError } from '@quorate/core'
+import type { CallOptions, PoolShare } from '@quorate/core'
+import type { KvTransaction, KvView } from '@quorate/kv'
 import { noList } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'
 import { replyOf } from './failures.ts'
@@ -18,6 +18,8 @@ export class Batch {
   readonly #units: readonly Unit[]
   readonly #deadline: number
   readonly #hasOlderHost: boolean
+  /** What it has read. After an eviction, its next read fails. */
+  readonly #memory: PoolShare
 
   constructor(
     context: WorkContext,
@@ -31,10 +33,24 @@ export class Batch {
     this.#units = units
     this.#deadline = deadline
     this.#hasOlderHost = hasOlderHost
+    this.#memory = context.responses.open(units[0]?.user, () => {})
   }
 
   /** The outcome of each unit. Throws the errors of the store. */
   async execute(): Promise<readonly Outcome[]> {
+    try {
+      return await this.#execute()
+    } finally {
+      this.#memory.close()
+    }
+  }
+
+  /** The store, with its reads charged to this batch. */
+  #charged(): KvView {
+    return this.#context.hosted?.trusted(this.#memory) ?? this.#context.kv
+  }
+
+  #execute(): Promise<readonly Outcome[]> {
     switch (kindOf(this.#units)) {
       case 'read':
         return this.#read()
@@ -109,8 +125,9 @@ export class Batch {
   }
 
   #transact(units: readonly Unit[]): Promise<readonly Outcome[]> {
-    return this.#context.kv.atomically(
+    return this.#charged().atomically(
       async (tx) => {
+        this.#memory.set(0)
         const view = await this.#load(units, tx)
         const outcomes = await this.#apply(units, view)
         for (const step of view.steps(!this.#hasOlderHost)) tx.finishKey(step)
@@ -163,13 +180,14 @@ export class Batch {
     const { kv, clock, consistency } = this.#context
     const source: Source = {
       options: () => this.#options(),
+      charge: (bytes) => chargeResponse(this.#memory, bytes),
       get: async (keys) => {
         if (tx !== undefined) return Promise.all(keys.map((key) => tx.getEntry(key)))
         const { timeoutMs, signal } = this.#options()
         const options = { timeoutMs, signal, consistency, lifetimes: true }
         return keys.length === 1
-          ? [await kv.get(keys[0] as Buffer, options)]
-          : kv.getMany(keys, options)
+          ? [await this.#charged().get(keys[0] as Buffer, options)]
+          : this.#charged().getMany(keys, options)
       },
       scan: (prefix) => (tx ?? kv).scan({ prefix }),
       expiryOf: async (key, version) => {

@@ -1,6 +1,7 @@
 // Settles every unit of a batch. If the store refuses the whole batch, its halves are tried, so that only the
 // command at fault gets the error.
-import { isQuorateError } from '@quorate/core'
+import type { PoolShare } from '@quorate/core'
+import { isQuorateError, responseBudgetError } from '@quorate/core'
 import { Failure, noList } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'
 import { Batch } from './batch.ts'
@@ -47,6 +48,7 @@ export class Executor {
         this.#unsupportedMs = context.clock.now()
         return this.execute(runs, deadline)
       }
+      if (isOverBudget(error) && runs.length > 1) return this.#inTurn(runs, deadline)
       const isRefused = isRefusal(error)
       if (isRefused && units.length > 1) return this.#split(runs, deadline)
       if (isQuorateError(error, 'TIMEOUT') || isQuorateError(error, 'OUTCOME_UNKNOWN'))
@@ -70,11 +72,24 @@ export class Executor {
     const [head, tail] = halves(runs[0] as Run)
     // A long pipeline that makes progress does not time out.
     const isAvailable = await this.execute([head], deadline)
+    if (tail[0]?.postpone(tail) === true) return isAvailable
     return this.execute([tail], isAvailable ? this.#newDeadline() : deadline)
   }
 
+  /** Halves that ran at the same time would need the same memory as the whole. */
+  async #inTurn(runs: readonly Run[], deadline: number): Promise<boolean> {
+    const [head, tail] = halves(runs)
+    const isAvailable = await this.execute(head, deadline)
+    return this.execute(tail, isAvailable ? this.#newDeadline() : deadline)
+  }
+
   /** Runs a command such as `DEL` without atomicity, when it cannot be one transaction. */
-  async #keyByKey(unit: Unit): Promise<Outcome> {
+  #keyByKey(unit: Unit): Promise<Outcome> {
+    const memory = this.#context.responses.open(unit.user, () => {})
+    return this.#joinKeys(unit, memory).finally(() => memory.close())
+  }
+
+  async #joinKeys(unit: Unit, memory: PoolShare): Promise<Outcome> {
     const [{ command, args, keys }] = unit.calls as [DataCall]
     const replies: Reply[] = []
     let bytes = 0
@@ -96,6 +111,8 @@ export class Executor {
         if (reply instanceof Uint8Array) bytes += reply.length
       }
       if (bytes > REPLY_BYTES_MAX) return new Failure('ERR the reply would be too long')
+      if (bytes > memory.amount && !memory.request(bytes - memory.amount))
+        return failureOf(responseBudgetError(), this.#context.logger)
     }
     return [command.joined === 'list' ? replies : replies.filter((count) => count === 1).length]
   }
@@ -118,17 +135,28 @@ function isUnsupported(error: unknown): boolean {
   return isQuorateError(error, 'NOT_SUPPORTED') || isQuorateError(error, 'CROSS_SHARD')
 }
 
+function isOverBudget(error: unknown): boolean {
+  return isQuorateError(error) && error.details['reason'] === 'response-budget'
+}
+
 /** Whether nothing was applied, and a part of the batch may succeed. */
 function isRefusal(error: unknown): boolean {
   if (!isQuorateError(error)) return false
-  if (error.code === 'LIMIT_EXCEEDED') return !error.retryable
+  if (error.code === 'LIMIT_EXCEEDED') return !error.retryable || isOverBudget(error)
   return (
     isUnsupported(error) || ['INVALID_ARGUMENT', 'NO_SPACE', 'UNAUTHORIZED'].includes(error.code)
   )
 }
 
+/** Whether a batch that is over the budget has also read more than any batch may. */
+function exceedsView(error: unknown): boolean {
+  return isQuorateError(error) && Number(error.details['size']) > REPLY_BYTES_MAX
+}
+
 function isDivisible({ calls: [call], watched }: Unit, error: unknown): boolean {
   if (watched !== undefined || call?.command?.joined === undefined) return false
+  // A passing lack of memory must not cost a command its atomicity.
+  if (isOverBudget(error) && (call.command.joined === 'list' || !exceedsView(error))) return false
   return (
     call.keys.length > 1 && call.keys.every(isValidKey) && !isQuorateError(error, 'UNAUTHORIZED')
   )

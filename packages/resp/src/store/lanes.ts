@@ -1,4 +1,4 @@
-// Merges the runs of different connections into batches (ADR 67). There is a queue for each shard and kind of
+// Merges the runs of different connections into batches (ADR 67). There is a queue for each user, shard and kind of
 // command, and runs over several shards have queues of their own. Each queue has one batch in flight.
 import { Executor } from './executor.ts'
 import { kindOf, shardOfRun } from './work.ts'
@@ -26,7 +26,7 @@ export class Lanes {
 
   /** Executes a run, and calls `done` once its units have settled. */
   enqueue(run: Run, done: () => void): void {
-    const lane = `${kindOf(run)} ${shardOfRun(this.context, run)}`
+    const lane = `${kindOf(run)} ${shardOfRun(this.context, run)} ${run[0]?.user ?? ''}`
     const queue = this.#queues.get(lane)
     if (queue !== undefined) return void queue.push({ run, done })
     this.#queues.set(lane, [{ run, done }])

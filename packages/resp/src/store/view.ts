@@ -48,6 +48,8 @@ const EXPIRY_TOLERANCE_MS = 5_000
 export interface Source {
   /** The options of a call to the store; throws after the deadline. */
   options(): CallOptions
+  /** Charges memory to the response budget; throws if it does not fit. */
+  charge(bytes: number): void
   get(keys: readonly Buffer[]): Promise<readonly (KvEntry | undefined)[]>
   scan(prefix: Buffer): AsyncIterable<KvEntry>
   expiryOf(key: Buffer, version: number): Promise<number | undefined>
@@ -174,6 +176,7 @@ export class View {
   /** Counts a reply that is held until the commit like a value that was read. */
   countReply(bytes: number): void {
     this.#readBytes += bytes
+    this.source.charge(bytes)
   }
 
   /** Throws `LIMIT_EXCEEDED` once the view holds more than a transaction may. */

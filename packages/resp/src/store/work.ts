@@ -1,7 +1,7 @@
 // The units in which commands reach the store: a call, an atomic unit of calls, and a run of units in order.
-import type { Clock, Logger } from '@quorate/core'
+import type { Clock, FairPool, Logger } from '@quorate/core'
 import { kvLimits } from '@quorate/kv'
-import type { Consistency, Kv, KvView } from '@quorate/kv'
+import type { Consistency, Kv, KvView, ServiceAccess } from '@quorate/kv'
 import type { DataCommand } from '../commands/command.ts'
 import type { Failure, Reply, noList } from '../protocol/replies.ts'
 import type { Arguments } from '../protocol/requests.ts'
@@ -36,6 +36,9 @@ export interface Unit {
   readonly deadline: number
   /** Aborts a command that was accepted without a permission check, once the store has users. */
   readonly signal: AbortSignal | undefined
+  readonly user: string | undefined
+  /** Returns the rest of a run to its connection if the client must read replies first; `false` if it may run now. */
+  readonly postpone: (rest: Run) => boolean
   settle(outcome: Outcome): void
 }
 
@@ -45,6 +48,9 @@ export type Run = readonly Unit[]
 /** What running commands needs. */
 export interface WorkContext {
   readonly kv: KvView & Partial<Pick<Kv, 'shardOf'>>
+  /** Present if the store runs in this process. */
+  readonly hosted: ServiceAccess | undefined
+  readonly responses: FairPool
   readonly users: { readonly untilNeeded: AbortSignal | undefined }
   readonly clock: Clock
   /** How long a command may take. */

@@ -1,4 +1,5 @@
 // A store of one host in memory, and a server for Redis clients on it.
+import { responseBudget } from '@quorate/core'
 import type { Clock } from '@quorate/core'
 import { createKv } from '@quorate/kv'
 import type { Kv, KvOptions } from '@quorate/kv'
@@ -16,7 +17,11 @@ export interface TestStore extends AsyncDisposable {
 }
 
 /** Opens a store of one host with a few shards. */
-export async function openStore(kv: Partial<KvOptions> = {}, clock?: Clock): Promise<TestStore> {
+export async function openStore(
+  kv: Partial<KvOptions> = {},
+  clock?: Clock,
+  budgetBytes?: number,
+): Promise<TestStore> {
   const host = await createHost({
     id: 'a',
     clock,
@@ -24,6 +29,7 @@ export async function openStore(kv: Partial<KvOptions> = {}, clock?: Clock): Pro
     storage: memoryStorage(),
     transport: memoryNetwork().transport(),
   })
+  responseBudget(host, budgetBytes)
   const partitioner = hashRing({ members: ['a'], shards: 4, replicas: 1 })
   const store = await createKv({ host, consensus: raft(), partitioner, ...kv })
   return {

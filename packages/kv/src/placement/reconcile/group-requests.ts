@@ -57,7 +57,7 @@ export async function answerForGroup(
       await replica.readBarrier('quorum', { timeoutMs })
       const timeMs = await served.timeMs()
       const capture = (): Uint8Array => {
-        const held = holdState(machine, store.host, timeMs, request.start)
+        const held = holdState(machine, store.host, timeMs, request.start, request.user)
         return encodeAnswerJson({ ...held, steps: machine.transactions.steps })
       }
       if (request.cut !== undefined)

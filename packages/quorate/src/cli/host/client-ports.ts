@@ -57,8 +57,8 @@ export async function openClientPorts(
   const remedy = 'stop the program that uses it, or choose another one with --client-port'
   const port = await listen(http, clientPort, bind, remedy)
   const users = connectionUsers(signIn, (request) => access.callerOf(request) !== undefined)
-  const { authenticate, callerOf } = users
-  const clients = { server: http, authenticate, connectionsPerAddressMax }
+  const { authenticate, userOf, callerOf } = users
+  const clients = { server: http, authenticate, userOf, connectionsPerAddressMax }
   const listener = webSocketListener({ ...clients, path: '/client' })
   const secure = tls === undefined ? '' : 's'
   const clientAddress = `ws${secure}://${urlHost(advertise)}:${port}/client`

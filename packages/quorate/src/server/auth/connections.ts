@@ -8,6 +8,8 @@ import type { SignIn } from './sign-in.ts'
 export interface ConnectionUsers {
   /** For the listener: the identity of a connection; `undefined`: it is refused. */
   authenticate(request: IncomingMessage): Promise<string | undefined>
+  /** For the listener: the name of the user behind an identity. */
+  userOf(identity: string): string
   /** For the server: the user of a connection. */
   callerOf(connection: Connection): KvCaller | undefined
 }
@@ -24,6 +26,7 @@ export function connectionUsers(
       const caller = await signIn.callerOf(request)
       return caller && JSON.stringify(caller)
     },
+    userOf: (identity) => (JSON.parse(identity) as KvCaller).user,
     callerOf: ({ identity = '' }) =>
       identity === '' ? undefined : signIn.onConnection(JSON.parse(identity) as KvCaller),
   }

@@ -2,7 +2,8 @@
 // worked out at a time, in threads of their own, so that no number of attempts stops a host.
 import { randomBytes, scrypt, timingSafeEqual } from 'node:crypto'
 import type { ScryptOptions } from 'node:crypto'
-import { QuorateError } from '@quorate/core'
+import type { FairPool } from '@quorate/core'
+import { FairQueue, QuorateError, fairPool } from '@quorate/core'
 import type { KvSecret } from '@quorate/kv'
 
 /** 32 MiB, and about a fifth of a second. */
@@ -46,34 +47,38 @@ export async function hashPassword(password: string): Promise<KvSecret> {
 
 /** Compares passwords with hashes, within limits. */
 export class PasswordChecks {
-  readonly #perAddress = new Map<string, number>()
-  readonly #waiting: (() => void)[] = []
-  #running = 0
+  readonly #all = fairPool(AT_A_TIME + WAITING_MAX, performance)
+  readonly #perAddress = new Map<string, FairPool>()
+  readonly #queue = new FairQueue(AT_A_TIME)
 
   /**
    * Whether a password is the one of a hash. Without a hash it takes as long, so that the time does not show which
    * users there are.
    *
+   * @param user - the name that the client has given, whose share of the limits the check takes
    * @throws QuorateError `UNAVAILABLE` where too many wait already
    */
-  async check(password: string, hash: string | undefined, address: string): Promise<boolean> {
+  async check(
+    password: string,
+    hash: string | undefined,
+    address: string,
+    user?: string,
+  ): Promise<boolean> {
     if (Buffer.byteLength(password) > PASSWORD_BYTES_MAX) return false
-    const ofAddress = this.#perAddress.get(address) ?? 0
-    if (this.#waiting.length >= WAITING_MAX || ofAddress >= WAITING_PER_ADDRESS_MAX) {
-      throw new QuorateError('UNAVAILABLE', 'too many passwords are being checked: try again')
-    }
-    this.#perAddress.set(address, ofAddress + 1)
-    if (this.#running >= AT_A_TIME) await new Promise<void>((go) => this.#waiting.push(go))
-    else this.#running++
+    const ofAddress =
+      this.#perAddress.get(address) ?? fairPool(WAITING_PER_ADDRESS_MAX, performance)
+    this.#perAddress.set(address, ofAddress)
+    const shares = [ofAddress.open(user), this.#all.open(user)]
     try {
-      return (await compare(password, hash ?? NO_HASH)) && hash !== undefined
+      if (!shares.every((share) => share.request(1)))
+        throw new QuorateError('UNAVAILABLE', 'too many passwords are being checked: try again')
+      return (
+        (await this.#queue.run(user, () => compare(password, hash ?? NO_HASH))) &&
+        hash !== undefined
+      )
     } finally {
-      const next = this.#waiting.shift()
-      if (next === undefined) this.#running--
-      else next()
-      const left = (this.#perAddress.get(address) ?? 1) - 1
-      if (left === 0) this.#perAddress.delete(address)
-      else this.#perAddress.set(address, left)
+      for (const share of shares) share.close()
+      if (ofAddress.used === 0) this.#perAddress.delete(address)
     }
   }
 }

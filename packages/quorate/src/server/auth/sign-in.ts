@@ -108,7 +108,7 @@ export class SignIn {
       return caller === undefined || caller.user === user ? caller : this.#failed(user, address)
     }
     const stored = this.#context.access.passwordOf(user)
-    const isRight = await this.#isRight(password, stored, address)
+    const isRight = await this.#isRight(user, password, stored, address)
     if (!isRight || stored === undefined) return this.#failed(user, address)
     return { user, credential: stored.id, address }
   }
@@ -137,6 +137,7 @@ export class SignIn {
   }
 
   async #isRight(
+    user: string,
     password: string,
     stored: KvSecret | undefined,
     address: string,
@@ -145,7 +146,7 @@ export class SignIn {
     if (this.#right.has(known)) return true
     const before = this.#checking.get(known)
     if (before !== undefined) return before
-    const checking = this.#checks.check(password, stored?.hash, address)
+    const checking = this.#checks.check(password, stored?.hash, address, user)
     this.#checking.set(known, checking)
     try {
       if (!(await checking)) return false

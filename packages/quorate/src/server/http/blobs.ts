@@ -1,15 +1,18 @@
 // The blob routes: streaming uploads and downloads, with the version of a blob as its ETag.
 import { pipeline } from 'node:stream/promises'
 import type { BlobInfo } from '@quorate/blobs'
-import { QuorateError, isQuorateError } from '@quorate/core'
+import { QuorateError, chargeResponse, isQuorateError } from '@quorate/core'
 import { textOf } from '../../json/bytes-json.ts'
 import { HEADERS, sendJson } from './answer.ts'
 import { blobNeed, blobPrefixNeed, permit } from './blob-access.ts'
+import { TRANSFER_BYTES } from './body.ts'
 import { byteRangeOf } from './byte-range.ts'
 import type { Call } from './call.ts'
 import { etagOf, passesConditions, preconditionsOf } from './conditions.ts'
 
 const PAGE_BLOBS_MAX = 1_000
+/** The memory of a description besides its name. */
+const INFO_BYTES = 512
 
 /** Blobs share the dashboard's origin. A browser must save them, and must give one that it does render no origin and no scripts. */
 const DOWNLOAD_HEADERS = {
@@ -30,6 +33,7 @@ export async function listBlobs(call: Call): Promise<void> {
   const page: BlobInfo[] = []
   for await (const info of blobs.list({ prefix, start, signal })) {
     if (page.length === limit) return sendJson(response, 200, { blobs: page, next: info.name })
+    chargeResponse(call.memory.reads, INFO_BYTES + info.name.length)
     page.push(info)
   }
   sendJson(response, 200, { blobs: page })
@@ -68,6 +72,8 @@ export async function getBlob(call: Call): Promise<void> {
     headers['content-range'] = `bytes ${range.start}-${range.end - 1}/${sizeBytes}`
   }
   await bodies.transfer(response, sizeBytes, async () => {
+    await call.memory.reserve(Math.min(sizeBytes, TRANSFER_BYTES), signal)
+    response.on('drain', () => call.memory.touch())
     const chunks = guarded(found.body)
     // Until the headers are sent, an error can still be reported with its status.
     const { value: first } = await chunks.next()
@@ -88,11 +94,15 @@ export async function putBlob(call: Call): Promise<void> {
     call,
     () => blobs.stat(name, { signal }),
     (ifVersion) =>
-      bodies.transfer(response, Number(length ?? Infinity), async () => {
-        const body = guarded(bodies.stream(request, response))
-        const info = await blobs.put(name, body, { ifVersion, type, signal })
-        sendJson(response, 200, info, { etag: etagOf(info.version) })
-      }),
+      bodies.transfer(
+        response,
+        length === undefined ? undefined : Number(length),
+        async (transfer) => {
+          const body = guarded(bodies.stream(request, response, transfer))
+          const info = await blobs.put(name, body, { ifVersion, type, signal })
+          sendJson(response, 200, info, { etag: etagOf(info.version) })
+        },
+      ),
   )
 }
 

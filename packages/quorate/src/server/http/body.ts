@@ -1,7 +1,8 @@
 // Bodies of requests, in bounded memory: one that is too long is refused as soon as that is known, and
 // what still arrives of it is dropped.
 import type { IncomingMessage, ServerResponse } from 'node:http'
-import { QuorateError } from '@quorate/core'
+import type { PoolShare } from '@quorate/core'
+import { QuorateError, fairPool } from '@quorate/core'
 import { textOf } from '../../json/bytes-json.ts'
 import { checkBodyHeaders } from './body-headers.ts'
 
@@ -12,14 +13,22 @@ const LINGER_MS = 2_000
 /** The time to receive a body, as in Node, and the time that a blob transfer may go without progress. */
 const TIMEOUT_MS = 300_000
 /** A blob transfer buffers one block. */
-const TRANSFER_BYTES = 8_388_608
+export const TRANSFER_BYTES = 8_388_608
 const TRANSFERS_BYTES_MAX = 32 * TRANSFER_BYTES
+/** What an upload of unknown length counts until more has arrived. */
+const STREAMED_BYTES_MIN = 65_536
 
 /** Receives the bodies of a server. */
 export class Bodies {
-  #received = 0
-  #transferring = 0
+  readonly #received = fairPool(RECEIVED_BYTES_MAX, performance)
+  readonly #transfers = fairPool(TRANSFERS_BYTES_MAX, performance)
+  readonly #users = new WeakMap<IncomingMessage, string>()
   readonly #deadlines = new WeakMap<IncomingMessage, NodeJS.Timeout>()
+
+  /** Names the user whose share of the limits a request takes. */
+  assign(request: IncomingMessage, user: string | undefined): void {
+    if (user !== undefined) this.#users.set(request, user)
+  }
 
   /** Replaces the server's `requestTimeout`, which would also end a long upload that makes progress. */
   limitTime(request: IncomingMessage, response: ServerResponse): void {
@@ -29,14 +38,23 @@ export class Bodies {
     response.once('finish', () => linger(request))
   }
 
-  /** The chunks of a body of any size. It throws if the sender disconnects before the end. */
-  async *stream(request: IncomingMessage, response: ServerResponse): AsyncGenerator<Uint8Array> {
+  /** The chunks of a body of any size, charged to its transfer. Throws if the sender disconnects before the end. */
+  async *stream(
+    request: IncomingMessage,
+    response: ServerResponse,
+    transfer: PoolShare,
+  ): AsyncGenerator<Uint8Array> {
     checkBodyHeaders(request)
     if (request.headers.expect?.toLowerCase() === '100-continue') response.writeContinue()
+    let bytes = 0
     try {
       // Destroying the request would close the connection before an error is sent.
       for await (const chunk of request.iterator({ destroyOnReturn: false })) {
         this.#deadlines.get(request)?.refresh()
+        bytes = Math.min(TRANSFER_BYTES, bytes + (chunk as Uint8Array).length)
+        // The block buffer doubles as it grows.
+        if (bytes > transfer.amount) grow(transfer, 2 * bytes)
+        transfer.touch()
         yield chunk as Uint8Array
       }
     } finally {
@@ -51,17 +69,14 @@ export class Bodies {
    */
   async transfer(
     response: ServerResponse,
-    sizeBytes: number,
-    run: () => Promise<void>,
+    sizeBytes: number | undefined,
+    run: (transfer: PoolShare) => Promise<void>,
   ): Promise<void> {
-    const bytes = Math.min(sizeBytes, TRANSFER_BYTES)
-    if (this.#transferring + bytes > TRANSFERS_BYTES_MAX) {
-      const message = 'the host has too many blob transfers in flight: retry, or use another host'
-      throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
-    }
-    response.setTimeout(TIMEOUT_MS)
-    this.#transferring += bytes
-    await run().finally(() => (this.#transferring -= bytes))
+    const { req: request } = response
+    const transfer = this.#transfers.open(this.#users.get(request), () => request.socket.destroy())
+    grow(transfer, sizeBytes ?? STREAMED_BYTES_MIN)
+    response.setTimeout(TIMEOUT_MS).on('drain', () => transfer.touch())
+    await run(transfer).finally(() => transfer.close())
   }
 
   /**
@@ -84,8 +99,9 @@ export class Bodies {
     return new Promise((resolve, reject) => {
       const chunks: Buffer[] = []
       let bytes = 0
+      const share = this.#received.open(this.#users.get(request), () => refuse(busy()))
       const settle = (): void => {
-        this.#received -= bytes
+        share.close()
         request.off('data', onData).off('end', onEnd).off('close', onClose)
       }
       const refuse = (error: QuorateError): void => {
@@ -95,9 +111,9 @@ export class Bodies {
       }
       const onData = (chunk: Buffer): void => {
         bytes += chunk.length
-        this.#received += chunk.length
+        share.touch()
         if (bytes > bytesMax) refuse(tooLong(bytesMax))
-        else if (this.#received > RECEIVED_BYTES_MAX) refuse(busy())
+        else if (!share.request(chunk.length)) refuse(busy())
         else chunks.push(chunk)
       }
       const onEnd = (): void => {
@@ -130,6 +146,12 @@ export class Bodies {
     if (text === undefined) throw invalid('the body is not UTF-8')
     return text
   }
+}
+
+function grow(transfer: PoolShare, bytes: number): void {
+  if (transfer.request(Math.min(bytes, TRANSFER_BYTES) - transfer.amount)) return
+  const message = 'the host has too many blob transfers in flight: retry, or use another host'
+  throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
 }
 
 /** Lets the rest of a body go by, for a while; the connection ends if there is still more. */

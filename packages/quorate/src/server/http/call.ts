@@ -1,8 +1,10 @@
 // One request to the HTTP API, as the functions behind its routes get it.
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { HostedBlobs } from '@quorate/blobs'
+import type { FairPool } from '@quorate/core'
 import type { KvAccess, KvCaller, KvView } from '@quorate/kv'
 import type { Bodies } from './body.ts'
+import type { ResponseMemory } from './response-memory.ts'
 import type { Query } from './url-bytes.ts'
 
 const TIMEOUT_MS = 10_000
@@ -16,6 +18,9 @@ export interface CallScope {
   readonly blobs: HostedBlobs | undefined
   readonly access: KvAccess
   readonly caller: KvCaller | undefined
+  readonly memory: ResponseMemory
+  /** The watches of the server. */
+  readonly watches: FairPool
 }
 
 /** A request, and what answers it. */

@@ -10,13 +10,15 @@ import { dirname, join } from 'node:path'
 import type { TlsOptions } from 'node:tls'
 import { fileURLToPath } from 'node:url'
 import type { HostedBlobs } from '@quorate/blobs'
-import { QuorateError } from '@quorate/core'
-import type { Kv, KvUserStore } from '@quorate/kv'
+import { QuorateError, defined, fairPool } from '@quorate/core'
+import type { Kv, KvUserStore, ServiceAccess } from '@quorate/kv'
+import { serviceAccess } from '@quorate/kv'
 import { send, sendError, sendJson, sendSignIn } from './answer.ts'
 import type { Api } from './api.ts'
 import { createApi } from './api.ts'
 import { Bodies } from './body.ts'
 import { checkOrigin } from './origin.ts'
+import { ResponseMemory } from './response-memory.ts'
 import { rawUrl } from './url-bytes.ts'
 import { textOf } from '../../json/bytes-json.ts'
 import type { Access } from '../auth/access.ts'
@@ -38,6 +40,7 @@ const FILES: Readonly<Record<string, readonly [file: string, type: string]>> = {
 
 /** Above the 60 s of common load balancers, which respond with 502 if the host closes an idle connection first. */
 const KEEP_ALIVE_MS = 75_000
+const WATCHES_MAX = 1_000
 
 /** What the HTTP side shows. */
 export interface HttpContext {
@@ -81,13 +84,30 @@ class HttpSide {
   readonly #context: HttpContext
   readonly #api: Api
   readonly #bodies = new Bodies()
+  readonly #watches = fairPool(WATCHES_MAX, performance)
+  readonly #store: ServiceAccess
 
   constructor(context: HttpContext) {
     this.#context = context
+    this.#store = defined(serviceAccess(context.kv), 'the store runs on this host')
     this.#api = createApi(this.#bodies)
   }
 
   async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const memory = new ResponseMemory(this.#store.responses, response)
+    try {
+      await this.#route(request, response, memory)
+    } finally {
+      memory.reads.close()
+      memory.countUnread()
+    }
+  }
+
+  async #route(
+    request: IncomingMessage,
+    response: ServerResponse,
+    memory: ResponseMemory,
+  ): Promise<void> {
     const { kv, blobs } = this.#context
     if (blobs !== undefined) this.#bodies.limitTime(request, response)
     const { path, query } = rawUrl(request.url ?? '/')
@@ -107,6 +127,8 @@ class HttpSide {
     if (signIn.isNeeded && endPageSignIn(path, request, response, signIn.ttlMs)) return
     const caller = signIn.isNeeded ? await signIn.callerOf(request) : undefined
     if (signIn.isNeeded && caller === undefined) return sendSignIn(response)
+    memory.assign(caller?.user)
+    this.#bodies.assign(request, caller?.user)
     if (path === HOSTS_PATH && directory !== undefined) {
       checkAdmin(kv.access, caller, 'hosts')
       const change = { directory, access: kv.access, caller }
@@ -114,8 +136,8 @@ class HttpSide {
     }
     if (caller !== undefined && path === '/') startPageSignIn(request, response)
     // All that follows is done with the rights of the user.
-    const store = kv.forCaller(caller && signIn.onConnection(caller))
-    const scope = { kv: store, blobs, access: kv.access, caller }
+    const store = this.#store.forCaller(caller && signIn.onConnection(caller), memory.reads)
+    const scope = { kv: store, blobs, access: kv.access, caller, memory, watches: this.#watches }
     const answered = this.#api(scope, request, response, caller && signIn.ttlMs)
     if (answered !== undefined) return answered
     const file = Object.hasOwn(FILES, path) ? FILES[path] : undefined

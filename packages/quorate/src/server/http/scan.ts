@@ -1,6 +1,6 @@
 // Keys in order over HTTP, a page at a time: pages have a limit in bytes too, and name where the next one
 // begins.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, chargeResponse } from '@quorate/core'
 import type { KeyBounds, ScanOptions } from '@quorate/kv'
 import { entryAsJson, scanned } from '../../json/scanned.ts'
 import { bytesAsJson } from '../../json/bytes-json.ts'
@@ -12,15 +12,16 @@ import type { Query } from './url-bytes.ts'
 const ENTRIES = 1_000
 const ENTRIES_MAX = 10_000
 const PAGE_BYTES = 4_194_304
+const CHARGE_STEP_BYTES = 16_384
 
 /** `GET /v1/kv`: entries in the order of their keys. */
-export async function scanKeys({ kv, query, response }: Call): Promise<void> {
+export async function scanKeys({ kv, memory, query, response }: Call): Promise<void> {
   query.allow('prefix', 'start', 'end', 'reverse', 'keysOnly', 'limit', 'after', 'timeoutMs')
   const limit = query.integer('limit', 1, ENTRIES_MAX) ?? ENTRIES
   const keysOnly = query.flag('keysOnly')
   const options = { ...rangeOf(query), keysOnly, lifetimes: !keysOnly, timeoutMs: timeoutOf(query) }
   const entries: object[] = []
-  let bytes = 0
+  let [bytes, chargedBytes] = [0, 0]
   let last: Uint8Array | undefined
   // One more than are shown says whether there is another page.
   for await (const entry of scanned(kv, { ...options, limit: limit + 1 })) {
@@ -33,6 +34,9 @@ export async function scanKeys({ kv, query, response }: Call): Promise<void> {
     entries.push(keysOnly ? { key: bytesAsJson(entry.key) } : entryAsJson(entry))
     bytes += entry.key.length + entry.value.length
     last = entry.key
+    if (bytes - chargedBytes < CHARGE_STEP_BYTES) continue
+    chargeResponse(memory.reads, bytes - chargedBytes)
+    chargedBytes = bytes
   }
   sendJson(response, 200, { entries })
 }

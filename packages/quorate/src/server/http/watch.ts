@@ -1,34 +1,32 @@
 // Changes as server-sent events: each has its position as id, from which a client that lost the connection
 // goes on by itself.
 import { once } from 'node:events'
-import type { ServerResponse } from 'node:http'
+import type { PoolShare } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { KvEvent } from '@quorate/kv'
 import { bytesAsJson } from '../../json/bytes-json.ts'
 import { describe, HEADERS } from './answer.ts'
 import type { Call } from './call.ts'
 
-const WATCHES_MAX = 1_000
 /** Between two signs of life, for proxies that end silent connections. */
 const SIGN_MS = 15_000
 /** Combines the progress of all shards into one event. */
 const PROGRESS_MS = 250
-
-let watches = 0
+/** What a watch can buffer for a client that does not read, charged once it has been blocked for a moment. */
+const BUFFERED_BYTES = 2_621_440
+const BLOCKED_MS = 250
 
 /** `GET /v1/watch`: the changes of keys, until the client goes or its sign-in ends. */
 export async function watchKeys(call: Call): Promise<void> {
-  const { kv, query, request, response, signInTtlMs } = call
+  const { kv, memory, query, request, response, signInTtlMs } = call
   query.allow('prefix', 'after', 'initial')
   const resumed = request.headers['last-event-id']
   const after = (typeof resumed === 'string' ? resumed : undefined) ?? query.text('after')
   if (after !== undefined && !/^(?:[0-9a-f]{2})+$/.test(after)) {
     throw new QuorateError('INVALID_ARGUMENT', 'after takes the id of an event')
   }
-  if (watches >= WATCHES_MAX) {
-    const message = `this host has ${WATCHES_MAX} watches over HTTP already`
-    throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
-  }
+  if (response.destroyed) return
+  const slot = takeSlot(call)
   const gone = new AbortController()
   response.once('close', () => gone.abort())
   const signs = setInterval(() => {
@@ -51,7 +49,6 @@ export async function watchKeys(call: Call): Promise<void> {
     // The client continues with a new request, which has its credentials and the last id.
     if (signInTtlMs !== undefined) expiry = setTimeout(() => gone.abort(), signInTtlMs)
   }
-  watches++
   try {
     const changes = kv.watch({
       prefix: query.bytes('prefix'),
@@ -62,6 +59,8 @@ export async function watchKeys(call: Call): Promise<void> {
         progress = { token, timer: progress?.timer ?? setTimeout(sendProgress, PROGRESS_MS) }
       },
       onStart(token) {
+        // The scan for initial values has ended.
+        memory.reads.set(0)
         begin()
         // Node sends the headers of an answer without a body only at its end.
         if (request.method === 'HEAD') response.end()
@@ -75,7 +74,7 @@ export async function watchKeys(call: Call): Promise<void> {
       begin()
       if (response.writableEnded || gone.signal.aborted) break
       if (!response.write(event(change.type, change.token, changeAsJson(change)))) {
-        await drained(response, gone.signal)
+        await drained(call, gone.signal)
       }
     }
     response.end()
@@ -88,7 +87,7 @@ export async function watchKeys(call: Call): Promise<void> {
     clearInterval(signs)
     clearTimeout(expiry)
     clearTimeout(progress?.timer)
-    watches--
+    slot.close()
   }
 }
 
@@ -105,6 +104,18 @@ function changeAsJson({ key, value, version }: KvEvent): object {
   }
 }
 
-async function drained(response: ServerResponse, signal: AbortSignal): Promise<void> {
+function takeSlot({ watches, caller, memory }: Call): PoolShare {
+  const slot = watches.open(caller?.user, () => memory.drop())
+  if (slot.request(1)) return slot
+  const message = `this host has ${watches.capacity} watches over HTTP already`
+  throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
+}
+
+async function drained({ memory, response }: Call, signal: AbortSignal): Promise<void> {
+  memory.countUnread()
+  const blocked = setTimeout(() => memory.countUnread(BUFFERED_BYTES), BLOCKED_MS)
   await once(response, 'drain', { signal }).catch(() => undefined)
+  clearTimeout(blocked)
+  memory.touch()
+  memory.countUnread()
 }

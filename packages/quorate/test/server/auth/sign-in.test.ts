@@ -52,6 +52,15 @@ test('all connections of a program sign in at once', async () => {
   expect(new Set(users)).toEqual(new Set(['ada']))
 })
 
+test('a user who fills the password checks of an address does not keep another user out', async () => {
+  const checks = new PasswordChecks()
+  const users = [...Array.from({ length: 9 }, () => 'bob'), 'ann']
+  const outcomes = await Promise.allSettled(
+    users.map((user) => checks.check('x', 'no hash', ADDRESS, user)),
+  )
+  expect(outcomes.flatMap(({ status }, at) => (status === 'rejected' ? [at] : []))).toEqual([8])
+})
+
 test('a hash that costs too much is not worked out, and so never right', async () => {
   const checks = new PasswordChecks()
   // Both are right. The parameters are the logarithm of the cost, the size of blocks and the number of rounds.

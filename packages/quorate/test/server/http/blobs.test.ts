@@ -16,8 +16,8 @@ beforeAll(async () => {
 })
 afterAll(() => rig.close())
 
-async function beginUpload(name: string): Promise<ClientRequest> {
-  const headers = { expect: '100-continue' }
+async function beginUpload(name: string, length?: number): Promise<ClientRequest> {
+  const headers = { expect: '100-continue', ...(length && { 'content-length': length }) }
   const upload = request({
     host: '127.0.0.1',
     port: rig.port,
@@ -139,7 +139,7 @@ it('a listing continues at next', async () => {
 
 it('uploads beyond the memory limit get 503, and interrupted uploads keep the old blob', async () => {
   const put = vi.spyOn(rig.store.blobs!, 'put')
-  const uploads = await Promise.all(Array.from({ length: 32 }, () => beginUpload('f')))
+  const uploads = await Promise.all(Array.from({ length: 32 }, () => beginUpload('f', 9_000_000)))
   for (const upload of uploads) upload.write('partial')
   expect((await rig.ask('PUT', '/v1/blobs/f', { body: 'x' })).status).toBe(503)
   for (const upload of uploads) upload.destroy()

@@ -1,0 +1,16 @@
+// The order in which the jobs of several users start.
+import { expect, test } from 'vitest'
+import { FairQueue } from '../src/index.ts'
+
+test('users take turns, and a failed job frees its slot', async () => {
+  const queue = new FairQueue(1)
+  const order: string[] = []
+  const jobs = ['a1', 'a2', 'a3', 'b1', 'b2', 'c1'].map((name) =>
+    queue.run(name[0], () => {
+      order.push(name)
+      throw new Error(name)
+    }),
+  )
+  await Promise.allSettled(jobs)
+  expect(order).toEqual(['a1', 'b1', 'c1', 'a2', 'b2', 'a3'])
+})

@@ -1,0 +1,103 @@
+// The store as the services of its own host use it: HTTP, Redis and blobs. Their reads count towards the response
+// budget, and their calls continue while the store finishes those of the application.
+import { chargeResponse, sharedState } from '@quorate/core'
+import type { FairPool, PoolShare, ShardId } from '@quorate/core'
+import type { KvCaller } from '../access/access.ts'
+import type { KvView } from '../kv-view.ts'
+import type { FoundValue } from '../machine/result.ts'
+import type { KvAnswer, KvQuery } from '../machine/query.ts'
+import { plainValues } from '../operations/entry.ts'
+import { Operations } from '../operations/operations.ts'
+import type { OperationsContext } from '../operations/operations.ts'
+import type { Router } from '../routing/router.ts'
+import { storeFor } from './caller-store.ts'
+import type { KvUserStore, UserStoreContext } from './caller-store.ts'
+
+/** The heap objects of a decoded entry. */
+const ENTRY_BYTES = 256
+/** A scan of hash shards holds pages of all shards, which divide these limits among them. */
+const SCAN_BYTES = 2_097_152
+const SCAN_ENTRIES = 16_384
+
+/** What a service on a host gets of its store. Reads are charged to `share`, or fail with `LIMIT_EXCEEDED`. */
+export interface ServiceAccess {
+  /** The response budget of the host. */
+  readonly responses: FairPool
+  /** The store without permission checks. */
+  trusted(share?: PoolShare): KvView
+  /** The store with the permissions of a user. */
+  forCaller(caller: KvCaller | undefined, share: PoolShare): KvUserStore
+}
+
+const registry = (): WeakMap<object, ServiceAccess> =>
+  sharedState('kv/services', () => new WeakMap())
+
+/** The access to a store of `createKv`; `undefined` for a client, view or wrapper. */
+export function serviceAccess(kv: object): ServiceAccess | undefined {
+  return registry().get(kv)
+}
+
+/** Makes a store known to {@link serviceAccess}. */
+export function offerServiceAccess(
+  kv: object,
+  context: UserStoreContext,
+  budget: () => FairPool,
+): void {
+  const { store } = context
+  const charging = (share: PoolShare | undefined): OperationsContext => ({
+    ...store,
+    calls: undefined,
+    router: share === undefined ? store.router : chargingRouter(store.router, share),
+  })
+  registry().set(kv, {
+    get responses() {
+      return budget()
+    },
+    trusted: (share) => new Operations(charging(share), plainValues),
+    forCaller: (caller, share) => storeFor({ ...context, store: charging(share) }, caller),
+  })
+}
+
+/** Values stay charged. Of a scan, only the current and the prefetched page of each shard do. */
+function chargingRouter(router: Router, share: PoolShare): Router {
+  const pages = new Map<ShardId, readonly [older: number, newer: number]>()
+  const query: Router['query'] = async (shard, asked, options, what) => {
+    const result = await router.query(shard, withSmallPages(router, asked), options, what)
+    const answer: KvAnswer = result
+    if ('found' in answer) chargeResponse(share, bytesOf(answer.found))
+    else if (answer.type === 'range' || answer.type === 'lasting') {
+      const cursor = router.ranged ? 0 : shard
+      const [older, newer] = pages.get(cursor) ?? [0, 0]
+      const bytes = bytesOf(answer.entries)
+      pages.set(cursor, [newer, bytes])
+      chargeResponse(share, bytes - older)
+    }
+    return result
+  }
+  return new Proxy(router, {
+    get(target, name): unknown {
+      if (name === 'query') return query
+      const member: unknown = Reflect.get(target, name)
+      return typeof member === 'function' ? member.bind(target) : member
+    },
+  })
+}
+
+function withSmallPages<Query extends KvQuery>({ ranged, routes }: Router, query: Query): Query {
+  if (ranged || !('bytesMax' in query) || query.countOnly === true) return query
+  const shards = routes.all.length
+  return {
+    ...query,
+    limit: Math.min(query.limit, Math.ceil(SCAN_ENTRIES / shards)),
+    bytesMax: Math.min(query.bytesMax, Math.ceil(SCAN_BYTES / shards)),
+  }
+}
+
+function bytesOf(
+  entries: readonly ((FoundValue & { readonly key?: Uint8Array }) | undefined)[],
+): number {
+  let bytes = 0
+  for (const entry of entries)
+    if (entry) bytes += ENTRY_BYTES + entry.value.length + (entry.key?.length ?? 0)
+  return bytes
+}

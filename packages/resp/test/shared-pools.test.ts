@@ -1,0 +1,119 @@
+// The response budget of a host, and the pools that the users of a Redis server share.
+import { once } from 'node:events'
+import { createRandom, fairPool } from '@quorate/core'
+import { serviceAccess } from '@quorate/kv'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { cursors } from '../src/commands/cursors.ts'
+import { serveRedis } from '../src/index.ts'
+import type { RedisOptions } from '../src/index.ts'
+import { Backlog } from '../src/protocol/backlog.ts'
+import { ScriptCache } from '../src/scripts/script-cache.ts'
+import { encodeCommand, pipeline, rawClient } from './support/raw-client.ts'
+import type { RawClient } from './support/raw-client.ts'
+import { openStore } from './support/store.ts'
+
+const NO_MEMORY = expect.stringContaining('no memory left for responses') as string
+const WAIT = { timeout: 10_000 }
+
+async function serve(budgetBytes?: number, options: RedisOptions = {}) {
+  const store = await openStore({ managed: {} }, undefined, budgetBytes)
+  const { kv } = store
+  for (const name of ['ann', 'bob'])
+    await kv.admin.changeUsers({
+      type: 'add',
+      name,
+      admin: true,
+      password: { id: name, hash: 'unused' },
+    })
+  const signIn: RedisOptions['signIn'] = async (user, _, address) => ({ user, address })
+  const server = await serveRedis(kv, { port: 0, timeoutMs: 120_000, signIn, ...options })
+  onTestFinished(async () => {
+    await server.close({ signal: AbortSignal.abort() })
+    await store[Symbol.asyncDispose]()
+  })
+  const connect = async (user: string, reply = '+OK'): Promise<RawClient> => {
+    const client = await rawClient(server.port)
+    onTestFinished(() => void client.socket.destroy())
+    expect(await client.send('AUTH', user, 'password')).toBe(reply)
+    return client
+  }
+  const fill = async (count: number, bytes: number, keyBytes = 0): Promise<string[]> => {
+    const keys = Array.from({ length: count }, (_, at) => `${at}/`.padEnd(keyBytes, 'k'))
+    await Promise.all(keys.map((key) => kv.put(key, key.padEnd(bytes).slice(0, bytes))))
+    return keys
+  }
+  return { server, connect, fill, budget: serviceAccess(kv)!.responses }
+}
+
+test('KEYS is refused once its reply exceeds the budget, and frees its memory', async () => {
+  const { connect, fill, budget } = await serve(4_000_000)
+  await fill(1_000, 0, 4_000)
+  const ann = await connect('ann')
+  expect(await ann.send('KEYS', '*')).toEqual(NO_MEMORY)
+  expect(budget.used).toBe(0)
+  expect(await ann.send('KEYS', '*0/*')).toHaveLength(100)
+})
+
+test('MGET above the budget is refused, while a pipeline of the same reads gets every reply in order', async () => {
+  const { connect, fill } = await serve(6_000_000)
+  const keys = await fill(200, 100_000)
+  const ann = await connect('ann')
+  expect(await ann.send('MGET', ...keys)).toEqual(NO_MEMORY)
+  const replies = await pipeline(
+    ann,
+    keys.map((key) => ['GET', key]),
+  )
+  expect(replies.map((reply) => String(reply).slice(1).trim())).toEqual(keys)
+})
+
+test('a client that does not read is dropped when another user needs the memory', async () => {
+  const { connect, fill, budget, server } = await serve(64_000_000)
+  const keys = await fill(30, 1_000_000)
+  const bob = await connect('bob')
+  bob.socket.pause().write(encodeCommand(['MGET', ...keys]))
+  await vi.waitUntil(() => bob.socket.readableLength > 0, WAIT)
+  for (const user of ['carl', 'dave']) budget.open(user).set(16_900_000)
+  const ann = await connect('ann')
+  expect(await ann.send('STRLEN', '0/')).toBe(':1000000')
+  await vi.waitUntil(() => server.connections === 1, WAIT)
+})
+
+test('endless scripts of one user do not delay the scripts of another user', async () => {
+  const { connect } = await serve()
+  for (const key of 'abcdef')
+    (await connect('bob')).socket.write(encodeCommand(['EVAL', 'while true do end', '1', key]))
+  const ann = await connect('ann')
+  expect(await ann.send('EVAL', "return redis.call('incr', KEYS[1])", '1', 'a')).toBe(':1')
+})
+
+test('a user with all connections loses one to another user', async () => {
+  const { connect } = await serve(undefined, { connectionsMax: 2 })
+  const [first, second] = [await connect('bob'), await connect('bob')]
+  await connect('bob', '-ERR max number of clients reached')
+  await Promise.all([once(first.socket, 'close'), connect('ann')])
+  expect(await second.send('PING')).toBe('+PONG')
+})
+
+test("a user's cursors and scripts do not displace those of another user", () => {
+  const [scans, scripts] = [cursors(createRandom(1)), new ScriptCache()]
+  const [cursor, sha] = [
+    scans.add('ann', Uint8Array.of(1)),
+    scripts.add(' '.repeat(1_000_000), 'ann'),
+  ]
+  const others = Array.from({ length: 4_096 }, () => scans.add('bob', Uint8Array.of(2)))
+  for (let at = 0; at < 20; at++) scripts.add(String(at).padEnd(1_000_000), 'bob')
+  expect([scans.get('ann', cursor), scripts.get(sha)?.length]).toEqual([
+    Uint8Array.of(1),
+    1_000_000,
+  ])
+  expect(others.filter((one) => scans.get('bob', one) === undefined)).toEqual([others[0]])
+})
+
+test("a full pipeline buffer stops its own user, and gives way to another user's", () => {
+  const pool = fairPool(10_000, { now: () => 0 })
+  const evict = vi.fn<() => void>()
+  const [bob, ann] = [new Backlog(pool.open('bob', evict)), new Backlog(pool.open('ann'))]
+  while (bob.mayGrow()) bob.push(Buffer.alloc(1_000))
+  ann.push(Buffer.alloc(2_000))
+  expect([evict.mock.calls.length, ann.mayGrow(), evict.mock.calls.length]).toEqual([0, true, 1])
+})
