@@ -38,7 +38,9 @@ class Processes implements Driver {
     let message = ''
     this.#hosts.set(id, host)
     child.stderr!.on('data', (text) => (message += String(text)))
-    child.on('message', ([call, value, error]: [number, unknown, object?]) => host.calls[call]!(value, error))
+    child.on('message', ([call, value, error]: [number, unknown, object?]) =>
+      host.calls[call]!(value, error),
+    )
     child.on('close', () => {
       this.#hosts.delete(id)
       for (const settle of host.calls) settle(undefined, { code: 'KILLED', message })
@@ -66,7 +68,9 @@ class Processes implements Driver {
 
 function nextResult(calls: Settle[]): Promise<unknown> {
   return new Promise((resolve, reject) => {
-    calls.push((value, error) => (error ? reject(Object.assign(new Error(), error)) : resolve(value)))
+    calls.push((value, error) =>
+      error ? reject(Object.assign(new Error(), error)) : resolve(value),
+    )
   })
 }
 
@@ -93,10 +97,14 @@ describe.each(['raft', 'paxos'])('%s', (algorithm) => {
         target: 'node20',
         conditions: ['@quorate/source'],
         external: ['classic-level'],
-        banner: { js: "import { createRequire as requireOf } from 'node:module'; const require = requireOf(import.meta.url);" },
+        banner: {
+          js: "import { createRequire as requireOf } from 'node:module'; const require = requireOf(import.meta.url);",
+        },
       })
       await new Deployment(processes, seed).run()
-      await expect.poll(() => readFile(join(root, 'data', 'a.stores.json'), 'utf8'), { timeout: 30_000 }).toContain('3')
+      await expect
+        .poll(() => readFile(join(root, 'data', 'a.stores.json'), 'utf8'), { timeout: 30_000 })
+        .toContain('3')
       await processes.kill('a')
       await expect(processes.start('a', 2)).rejects.toThrow('cannot be rolled back to version 2')
     },

@@ -33,7 +33,10 @@ async function deploy(consensus: ConsensusFactory, seed: number): Promise<boolea
     promises: consensus.name === 'paxos' ? { leaderPerEpoch: false, epochsAgree: false } : {},
     async program(host) {
       const cluster = await createCluster({ host, consensus, members: HOSTS })
-      const store = hostStore(cluster, release(versions.get(host.id)!, () => `${host.id}${tokens++}`))
+      const store = hostStore(
+        cluster,
+        release(versions.get(host.id)!, () => `${host.id}${tokens++}`),
+      )
       running.set(host.id, { cluster, store, rejects: [] })
     },
   })
@@ -69,7 +72,10 @@ async function deploy(consensus: ConsensusFactory, seed: number): Promise<boolea
 }
 
 describe.each([raft(TIMING), paxos(TIMING)])('$name', (consensus) => {
-  test.each(seedsOf('DEPLOY_SEEDS', 200))('a deployment changes no acknowledged result (SOAK_SEED=%i)', async (seed) => {
-    expect(await deploy(consensus, seed)).toBe(true)
-  })
+  test.each(seedsOf('DEPLOY_SEEDS', 200))(
+    'a deployment changes no acknowledged result (SOAK_SEED=%i)',
+    async (seed) => {
+      expect(await deploy(consensus, seed)).toBe(true)
+    },
+  )
 })

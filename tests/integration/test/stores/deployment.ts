@@ -50,7 +50,9 @@ export class Deployment {
     }
     expect(this.#failures).toEqual([])
     for (let shard = 0; shard < SHARDS; shard++) await this.#check(shard)
-    expect(await this.#driver.verify('a')).toEqual([{ name: 'store-awards', checked: SHARDS, problems: [] }])
+    expect(await this.#driver.verify('a')).toEqual([
+      { name: 'store-awards', checked: SHARDS, problems: [] },
+    ])
   }
 
   async #rollOut(version: number): Promise<void> {
@@ -59,7 +61,7 @@ export class Deployment {
     const canary = anyHost()
     await this.#restart(canary, version)
     await this.#restart(canary, version - 1)
-    for (const left = [...HOSTS]; left.length > 0; ) {
+    for (const left = [...HOSTS]; left.length > 0;) {
       await this.#restart(left.splice(random.below(left.length), 1)[0]!, version)
       if (random.below(2) === 0) await this.#restart(anyHost())
     }
@@ -90,7 +92,8 @@ export class Deployment {
     const outcome = await this.#driver.call(host, shard, name, [id, points]).then(
       (award) => award as Award,
       (error: { code?: string; message: string }) => {
-        if (error.message === 'refused' || error.message.startsWith('"bonus" is not')) return 'refused'
+        if (error.message === 'refused' || error.message.startsWith('"bonus" is not'))
+          return 'refused'
         if (error.code !== 'KILLED') this.#failures.push(error)
         return 'unknown'
       },
@@ -99,14 +102,21 @@ export class Deployment {
   }
 
   async #check(shard: number): Promise<void> {
-    const read = async (): Promise<Dump> => (await this.#driver.call('b', shard, 'dump', [])) as Dump
+    const read = async (): Promise<Dump> =>
+      (await this.#driver.call('b', shard, 'dump', [])) as Dump
     let dump = await read()
-    for (let waits = 0; waits < 100 && Object.keys(dump.settled).length < dump.order.length; waits++)
+    for (
+      let waits = 0;
+      waits < 100 && Object.keys(dump.settled).length < dump.order.length;
+      waits++
+    )
       dump = await this.#driver.sleep(300).then(read)
     const { awards, order, settled, versions } = dump
     const known = this.#calls.filter((call) => call.shard === shard && call.outcome !== 'unknown')
     expect(known.length).toBeGreaterThan(1)
-    expect(known.map(({ id }) => awards[id] ?? 'refused')).toEqual(known.map(({ outcome }) => outcome))
+    expect(known.map(({ id }) => awards[id] ?? 'refused')).toEqual(
+      known.map(({ outcome }) => outcome),
+    )
     expect(order.map((id) => awards[id]?.[0])).toEqual([...order.keys()])
     expect(settled).toEqual(Object.fromEntries(order.map((id) => [id, 1])))
     expect(versions).toEqual([1, 2, 3])

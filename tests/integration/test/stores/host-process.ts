@@ -29,7 +29,8 @@ process.on('message', ([call, shard, name, args]: [number, number, string, unkno
       : callByName(store.use(awards).shard(shard, CALL), name, args)
   result.then(
     (value) => process.send!([call, value]),
-    ({ code, message }: Error & { code?: string }) => process.send!([call, null, { code, message }]),
+    ({ code, message }: Error & { code?: string }) =>
+      process.send!([call, null, { code, message }]),
   )
 })
 process.send!([0])

@@ -37,9 +37,15 @@ const MIGRATIONS = {
   },
 }
 
-function scaled(awards: Record<string, Award>, scale: (points: number) => number): Record<string, Award> {
+function scaled(
+  awards: Record<string, Award>,
+  scale: (points: number) => number,
+): Record<string, Award> {
   return Object.fromEntries(
-    Object.entries(awards).map(([id, [position, points, token]]) => [id, [position, scale(points), token]]),
+    Object.entries(awards).map(([id, [position, points, token]]) => [
+      id,
+      [position, scale(points), token],
+    ]),
   )
 }
 
@@ -67,12 +73,19 @@ export function release(version: number, newToken: () => string): StoreDefinitio
       settle: (state: State, id: string) => (state.settled[id] = (state.settled[id] ?? 0) + 1),
     },
     queries: {
-      dump: (state): Dump => ({ ...state, awards: scaled(state[field]!, (points) => points / unit) }),
+      dump: (state): Dump => ({
+        ...state,
+        awards: scaled(state[field]!, (points) => points / unit),
+      }),
     },
   })
 }
 
 /** Calls a function of a store by its name. */
-export function callByName(calls: unknown, name: string, args: readonly unknown[]): Promise<unknown> {
+export function callByName(
+  calls: unknown,
+  name: string,
+  args: readonly unknown[],
+): Promise<unknown> {
   return (calls as Record<string, (...given: unknown[]) => Promise<unknown>>)[name]!(...args)
 }

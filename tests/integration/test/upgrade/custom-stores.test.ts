@@ -26,58 +26,74 @@ async function openHost(library: typeof current, options: object, step: number) 
   const store = await library.openStore({ ...options, shards: 1, host: { logger: silentLogger } })
   const [cluster, program] = [store.kv.cluster!, { initial, commands: adding(step) }]
   const tally = await library.shardedStore({ cluster, name: 'tally', partitioner, ...program })
-  const group = await library.replicate(store.host, { group: 'g', consensus, voters: IDS, ...program })
+  const group = await library.replicate(store.host, {
+    group: 'g',
+    consensus,
+    voters: IDS,
+    ...program,
+  })
   const replicas = () => store.host.replicas().filter((one) => /^(g|kv-s\d+-0)$/.test(one.group))
   const add = () => Promise.all([tally.shard(0, CALL).add(), group.with(CALL).add()])
   return { store, cluster, tally, replicas, add }
 }
 
-test.skipIf(!hasReleases())('hosts of both releases serve each other, and then stop replaying commands', { timeout: 300_000 }, async () => {
-  const released = (await import((await buildRelease(V0_2_0)).library)) as typeof current
-  const data = await mkdtemp(join(tmpdir(), 'quorate-custom-upgrade-'))
-  const ports = await freePorts(IDS.length)
-  const peers = Object.fromEntries(IDS.map((id, at) => [id, `ws://127.0.0.1:${ports[at]}`]))
-  const hosts = new Map<string, Awaited<ReturnType<typeof openHost>>>()
-  const all = () => [...hosts.values()]
-  const replicas = () => all().flatMap((host) => host.replicas())
-  onTestFinished(async () => {
-    await Promise.all(all().map(({ store }) => store.close()))
-    await rm(data, { recursive: true, force: true })
-  })
-  async function restart(id: string, library: typeof current, step = 1): Promise<void> {
-    await hosts.get(id)?.store.close()
-    hosts.set(id, await openHost(library, { id, data, peers }, step))
-  }
-  async function lead(id: string): Promise<number> {
-    const leaders = replicas().filter((replica) => replica.consensus().role === 'leader')
-    await Promise.allSettled(leaders.map((replica) => replica.transferLeadership(id)))
-    return leaders.filter((replica) => replica.id === id).length
-  }
-  let count = 0
-  async function addEverywhere(): Promise<void> {
-    const results = await Promise.all(all().flatMap(({ add }) => [add(), add()]))
-    expect(results.flat().sort((a, b) => a - b)).toEqual(results.flatMap(() => [++count, count]))
-    const verified = await hosts.get('a')!.cluster.admin.verify({ restore: false, ...CALL })
-    expect(verified).toMatchObject([{ problems: [] }])
-  }
-
-  await Promise.all(IDS.map((id) => restart(id, released)))
-  await addEverywhere()
-  for (const id of IDS) {
-    await restart(id, current)
-    for (const leader of 'ac') {
-      await expect.poll(() => lead(leader), POLL).toBe(2)
-      await addEverywhere()
+test.skipIf(!hasReleases())(
+  'hosts of both releases serve each other, and then stop replaying commands',
+  { timeout: 300_000 },
+  async () => {
+    const released = (await import((await buildRelease(V0_2_0)).library)) as typeof current
+    const data = await mkdtemp(join(tmpdir(), 'quorate-custom-upgrade-'))
+    const ports = await freePorts(IDS.length)
+    const peers = Object.fromEntries(IDS.map((id, at) => [id, `ws://127.0.0.1:${ports[at]}`]))
+    const hosts = new Map<string, Awaited<ReturnType<typeof openHost>>>()
+    const all = () => [...hosts.values()]
+    const replicas = () => all().flatMap((host) => host.replicas())
+    onTestFinished(async () => {
+      await Promise.all(all().map(({ store }) => store.close()))
+      await rm(data, { recursive: true, force: true })
+    })
+    async function restart(id: string, library: typeof current, step = 1): Promise<void> {
+      await hosts.get(id)?.store.close()
+      hosts.set(id, await openHost(library, { id, data, peers }, step))
     }
-  }
-  const truncated = () => replicas().filter((replica) => replica.consensus().firstIndex > 30)
-  await expect.poll(() => truncated().length, POLL).toBe(6)
-  for (const id of IDS) await restart(id, current, 100)
-  expect(await hosts.get('b')!.add()).toEqual([count + 100, count + 100])
+    async function lead(id: string): Promise<number> {
+      const leaders = replicas().filter((replica) => replica.consensus().role === 'leader')
+      await Promise.allSettled(leaders.map((replica) => replica.transferLeadership(id)))
+      return leaders.filter((replica) => replica.id === id).length
+    }
+    let count = 0
+    async function addEverywhere(): Promise<void> {
+      const results = await Promise.all(all().flatMap(({ add }) => [add(), add()]))
+      expect(results.flat().sort((a, b) => a - b)).toEqual(results.flatMap(() => [++count, count]))
+      const verified = await hosts.get('a')!.cluster.admin.verify({ restore: false, ...CALL })
+      expect(verified).toMatchObject([{ problems: [] }])
+    }
 
-  const migrations = { 2: (state: typeof initial) => void (state.count *= 2) }
-  const defined = defineStore({ name: 'tally', version: 2, partitioner, initial, migrations, commands: adding(0) })
-  await Promise.all(all().map(({ tally }) => tally.close()))
-  const [tally] = all().map(({ cluster }) => hostStore(cluster, defined))
-  expect(await tally!.shard(0, CALL).add()).toBe(2 * (count + 100))
-})
+    await Promise.all(IDS.map((id) => restart(id, released)))
+    await addEverywhere()
+    for (const id of IDS) {
+      await restart(id, current)
+      for (const leader of 'ac') {
+        await expect.poll(() => lead(leader), POLL).toBe(2)
+        await addEverywhere()
+      }
+    }
+    const truncated = () => replicas().filter((replica) => replica.consensus().firstIndex > 30)
+    await expect.poll(() => truncated().length, POLL).toBe(6)
+    for (const id of IDS) await restart(id, current, 100)
+    expect(await hosts.get('b')!.add()).toEqual([count + 100, count + 100])
+
+    const migrations = { 2: (state: typeof initial) => void (state.count *= 2) }
+    const defined = defineStore({
+      name: 'tally',
+      version: 2,
+      partitioner,
+      initial,
+      migrations,
+      commands: adding(0),
+    })
+    await Promise.all(all().map(({ tally }) => tally.close()))
+    const [tally] = all().map(({ cluster }) => hostStore(cluster, defined))
+    expect(await tally!.shard(0, CALL).add()).toBe(2 * (count + 100))
+  },
+)

@@ -17,6 +17,11 @@ export { openStore } from './packages/quorate/src/index.ts'
 export { paxos } from '@quorate/paxos'
 export { createBlobs } from '@quorate/blobs'
 `
+const CUSTOM_STORES = `
+export { shardedStore } from '@quorate/cluster'
+export { raft } from '@quorate/raft'
+export { replicate } from '@quorate/runtime'
+`
 
 const root = fileURLToPath(new URL('../../../../', import.meta.url))
 const cache = fileURLToPath(new URL('../../node_modules/.cache/released/', import.meta.url))
@@ -52,7 +57,12 @@ export async function buildRelease(commit: string): Promise<Release> {
       "export { connect } from '@quorate/kv'\nexport { webSocketDialer } from '@quorate/transport-ws'\n",
     )
     const library = join(sources, 'library.ts')
-    await writeFile(library, existsSync(join(sources, 'packages/blobs')) ? LIBRARY : '')
+    const ifHas = (path: string, text: string): string =>
+      existsSync(join(sources, path)) ? text : ''
+    await writeFile(
+      library,
+      ifHas('packages/blobs', LIBRARY) + ifHas('packages/cluster/src/store', CUSTOM_STORES),
+    )
     const unfinished = join(sources, 'built')
     const cli = COMMANDS.map((path) => join(sources, path)).find((path) =>
       existsSync(path),
