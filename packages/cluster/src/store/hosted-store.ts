@@ -1,6 +1,6 @@
 // A custom store on one host: registers its kind and backup section, and creates its shards at the first call.
 import { QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
-import type { CallOptions, ShardId } from '@quorate/core'
+import type { AbortOptions, CallOptions, ShardId } from '@quorate/core'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
@@ -23,8 +23,8 @@ import { verifyStore } from './verify-store.ts'
  */
 export interface HostedStore<Commands, Queries>
   extends StoreClient<Commands, Queries>, AsyncDisposable {
-  /** Closes this host's replicas. Idempotent. */
-  close(): Promise<void>
+  /** Waits up to a second for calls in flight, and closes this host's replicas. Idempotent. */
+  close(options?: AbortOptions): Promise<void>
 }
 
 /** Options of {@link hostStore}. */
@@ -107,9 +107,9 @@ export class CustomStore extends ShardCalls {
     return this.handle.call((await this.#set(options)).id, shard, request, options)
   }
 
-  async close(): Promise<void> {
+  async close(options?: AbortOptions): Promise<void> {
     this.#unregister()
-    await this.drain()
+    await this.drain(options)
     await this.handle.close()
   }
 

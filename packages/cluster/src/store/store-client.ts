@@ -1,11 +1,14 @@
 // The typed calls of a custom store, over any way of reaching its shards.
-import { QuorateError, rejectUnknownOptions } from '@quorate/core'
-import type { CallOptions, Clock, Key, Random, ShardId } from '@quorate/core'
+import { QuorateError, activeCalls, rejectUnknownOptions } from '@quorate/core'
+import type { AbortOptions, CallOptions, Clock, Key, Random, ShardId } from '@quorate/core'
 import type { Calls } from '@quorate/runtime'
 import { SessionClient, requestBatcher } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
 import type { StoreSpec } from './spec.ts'
 import { TAGS, tagged } from './tags.ts'
+
+/** How long `close` waits for calls in flight. */
+const DRAIN_MS = 1_000
 
 /**
  * Queries that run on every shard, and resolve with the results in the order of the shards.
@@ -58,6 +61,8 @@ export class ShardCalls {
   readonly #sessions = new Map<ShardId, SessionClient>()
   /** The calls without options. */
   readonly #defaults: UntypedCalls[] = []
+  readonly #active = activeCalls(this)
+  #draining: Promise<void> | undefined
 
   constructor(spec: StoreSpec, channel: ShardChannel) {
     this.shards = spec.partitioner.shards
@@ -79,7 +84,7 @@ export class ShardCalls {
   }
 
   all(options: CallOptions = {}): UntypedCalls {
-    return bound(this.#spec.program.queries, options, (name, args) =>
+    return this.#bound(this.#spec.program.queries, options, (name, args) =>
       Promise.all(
         Array.from({ length: this.shards }, (_, shard) =>
           this.#sessionOf(shard).query(name, args, options),
@@ -88,17 +93,17 @@ export class ShardCalls {
     )
   }
 
-  /** Waits up to a second for the commands in flight. */
-  protected async drain(): Promise<void> {
-    await Promise.all([...this.#sessions.values()].map((session) => session.drain()))
+  /** Refuses new calls, and waits for those in flight. */
+  protected drain(options?: AbortOptions): Promise<void> {
+    return (this.#draining ??= this.#active.drain(this.#channel.clock, DRAIN_MS, options))
   }
 
   #callsOf(shard: ShardId, options: CallOptions): UntypedCalls {
     const { commands, queries } = this.#spec.program
     const session = this.#sessionOf(shard)
     return {
-      ...bound(commands, options, (name, args) => session.call(name, args, options)),
-      ...bound(queries, options, (name, args) => session.query(name, args, options)),
+      ...this.#bound(commands, options, (name, args) => session.call(name, args, options)),
+      ...this.#bound(queries, options, (name, args) => session.query(name, args, options)),
     }
   }
 
@@ -125,15 +130,18 @@ export class ShardCalls {
     this.#sessions.set(shard, session)
     return session
   }
-}
 
-function bound(
-  functions: object,
-  options: CallOptions,
-  call: (name: string, args: unknown[]) => Promise<unknown>,
-): UntypedCalls {
-  rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
-  return Object.fromEntries(
-    Object.keys(functions).map((name) => [name, (...args: unknown[]) => call(name, args)]),
-  )
+  #bound(
+    functions: object,
+    options: CallOptions,
+    call: (name: string, args: unknown[]) => Promise<unknown>,
+  ): UntypedCalls {
+    rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a call')
+    return Object.fromEntries(
+      Object.keys(functions).map((name) => [
+        name,
+        async (...args: unknown[]) => this.#active.run(() => call(name, args)),
+      ]),
+    )
+  }
 }

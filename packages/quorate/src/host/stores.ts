@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises'
 import type { Cluster, HostedStore, StoreClient, StoreDefinition } from '@quorate/cluster'
 import { hostStore } from '@quorate/cluster'
 import { specOf } from '@quorate/cluster/internal'
-import type { Logger } from '@quorate/core'
+import type { AbortOptions, Logger } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { replaceFile } from '../membership/small-file.ts'
 import { tablePath } from './layout.ts'
@@ -79,8 +79,8 @@ export class HostStores {
     throw new QuorateError('INVALID_ARGUMENT', message)
   }
 
-  async close(): Promise<void> {
-    await Promise.all([...this.hosted.values()].map((store) => store.close()))
+  async close(options?: AbortOptions): Promise<void> {
+    await Promise.all([...this.hosted.values()].map((store) => store.close(options)))
     await this.#saving
   }
 

@@ -1,6 +1,6 @@
 // The caller's side of a program: numbers the calls of a session and retries them, so that each runs once.
-import { QuorateError, encodeUtf8, exactJson, isQuorateError, sleep } from '@quorate/core'
-import type { AbortOptions, CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
+import { QuorateError, encodeUtf8, exactJson, isQuorateError } from '@quorate/core'
+import type { CallOptions, Clock, ErrorCode, Random } from '@quorate/core'
 import { timeoutOf, within } from '../time/waiting.ts'
 import { parse } from './messages.ts'
 import type { Request, Response } from './messages.ts'
@@ -8,7 +8,6 @@ import { retry } from './retry.ts'
 
 /** Most concurrent calls of one client. */
 const CALLS_MAX = 65_536
-const DRAIN_MS = 1_000
 
 /** How a {@link SessionClient} reaches its group. */
 export interface SessionChannel {
@@ -84,14 +83,6 @@ export class SessionClient {
     return valueOf(
       parse(await retry(this.#group.clock, name, options, (left) => query(bytes, left))),
     )
-  }
-
-  /** Waits up to a second for the commands in flight. */
-  async drain({ signal }: AbortOptions = {}): Promise<void> {
-    const { clock } = this.#group
-    const untilMs = clock.now() + DRAIN_MS
-    while (this.#pending.size > 0 && clock.now() < untilMs && signal?.aborted !== true)
-      await sleep(clock, 2, signal)
   }
 
   /** Concurrent calls share one request, which none of their signals may abort. */

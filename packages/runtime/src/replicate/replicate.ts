@@ -1,5 +1,5 @@
 // A typed replicated state machine in one call: a program on a replica, with a method for each command.
-import { QuorateError, crc32c, encodeUtf8, rejectUnknownOptions } from '@quorate/core'
+import { QuorateError, activeCalls, crc32c, encodeUtf8, rejectUnknownOptions } from '@quorate/core'
 import type {
   AbortOptions,
   CallOptions,
@@ -65,6 +65,8 @@ export interface ReplicatedState<State, Commands> extends Closeable {
 /** A replicated state with a method for each command. */
 export type Replicated<State, Commands> = ReplicatedState<State, Commands> & Calls<Commands>
 
+/** How long `close` waits for commands in flight. */
+const DRAIN_MS = 1_000
 const OPTIONS = ['group', 'consensus', 'voters', 'initial', 'commands', 'snapshots']
 const CALL_OPTIONS = ['timeoutMs', 'signal']
 /** With `then`, the result would be taken for a promise. */
@@ -123,8 +125,10 @@ export async function replicate<State extends object, Commands extends StateFunc
       limits.commandBytesMax,
     ),
   })
+  const active = activeCalls(client)
+  let draining: Promise<void> | undefined
   const close = async (how?: AbortOptions): Promise<void> => {
-    await client.drain(how)
+    await (draining ??= active.drain(clock, DRAIN_MS, how))
     stop()
     await replica.close(how)
   }
@@ -145,7 +149,7 @@ export async function replicate<State extends object, Commands extends StateFunc
       rejectUnknownOptions(how, CALL_OPTIONS, 'with')
       const calls = names.map((name) => [
         name,
-        (...args: unknown[]) => client.call(name, args, how),
+        async (...args: unknown[]) => active.run(() => client.call(name, args, how)),
       ])
       return Object.fromEntries(calls) as Calls<Commands>
     },
