@@ -141,8 +141,9 @@ export class Pool<
     link.send(discovery, '', onReply, this.#refreshes)
   }
 
-  dialAll(): void {
-    for (const link of this.#byAddress.values()) link.dial()
+  /** Connects to a host, if its address is known. */
+  dial(host: NodeId): void {
+    this.#direct(host)?.dial()
   }
 
   /** The open links that are not silent, or all open links if all are. */
@@ -228,7 +229,7 @@ export class Pool<
   /** The open links. Without one it dials all addresses, since some may never have been needed. */
   #usable(): readonly Link<Request, Welcome>[] {
     const { open } = this
-    if (open.length === 0) this.dialAll()
+    if (open.length === 0) for (const link of this.#byAddress.values()) link.dial()
     return open
   }
 

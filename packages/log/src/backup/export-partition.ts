@@ -2,26 +2,26 @@
 import type { CallOptions } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
 import { BATCH_BYTES_MAX } from '../checks.ts'
-import type { Requester } from '../client/requester.ts'
+import type { LogCalls } from '../client/log-calls.ts'
 import { blocksOf, readBatch, recordsOf } from '../wire/batch.ts'
 import { concat, EMPTY, pack } from '../wire/message.ts'
 import type { Address } from '../wire/requests.ts'
 import type { BackupRecord } from './format.ts'
 
 export async function* exportPartition(
-  requester: Requester,
+  calls: LogCalls,
   address: Address,
   call: CallOptions,
 ): AsyncGenerator<Uint8Array, { records: number; groups: readonly string[] }> {
   const { partition } = address
-  const { head: start } = await requester.call(call, (signal) =>
-    requester.ask('groups', { ...address, withDetails: true }, signal),
+  const { head: start } = await calls.call(call, (signal) =>
+    calls.ask('groups', { ...address, withDetails: true }, signal),
   )
   let { first, next } = start
   let records = 0
   for (let offset = first; offset < next;) {
-    const { head, body } = await requester
-      .call(call, (signal) => requester.ask('fetch', { ...address, offset, wait: false }, signal))
+    const { head, body } = await calls
+      .call(call, (signal) => calls.ask('fetch', { ...address, offset, wait: false }, signal))
       .catch((error: unknown) => {
         if (!isQuorateError(error, 'COMPACTED')) throw error
         // Retention has overtaken the export.

@@ -3,7 +3,7 @@ import type { Discarded } from '@quorate/cluster'
 import { Discards } from '@quorate/cluster/internal'
 import type { CallOptions } from '@quorate/core'
 import { isQuorateError } from '@quorate/core'
-import type { Requester } from '../client/requester.ts'
+import type { LogCalls } from '../client/log-calls.ts'
 import type { Topic, TopicOptions } from '../log.ts'
 import { batchesOf } from '../wire/batch.ts'
 import type { Batch } from '../wire/batch.ts'
@@ -33,13 +33,13 @@ interface Comparison {
 
 /** Compares the topics of one backup with the existing topics. Counts are of offsets, including those compacted away. */
 export class TopicsPreview {
-  readonly #requester: Requester
+  readonly #calls: LogCalls
   readonly #call: CallOptions
   readonly #discards: Discards<keyof typeof DESCRIPTIONS>
   #partition: Comparison | undefined
 
-  constructor(section: string, requester: Requester, call: CallOptions) {
-    this.#requester = requester
+  constructor(section: string, calls: LogCalls, call: CallOptions) {
+    this.#calls = calls
     this.#call = call
     this.#discards = new Discards(section, DESCRIPTIONS)
   }
@@ -124,7 +124,7 @@ export class TopicsPreview {
   }
 
   #ask<O extends Op>(op: O, request: Requests[O]): Promise<Message<Replies[O]>> {
-    return this.#requester.call(this.#call, (signal) => this.#requester.ask(op, request, signal))
+    return this.#calls.call(this.#call, (signal) => this.#calls.ask(op, request, signal))
   }
 }
 

@@ -8,7 +8,7 @@ import type {
 import type { CallOptions } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import { checkTopicName, countPartitions, partitionsExceeded } from '../checks.ts'
-import type { Requester } from '../client/requester.ts'
+import type { LogCalls } from '../client/log-calls.ts'
 import type { Topic, TopicOptions } from '../log.ts'
 import type { Placement, TopicList } from '../placement/placement.ts'
 import { kindOf } from '../placement/topic-sets.ts'
@@ -25,14 +25,14 @@ export class TopicsSection implements BackupSection {
   readonly covers: string
   readonly #context: HostContext
   readonly #placement: Placement
-  readonly #requester: Requester
+  readonly #calls: LogCalls
 
-  constructor(context: HostContext, placement: Placement, requester: Requester) {
+  constructor(context: HostContext, placement: Placement, calls: LogCalls) {
     this.name = context.name === 'log' ? 'topics' : `topics/${context.name}`
     this.covers = kindOf(context.name)
     this.#context = context
     this.#placement = placement
-    this.#requester = requester
+    this.#calls = calls
   }
 
   async *export(call: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
@@ -44,7 +44,7 @@ export class TopicsSection implements BackupSection {
       yield pack({ type: 'topic', name, options } satisfies BackupRecord)
       const groups = new Set<string>()
       for (const partition of hosts.keys()) {
-        const exported = yield* exportPartition(this.#requester, { topic: id, partition }, call)
+        const exported = yield* exportPartition(this.#calls, { topic: id, partition }, call)
         counts.records += exported.records
         for (const group of exported.groups) groups.add(group)
       }
@@ -60,7 +60,7 @@ export class TopicsSection implements BackupSection {
   ): Promise<readonly Discarded[]> {
     if (!options.overwrite) return []
     const existing = await this.#withList(options, (list) => [...list.topics.values()])
-    return new TopicsPreview(this.name, this.#requester, options).run(existing, records)
+    return new TopicsPreview(this.name, this.#calls, options).run(existing, records)
   }
 
   async check({ manifest }: SectionSummary, options: SectionRestoreOptions): Promise<void> {
@@ -105,8 +105,8 @@ export class TopicsSection implements BackupSection {
         head.type === 'state'
           ? { ...head.state, fence: Math.max(head.state.fence, floor) }
           : undefined
-      await this.#requester.call(options, (signal) =>
-        this.#requester.ask('import', { topic: id, partition, state }, signal, body),
+      await this.#calls.call(options, (signal) =>
+        this.#calls.ask('import', { topic: id, partition, state }, signal, body),
       )
       if (state !== undefined && partition === partitions - 1)
         await this.#withList(options, (list) => list.finishRestore(id))
@@ -141,7 +141,7 @@ export class TopicsSection implements BackupSection {
       await list.refresh()
       return job(list)
     }
-    return this.#requester.call(call, (signal) => this.#requester.retry(attempt, signal))
+    return this.#calls.call(call, (signal) => this.#calls.retry(attempt, signal))
   }
 }
 

@@ -6,8 +6,8 @@ import type { ProducerSequence } from '../log.ts'
 import { ignore } from '../tasks.ts'
 import { concat } from '../wire/message.ts'
 import type { Replies } from '../wire/requests.ts'
-import type { Requester } from './requester.ts'
-import { interruption, unknownOutcome } from './requester.ts'
+import type { LogCalls } from './log-calls.ts'
+import { interruption, unknownOutcome } from './log-calls.ts'
 import { restoredTopic } from './restored-topic.ts'
 
 /** The records of one call for one partition. */
@@ -23,7 +23,7 @@ interface Pending extends Part {
 }
 
 export class AppendQueue {
-  readonly #requester: Requester
+  readonly #calls: LogCalls
   /** Shared by the queues of a topic. */
   readonly #target: { topic: Replies['topic'] }
   readonly #partition: number
@@ -36,11 +36,11 @@ export class AppendQueue {
   /** An offset that the partition of this topic id has reached. */
   #since = { topic: 0, offset: 0 }
 
-  constructor(requester: Requester, target: { topic: Replies['topic'] }, partition: number) {
-    this.#requester = requester
+  constructor(calls: LogCalls, target: { topic: Replies['topic'] }, partition: number) {
+    this.#calls = calls
     this.#target = target
     this.#partition = partition
-    this.#session = requester.context.newId()
+    this.#session = calls.context.newId()
   }
 
   /** Resolves with the offset of the first record. */
@@ -118,7 +118,7 @@ export class AppendQueue {
         since: this.#since.offset,
       }
       try {
-        return (await this.#requester.ask('append', request, signal, body)).head.offset
+        return (await this.#calls.ask('append', request, signal, body)).head.offset
       } catch (error) {
         // With these errors, no attempt had an unknown outcome: the batch is certainly not in the partition.
         if (isQuorateError(error, 'SESSION_EXPIRED'))
@@ -130,7 +130,7 @@ export class AppendQueue {
 
   /** Resolves with whether the queued records, which are already split by partition, can go to a restored topic. */
   async #followRestore(topic: Replies['topic'], signal: AbortSignal): Promise<boolean> {
-    const restored = await restoredTopic(this.#requester, topic, signal)
+    const restored = await restoredTopic(this.#calls, topic, signal)
     if (restored?.partitions !== topic.partitions || restored.compact !== topic.compact)
       return false
     this.#target.topic = restored

@@ -5,7 +5,7 @@ import type { Scope } from '../tasks.ts'
 import { ignore, until } from '../tasks.ts'
 import type { Grant, Member } from '../wire/requests.ts'
 import { fetchPage } from './reader.ts'
-import type { Requester } from './requester.ts'
+import type { LogCalls } from './log-calls.ts'
 
 export const BACKOFF_MS_MAX = 30_000
 const HEARTBEATS_PER_LEASE = 4
@@ -14,7 +14,7 @@ const LEAVE_MS = 1_000
 
 /** What the claims of a consumer share. */
 export interface ClaimContext {
-  readonly requester: Requester
+  readonly calls: LogCalls
   readonly handler: BatchHandler
   readonly batch: number
   readonly leaseMs: number
@@ -61,8 +61,8 @@ export class Claim {
 
   /** Resolves once the member has stopped and left. */
   async run(): Promise<void> {
-    const { requester, stopping, killed } = this.#context
-    const alive = requester.scope(killed)
+    const { calls, stopping, killed } = this.#context
+    const alive = calls.scope(killed)
     const beating = this.#beat(alive.signal).catch((error: unknown) => {
       if (!alive.signal.aborted) this.#context.fail(error)
     })
@@ -70,25 +70,21 @@ export class Claim {
     await this.#working
     alive.end()
     await beating
-    await requester
+    await calls
       .call({ signal: killed, timeoutMs: LEAVE_MS }, (signal) =>
-        requester.ask('leave', this.#member, signal),
+        calls.ask('leave', this.#member, signal),
       )
       .catch(ignore)
   }
 
   async #beat(signal: AbortSignal): Promise<void> {
-    const { requester, leaseMs, fromNext, owned, stopping } = this.#context
-    const { clock } = requester.context
+    const { calls, leaseMs, fromNext, owned, stopping } = this.#context
+    const { clock } = calls.context
     while (!signal.aborted) {
       // The leader counts the lease from a later moment.
       const sentMs = clock.now()
       const { grant } = (
-        await requester.ask(
-          'heartbeat',
-          { ...this.#member, leaseMs, fromNext, owned: owned() },
-          signal,
-        )
+        await calls.ask('heartbeat', { ...this.#member, leaseMs, fromNext, owned: owned() }, signal)
       ).head
       const leftMs = sentMs + leaseMs - clock.now()
       if (this.#tenure?.fence !== grant?.fence) this.#tenure?.lease.end()
@@ -102,9 +98,9 @@ export class Claim {
   }
 
   async #own({ fence, offset }: Grant): Promise<void> {
-    const { requester, stopping, killed } = this.#context
-    const lease = requester.scope(killed)
-    const reading = requester.scope(lease.signal, stopping)
+    const { calls, stopping, killed } = this.#context
+    const lease = calls.scope(killed)
+    const reading = calls.scope(lease.signal, stopping)
     this.#tenure = { fence, lease, reading }
     try {
       await this.#consume(this.#tenure, offset)
@@ -112,7 +108,7 @@ export class Claim {
       if (!reading.signal.aborted && !isQuorateError(error, 'CONFLICT')) this.#context.fail(error)
     }
     if (!stopping.aborted && !lease.signal.aborted) {
-      await requester
+      await calls
         .ask('release', { ...this.#member, fence }, lease.signal)
         .then(() => (this.#releasedFence = fence), ignore)
     }
@@ -121,13 +117,13 @@ export class Claim {
   }
 
   async #consume(tenure: Tenure, from: number): Promise<void> {
-    const { requester, batch } = this.#context
+    const { calls, batch } = this.#context
     const { topic, topicName, partition, group } = this.#member
     const { fence, lease, reading } = tenure
     let skipped = 0
     for (let offset = from; !reading.signal.aborted;) {
       const page = await fetchPage(
-        requester,
+        calls,
         { topic, topicName, partition, offset, wait: true },
         true,
         reading.signal,
@@ -141,7 +137,7 @@ export class Claim {
           if (!(await this.#deliver(tenure, records, skipped))) return
           skipped = 0
         }
-        await requester.ask('commit', { topic, partition, group, fence, offset }, lease.signal)
+        await calls.ask('commit', { topic, partition, group, fence, offset }, lease.signal)
       }
     }
   }
@@ -152,7 +148,7 @@ export class Claim {
     records: readonly StoredRecord[],
     skipped: number,
   ): Promise<boolean> {
-    const { requester, handler, onError, retries } = this.#context
+    const { calls, handler, onError, retries } = this.#context
     const { partition } = this.#member
     const { signal } = lease
     const tryOnce = async (attempt: number): Promise<boolean> => {
@@ -171,14 +167,14 @@ export class Claim {
     for (let attempt = 1; !reading.signal.aborted; attempt++) {
       if (await this.#handle(lease, () => tryOnce(attempt))) return true
       const delayMs = backoffMs(attempt - 1, this.#context.backoffMs, BACKOFF_MS_MAX)
-      await sleep(requester.context.clock, delayMs, reading.signal)
+      await sleep(calls.context.clock, delayMs, reading.signal)
     }
     return false
   }
 
   async #handle(lease: Scope, job: () => Promise<boolean>): Promise<boolean> {
-    const { requester, killed, handlerTimeoutMs } = this.#context
-    const limit = requester.scope(killed).expire(handlerTimeoutMs, 'the handler')
+    const { calls, killed, handlerTimeoutMs } = this.#context
+    const limit = calls.scope(killed).expire(handlerTimeoutMs, 'the handler')
     try {
       return await limit.run((signal) => until(signal, job()))
     } catch (error) {

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto'
 import type { CallOptions, ClientDialer, Logger } from '@quorate/core'
 import {
+  checkInteger,
   createRandom,
   QuorateError,
   randomSeed,
@@ -13,13 +14,13 @@ import {
 } from '@quorate/core'
 import type { Log } from '../log.ts'
 import { bufferBytesOf, LogClient } from './log-client.ts'
-import { RemoteChannel } from './remote-channel.ts'
-import type { ClientContext } from './requester.ts'
-import { Requester } from './requester.ts'
+import type { ClientContext } from './log-calls.ts'
+import { LogCalls } from './log-calls.ts'
+import { RemoteHosts } from './remote-hosts.ts'
 
 /** What a remote client is made of. `signal` and `timeoutMs` apply to connecting. */
 export interface ConnectLogOptions extends CallOptions {
-  /** The addresses of hosts that run `serveLog`. Each one serves all topics. */
+  /** The addresses of hosts that run `serveLog`. Each one serves all topics, and names the other hosts. */
   readonly addresses: readonly string[]
   /** Makes connections, such as `webSocketDialer()`. */
   readonly dialer: ClientDialer
@@ -59,11 +60,11 @@ export function connectLog(options: ConnectLogOptions): Promise<Log> {
 
 /** {@link connectLog} with any time and randomness. */
 export async function connectLogOn(
-  { clock, random, newId }: Omit<ClientContext, 'channel' | 'logger'>,
+  { clock, random, newId }: Omit<ClientContext, 'target' | 'logger'>,
   options: ConnectLogOptions,
 ): Promise<Log> {
   rejectUnknownOptions(options, OPTIONS, 'connectLog')
-  const { addresses, dialer, signal, timeoutMs } = options
+  const { addresses, dialer, signal, timeoutMs = 10_000 } = options
   requirePart('the dialer of connectLog', dialer, ['dial'], 'webSocketDialer()')
   if (
     !Array.isArray(addresses) ||
@@ -72,14 +73,16 @@ export async function connectLogOn(
   ) {
     throw new QuorateError('INVALID_OPTIONS', 'addresses must list at least one host')
   }
-  const channel = new RemoteChannel(dialer, [...addresses], clock, random.below(addresses.length))
   const logger = readableErrors(options.logger ?? silentLogger)
+  const target = new RemoteHosts({ addresses: [...addresses], dialer, clock, random, logger })
   const log = new LogClient(
-    new Requester({ channel, clock, random, logger, newId }),
+    new LogCalls({ target, clock, random, logger, newId }),
     bufferBytesOf(options.bufferBytes),
   )
+  const untilMs = clock.now() + checkInteger('timeoutMs', Math.ceil(timeoutMs), 1)
   try {
-    await log.topics({ signal, timeoutMs })
+    await target.pool.connect({ signal, timeoutMs }, 'TIMEOUT')
+    await log.topics({ signal, timeoutMs: Math.max(1, untilMs - clock.now()) })
     return log
   } catch (error) {
     await log.close()

@@ -9,7 +9,7 @@ import { ignore, Scope, until } from '../tasks.ts'
 import type { Replies } from '../wire/requests.ts'
 import type { ClaimContext } from './claim.ts'
 import { BACKOFF_MS_MAX, Claim } from './claim.ts'
-import type { Requester } from './requester.ts'
+import type { LogCalls } from './log-calls.ts'
 import { restoredTopic } from './restored-topic.ts'
 
 const OPTIONS: readonly (keyof ConsumeOptions)[] = [
@@ -32,7 +32,7 @@ export class GroupConsumer extends Resource implements Consumer {
   #failure: { readonly error: unknown } | undefined
 
   constructor(
-    requester: Requester,
+    calls: LogCalls,
     topic: string,
     group: string,
     handler: BatchHandler,
@@ -48,7 +48,7 @@ export class GroupConsumer extends Resource implements Consumer {
     if (from !== 'first' && from !== 'next')
       throw new QuorateError('INVALID_OPTIONS', "from must be 'first' or 'next'")
     this.ended = this.#run(topic, group, {
-      requester,
+      calls,
       handler,
       fromNext: from === 'next',
       batch: checkInteger('batch', options.batch ?? 500, 1),
@@ -58,7 +58,7 @@ export class GroupConsumer extends Resource implements Consumer {
       backoffMs: checkInteger('backoffMs', options.backoffMs ?? 200, 1, BACKOFF_MS_MAX),
       onError: (failure) => {
         const { partition, attempt, error } = failure
-        requester.context.logger.warn(
+        calls.context.logger.warn(
           { topic, group, partition, attempt, error },
           'a consumer handler failed',
         )
@@ -96,14 +96,14 @@ export class GroupConsumer extends Resource implements Consumer {
     group: string,
     context: ClaimContext,
   ): Promise<Replies['topic'] | undefined> {
-    const { requester, stopping } = context
+    const { calls, stopping } = context
     const member = {
       topic: topic.id,
       topicName: topic.name,
       group,
-      member: requester.context.newId(),
+      member: calls.context.newId(),
     }
-    const round = new Scope(requester.context.clock, stopping)
+    const round = new Scope(calls.context.clock, stopping)
     let missing: unknown
     const fail = (error: unknown): void => {
       if (isMissingTopic(error)) missing ??= error
@@ -116,16 +116,15 @@ export class GroupConsumer extends Resource implements Consumer {
     )
     await round.run(() => Promise.all(this.#claims.map((claim) => claim.run())))
     if (missing === undefined) return undefined
-    const restored = stopping.aborted ? undefined : await restoredTopic(requester, topic, stopping)
+    const restored = stopping.aborted ? undefined : await restoredTopic(calls, topic, stopping)
     if (restored === undefined) context.fail(missing)
     return restored
   }
 
   async #run(name: string, group: string, context: ClaimContext): Promise<void> {
-    const { requester, stopping } = context
+    const { calls, stopping } = context
     try {
-      let topic: Replies['topic'] | undefined = (await requester.ask('topic', { name }, stopping))
-        .head
+      let topic: Replies['topic'] | undefined = (await calls.ask('topic', { name }, stopping)).head
       while (topic !== undefined) topic = await this.#consume(topic, group, context)
     } catch (error) {
       if (!stopping.aborted) context.fail(error)
@@ -133,7 +132,7 @@ export class GroupConsumer extends Resource implements Consumer {
     this.status = 'closed'
     if (this.#failure === undefined) return
     const { error } = this.#failure
-    requester.context.logger.error({ topic: name, group, error }, 'a consumer has stopped')
+    calls.context.logger.error({ topic: name, group, error }, 'a consumer has stopped')
     // The default logger is silent.
     if (!this.#isObserved) {
       process.emitWarning(

@@ -1,4 +1,4 @@
-// The calls of a log over any channel: the broker of the same process, or connections to hosts.
+// The calls of a log, on the broker of the same process or on remote hosts.
 import type { AbortOptions, CallOptions } from '@quorate/core'
 import {
   QuorateError,
@@ -32,7 +32,7 @@ import type { Address } from '../wire/requests.ts'
 import { GroupConsumer } from './consumer.ts'
 import { Producer } from './producer.ts'
 import { readPartition } from './reader.ts'
-import type { Requester } from './requester.ts'
+import type { LogCalls } from './log-calls.ts'
 import { resetGroup } from './reset-group.ts'
 
 const CALL = ['signal', 'timeoutMs']
@@ -43,16 +43,16 @@ export function bufferBytesOf(given = 33_554_432): number {
 }
 
 export class LogClient extends Resource implements Log {
-  readonly #requester: Requester
+  readonly #calls: LogCalls
   readonly #producer: Producer
   readonly #consumers = new Set<Consumer>()
-  readonly #calls = activeCalls(this)
+  readonly #active = activeCalls(this)
 
-  constructor(requester: Requester, bufferBytes: number) {
+  constructor(calls: LogCalls, bufferBytes: number) {
     super()
-    this.#requester = requester
-    this.#producer = new Producer(this.#requester, bufferBytes)
-    this.#calls.stopCallers = (options) =>
+    this.#calls = calls
+    this.#producer = new Producer(this.#calls, bufferBytes)
+    this.#active.stopCallers = (options) =>
       this.#consumers.size > 0 ? this.#closeConsumers(options) : undefined
   }
 
@@ -64,7 +64,7 @@ export class LogClient extends Resource implements Log {
     // JSON would turn NaN into a default. The host checks the number of replicas.
     topicSettings(options, Number.MAX_SAFE_INTEGER)
     const { head } = await this.#call({ signal, timeoutMs }, (limit) =>
-      this.#requester.ask('createTopic', { name, options }, limit),
+      this.#calls.ask('createTopic', { name, options }, limit),
     )
     await this.#producer.forget(name, head.id)
     return head
@@ -75,21 +75,21 @@ export class LogClient extends Resource implements Log {
     const { retention: given, ...options } = change
     const retention = retentionChange(given)
     const { head } = await this.#withTopic('changeTopic', name, options, ({ id }, signal) =>
-      this.#requester.ask('changeTopic', { topic: id, retention }, signal),
+      this.#calls.ask('changeTopic', { topic: id, retention }, signal),
     )
     return head
   }
 
   async deleteTopic(name: string, options: CallOptions = {}): Promise<void> {
     await this.#withTopic('deleteTopic', name, options, ({ id }, signal) =>
-      this.#requester.ask('deleteTopic', { topic: id }, signal),
+      this.#calls.ask('deleteTopic', { topic: id }, signal),
     )
     await this.#producer.forget(name)
   }
 
   async topics(options: CallOptions = {}): Promise<readonly Topic[]> {
     rejectUnknownOptions(options, CALL, 'topics')
-    return (await this.#call(options, (signal) => this.#requester.ask('topics', {}, signal))).head
+    return (await this.#call(options, (signal) => this.#calls.ask('topics', {}, signal))).head
       .topics
   }
 
@@ -106,12 +106,12 @@ export class LogClient extends Resource implements Log {
   read(topic: string, partition: number, options: ReadOptions = {}): AsyncIterable<StoredRecord> {
     checkTopicName(topic)
     rejectUnknownOptions(options, [...CALL, 'from', 'follow'], 'read')
-    return readPartition(this.#requester, topic, partition, options)
+    return readPartition(this.#calls, topic, partition, options)
   }
 
   offsets(topic: string, options: CallOptions = {}): Promise<readonly PartitionOffsets[]> {
     return this.#eachPartition('offsets', topic, options, async (address, signal) => {
-      const { head } = await this.#requester.ask('offsets', address, signal)
+      const { head } = await this.#calls.ask('offsets', address, signal)
       return { partition: address.partition, ...head }
     })
   }
@@ -124,8 +124,8 @@ export class LogClient extends Resource implements Log {
   ): Consumer {
     checkTopicName(topic)
     if (this.status !== 'open') throw new QuorateError('CLOSED', 'the log is closed')
-    this.#calls.check()
-    const consumer = new GroupConsumer(this.#requester, topic, group, handler, options)
+    this.#active.check()
+    const consumer = new GroupConsumer(this.#calls, topic, group, handler, options)
     this.#consumers.add(consumer)
     const forget = (): boolean => this.#consumers.delete(consumer)
     consumer.ended.then(forget, forget)
@@ -139,9 +139,8 @@ export class LogClient extends Resource implements Log {
   ): Promise<readonly PartitionLag[]> {
     checkId(group, 'the name of a group')
     return this.#eachPartition('lag', topic, options, async (address, signal) => {
-      const { committed, behind } = (
-        await this.#requester.ask('lag', { ...address, group }, signal)
-      ).head
+      const { committed, behind } = (await this.#calls.ask('lag', { ...address, group }, signal))
+        .head
       return { partition: address.partition, committed, behind }
     })
   }
@@ -152,7 +151,7 @@ export class LogClient extends Resource implements Log {
       topic,
       options,
       async (address, signal) => {
-        const { head } = await this.#requester.ask('groups', address, signal)
+        const { head } = await this.#calls.ask('groups', address, signal)
         return { ...head, committed: new Map(head.committed) }
       },
     )
@@ -175,20 +174,20 @@ export class LogClient extends Resource implements Log {
     rejectUnknownOptions(options, [...CALL, 'to', 'partition'], 'resetGroup')
     const { signal, timeoutMs } = options
     return this.#withTopic('resetGroup', name, { signal, timeoutMs }, (topic, limit) =>
-      resetGroup(this.#requester, topic, group, options, limit),
+      resetGroup(this.#calls, topic, group, options, limit),
     )
   }
 
   async deleteGroup(topic: string, group: string, options: CallOptions = {}): Promise<void> {
     checkId(group, 'the name of a group')
     await this.#eachPartition('deleteGroup', topic, options, (address, signal) =>
-      this.#requester.ask('deleteGroup', { ...address, group }, signal),
+      this.#calls.ask('deleteGroup', { ...address, group }, signal),
     )
   }
 
   protected async release(options: AbortOptions): Promise<void> {
     await this.#closeConsumers(options)
-    await this.#requester.close()
+    await this.#calls.close()
   }
 
   #closeConsumers(options: AbortOptions | undefined): Promise<unknown> {
@@ -196,7 +195,7 @@ export class LogClient extends Resource implements Log {
   }
 
   #call<T>(options: CallOptions, job: (signal: AbortSignal) => Promise<T>): Promise<T> {
-    return this.#calls.run(() => this.#requester.call(options, job))
+    return this.#active.run(() => this.#calls.call(options, job))
   }
 
   async #withTopic<T>(
@@ -208,7 +207,7 @@ export class LogClient extends Resource implements Log {
     checkTopicName(name)
     rejectUnknownOptions(options, CALL, call)
     return this.#call(options, async (signal) =>
-      job((await this.#requester.ask('topic', { name }, signal)).head, signal),
+      job((await this.#calls.ask('topic', { name }, signal)).head, signal),
     )
   }
 

@@ -16,8 +16,8 @@ import { writeRecord } from '../wire/batch.ts'
 import { concat } from '../wire/message.ts'
 import type { Replies } from '../wire/requests.ts'
 import { AppendQueue } from './append-queue.ts'
-import type { Requester } from './requester.ts'
-import { interruption, unknownOutcome } from './requester.ts'
+import type { LogCalls } from './log-calls.ts'
+import { interruption, unknownOutcome } from './log-calls.ts'
 
 /** What a call and a record count in the buffer besides their bytes. */
 const CALL_BYTES = 1_024
@@ -46,12 +46,12 @@ interface Lookup {
 }
 
 export class Producer {
-  readonly #requester: Requester
+  readonly #calls: LogCalls
   readonly #lookups = new Map<string, Lookup>()
   #freeBytes: number
 
-  constructor(requester: Requester, bufferBytes: number) {
-    this.#requester = requester
+  constructor(calls: LogCalls, bufferBytes: number) {
+    this.#calls = calls
     this.#freeBytes = bufferBytes
   }
 
@@ -103,9 +103,9 @@ export class Producer {
 
   #lookUp(name: string): Lookup {
     const abort = new AbortController()
-    const target = this.#requester.ask('topic', { name }, abort.signal).then(({ head: topic }) => {
+    const target = this.#calls.ask('topic', { name }, abort.signal).then(({ head: topic }) => {
       lookup.isDone = true
-      return { topic, queues: [], turn: this.#requester.context.random.below(topic.partitions) }
+      return { topic, queues: [], turn: this.#calls.context.random.below(topic.partitions) }
     })
     const lookup: Lookup = { target, abort, users: 0, isDone: false }
     this.#lookups.set(name, lookup)
@@ -121,11 +121,7 @@ export class Producer {
     const positions = Array.from<Position>({ length: encoded.length })
     const results = await Promise.allSettled(
       [...split(target, encoded, options)].map(async ([partition, places]) => {
-        const queue = (target.queues[partition] ??= new AppendQueue(
-          this.#requester,
-          target,
-          partition,
-        ))
+        const queue = (target.queues[partition] ??= new AppendQueue(this.#calls, target, partition))
         const records = concat(places.map((at) => (encoded[at] as Encoded).bytes))
         let offset = await queue.add(
           { records, count: places.length, producer: options.producer },

@@ -4,8 +4,8 @@ import type { ReadOptions, StoredRecord } from '../log.ts'
 import { blocksOf, readBatch, recordsOf } from '../wire/batch.ts'
 import type { Address, Requests } from '../wire/requests.ts'
 import { POLL_MS } from '../wire/requests.ts'
-import type { Requester } from './requester.ts'
-import { interruption } from './requester.ts'
+import type { LogCalls } from './log-calls.ts'
+import { interruption } from './log-calls.ts'
 
 export interface Page {
   readonly records: readonly StoredRecord[]
@@ -17,13 +17,13 @@ export interface Page {
 
 /** @param skips - whether to skip deleted offsets, instead of failing with `COMPACTED` */
 export async function fetchPage(
-  requester: Requester,
+  calls: LogCalls,
   request: Requests['fetch'],
   skips: boolean,
   signal: AbortSignal,
 ): Promise<Page> {
   try {
-    const { head, body } = await requester.ask('fetch', request, signal)
+    const { head, body } = await calls.ask('fetch', request, signal)
     const records: StoredRecord[] = []
     for await (const block of blocksOf([body], 'a page of records')) {
       const batch = readBatch(block)
@@ -35,12 +35,7 @@ export async function fetchPage(
     return { records, start: request.offset, end: head.end }
   } catch (error) {
     if (!skips || !isQuorateError(error, 'COMPACTED')) throw error
-    return fetchPage(
-      requester,
-      { ...request, offset: error.details['first'] as number },
-      skips,
-      signal,
-    )
+    return fetchPage(calls, { ...request, offset: error.details['first'] as number }, skips, signal)
   }
 }
 
@@ -57,20 +52,20 @@ export function checkStart(option: string, start: Start): void {
 
 /** The offset of a start, and the extent of its partition. */
 export async function locate(
-  requester: Requester,
+  calls: LogCalls,
   address: Address,
   start: Start,
   signal: AbortSignal,
 ): Promise<{ offset: number; first: number; next: number }> {
-  const { head } = await requester.ask('offsets', address, signal)
+  const { head } = await calls.ask('offsets', address, signal)
   if (typeof start !== 'object')
     return { ...head, offset: typeof start === 'string' ? head[start] : start }
-  const found = await requester.ask('seek', { ...address, timeMs: start.timeMs }, signal)
+  const found = await calls.ask('seek', { ...address, timeMs: start.timeMs }, signal)
   return { ...head, offset: found.head.offset }
 }
 
 export async function* readPartition(
-  requester: Requester,
+  calls: LogCalls,
   name: string,
   partition: number,
   options: ReadOptions,
@@ -83,24 +78,24 @@ export async function* readPartition(
       'the second argument of read is a partition, an integer from 0',
     )
   checkStart('from', from)
-  const { address, start, end } = await requester.call(options, async (signal) => {
+  const { address, start, end } = await calls.call(options, async (signal) => {
     const at = {
-      topic: (await requester.ask('topic', { name }, signal)).head.id,
+      topic: (await calls.ask('topic', { name }, signal)).head.id,
       topicName: name,
       partition,
     }
-    const { offset, next } = await locate(requester, at, from, signal)
+    const { offset, next } = await locate(calls, at, from, signal)
     return { address: at, start: offset, end: wait ? Infinity : next }
   })
   let offset = start
   // Retention may move the start before the first page arrives.
   let skips = from === 'first' || typeof from === 'object'
   const fetchNext = (signal: AbortSignal): Promise<Page> =>
-    fetchPage(requester, { ...address, offset, wait }, skips, signal)
+    fetchPage(calls, { ...address, offset, wait }, skips, signal)
   do {
     const page = await (wait && options.timeoutMs === undefined
-      ? requester.scope(options.signal).run(fetchNext)
-      : requester.call(options, fetchNext, wait ? POLL_MS : 0))
+      ? calls.scope(options.signal).run(fetchNext)
+      : calls.call(options, fetchNext, wait ? POLL_MS : 0))
     for (const record of page.records) {
       if (options.signal?.aborted) throw interruption(options.signal)
       if (record.offset < end) yield record

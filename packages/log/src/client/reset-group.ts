@@ -3,10 +3,10 @@ import { QuorateError, checkInteger } from '@quorate/core'
 import type { Position, ResetGroupOptions, Topic } from '../log.ts'
 import { settleAll } from '../tasks.ts'
 import { checkStart, locate } from './reader.ts'
-import type { Requester } from './requester.ts'
+import type { LogCalls } from './log-calls.ts'
 
 export async function resetGroup(
-  requester: Requester,
+  calls: LogCalls,
   { id: topic, name, partitions }: Topic,
   group: string,
   { to, partition: only }: ResetGroupOptions,
@@ -25,14 +25,14 @@ export async function resetGroup(
   }
   const positions = await settleAll(
     chosen.map(async (partition) => {
-      const { offset, first, next } = await locate(requester, { topic, partition }, to, signal)
+      const { offset, first, next } = await locate(calls, { topic, partition }, to, signal)
       if (typeof to === 'number')
         checkInteger(`the offset in partition ${partition}`, to, first, next)
       return { partition, offset }
     }),
   )
   await settleAll(
-    positions.map((position) => requester.ask('resetGroup', { topic, group, ...position }, signal)),
+    positions.map((position) => calls.ask('resetGroup', { topic, group, ...position }, signal)),
   )
   return positions
 }

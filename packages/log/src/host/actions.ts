@@ -30,6 +30,7 @@ export const OPERATIONS: Readonly<Record<Op, LogAction['operation'] | undefined>
   topic: 'describe',
   topics: 'describe',
   endpoint: 'describe',
+  hosts: 'describe',
   offsets: 'describe',
   append: 'append',
   fetch: 'read',

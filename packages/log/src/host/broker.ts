@@ -1,6 +1,6 @@
 // Answers one attempt of a client: from the list of topics, or at the leader of a partition. Clients do the retries.
 import type { NodeId, Random } from '@quorate/core'
-import { isId, isQuorateError, QuorateError } from '@quorate/core'
+import { finishesWithin, isId, isQuorateError, QuorateError } from '@quorate/core'
 import { missingTopic, retentionChange } from '../checks.ts'
 import type { Topic } from '../log.ts'
 import { catalogGroupOf } from '../placement/catalog.ts'
@@ -22,6 +22,7 @@ import type { Authorize } from './actions.ts'
 import { OPERATIONS } from './actions.ts'
 
 const ENDPOINT_VALID_MS = 5_000
+const ENDPOINTS_WAIT_MS = 1_000
 
 /** The sender of a request, if it is not a host. */
 export interface RemoteClient {
@@ -130,19 +131,35 @@ export class Broker {
   }
 
   async #hint(client: RemoteClient, { topic, partition }: Address, leader: NodeId): Promise<void> {
+    client.hint({ topic, partition, ...(await this.#endpointOf(leader)) })
+  }
+
+  async #hosts(members: readonly NodeId[]): Promise<Replies['hosts']> {
+    const endpoints: Endpoint[] = []
+    const asked = members.map(async (id) => endpoints.push(await this.#endpointOf(id)))
+    await finishesWithin(
+      this.context.host.clock,
+      Promise.allSettled(asked).then(ignore),
+      ENDPOINTS_WAIT_MS,
+    )
+    return { members, endpoints }
+  }
+
+  async #endpointOf(id: NodeId): Promise<Endpoint> {
     const { host, peers } = this.context
     const atMs = host.clock.now()
-    let known = this.#endpoints.get(leader)
+    let known = this.#endpoints.get(id)
     if (known === undefined || atMs >= known.atMs + ENDPOINT_VALID_MS)
-      this.#endpoints.set(leader, (known = { atMs, endpoint: peers.ask(leader, 'endpoint', {}) }))
-    const { instance, address } = await known.endpoint
-    client.hint({ topic, partition, instance, address })
+      this.#endpoints.set(id, (known = { atMs, endpoint: peers.ask(id, 'endpoint', {}) }))
+    const { instance, diskId, address } = await known.endpoint
+    return { id, instance, diskId, address }
   }
 
   #endpoint(): Uint8Array {
     const { host, name } = this.context
     return pack({
       instance: this.#instance,
+      diskId: host.diskId,
       address: this.advertised,
       hasCatalog: host.replica(catalogGroupOf(name)) !== undefined,
       wallMs: host.clock.wallNow(),
@@ -192,6 +209,7 @@ export class Broker {
   async #answerFromList(request: Exclude<Request, PartitionRequest>): Promise<Uint8Array> {
     if (request.op === 'endpoint') return this.#endpoint()
     const list = this.#placement.list()
+    if (request.op === 'hosts') return pack(await this.#hosts(list.hosts()))
     if (request.op === 'deleteTopic') return list.delete(request.topic).then(() => pack({}))
     await list.refresh()
     if (request.op === 'changeTopic')

@@ -18,7 +18,7 @@ import {
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import { TopicsSection } from '../backup/topics-section.ts'
 import { bufferBytesOf, LogClient } from '../client/log-client.ts'
-import { Requester } from '../client/requester.ts'
+import { LogCalls } from '../client/log-calls.ts'
 import type { Files } from '../disk/files.ts'
 import { nodeFiles } from '../disk/node-files.ts'
 import type { Log } from '../log.ts'
@@ -159,13 +159,13 @@ export async function createLogOn(
     }
     const broker = new Broker(context, placement)
     onClose(broker.close)
-    const channel = {
-      send: (request: Uint8Array) => broker.answer(request),
+    const target = {
+      answer: (request: Uint8Array) => broker.answer(request),
       close: () => closeAll(open),
     }
-    const requester = new Requester({ channel, clock, random, logger, newId })
-    onClose(registerBackupSection(host, new TopicsSection(context, placement, requester)))
-    const log = new LogClient(requester, bufferBytes)
+    const calls = new LogCalls({ target, clock, random, logger, newId })
+    onClose(registerBackupSection(host, new TopicsSection(context, placement, calls)))
+    const log = new LogClient(calls, bufferBytes)
     brokers.set(log, broker)
     return log
   } catch (error) {

@@ -63,6 +63,7 @@ export interface Requests {
   topic: { readonly name: string }
   topics: object
   endpoint: object
+  hosts: object
   /** The body has the records. `since`: an offset that the partition had reached before they could be appended. */
   append: Address & {
     readonly producer: string
@@ -104,6 +105,9 @@ export interface Grant {
 export interface Endpoint {
   /** A random id of this run of its log. Unlike its name, no host of another cluster has it. */
   readonly instance: string
+  /** Its name, and a random id that survives restarts. Earlier releases send neither. */
+  readonly id?: string | undefined
+  readonly diskId?: string | undefined
   /** Its advertised address. */
   readonly address?: string | undefined
 }
@@ -120,6 +124,8 @@ export interface Replies extends Record<keyof Requests, object> {
   changeTopic: Topic
   topic: Topic & { readonly generation?: string | undefined }
   endpoint: Endpoint & { readonly hasCatalog: boolean; readonly wallMs: number }
+  /** `endpoints` lacks the members that did not respond. */
+  hosts: { readonly members: readonly string[]; readonly endpoints: readonly Endpoint[] }
   scrub: { readonly end?: number | undefined }
   topics: { readonly topics: readonly Topic[] }
   append: { readonly offset: number }
@@ -153,6 +159,7 @@ const FIELDS: { readonly [O in Op]: Record<Exclude<keyof Requests[O], 'topicName
   topic: { name: isTopicName },
   topics: {},
   endpoint: {},
+  hosts: {},
   append: { ...address, producer: isId, named: isBoolean, sequence: isInteger, since: isInteger },
   fetch: { ...address, offset: isInteger, wait: isBoolean },
   seek: { ...address, timeMs: isInteger },

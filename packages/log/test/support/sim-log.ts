@@ -82,7 +82,9 @@ export async function simulated(
     promises: algorithm === 'paxos' ? { leaderPerEpoch: false, epochsAgree: false } : {},
     async program(host, { listener }, files) {
       disks.set(host.id, files.fs)
-      const hooks: Pick<typeof host, 'createReplica' | 'serve'> = {
+      const hooks: Pick<typeof host, 'createReplica' | 'serve' | 'diskId'> = {
+        // The simulator's storage has no identity.
+        diskId: `disk-${host.id}`,
         async createReplica(options) {
           const replica = await host.createReplica(options)
           replica.on(

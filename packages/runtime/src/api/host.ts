@@ -213,6 +213,8 @@ export interface Host extends Closeable, EventSource<HostEvents> {
   stored?(): readonly GroupId[]
   /** Whether a repair of its storage may have dropped groups: one that it does not store may then have been here. */
   readonly mayLackGroups?: boolean | undefined
+  /** The random id of its storage, if that has one. It survives restarts. */
+  readonly diskId?: string | undefined
   /** Lets a service keep a host record and choose which peers reach its groups. `createKv` calls it. */
   guard?(guard: GroupGuard): GuardHandle
   /** Its health, for a readiness probe; checks every replica. */

@@ -248,6 +248,10 @@ class RunningHost implements Host {
     return this.#status
   }
 
+  get diskId(): string | undefined {
+    return this.#options.storage.identity?.()?.store
+  }
+
   get mayLackGroups(): boolean | undefined {
     return this.#options.storage.mayLackGroups
   }

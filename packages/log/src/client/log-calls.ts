@@ -1,12 +1,14 @@
-// Repeats a request until it has an answer or its time is over, and keeps track of whether it may have had an effect.
+// The requests of a log as calls of the shared retry loop, to the broker of this process or to remote hosts.
+import type { ReplyError } from '@quorate/cluster/internal'
+import { replyError, retryOperation } from '@quorate/cluster/internal'
 import type { CallOptions, Clock, ErrorCode, Logger, Random } from '@quorate/core'
-import { abortError, checkInteger, isQuorateError, QuorateError, sleep } from '@quorate/core'
-import { Scope, until } from '../tasks.ts'
+import { abortError, checkInteger, isQuorateError, QuorateError } from '@quorate/core'
+import { Scope } from '../tasks.ts'
 import type { Message } from '../wire/message.ts'
 import { pack, unpackReply } from '../wire/message.ts'
 import type { Address, Op, Replies, Requests } from '../wire/requests.ts'
+import type { RemoteHosts } from './remote-hosts.ts'
 
-const BACKOFF_MS_MAX = 250
 const TRANSIENT: readonly ErrorCode[] = ['OUTCOME_UNKNOWN', 'TIMEOUT', 'CLOSED']
 /** Requests whose callers must learn of an unknown outcome. */
 const WRITES: readonly Op[] = [
@@ -18,17 +20,11 @@ const WRITES: readonly Op[] = [
   'resetGroup',
 ]
 
-/** Carries requests to a broker, each at most once. */
-export interface Channel {
-  /** Settles in bounded time; with `OUTCOME_UNKNOWN` if the request may have arrived. */
-  send(request: Uint8Array, partition?: Address): Promise<Uint8Array>
-  /** The host has failed a request, and another one may do better. */
-  suspect?(partition?: Address): void
-  close(): Promise<void>
-}
-
 export interface ClientContext {
-  readonly channel: Channel
+  /** The broker of this process, which makes one attempt, or remote hosts. */
+  readonly target:
+    | { answer(request: Uint8Array): Promise<Uint8Array>; close(): Promise<void> }
+    | RemoteHosts
   readonly clock: Clock
   readonly random: Random
   readonly logger: Logger
@@ -52,7 +48,26 @@ export function unknownOutcome(cause: unknown): QuorateError {
   return new QuorateError('OUTCOME_UNKNOWN', `the call may have taken effect: ${why}`, { cause })
 }
 
-export class Requester {
+const RULES = {
+  what: 'the call',
+  abortError: interruption,
+  isFinal: ({ code, retryable }: ReplyError) => !retryable && !TRANSIENT.includes(code),
+}
+
+/** Without the leader: brokers follow it themselves, and send hints. */
+function failureOf(original: QuorateError): ReplyError {
+  return { ...replyError(original), leader: undefined, original }
+}
+
+function read<Head>(bytes: Uint8Array): { value: Message<Head> } | { error: ReplyError } {
+  try {
+    return { value: unpackReply<Head>(bytes) }
+  } catch (error) {
+    return { error: failureOf(error as QuorateError) }
+  }
+}
+
+export class LogCalls {
   readonly context: ClientContext
   readonly #closing = new AbortController()
 
@@ -65,7 +80,7 @@ export class Requester {
     return new Scope(this.context.clock, this.#closing.signal, ...parents)
   }
 
-  /** Runs a call of the user within its deadline. */
+  /** Runs a call of the user within its deadline, which all its requests share through the signal. */
   async call<T>(
     { signal, timeoutMs = 10_000 }: CallOptions,
     job: (signal: AbortSignal) => Promise<T>,
@@ -84,42 +99,33 @@ export class Requester {
     body?: Uint8Array,
   ): Promise<Message<Replies[O]>> {
     const request = pack({ op, ...fields }, body)
+    const { target } = this.context
+    const write = WRITES.includes(op)
+    if ('answer' in target)
+      return this.retry(() => target.answer(request).then(unpackReply<Replies[O]>), signal, write)
     const partition = 'partition' in fields ? (fields as Address) : undefined
-    const attempt = (): Promise<Message<Replies[O]>> =>
-      this.context.channel.send(request, partition).then(unpackReply<Replies[O]>)
-    return this.retry(attempt, signal, WRITES.includes(op), partition)
+    return target.run(request, partition, { ...RULES, write, read: read<Replies[O]> }, signal)
   }
 
-  /** Repeats an attempt until it succeeds, fails permanently or the signal is aborted. */
-  async retry<T>(
-    attempt: () => Promise<T>,
-    signal: AbortSignal,
-    isWrite = false,
-    partition?: Address,
-  ): Promise<T> {
-    const { channel, clock, random } = this.context
-    let last: QuorateError | undefined
-    let isUncertain = false
-    const failure = (error: unknown): unknown =>
-      isUncertain && isWrite ? unknownOutcome(error) : error
-    for (let delayMs = 4; !signal.aborted; delayMs = Math.min(delayMs * 2, BACKOFF_MS_MAX)) {
-      try {
-        return await until(signal, attempt())
-      } catch (error) {
-        isUncertain ||= signal.aborted || isQuorateError(error, 'OUTCOME_UNKNOWN')
-        if (signal.aborted) break
-        if (!isQuorateError(error) || !(error.retryable || TRANSIENT.includes(error.code)))
-          throw failure(error)
-        last = error
-        if (error.code !== 'LIMIT_EXCEEDED') channel.suspect?.(partition)
-      }
-      await sleep(clock, delayMs + random.below(delayMs), signal)
-    }
-    throw failure(interruption(signal, last))
+  /** Retries an operation until it succeeds, fails permanently or the signal is aborted. */
+  retry<T>(attempt: () => Promise<T>, signal: AbortSignal, write = false): Promise<T> {
+    const { clock, random } = this.context
+    return retryOperation(
+      {
+        ...RULES,
+        clock,
+        random,
+        closed: this.#closing.signal,
+        write,
+        attempt,
+        failureOf: (error) => (isQuorateError(error) ? failureOf(error) : undefined),
+      },
+      { signal, timeoutMs: Infinity },
+    )
   }
 
   close(): Promise<void> {
     this.#closing.abort(new QuorateError('CLOSED', 'the log is closed'))
-    return this.context.channel.close()
+    return this.context.target.close()
   }
 }

@@ -1,0 +1,57 @@
+// The protocol of topic clients, for the shared connection. A frame holds one request, and the first asks who the host is.
+import type { Codec, HostWelcome, TimedRequest } from '@quorate/cluster/internal'
+import { MESSAGE_RECORD, okReply, WELCOME_RECORD } from '@quorate/cluster/internal'
+import { isQuorateError } from '@quorate/core'
+import { EMPTY, numbered, pack, unnumbered, unpackReply } from '../wire/message.ts'
+import type { Endpoint } from '../wire/requests.ts'
+import { HINT_CALL } from '../wire/requests.ts'
+
+const HELLO_CALL = Number.MAX_SAFE_INTEGER
+
+export interface LogRequest extends TimedRequest {
+  readonly bytes: Uint8Array
+}
+
+/** `host` is the instance of the endpoint. */
+export type LogWelcome = HostWelcome & Pick<Endpoint, 'diskId'>
+
+export const logCodec: Codec<LogRequest, LogWelcome> = {
+  hello: () => numbered(HELLO_CALL, pack({ op: 'endpoint' })),
+  readWelcome(body, address) {
+    try {
+      const { instance, diskId } = unpackReply<Endpoint>(body).head
+      return { host: instance, diskId, commandBytesMax: 0 }
+    } catch (error) {
+      // Release 0.1.0 lacks the request.
+      if (isQuorateError(error, 'NOT_SUPPORTED')) return { host: address, commandBytesMax: 0 }
+      throw error
+    }
+  },
+  writer() {
+    let frame = EMPTY
+    return {
+      get length() {
+        return frame.length
+      },
+      request: (id, _target, { bytes }) => void (frame = numbered(id, bytes)),
+      take() {
+        const taken = frame
+        frame = EMPTY
+        return taken
+      },
+    }
+  },
+  read(frame, visit) {
+    const record = unnumbered(frame)
+    if (record === undefined) return
+    const { head, body } = record
+    visit(
+      head === HELLO_CALL ? WELCOME_RECORD : head === HINT_CALL ? MESSAGE_RECORD : head,
+      okReply(0, body),
+    )
+  },
+  sizeOf: ({ bytes }) => bytes.length,
+  // Hosts drop responses that a full connection cannot take, so each attempt of a call is sent.
+  isSame: (pending, retry) => pending === retry,
+  closesOnTimeout: true,
+}
