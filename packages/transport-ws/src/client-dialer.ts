@@ -169,7 +169,11 @@ function opened(
     const onRefused = (_request: unknown, response: { statusCode?: number | undefined }): void => {
       const status = response.statusCode
       const code = status === 401 || status === 403 ? 'UNAUTHORIZED' : 'UNAVAILABLE'
-      fail(new QuorateError(code, `${address} answered with status ${status}`))
+      fail(
+        new QuorateError(code, `${address} answered with status ${status}`, {
+          details: { status },
+        }),
+      )
     }
     const onOpen = (): void => {
       settle()

@@ -325,8 +325,12 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     })
     const failure = results.find((result) => result instanceof QuorateError)
     if (failure === undefined) return results as KvWriteResult[]
-    const { code, message, retryable } = failure
-    throw new QuorateError(code, message, { cause: failure, retryable, details: { results } })
+    const { code, message, retryable, details } = failure
+    throw new QuorateError(code, message, {
+      cause: failure,
+      retryable,
+      details: { ...details, results },
+    })
   }
 
   /** Writes the items of one shard in their order, up to the first part that fails. */

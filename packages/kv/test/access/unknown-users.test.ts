@@ -1,7 +1,7 @@
 // Hosts while the users are not known to all of them: after restarts, while the first user is added, and where the map
 // has lost its majority.
 import type { HostMark, ShardMap } from '@quorate/cluster/internal'
-import { encodeUtf8, silentLogger, systemClock } from '@quorate/core'
+import { QuorateError, encodeUtf8, silentLogger, systemClock } from '@quorate/core'
 import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { Access, RIGHTS_VALID_MS } from '../../src/access/access.ts'
@@ -11,7 +11,7 @@ import type { KvUserChange } from '../../src/users/users.ts'
 import { shardMapMachine } from '../../src/placement/map/shard-map-machine.ts'
 import { UserKeeper } from '../../src/placement/reconcile/user-keeper.ts'
 import type { UserKeeperContext } from '../../src/placement/reconcile/user-keeper.ts'
-import { okReply } from '../../src/protocol/wire.ts'
+import { errorReply, okReply } from '../../src/protocol/wire.ts'
 import type { KvRequest } from '../../src/protocol/wire.ts'
 import { storeOf } from '../../src/create-kv.ts'
 import type { Store } from '../../src/replica/store.ts'
@@ -135,3 +135,15 @@ test('a host that learns late of the removal of all users keeps its promise for 
   lagging.look()
   expect([access.isOn, mark.isThere]).toEqual([true, true])
 })
+
+test.each(['MALFORMED', 'TIMEOUT'] as const)(
+  'the refusal of a host after %s has its reason, and the phrase that earlier hosts match',
+  async (code) => {
+    const access = newAccess()
+    access.turnOn()
+    const ask = () => Promise.resolve(errorReply(1, new QuorateError(code, '')))
+    const refusal = await new HostGuard({ access, host: { on: () => () => {} }, ask }).refusal('b')
+    expect(refusal?.details).toEqual({ reason: 'unchecked-host' })
+    expect(refusal?.message).toContain('rights of users')
+  },
+)

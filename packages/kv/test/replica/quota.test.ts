@@ -42,7 +42,11 @@ test('a full store refuses growth, serves everything else, and recovers when key
   await eventually(() => hasLogged('warn', 'quota nearly reached: host a holds 0.8 MiB'))
   expect(await fill(kv)).toBe(64)
   await eventually(() => hasLogged('error', 'quota exceeded'))
-  await expect(kv.put('new', '')).rejects.toThrow(/of its 1.0 MiB quota; delete keys/)
+  await expect(kv.put('new', '')).rejects.toMatchObject({
+    // Earlier clients match the beginning.
+    message: expect.stringMatching(/^quota exceeded: .* of its 1.0 MiB quota; delete keys/),
+    details: { reason: 'quota-exceeded' },
+  })
   await expect(kv.put('counter', '100')).rejects.toMatchObject(FULL)
   await expect(kv.increment('new')).rejects.toMatchObject(FULL)
   const absent = { type: 'delete', key: 'absent' } as const

@@ -16,6 +16,7 @@ const LIBRARY = `
 export { openStore } from './packages/quorate/src/index.ts'
 export { paxos } from '@quorate/paxos'
 export { createBlobs } from '@quorate/blobs'
+export { connectLog } from '@quorate/log'
 `
 const CUSTOM_STORES = `
 export { shardedStore } from '@quorate/cluster'
@@ -32,7 +33,7 @@ export interface Release {
   readonly cli: string
   /** A module with `connect` of its `kv` and `webSocketDialer` of its `transport-ws`. */
   readonly client: string
-  /** A module with `openStore`, `paxos` and `createBlobs`; empty before 0.1.0. */
+  /** A module with `openStore`, `paxos`, `createBlobs` and `connectLog`; empty before 0.1.0. */
   readonly library: string
 }
 

@@ -179,7 +179,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-waits-when-closed',
-    file: 'packages/cluster/src/pause.ts',
+    file: 'packages/core/src/sleep.ts',
     find: 'if (signal !== undefined) onAbort(signal, end)',
     replace: 'if (signal !== undefined && delayMs < 0) onAbort(signal, end)',
     breaks: 'A store closes although a split waits for a bound on copying.',

@@ -171,7 +171,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-map-not-asked-for-again',
-    file: 'packages/kv/src/client/connect.ts',
+    file: 'packages/cluster/src/rpc/pool.ts',
     find: "isQuorateError(error) && (error.retryable || error.code === 'OUTCOME_UNKNOWN')",
     replace: 'isQuorateError(error) && error.retryable',
     breaks: 'A client that lost its connection asks again where the map is.',

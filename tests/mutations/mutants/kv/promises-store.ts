@@ -48,9 +48,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-store-abort-between-attempts-denied',
     file: 'packages/cluster/src/rpc/routed-call.ts',
-    find: 'if (!this.#unknown()) return this.#end(abortError(signal, this.#spec.what))',
-    replace:
-      'if (!this.#spec.write || !this.#waiting) return this.#end(abortError(signal, this.#spec.what))',
+    find: 'if (!this.#unknown()) return',
+    replace: 'if (!this.#spec.write || !this.#waiting) return',
     breaks:
       'A write that is aborted between two attempts is reported as not applied, although the first may have been.',
     killedBy: [

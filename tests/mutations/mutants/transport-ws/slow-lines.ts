@@ -50,7 +50,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'slow-lines-late-map-is-discarded',
-    file: 'packages/kv/src/client/connect.ts',
+    file: 'packages/cluster/src/rpc/pool.ts',
     find: "'', onReply, this.#refreshes)",
     replace: "'', onReply)",
     breaks: 'A client whose map takes over two seconds never finds a shard that has moved.',

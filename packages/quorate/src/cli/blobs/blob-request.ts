@@ -3,6 +3,7 @@ import type { IncomingMessage, OutgoingHttpHeaders } from 'node:http'
 import { request as plainRequest } from 'node:http'
 import { request as secureRequest } from 'node:https'
 import { pipeline } from 'node:stream/promises'
+import { releasedReason } from '@quorate/cluster/internal'
 import type { ErrorCode } from '@quorate/core'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import { httpOrigin } from '../../net/address.ts'
@@ -129,7 +130,7 @@ async function errorOf(response: IncomingMessage): Promise<Error> {
   if (error === undefined) return notServed(response)
   if (error.code !== 'NOT_FOUND') return new QuorateError(error.code as ErrorCode, error.message)
   // Earlier releases have this code for the unknown route.
-  return error.message.includes('blob')
+  return (response.headers['quorate-reason'] ?? releasedReason(error)) === 'no-such-blob'
     ? new CommandEnd('notFound', error.message)
     : notServed(response)
 }

@@ -124,7 +124,8 @@ export async function connected<Client>(
 
 /** Whether a host runs, but accepts no client at present. */
 function isTurnedAway(error: unknown): boolean {
-  return isQuorateError(error, 'UNAVAILABLE') && error.message.includes('status 503')
+  if (!isQuorateError(error, 'UNAVAILABLE')) return false
+  return error.details['status'] === 503 || isTurnedAway(error.cause)
 }
 
 function turnedAway(cause: Error): QuorateError {

@@ -57,7 +57,7 @@ function amongHosts(dialer: ClientDialer, addresses: readonly string[]): ClientD
         without.clear()
         return connection
       } catch (cause) {
-        if (isQuorateError(cause) && cause.message.endsWith('status 404')) without.add(address)
+        if (isQuorateError(cause) && cause.details['status'] === 404) without.add(address)
         if (without.size < addresses.length) throw cause
         const message = `no topics are served at ${addresses.join(', ')}: start the hosts with --topics (openStore: topics: true), or connect to one of their topic-hosts`
         throw new QuorateError('NOT_SUPPORTED', message, { cause })

@@ -48,6 +48,7 @@ export async function getBlob(call: Call): Promise<void> {
   const whole = await blobs.get(name, { signal })
   if (whole === undefined) {
     const error = { code: 'NOT_FOUND', message: `there is no blob ${JSON.stringify(name)}` }
+    response.setHeader('quorate-reason', 'no-such-blob')
     return sendJson(response, 404, { error })
   }
   const { version, sizeBytes } = whole.info

@@ -66,6 +66,12 @@ it.each([
     expect((await rig.ask('GET', `/v1/${kind}/encoded`)).status).toBe(404)
 })
 
+it('a missing blob has its reason, and the word that earlier commands match', async () => {
+  const got = await rig.ask('GET', '/v1/blobs/absent')
+  expect(got.headers['quorate-reason']).toBe('no-such-blob')
+  expect(String(got.body)).toContain('blob')
+})
+
 it('accepts Content-Encoding: identity', async () => {
   const headers = { 'content-encoding': 'Identity' }
   expect((await rig.ask('PUT', '/v1/kv/plain', { headers, body })).status).toBe(200)
