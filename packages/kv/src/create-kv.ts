@@ -468,7 +468,7 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
     this.cluster =
       parts.options && new HostCluster({ ...parts, options: parts.options, members: store.hosts })
     this.access = store.access
-    this.#forUsers = { access: store.access, store: context, admin }
+    this.#forUsers = { access: store.access, store: { ...context, router: store.router }, admin }
     offerServiceAccess(this, this.#forUsers, () => responseBudget(store.host))
     activeCalls(this, context.calls)
     this.name = store.name

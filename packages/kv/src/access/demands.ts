@@ -160,6 +160,9 @@ export function demandOf(request: KvRequest): Demand {
       return demandOfQuery(decodeQuery(request.payload))
     case 'watch':
       return demandOfWatch(request.prefix)
+    // The serving host checks each subscription.
+    case 'stream':
+      return { operation: 'watch', needs: [] }
     case 'admin':
       return demandOfAdmin(decodeAdmin(request.payload))
     // They show hosts and shards, and where ranges begin: clients find their way by them.

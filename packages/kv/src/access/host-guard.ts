@@ -21,7 +21,7 @@ const OPEN: ReadonlySet<AdminRequest['op']> = new Set([
   'users-seen',
 ])
 
-const ON_KEYS: ReadonlySet<KvRequest['kind']> = new Set(['command', 'query', 'watch'])
+const ON_KEYS: ReadonlySet<KvRequest['kind']> = new Set(['command', 'query', 'watch', 'stream'])
 
 /** What hosts are asked with. */
 export interface HostGuardContext {

@@ -14,7 +14,7 @@ import { checkSignal } from '../options.ts'
 import { kvAdmin } from '../placement/admin.ts'
 import { decodeAdmin, encodeAdmin, withUser } from '../protocol/admin.ts'
 import type { AdminContext, KvAdmin } from '../placement/admin.ts'
-import type { DoneResult, Router } from '../routing/router.ts'
+import type { ClusterRouter, DoneResult, Router } from '../routing/router.ts'
 import type { Access, KvCaller } from '../access/access.ts'
 import {
   demandOfAdmin,
@@ -23,6 +23,8 @@ import {
   demandOfWatch,
 } from '../access/demands.ts'
 import type { Demand } from '../access/demands.ts'
+import type { Subscriber, Subscription } from '../watch/subscription.ts'
+import { CallerSubscriptions } from './caller-subscriptions.ts'
 
 /** A store with the rights of one user: what it may not do is refused with `UNAUTHORIZED`. */
 export interface KvUserStore extends KvView, StoreLocks, KvBackups {
@@ -33,7 +35,7 @@ export interface KvUserStore extends KvView, StoreLocks, KvBackups {
 /** What the calls of a user are made with: those of the host itself. */
 export interface UserStoreContext {
   readonly access: Access
-  readonly store: LockingContext
+  readonly store: LockingContext & { readonly router: ClusterRouter }
   readonly admin: AdminContext
 }
 
@@ -55,11 +57,12 @@ export function storeFor(
 
 /** A router that checks each request before it passes it on. */
 class CheckedRouter implements Router {
-  readonly #router: Router
+  readonly #router: ClusterRouter
   readonly #access: Access
   readonly #caller: KvCaller | undefined
+  #subscriptions: CallerSubscriptions | undefined
 
-  constructor(router: Router, access: Access, caller: KvCaller | undefined) {
+  constructor(router: ClusterRouter, access: Access, caller: KvCaller | undefined) {
     this.#router = router
     this.#access = access
     this.#caller = caller
@@ -125,6 +128,11 @@ class CheckedRouter implements Router {
       options,
       (own) => this.#router.query<Type>(shard, query, own, what),
     )
+  }
+
+  subscribe(shard: ShardId, after: number, subscriber: Subscriber): Subscription {
+    this.#subscriptions ??= new CallerSubscriptions(this.#router, this.#access, this.#caller)
+    return this.#subscriptions.subscribe(shard, after, subscriber)
   }
 
   async watch(

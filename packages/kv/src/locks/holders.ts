@@ -10,12 +10,14 @@ import { plainValues } from '../operations/entry.ts'
 import { readRange } from '../operations/read-range.ts'
 import type { Router } from '../routing/router.ts'
 import { following, shardOf } from '../routing/following.ts'
-import { decodeWatchPage } from '../protocol/watch-page.ts'
+import { nextChanges } from './next-changes.ts'
 import { readRecord } from './records.ts'
 import type { LockRecord } from './records.ts'
 
-/** An isolated replica reports no change: after this time the leader is asked. */
-const POLL_MS = 10_000
+/** The unit of `idlePollsMax`: how long a poll without changes takes. */
+const POLL_WAIT_MS = 1_250
+/** Every change of a single holder is pushed, so the leader is read only as a safeguard. */
+const HOLDER_WAIT_MS = 10_000
 const RETRY_MS = 1_000
 /** Enough that one of them is in the right shard, with any partitioner. */
 const KEYS_MAX = 10_000
@@ -33,7 +35,7 @@ export interface Awaited {
   readonly prefix?: string | undefined
   /** The keys that are known, with their owners. */
   readonly held: readonly Pick<Held, 'key' | 'owner'>[]
-  /** After so many polls without a change, each of some seconds, the wait ends in any case. Default 1. */
+  /** The wait ends in any case after the time of this many polls without a change. */
   readonly idlePollsMax?: number | undefined
 }
 
@@ -104,7 +106,7 @@ export async function scanHeld(
  */
 export async function untilChanged(
   { router, clock }: { readonly router: Router; readonly clock: Clock },
-  { key: first, prefix, held: known, idlePollsMax = 1 }: Awaited,
+  { key: first, prefix, held: known, idlePollsMax }: Awaited,
   signal: AbortSignal,
 ): Promise<void> {
   const start = encodeUtf8(prefix ?? first)
@@ -112,14 +114,17 @@ export async function untilChanged(
   const end = prefix === undefined ? encodeUtf8(`${first}\0`) : prefixEnd(start)
   const owners = new Map(known.map(({ key, owner }) => [key, owner]))
   const isOther = (key: string, owner: string | undefined): boolean => owners.get(key) !== owner
+  const pollsMax = idlePollsMax ?? 1
+  const isOneHolder = idlePollsMax === undefined && prefix === undefined
+  const waitMs = isOneHolder ? HOLDER_WAIT_MS : pollsMax * POLL_WAIT_MS
   /** Reads the keys at the leader and watches them; `false`: a poll has ended without any change. */
-  const hasChanged = async (options: CallOptions): Promise<boolean> => {
+  const isOver = async (options: CallOptions): Promise<boolean> => {
     const shard = shardOf(router, encodeUtf8(first))
     const { held, revision } = await readHeld(router, shard, { start, end }, options)
     if (held.length !== owners.size || held.some((one) => isOther(one.key, one.owner))) return true
     for (let after = revision; ;) {
-      const poll = { signal, timeoutMs: POLL_MS }
-      const page = decodeWatchPage(await router.watch(shard, after, start, poll))
+      const page = await nextChanges(router, { shard, after, prefix: start, waitMs, signal })
+      if (page === undefined) return true
       if (page.changes.length === 0) return false
       const isChanged = page.changes.some(
         ({ handover, key, value }) =>
@@ -131,8 +136,8 @@ export async function untilChanged(
     }
   }
   try {
-    for (let polls = 0; polls < idlePollsMax; polls++) {
-      if (await following(router, { signal }, 'the wait for a lock', hasChanged)) return
+    for (let polls = 0; polls < pollsMax; polls++) {
+      if (await following(router, { signal }, 'the wait for a lock', isOver)) return
     }
   } catch {
     // Also where a range ends between the keys. The next look returns an error that persists.

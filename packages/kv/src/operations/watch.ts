@@ -1,5 +1,5 @@
-// Watching: a long poll for each shard, from a revision on, so that a watch survives any change of
-// leader or host and resumes where it was without repeating or leaving out a change.
+// Starts a watch: fixes a revision in each shard, from which the watch continues on any replica without a gap or a
+// duplicate.
 import { KeysInTransitError, KeysMovedError } from '@quorate/cluster/internal'
 import { QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
@@ -12,10 +12,11 @@ import { WATCH, checkCallOptions } from './call-options.ts'
 import { storedBound, storedKey } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
 import { following, shardOf } from '../routing/following.ts'
-import { decodeWatchPage } from '../protocol/watch-page.ts'
 import { withInitialValues } from './initial-values.ts'
 import type { WatchStart } from './initial-values.ts'
 import { StartingWatch } from './starting-watches.ts'
+import { WatchPolls } from './watch-polls.ts'
+import { startRevisions } from './watch-revisions.ts'
 import { positionsOf, tokenOf } from './watch-token.ts'
 import type { Positions } from './watch-token.ts'
 import { Watching } from './watching.ts'
@@ -29,7 +30,7 @@ interface Opened {
 }
 
 /**
- * Fixes the start of a watch now. Polls begin with the iteration, so a watch that is never iterated holds nothing.
+ * Fixes the start of a watch now. It subscribes only with the iteration, so a watch that is never iterated holds nothing.
  * Errors are thrown by the iteration and by `ready`.
  */
 export function watchShards<Out>(
@@ -59,8 +60,8 @@ async function open(
     const positions = positionsOf(router, after)
     if (options.onStart !== undefined) {
       const checking = childOf(signal)
-      await new Watching(router, positions, watched, checking.signal)
-        .check()
+      await new WatchPolls(router, watched, checking.signal)
+        .check([...positions].filter(([shard]) => shard === (watched.only ?? shard)))
         .finally(() => checking.end())
     }
     return { watched, positions }
@@ -90,10 +91,13 @@ async function* events<Out>(
     const onProgress = (token: string): void => {
       if (isLoaded) options.onProgress?.(token)
     }
-    const changes = new Watching(router, positions, watched, signal).events(
-      format,
+    const changes = new Watching(
+      router,
+      positions,
+      watched,
+      signal,
       options.onProgress && onProgress,
-    )
+    ).events(format)
     const onLoaded = (token: string): void => {
       isLoaded = true
       options.onStart?.(token)
@@ -153,14 +157,11 @@ async function startPositions(
       epoch,
       start: range?.start ?? '',
     }))
-    const positions = await Promise.all(
-      shards.map(async ({ shard }) => {
-        const page = decodeWatchPage(await router.watch(shard, undefined, prefix, options))
-        // Sorted ranges are all asked again if one of them has changed.
-        if (!ranged) starting.startedIn(shard)
-        return [shard, page.revision] as const
-      }),
-    )
+    const ids = shards.map(({ shard }) => shard)
+    const positions = await startRevisions(router, ids, prefix, options, (shard) => {
+      // Sorted ranges are all asked again if one of them has changed.
+      if (!ranged) starting.startedIn(shard)
+    })
     // Together they are complete only if all requests used the same map.
     const { sorted } = routes
     const same = sorted.every(({ shard, epoch }, at) => {

@@ -2,16 +2,26 @@
 // command is passed on as the bytes that its sender wrote.
 import type { Reply } from '@quorate/cluster/internal'
 import { ByteReader, QuorateError } from '@quorate/core'
-import type { ByteWriter, ReadMode } from '@quorate/core'
+import type { ByteWriter, NodeId, ReadMode } from '@quorate/core'
+import { readOrigin, writeOrigin } from './stream-origin.ts'
+import type { StreamOrigin } from './stream-origin.ts'
 
 export { errorOf, errorReply, okReply, readReply, writeReply } from '@quorate/cluster/internal'
 export type { Reply as KvReply, ReplyError } from '@quorate/cluster/internal'
 
 const REQUEST_VERSION = 1
 const KINDS = ['command', 'query', 'watch', 'barrier', 'admin', 'map', 'report', 'status'] as const
+/**
+ * A stream request is encoded as an `admin` request that begins with this byte, which JSON never does. Older hosts
+ * refuse it with `MALFORMED`, whereas an unknown kind would make them close the connection.
+ */
+const STREAM_MARK = 0xff
 
 /** Receives the response to a request. */
 export type Respond = (reply: Reply) => void
+
+/** Executes a request on a host, and calls `respond` once: within `waitMs`, by default the timeout of the request. */
+export type Forward = (to: NodeId, request: KvRequest, respond: Respond, waitMs?: number) => void
 
 /** How a replica makes a read as fresh as it must be. */
 export interface ReadLevel {
@@ -74,6 +84,11 @@ export type KvRequest = {
   /** `report`: the state of the host's own replicas; `status`: that of all. */
   | { readonly kind: 'map' | 'report' | 'status' }
   | { readonly kind: 'admin'; readonly payload: Uint8Array }
+  | {
+      readonly kind: 'stream'
+      readonly payload: Uint8Array
+      readonly origin?: StreamOrigin | undefined
+    }
 )
 
 /** The greatest sum of flags of a watch. */
@@ -85,12 +100,17 @@ const MODES = ['quorum', 'lease', 'local', 'follower'] as const
 /** Appends a request. */
 export function writeRequest(writer: ByteWriter, request: KvRequest): void {
   writer.uint8(REQUEST_VERSION)
-  writer.uint8(KINDS.indexOf(request.kind))
+  writer.uint8(KINDS.indexOf(request.kind === 'stream' ? 'admin' : request.kind))
   // A caller may wait for ever, which is no integer.
   writer.varint(Math.min(Math.max(0, Math.ceil(request.timeoutMs)), Number.MAX_SAFE_INTEGER))
   switch (request.kind) {
     case 'command':
     case 'admin':
+      writer.raw(request.payload)
+      break
+    case 'stream':
+      writer.uint8(STREAM_MARK)
+      writeOrigin(writer, request.origin)
       writer.raw(request.payload)
       break
     case 'query':
@@ -126,6 +146,15 @@ export function readRequest(bytes: Uint8Array): KvRequest {
   if (reader.uint8() !== REQUEST_VERSION) throw malformed('another version of requests')
   const kind = KINDS[reader.uint8()]
   const timeoutMs = reader.varint()
+  if (kind === 'admin' && bytes[bytes.length - reader.remaining] === STREAM_MARK) {
+    reader.uint8()
+    return {
+      kind: 'stream',
+      timeoutMs,
+      origin: readOrigin(reader),
+      payload: reader.raw(reader.remaining),
+    }
+  }
   switch (kind) {
     case 'command':
     case 'admin':

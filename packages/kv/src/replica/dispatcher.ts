@@ -16,6 +16,7 @@ import { encodeJson } from './report.ts'
 import type { RequestTimes } from './request-times.ts'
 import type { ShardReplica } from './shard-replica.ts'
 import type { StoreReports } from './store-reports.ts'
+import type { WatchStreams } from './watch-streams.ts'
 
 /** The handlers of a store on one host. */
 export interface DispatcherContext {
@@ -24,6 +25,7 @@ export interface DispatcherContext {
   readonly shards: ReadonlyMap<ShardId, ShardReplica>
   readonly reports: StoreReports
   readonly administration: Administration
+  readonly streams: WatchStreams
   readonly times: RequestTimes
   readonly commandBytesMax: number
 }
@@ -60,6 +62,8 @@ export class Dispatcher {
         )
       case 'watch':
         return this.#replicaOf(request.shard).watch(request, respond)
+      case 'stream':
+        return this.#context.streams.handle(request, respond)
       case 'barrier':
         return this.#replicaOf(request.shard).barrier(request.epoch, timeoutMs, respond)
       case 'map':

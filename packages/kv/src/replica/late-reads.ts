@@ -4,21 +4,13 @@ import { QuorateError } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { errorReply } from '../protocol/wire.ts'
-import type { KvReply, KvRequest } from '../protocol/wire.ts'
+import type { Forward, KvReply, KvRequest } from '../protocol/wire.ts'
 import type { Exchange } from '../routing/call-types.ts'
 
 /** A frame can be lost, and a call may have no time limit. */
 const WAIT_MAX_MS = 60_000
 /** The part of `pendingCallsMax` that such reads may use: calls to a frozen host must leave room for others. */
 const SHARE = 1 / 16
-
-/** Does a request on a host, and calls `respond` once: within `waitMs`, by default the timeout of the request. */
-export type Forward = (
-  to: NodeId,
-  request: KvRequest,
-  respond: (reply: KvReply) => void,
-  waitMs?: number,
-) => void
 
 /** Calls that stay open for longer than their attempt, of which there may be only some. */
 class LateCalls {

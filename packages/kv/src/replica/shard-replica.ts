@@ -2,6 +2,7 @@
 import type { CallOptions, Replica, Unsubscribe } from '@quorate/core'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { KvRequest, Respond } from '../protocol/wire.ts'
+import type { ReplicaSubscriptions } from '../watch/host/replica-subscriptions.ts'
 import { appliedWaits } from './applied-waits.ts'
 import type { AppliedWaits } from './applied-waits.ts'
 import { PendingCommands } from './pending-commands.ts'
@@ -71,6 +72,10 @@ export class ShardReplica {
       }),
     )
     onApplied()
+  }
+
+  get subscriptions(): ReplicaSubscriptions {
+    return this.#watches.subscriptions
   }
 
   /** The number of commands and reads so far. */

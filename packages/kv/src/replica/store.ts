@@ -18,23 +18,22 @@ import type { Host } from '@quorate/runtime'
 import { Access } from '../access/access.ts'
 import { HostGuard } from '../access/host-guard.ts'
 import { SessionOwners } from '../access/session-owners.ts'
+import { IdlePolls } from '../compat/idle-polls.ts'
 import type { KvEvents } from '../kv.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { Exchange } from '../routing/call-types.ts'
 import { RequestBatcher } from '../routing/request-batcher.ts'
 import { createRouter } from '../routing/router.ts'
-import type { Router } from '../routing/router.ts'
+import type { ClusterRouter } from '../routing/router.ts'
 import { routeTable } from '../routing/routes.ts'
 import type { ClusterMap, RouteTable } from '../routing/routes.ts'
 import { errorReply, isIdlePoll } from '../protocol/wire.ts'
-import type { KvReply, KvRequest, Respond } from '../protocol/wire.ts'
+import type { Forward, KvReply, KvRequest, Respond } from '../protocol/wire.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { FEATURES } from './features.ts'
 import type { Feature } from './features.ts'
-import { IdlePolls } from './idle-polls.ts'
 import { hostsOf, shardsOf } from './initial-placement.ts'
 import { withLatePolls, withLateReads } from './late-reads.ts'
-import type { Forward } from './late-reads.ts'
 import { neededFeature } from './needed-feature.ts'
 import { PeerService } from './peer-service.ts'
 import { Quota } from './quota.ts'
@@ -42,6 +41,7 @@ import { RequestTimes } from './request-times.ts'
 import { ShardReplica } from './shard-replica.ts'
 import { StoreReports } from './store-reports.ts'
 import { TransactionRecovery } from './transaction-recovery.ts'
+import { WatchStreams } from './watch-streams.ts'
 
 /** Bytes that a command's wrapping may need on its way through the layers below. */
 const COMMAND_OVERHEAD_BYTES = 1_024
@@ -76,7 +76,7 @@ export class Store implements PlacedStore {
   readonly name: string
   readonly partitioner: Partitioner
   readonly routes: RouteTable
-  readonly router: Router
+  readonly router: ClusterRouter
   readonly events: Emitter<KvEvents>
   readonly fingerprint: number
   readonly reports: StoreReports
@@ -92,7 +92,8 @@ export class Store implements PlacedStore {
   readonly owners: SessionOwners
   /** Forwards a client's request to another host. */
   readonly passOn: Forward
-  /** The polls of idle watches, of clients and of this host. */
+  readonly streams: WatchStreams
+  /** The polls of idle watches that cannot use a stream. */
   readonly idlePolls: IdlePolls
   /** The maximum size of a command. */
   readonly commandBytesMax: number
@@ -127,6 +128,8 @@ export class Store implements PlacedStore {
     const { clock, logger } = host
     this.access = new Access({ clock, logger, timeMs: () => this.timeMs() })
     this.passOn = withLatePolls(host, this.forward.bind(this))
+    this.streams = new WatchStreams(this)
+    this.#cleanup.push(() => this.streams.close())
     this.idlePolls = new IdlePolls(clock, this.forward.bind(this))
     this.#cleanup.push(() => this.idlePolls.close())
     this.#cleanup.push(this.access.onChange(() => this.idlePolls.wakeAll()))
@@ -167,6 +170,7 @@ export class Store implements PlacedStore {
       }),
       own: host.id,
       routes: this.routes,
+      commandBytesMax: this.commandBytesMax,
       shardOf: (key) => partitioner.shardOf(key),
       refresh: () => {
         this.#learnLocalLeaders()
@@ -206,8 +210,16 @@ export class Store implements PlacedStore {
         time: this.#time,
         onDisk: context.onDisk === true,
       })
-      const { routes, reports } = this
-      this.#dispatcher = new Dispatcher({ ...parts, host, routes, reports, times, commandBytesMax })
+      const { routes, reports, streams } = this
+      this.#dispatcher = new Dispatcher({
+        ...parts,
+        host,
+        routes,
+        reports,
+        streams,
+        times,
+        commandBytesMax,
+      })
       this.quota = new Quota({
         host,
         store: name,
@@ -428,6 +440,8 @@ export class Store implements PlacedStore {
     const send = withLateReads(this.host, this.forward.bind(this))
     return {
       send: (to, request, respond, attempts) => {
+        if (request.kind === 'stream')
+          return send(to, { ...request, origin: this.streams.ownOrigin }, respond)
         if (!isIdlePoll(request)) return send(to, request, respond, attempts)
         this.idlePolls.park(to, request, {
           mayWait: () => attempts?.hasEnded !== true,

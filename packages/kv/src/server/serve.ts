@@ -208,6 +208,11 @@ function callsOf(request: KvRequest): number {
   return request.kind === 'command' ? commandCount(request.payload) : 1
 }
 
+/** Whether a request may wait for changes, and can be abandoned with its connection. */
+function isLongPoll({ kind }: KvRequest): boolean {
+  return kind === 'watch' || kind === 'stream'
+}
+
 /** A request in flight. */
 interface Call extends RequestRecord {
   /** The length of its record. */
@@ -224,6 +229,8 @@ class ClientConnection implements ConnectionHandlers {
   readonly #server: Server
   readonly #connection: Connection
   readonly #clock: Clock
+  /** Identifies this connection's watch streams. */
+  readonly #name: string
   readonly #out = new FrameWriter()
   /** Frames that wait for room in the connection. */
   readonly #held: Uint8Array[] = []
@@ -249,6 +256,7 @@ class ClientConnection implements ConnectionHandlers {
     this.#signIn = new SignIn(server.store.access, clock, caller)
     this.#server = server
     this.#connection = connection
+    this.#name = server.store.streams.connect()
     this.#clock = clock
     this.#unread = server.responses.open(caller?.user, () => this.drop(TOO_SLOW))
     this.#helloTimer = clock.setTimer(HELLO_TIMEOUT_MS, () => this.end('no handshake in time'))
@@ -280,6 +288,7 @@ class ClientConnection implements ConnectionHandlers {
     this.#server.forget(this)
     this.#held.length = this.#postponed.length = 0
     this.#unread.close()
+    this.#server.store.streams.disconnect(this.#name)
   }
 
   /**
@@ -370,12 +379,19 @@ class ClientConnection implements ConnectionHandlers {
       return this.#answer(id, errorReply(store.routes.version, error))
     }
     this.inFlight += callsOf(request)
-    if (request.kind === 'watch') this.#polls++
+    if (isLongPoll(request)) this.#polls++
     this.#inFlightBytes += bytes
     const untilMs = this.#clock.now() + request.timeoutMs
     const call = { id, target, request, bytes, untilMs, answerBytes: 0 }
     if (isIdlePoll(request)) this.#park(call)
-    else this.#run(call, request)
+    else if (request.kind === 'stream') {
+      const origin = {
+        connection: this.#name,
+        usersVersion: store.access.version,
+        caller: this.caller,
+      }
+      this.#run(call, { ...request, origin })
+    } else this.#run(call, request)
   }
 
   #park(call: Call): void {
@@ -406,7 +422,7 @@ class ClientConnection implements ConnectionHandlers {
 
   #finish({ id, request, bytes }: Call, reply: KvReply): void {
     this.inFlight -= callsOf(request)
-    if (request.kind === 'watch') this.#polls--
+    if (isLongPoll(request)) this.#polls--
     this.#inFlightBytes -= bytes
     const restore = this.#signIn.observe(request, reply)
     if (restore !== undefined) this.#isLeaving = restore === 'ended'

@@ -321,6 +321,7 @@ function asFirstRelease(bytes: Uint8Array): Uint8Array | undefined {
     return writer.finish()
   }
   const isNewer =
+    request.kind === 'stream' ||
     (request.kind === 'command' && request.payload[0] !== 1) ||
     (request.kind === 'admin' && isNewerRequest(decodeAdmin(request.payload)))
   return isNewer ? undefined : bytes

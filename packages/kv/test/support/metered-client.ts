@@ -10,6 +10,7 @@ interface Metered {
   readonly hosts: StillHosts
   /** The store of the last host. */
   readonly kv: HostedKv
+  readonly stores: ReadonlyMap<string, HostedKv>
   readonly client: KvClient
   /** The bytes that the client has received, and the hosts whose responses are dropped. */
   readonly link: { bytes: number; readonly frozen: Set<string> }
@@ -43,5 +44,11 @@ export async function meteredClient(
     connect({ addresses: ids, dialer, clock, random: createRandom(1) }),
   )
   await hosts.run(client.put('first', ''))
-  return { hosts, kv: stores.at(-1) as HostedKv, client, link }
+  return {
+    hosts,
+    kv: stores.at(-1) as HostedKv,
+    stores: new Map(stores.map((kv) => [kv.host, kv])),
+    client,
+    link,
+  }
 }

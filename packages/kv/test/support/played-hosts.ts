@@ -8,6 +8,7 @@ import { connect } from '../../src/index.ts'
 import type { ConnectOptions, KvClient } from '../../src/index.ts'
 import type { ClusterMap } from '../../src/routing/routes.ts'
 import type { KvReply } from '../../src/protocol/wire.ts'
+import { refusal } from './asked-router.ts'
 import { ManualClock } from './manual-clock.ts'
 import { pass } from './outcome.ts'
 
@@ -52,7 +53,9 @@ export class Hosts implements ClientDialer {
       if (isGreeted) {
         const read = readRequestRecord(record)
         const reply = (answer: KvReply): void => send((writer) => writer.reply(read.id, answer))
-        this.requests.push({ ...read, at: address, reply })
+        // These hosts play a release without watch streams.
+        if (read.request.kind === 'stream') reply(refusal('MALFORMED'))
+        else this.requests.push({ ...read, at: address, reply })
       } else if (does !== 'nothing') send((writer) => writer.welcome(this.#welcome(address, does)))
       isGreeted = true
     }

@@ -5,14 +5,20 @@ import { storeOf } from '../../src/create-kv.ts'
 import type { KvWatch } from '../../src/index.ts'
 import { meteredClient } from '../support/metered-client.ts'
 import { outcomeOf, pass } from '../support/outcome.ts'
+import { withoutStreams } from '../support/watch-streams.ts'
 
 const next = (watch: KvWatch) => outcomeOf(watch[Symbol.asyncIterator]().next())
 
-test.each([[['a']], [['a', 'without-replica']]])(
-  'idle watches on %j share one poll per host, and get a change without delay',
-  async (ids) => {
+test.each(
+  [true, false].flatMap((hasStreams) =>
+    [['a'], ['a', 'without-replica']].map((ids) => ({ ids, hasStreams })),
+  ),
+)(
+  'idle watches on $ids share their requests and get a change without delay, with streams: $hasStreams',
+  async ({ ids, hasStreams }) => {
     const partitioner = hashRing({ members: ['a'], shards: 1, replicas: 1 })
-    const { hosts, kv, client, link } = await meteredClient(ids, { partitioner })
+    const { hosts, kv, stores, client, link } = await meteredClient(ids, { partitioner })
+    if (!hasStreams) stores.forEach(withoutStreams)
     const watches = Array.from({ length: 100 }, (_, at) =>
       next((at % 2 ? kv : client).watch({ prefix: `${at}/` })),
     )
@@ -32,8 +38,14 @@ test.each([[['a']], [['a', 'without-replica']]])(
   },
 )
 
-test.each(['frozen', 'cut off'])('an idle watch leaves a host that is %s', async (fault) => {
-  const { hosts, kv, client, link } = await meteredClient(['a', 'b', 'c'])
+test.each([
+  ['frozen', 'pushed', 5_000],
+  ['cut off', 'pushed', 8_000],
+  ['frozen', 'polled', 23_000],
+  ['cut off', 'polled', 16_000],
+])('a host that is %s is left by an idle %s watch within %i ms', async (fault, mode, withinMs) => {
+  const { hosts, kv, stores, client, link } = await meteredClient(['a', 'b', 'c'])
+  if (mode === 'polled') stores.forEach(withoutStreams)
   const [nearest = '', other = ''] = storeOf(kv).routes.route(0).members
   await hosts.run(kv.admin.transferLeader(0, other))
   const event = next(client.watch())
@@ -41,7 +53,7 @@ test.each(['frozen', 'cut off'])('an idle watch leaves a host that is %s', async
   if (fault === 'frozen') link.frozen.add(nearest)
   else hosts.network.cut(nearest)
   await hosts.run(client.put('k', 'v'))
-  await pass(hosts.clock, fault === 'frozen' ? 23_000 : 16_000, 100)
+  await pass(hosts.clock, withinMs, 100)
   expect(event.value?.value?.keyText()).toBe('k')
 })
 

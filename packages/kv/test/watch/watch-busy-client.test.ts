@@ -3,13 +3,15 @@ import { createRandom } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
 import { outcomeOf, pass } from '../support/outcome.ts'
+import { withoutStreams } from '../support/watch-streams.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 
 /** A client with room for one call, and its watch between two polls. */
-async function betweenPolls() {
+async function betweenPolls(hasStreams = false) {
   const hosts = new StillHosts('a')
   const { clock, network } = hosts
   const kv = await hosts.store('a')
+  if (!hasStreams) withoutStreams(kv)
   await hosts.run(serveKv({ kv, listener: network.listener('a'), advertise: 'a' }))
   const options = { addresses: ['a'], dialer: network.dialer(), clock, random: createRandom(1) }
   const client = await hosts.run(connect({ ...options, callsMax: 1 }))
@@ -31,7 +33,19 @@ test('a watch goes on after a burst of calls between two polls', async () => {
   expect(second.value?.value?.keyText()).toBe('k')
 })
 
-test('a watch ends if other watches leave it no room: a new one at once', async () => {
+test('pushed watches do not count towards callsMax', async () => {
+  const { hosts, client, after } = await betweenPolls(true)
+  const events = [1, 2, 3].map(() => client.watch({ after })[Symbol.asyncIterator]().next())
+  await pass(hosts.clock, 100, 25)
+  await hosts.run(client.put('k', 'v'))
+  expect((await hosts.run(Promise.all(events))).map(({ value }) => value?.keyText())).toEqual([
+    'k',
+    'k',
+    'k',
+  ])
+})
+
+test('a polling watch ends if other watches use up callsMax, and a new one is refused', async () => {
   const { clock, client, events, after } = await betweenPolls()
   const begin = () => outcomeOf(client.watch({ after })[Symbol.asyncIterator]().next())
   const [other, refused] = [begin(), begin()]

@@ -3,6 +3,7 @@ import { QuorateError } from '@quorate/core'
 import { rawBound } from '../../key.ts'
 import { encodeWatchPage } from '../../protocol/watch-page.ts'
 import type { KvRequest, Respond } from '../../protocol/wire.ts'
+import { ReplicaSubscriptions } from '../../watch/host/replica-subscriptions.ts'
 import { appliedWaits } from '../applied-waits.ts'
 import type { AppliedWaits } from '../applied-waits.ts'
 import { LeaderRevision } from '../leader-revision.ts'
@@ -18,6 +19,7 @@ type Watch = KvRequest & { readonly kind: 'watch' }
 
 /** The watches of one replica. */
 export class ShardWatches {
+  readonly subscriptions: ReplicaSubscriptions
   readonly #context: ShardReplicaContext
   readonly #replies: Replies
   readonly #stall: Stall
@@ -31,6 +33,9 @@ export class ShardWatches {
     this.#stall = stall
     this.#leader = new LeaderRevision(context)
     this.#polls = appliedWaits(context.machine, context.clock)
+    this.subscriptions = new ReplicaSubscriptions(context.machine, context.clock, (after) =>
+      this.#isStuckAfterWait(after),
+    )
   }
 
   handle(request: Watch, respond: Respond): void {
@@ -41,6 +46,7 @@ export class ShardWatches {
   close(): void {
     this.#closed = true
     this.#polls.close()
+    this.subscriptions.close()
   }
 
   /** Responds with the current revision, confirmed by a quorum. */

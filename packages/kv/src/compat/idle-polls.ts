@@ -1,11 +1,10 @@
-// Parks the polls of idle watches on the host that receives them (ADR 69). One ordinary poll per shard stands in for
-// all of them, and detects changes as well as a replica that is stalled or cut off.
+// Parks the idle polls of clients and hosts that have no watch streams (ADR 69). One ordinary poll per shard stands in
+// for all of them, and detects changes as well as a replica that is stalled or cut off.
 import { QuorateError, equalBytes } from '@quorate/core'
 import type { Clock, NodeId } from '@quorate/core'
 import { encodeWatchPage } from '../protocol/watch-page.ts'
 import { errorReply } from '../protocol/wire.ts'
-import type { KvReply, KvRequest } from '../protocol/wire.ts'
-import type { Forward } from './late-reads.ts'
+import type { Forward, KvReply, KvRequest } from '../protocol/wire.ts'
 
 /** The timeout of an ordinary poll. */
 const POLL_MS = 5_000
