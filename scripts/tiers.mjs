@@ -89,6 +89,8 @@ export const longTests = [
   'packages/kv/test/transactions/recovery.test.ts',
   'packages/kv/test/transactions/waiting.test.ts',
   'packages/kv/test/watch/idle.test.ts',
+  'packages/kv/test/watch/pushed.test.ts',
+  'packages/kv/test/watch/stream-guards.test.ts',
   'packages/kv/test/watch/watch-ranges.test.ts',
   'packages/linearizability/test/brute-force.test.ts',
   'packages/linearizability/test/check.test.ts',

@@ -8,8 +8,7 @@ import type { FoundValue } from '../machine/result.ts'
 import type { KvAnswer, KvQuery } from '../machine/query.ts'
 import { plainValues } from '../operations/entry.ts'
 import { Operations } from '../operations/operations.ts'
-import type { OperationsContext } from '../operations/operations.ts'
-import type { Router } from '../routing/router.ts'
+import type { ClusterRouter, Router } from '../routing/router.ts'
 import { storeFor } from './caller-store.ts'
 import type { KvUserStore, UserStoreContext } from './caller-store.ts'
 
@@ -44,7 +43,7 @@ export function offerServiceAccess(
   budget: () => FairPool,
 ): void {
   const { store } = context
-  const charging = (share: PoolShare | undefined): OperationsContext => ({
+  const charging = (share: PoolShare | undefined): UserStoreContext['store'] => ({
     ...store,
     calls: undefined,
     router: share === undefined ? store.router : chargingRouter(store.router, share),
@@ -59,7 +58,7 @@ export function offerServiceAccess(
 }
 
 /** Values stay charged. Of a scan, only the current and the prefetched page of each shard do. */
-function chargingRouter(router: Router, share: PoolShare): Router {
+function chargingRouter(router: ClusterRouter, share: PoolShare): ClusterRouter {
   const pages = new Map<ShardId, readonly [older: number, newer: number]>()
   const query: Router['query'] = async (shard, asked, options, what) => {
     const result = await router.query(shard, withSmallPages(router, asked), options, what)

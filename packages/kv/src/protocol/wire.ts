@@ -41,18 +41,6 @@ export interface WatchFilter {
   readonly checkOnly?: boolean | undefined
 }
 
-/** The timeout that marks the poll of an idle watch (ADR 69). Older hosts answer it after seconds, like any poll. */
-export const IDLE_POLL_MS = 600_000
-
-/** Whether a host may hold a request until its shard changes. */
-export function isIdlePoll(request: KvRequest): boolean {
-  return (
-    request.kind === 'watch' &&
-    request.after !== undefined &&
-    request.timeoutMs > 0.9 * IDLE_POLL_MS
-  )
-}
-
 /** A request to a host. */
 export type KvRequest = {
   /** How long its sender waits, in milliseconds. */

@@ -13,13 +13,21 @@ import {
 } from '@quorate/cluster/internal'
 import type { Administration, PlacedStore } from '@quorate/cluster/internal'
 import { createEmitter } from '@quorate/core'
-import type { Emitter, NodeId, Partitioner, Replica, ShardId, Unsubscribe } from '@quorate/core'
+import type {
+  CallOptions,
+  Emitter,
+  NodeId,
+  Partitioner,
+  Replica,
+  ShardId,
+  Unsubscribe,
+} from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { Access } from '../access/access.ts'
 import { HostGuard } from '../access/host-guard.ts'
 import { SessionOwners } from '../access/session-owners.ts'
 import { IdlePolls } from '../compat/idle-polls.ts'
-import type { KvEvents } from '../kv.ts'
+import type { KvEvents, KvStatus } from '../kv.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { Exchange } from '../routing/call-types.ts'
 import { RequestBatcher } from '../routing/request-batcher.ts'
@@ -27,7 +35,8 @@ import { createRouter } from '../routing/router.ts'
 import type { ClusterRouter } from '../routing/router.ts'
 import { routeTable } from '../routing/routes.ts'
 import type { ClusterMap, RouteTable } from '../routing/routes.ts'
-import { errorReply, isIdlePoll } from '../protocol/wire.ts'
+import { isIdlePoll } from '../compat/idle-poll-call.ts'
+import { errorReply } from '../protocol/wire.ts'
 import type { Forward, KvReply, KvRequest, Respond } from '../protocol/wire.ts'
 import { Dispatcher } from './dispatcher.ts'
 import { FEATURES } from './features.ts'
@@ -415,6 +424,11 @@ export class Store implements PlacedStore {
   /** Executes a request on a host and resolves with the reply, even if it is an error. */
   ask(to: NodeId, request: KvRequest): Promise<KvReply> {
     return new Promise((resolve) => this.forward(to, request, resolve))
+  }
+
+  /** See {@link StoreReports.keyStatus}. */
+  keyStatus(options: CallOptions): Promise<KvStatus> {
+    return this.reports.keyStatus(options)
   }
 
   /** Sets the address of this host for clients; `undefined`: none. */

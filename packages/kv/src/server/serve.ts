@@ -24,7 +24,8 @@ import type { Store } from '../replica/store.ts'
 import { sendable } from '../protocol/watch-page.ts'
 import { checkOptionNames } from '../options.ts'
 import type { OptionNames } from '../options.ts'
-import { errorReply, isIdlePoll } from '../protocol/wire.ts'
+import { isIdlePoll } from '../compat/idle-poll-call.ts'
+import { errorReply } from '../protocol/wire.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
 import { handleFor } from './guarded.ts'
 import { SignIn } from './sign-in.ts'
@@ -366,10 +367,11 @@ class ClientConnection implements ConnectionHandlers {
     const { store, inFlightMax, inFlightBytesMax } = this.#server
     const bytes = record.length
     if (!this.#knowsCluster) this.#announceCluster()
-    if (
+    const isOverLimit =
       this.inFlight + callsOf(request) > inFlightMax ||
       this.#inFlightBytes + bytes > inFlightBytesMax
-    ) {
+    // A stream needs one request in each direction, however low the limits are.
+    if (isOverLimit && (request.kind !== 'stream' || this.#polls >= 2)) {
       const message = 'this client has too many requests in flight'
       const error = new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
       return this.#answer(id, errorReply(store.routes.version, error))

@@ -9,17 +9,20 @@ import { AskedRouter, ok, refusal } from '../support/asked-router.ts'
 import { outcomeOf, pass } from '../support/outcome.ts'
 import { Hosts } from '../support/played-hosts.ts'
 import { StillHosts } from '../support/still-hosts.ts'
+import { withoutStreams } from '../support/watch-streams.ts'
 
 const IDS = ['a', 'b', 'c'] as const
 
-test.each([
-  { role: 'follower', hibernateAfterMs: 0 },
-  { role: 'follower', hibernateAfterMs: 500 },
-  { role: 'leader', hibernateAfterMs: 0 },
-  { role: 'leader', hibernateAfterMs: 500 },
-])(
-  'a watch leaves a $role that is cut off, with hibernateAfterMs $hibernateAfterMs',
-  async ({ role, hibernateAfterMs }) => {
+test.each(
+  [
+    { role: 'follower', hibernateAfterMs: 0 },
+    { role: 'follower', hibernateAfterMs: 500 },
+    { role: 'leader', hibernateAfterMs: 0 },
+    { role: 'leader', hibernateAfterMs: 500 },
+  ].flatMap((row) => [true, false].map((hasStreams) => ({ ...row, hasStreams }))),
+)(
+  'a watch leaves a $role that is cut off, with hibernateAfterMs $hibernateAfterMs and streams: $hasStreams',
+  async ({ role, hibernateAfterMs, hasStreams }) => {
     const hosts = new StillHosts(...IDS)
     const { clock, network } = hosts
     const consensus = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25, hibernateAfterMs })
@@ -27,6 +30,7 @@ test.each([
     for (const id of IDS) {
       const kv = await hosts.store(id, { consensus })
       stores.set(id, kv)
+      if (!hasStreams) withoutStreams(kv)
       await hosts.run(serveKv({ kv, listener: network.listener(id), advertise: id }))
     }
     const options = { addresses: IDS, dialer: network.dialer(), clock, random: createRandom(1) }

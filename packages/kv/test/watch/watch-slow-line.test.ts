@@ -3,11 +3,12 @@ import { createRandom } from '@quorate/core'
 import type { ClientListener, Clock, Connection } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { connect, serveKv } from '../../src/index.ts'
 import type { Kv } from '../../src/index.ts'
 import { outcomeOf, pass } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
+import { withoutStreams } from '../support/watch-streams.ts'
 
 /** As for WebSockets. */
 const QUEUE_BYTES_MAX = 8_388_608
@@ -78,67 +79,71 @@ async function expectToCatchUp(
   expect(seen.toSorted()).toEqual(keys.toSorted())
 }
 
-test.each([
-  { ids: ['a'], mbits: 1 },
-  { ids: ['a', 'b', 'c'], mbits: 4 },
-])('a watch catches up through $mbits Mbit/s from the hosts $ids', async ({ ids, mbits }) => {
-  const hosts = new StillHosts(...ids)
-  const { clock, network } = hosts
-  const onLine = slowLine(clock, mbits * 125)
-  const partitioner = hashRing({ members: ids, shards: 16, replicas: ids.length })
-  const stores: Kv[] = []
-  for (const id of ids) {
-    const kv = await hosts.store(id, { partitioner, consensus })
-    stores.push(kv)
-    await hosts.run(serveKv({ kv, listener: onLine(network.listener(id)), advertise: id }))
-  }
-  const kv = stores[0] as Kv
-  const options = { addresses: ids, dialer: network.dialer(), clock, random: createRandom(1) }
-  const client = await hosts.run(connect(options))
-  await expectToCatchUp(hosts, kv, client)
-})
-
-/** Three hosts with 16 shards, and one without replicas that gets their frames through 4 Mbit/s. */
-async function withFarHost() {
-  const members = ['a', 'b', 'c']
-  const hosts = new StillHosts(...members, 'far')
-  const { clock, network } = hosts
-  const makeTransport = network.transport.bind(network)
-  let freeMs = 0
-  network.transport = () => {
-    const transport = makeTransport()
-    const send = transport.send.bind(transport)
-    let queued = 0
-    transport.send = (to, frame, lane) => {
-      if (to !== 'far') return send(to, frame, lane)
-      const { length } = frame
-      if (queued + length > QUEUE_BYTES_MAX) return 'dropped'
-      const copy = frame.slice()
-      queued += length
-      freeMs = Math.max(freeMs, clock.now()) + length / 500
-      clock.setTimer(freeMs - clock.now(), () => {
-        queued -= length
-        send(to, copy, lane)
-      })
-      return 'queued'
+describe.each([true, false])('with streams: %s', (hasStreams) => {
+  test.each([
+    { ids: ['a'], mbits: 1 },
+    { ids: ['a', 'b', 'c'], mbits: 4 },
+  ])('a watch catches up through $mbits Mbit/s from the hosts $ids', async ({ ids, mbits }) => {
+    const hosts = new StillHosts(...ids)
+    const { clock, network } = hosts
+    const onLine = slowLine(clock, mbits * 125)
+    const partitioner = hashRing({ members: ids, shards: 16, replicas: ids.length })
+    const stores: Kv[] = []
+    for (const id of ids) {
+      const kv = await hosts.store(id, { partitioner, consensus })
+      stores.push(kv)
+      if (!hasStreams) withoutStreams(kv)
+      await hosts.run(serveKv({ kv, listener: onLine(network.listener(id)), advertise: id }))
     }
-    return transport
+    const kv = stores[0] as Kv
+    const options = { addresses: ids, dialer: network.dialer(), clock, random: createRandom(1) }
+    const client = await hosts.run(connect(options))
+    await expectToCatchUp(hosts, kv, client)
+  })
+
+  /** Three hosts with 16 shards, and one without replicas that gets their frames through 4 Mbit/s. */
+  async function withFarHost() {
+    const members = ['a', 'b', 'c']
+    const hosts = new StillHosts(...members, 'far')
+    const { clock, network } = hosts
+    const makeTransport = network.transport.bind(network)
+    let freeMs = 0
+    network.transport = () => {
+      const transport = makeTransport()
+      const send = transport.send.bind(transport)
+      let queued = 0
+      transport.send = (to, frame, lane) => {
+        if (to !== 'far') return send(to, frame, lane)
+        const { length } = frame
+        if (queued + length > QUEUE_BYTES_MAX) return 'dropped'
+        const copy = frame.slice()
+        queued += length
+        freeMs = Math.max(freeMs, clock.now()) + length / 500
+        clock.setTimer(freeMs - clock.now(), () => {
+          queued -= length
+          send(to, copy, lane)
+        })
+        return 'queued'
+      }
+      return transport
+    }
+    const options = { partitioner: hashRing({ members, shards: 16, replicas: 3 }), consensus }
+    const kv = await hosts.store('a', options)
+    const stores = [kv, await hosts.store('b', options), await hosts.store('c', options)]
+    if (!hasStreams) stores.forEach(withoutStreams)
+    return { hosts, kv, far: await hosts.store('far', options) }
   }
-  const options = { partitioner: hashRing({ members, shards: 16, replicas: 3 }), consensus }
-  const kv = await hosts.store('a', options)
-  for (const id of ['b', 'c']) await hosts.store(id, options)
-  return { hosts, kv, far: await hosts.store('far', options) }
-}
 
-test('a watch on a host without replicas catches up through 4 Mbit/s', async () => {
-  const { hosts, kv, far } = await withFarHost()
-  await expectToCatchUp(hosts, kv, far)
-})
+  test('a watch on a host without replicas catches up through 4 Mbit/s', async () => {
+    const { hosts, kv, far } = await withFarHost()
+    await expectToCatchUp(hosts, kv, far)
+  })
 
-test('a watch that such a host passes on for a client catches up too', async () => {
-  const { hosts, kv, far } = await withFarHost()
-  const { clock, network } = hosts
-  await hosts.run(serveKv({ kv: far, listener: network.listener('far') }))
-  const options = { addresses: ['far'], dialer: network.dialer(), clock, random: createRandom(1) }
-  await expectToCatchUp(hosts, kv, await hosts.run(connect(options)))
+  test('a watch that such a host passes on for a client catches up too', async () => {
+    const { hosts, kv, far } = await withFarHost()
+    const { clock, network } = hosts
+    await hosts.run(serveKv({ kv: far, listener: network.listener('far') }))
+    const options = { addresses: ['far'], dialer: network.dialer(), clock, random: createRandom(1) }
+    await expectToCatchUp(hosts, kv, await hosts.run(connect(options)))
+  })
 })

@@ -80,7 +80,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-watch-of-new-shard-outlasts-store',
-    file: 'packages/kv/src/operations/watching.ts',
+    file: 'packages/kv/src/operations/watch-polls.ts',
     find: 'if (closed.aborted)',
     replace: 'if (closed === undefined)',
     breaks: 'A watch that waits for a new shard goes on after the store was closed.',
@@ -156,7 +156,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-watch-ends-when-busy',
-    file: 'packages/kv/src/operations/watching.ts',
+    file: 'packages/kv/src/operations/watch-polls.ts',
     find: 'this.#isRunning = true',
     replace: 'this.#isRunning = false',
     breaks: 'A burst of calls between two polls ends a watch with LIMIT_EXCEEDED.',
@@ -164,7 +164,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-watch-pages-always-late',
-    file: 'packages/kv/src/operations/watching.ts',
+    file: 'packages/kv/src/operations/watch-polls.ts',
     find: 'Math.max(POLL_MS, neededMs)',
     replace: 'Math.min(POLL_MS, POLL_MS + neededMs)',
     breaks:

@@ -104,7 +104,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-lifetimes-watch-of-longer-keys',
-    file: 'packages/kv/src/operations/watching.ts',
+    file: 'packages/kv/src/operations/watch-polls.ts',
     find: 'handover !== undefined || equalBytes(key, prefix)',
     replace: 'handover !== undefined || key.length >= prefix.length',
     breaks: 'A watch of one key shows no other, also where a host of the first release answers.',
@@ -112,7 +112,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-lifetimes-unknown-previous',
-    file: 'packages/kv/src/operations/watching.ts',
+    file: 'packages/kv/src/operations/watch-polls.ts',
     find: 'if (before === true && page.changes.some(lacksBefore))',
     replace: 'if (before === false && page.changes.some(lacksBefore))',
     breaks: 'A watch never says that there was nothing where it does not know.',

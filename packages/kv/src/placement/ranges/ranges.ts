@@ -61,7 +61,7 @@ export class Ranges {
     const { store, options } = this.#context
     if (!store.routes.ranged) return
     if (options !== false) {
-      const stats = this.#measure(placement, await store.reports.keyStatus(CALL))
+      const stats = this.#measure(placement, await store.keyStatus(CALL))
       for (const planned of planRanges(placement, stats, options)) {
         await this.#attempt(planned.shard, () => this.#plan(planned, placement))
       }
