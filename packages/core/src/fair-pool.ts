@@ -9,6 +9,8 @@ const CANDIDATES_MAX = 256
 
 /** The part of a pool that one connection or request holds. After `close` or an eviction, it stays empty. */
 export interface PoolShare {
+  /** Its user; empty for clients that have not signed in. */
+  readonly user: string
   /** How much it holds. */
   readonly amount: number
   /** Asks for `amount` more before it is used; `false` if refused. Never evicts this share. */

@@ -78,6 +78,20 @@ test('a client that does not read is dropped when another user needs the memory'
   await vi.waitUntil(() => server.connections === 1, WAIT)
 })
 
+test('the pipeline of a client that does not read holds little memory, and continues later', async () => {
+  const { connect, fill } = await serve(6_000_000)
+  const keys = await fill(200, 100_000)
+  const commands = keys.map((key) => ['GET', key])
+  const [slow, other] = [await connect('ann'), await connect('ann')]
+  slow.socket.pause()
+  const replies = pipeline(slow, commands)
+  await vi.waitUntil(() => slow.socket.readableLength > 0, WAIT)
+  // These keys are in several shards too, so the command waits in the same queue.
+  expect(await other.send('EXISTS', ...'a b c d e f'.split(' '))).toBe(':0')
+  slow.socket.resume()
+  expect((await replies).map((reply) => String(reply).slice(1).trim())).toEqual(keys)
+})
+
 test('endless scripts of one user do not delay the scripts of another user', async () => {
   const { connect } = await serve()
   for (const key of 'abcdef')

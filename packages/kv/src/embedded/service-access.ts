@@ -1,6 +1,6 @@
 // The store as the services of its own host use it: HTTP, Redis and blobs. Their reads count towards the response
 // budget, and their calls continue while the store finishes those of the application.
-import { chargeResponse, sharedState } from '@quorate/core'
+import { FairQueue, chargeResponse, responseBudgetError, sharedState } from '@quorate/core'
 import type { FairPool, PoolShare, ShardId } from '@quorate/core'
 import type { KvCaller } from '../access/access.ts'
 import type { KvView } from '../kv-view.ts'
@@ -17,6 +17,9 @@ const ENTRY_BYTES = 256
 /** A scan of hash shards holds pages of all shards, which divide these limits among them. */
 const SCAN_BYTES = 2_097_152
 const SCAN_ENTRIES = 16_384
+/** Pages that one user has in flight. A page of an unavailable shard stops counting after `PAGE_SLOT_MS`. */
+const PAGES_MAX = 128
+const PAGE_SLOT_MS = 250
 
 /** What a service on a host gets of its store. Reads are charged to `share`, or fail with `LIMIT_EXCEEDED`. */
 export interface ServiceAccess {
@@ -43,10 +46,11 @@ export function offerServiceAccess(
   budget: () => FairPool,
 ): void {
   const { store } = context
+  const queue = new FairQueue(Infinity, PAGES_MAX)
   const charging = (share: PoolShare | undefined): UserStoreContext['store'] => ({
     ...store,
     calls: undefined,
-    router: share === undefined ? store.router : chargingRouter(store.router, share),
+    router: share === undefined ? store.router : chargingRouter(store.router, share, queue),
   })
   registry().set(kv, {
     get responses() {
@@ -58,10 +62,29 @@ export function offerServiceAccess(
 }
 
 /** Values stay charged. Of a scan, only the current and the prefetched page of each shard do. */
-function chargingRouter(router: ClusterRouter, share: PoolShare): ClusterRouter {
+function chargingRouter(router: ClusterRouter, share: PoolShare, queue: FairQueue): ClusterRouter {
   const pages = new Map<ShardId, readonly [older: number, newer: number]>()
+  // A burst of scans runs a few at a time. Together they would exceed the budget, and delay the reads of other users.
+  const inTurn = async <T>(read: () => Promise<T>): Promise<T> => {
+    const { page } = await queue.run(share.user, async () => {
+      if (!share.request(0)) throw responseBudgetError()
+      const reading = read()
+      await new Promise<void>((resolve) => {
+        const timer = router.clock.setTimer(PAGE_SLOT_MS, resolve)
+        const end = (): void => {
+          timer.cancel()
+          resolve()
+        }
+        reading.then(end, end)
+      })
+      return { page: reading }
+    })
+    return page
+  }
   const query: Router['query'] = async (shard, asked, options, what) => {
-    const result = await router.query(shard, withSmallPages(router, asked), options, what)
+    const result = await ('bytesMax' in asked
+      ? inTurn(() => router.query(shard, withSmallPages(router, asked), options, what))
+      : router.query(shard, asked, options, what))
     const answer: KvAnswer = result
     if ('found' in answer) chargeResponse(share, bytesOf(answer.found))
     else if (answer.type === 'range' || answer.type === 'lasting') {

@@ -141,7 +141,7 @@ describe('a connection', () => {
       peer.room = 0
       peer.send(read(0, encodeQuery({ type: 'get', keys: [bytes('k')] })), 100)
     }
-    await pass(clock, 10, 1)
+    await pass(clock, 40, 1)
     expect(server.inFlight).toBe(2 * 58)
     for (const peer of [slow, late]) {
       peer.room = Number.POSITIVE_INFINITY

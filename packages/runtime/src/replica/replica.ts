@@ -14,7 +14,6 @@ import type {
   Membership,
   NodeId,
   ProposeOptions,
-  QuorateError,
   Random,
   ReadMode,
   Rejection,
@@ -23,11 +22,12 @@ import type {
   Role,
 } from '@quorate/core'
 import {
+  QuorateError,
+  QuorateError as Failure,
   createEmitter,
   isBytes,
-  membershipOf,
   membersOf,
-  QuorateError as Failure,
+  membershipOf,
   sameMembers,
 } from '@quorate/core'
 import { Barriers } from './barriers.ts'
@@ -47,6 +47,7 @@ import { Proposals } from './proposals.ts'
 import type { GroupSpace } from '../space/group-space.ts'
 import { lowOnSpace } from '../space/peer-space.ts'
 import { ignore, isPromise, timeoutOf, within } from '../time/waiting.ts'
+import { ResultPacer } from './result-pacer.ts'
 
 /** How long a host may take to answer whether it can lead. */
 const ASK_MS = 1_000
@@ -66,6 +67,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
   readonly #mayGrow: ReplicaOptions['mayGrow']
   #events: Emitter<ReplicaEvents> | undefined
   #proposals: Proposals | undefined
+  #pacer: ResultPacer | undefined
   #barriers: Barriers | undefined
   #calls: CoreCalls | undefined
   #status: Lifecycle = 'open'
@@ -240,6 +242,16 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const { clock } = this.#context
     const deadline = clock.now() + timeoutOf(options)
     await this.readBarrier(mode, options)
+    const pacer = (this.#pacer ??= new ResultPacer(clock))
+    if (pacer.isPaused) {
+      await pacer.turn()
+      this.#checkOpen()
+      if (clock.now() > deadline)
+        throw new QuorateError(
+          'TIMEOUT',
+          'the query has timed out behind other reads: make fewer large reads at once',
+        )
+    }
     const driver = this.#driver
     for (;;) {
       while (driver.isRestoring) {
@@ -251,8 +263,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       if (this.failure !== undefined) throw this.failure
       const { restores } = driver
       const answer = driver.stateMachine.query(asked)
-      if (!isPromise(answer)) return answer
-      await answer.then(ignore, ignore)
+      if (!isPromise(answer)) return pacer.count(answer)
+      await answer.then((result) => pacer.count(result), ignore)
       // The state of a stopped replica may be unknown, or closed and deleted by its owner.
       if (!driver.running) this.#checkOpen()
       // Otherwise its answer or its error may come from a part of a snapshot.

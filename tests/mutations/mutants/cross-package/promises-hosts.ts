@@ -236,10 +236,9 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'promises-hosts-address-count-leaks',
     file: 'packages/transport-ws/src/listening.ts',
-    find: 'else this.#perAddress.set(address, left)',
+    find: 'counted.slot?.close()',
     replace: '',
-    breaks:
-      'Closed connections count for `connectionsPerAddressMax` for ever once an address had two at a time.',
+    breaks: 'Closed connections count for `connectionsPerAddressMax` permanently.',
     killedBy: [
       {
         file: 'packages/transport-ws/test/connection-limits.test.ts',

@@ -81,7 +81,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-streams-restore-shares-sessions',
     file: 'packages/kv/src/operations/operations.ts',
-    find: '{ ...this.#context, sessions: new Map() }',
+    find: '{ ...this.#context, calls: undefined, sessions: new Map() }',
     replace: '{ ...this.#context }',
     breaks: 'A late batch of a restore overwrites no later write, also behind an older call.',
     killedBy: [

@@ -86,8 +86,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'quorate-connections-setting-unused',
     file: 'packages/quorate/src/cli/host/client-ports.ts',
-    find: 'http, authenticate, connectionsPerAddressMax }',
-    replace: 'http, authenticate, connectionsPerAddressMax: 1000 }',
+    find: 'userOf, connectionsPerAddressMax }',
+    replace: 'userOf, connectionsPerAddressMax: 1000 }',
     breaks: 'More clients than the default can come through one proxy.',
     killedBy: [
       { file: 'packages/quorate/test/cli/host/run-host.test.ts', name: 'as many clients' },

@@ -92,7 +92,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'resp-unread-replies-pile-up',
     file: `${src}/client.ts`,
-    find: 'this.#socket.writableLength + this.#replies.length < UNREAD_BYTES_MAX',
+    find: '!this.isBlocked',
     replace: 'UNREAD_BYTES_MAX > 0',
     breaks: 'A client that does not read its replies is not read from.',
     killedBy: [{ file: server, name: 'stop reading from a client that does not read' }],

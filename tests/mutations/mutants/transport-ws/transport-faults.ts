@@ -91,9 +91,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'transport-faults-clients-unbounded-together',
-    file: `${ws}/waiting-budget.ts`,
-    find: 'while (this.#bytes > this.#bytesMax)',
-    replace: 'while (this.#bytes < 0)',
+    file: `${ws}/client-socket.ts`,
+    find: 'outgoing?.set(connection.heldBytes)',
+    replace: 'outgoing?.set(0)',
     breaks: 'What all clients hold together is bounded.',
     killedBy: [{ file: strangers, name: 'answers that are not read count too' }],
   },
@@ -144,9 +144,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'transport-faults-evicted-counted-again',
-    file: 'packages/transport-ws/src/client-socket.ts',
-    find: 'isEvicted = true',
-    replace: 'isEvicted = false',
+    file: 'packages/core/src/fair-pool.ts',
+    find: 'this.#isClosed = true',
+    replace: 'this.#isClosed = false',
     breaks: 'A client that is disconnected for its memory disconnects no other one.',
     killedBy: [
       { file: 'packages/transport-ws/test/writing.test.ts', name: 'while its socket closes' },

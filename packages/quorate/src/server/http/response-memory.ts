@@ -45,15 +45,16 @@ export class ResponseMemory {
   }
 
   /**
-   * Reserves the buffer of a download.
+   * Reserves the buffer of a download. It leaves as much again free, so that ordinary reads need not evict it.
    *
    * @throws QuorateError `LIMIT_EXCEEDED` (`retryable`)
    */
   async reserve(bytes: number, signal: AbortSignal): Promise<void> {
-    for (let attempt = 1; !this.#unread.request(bytes); attempt++) {
+    for (let attempt = 1; !this.#unread.request(2 * bytes); attempt++) {
       if (attempt === RESERVE_ATTEMPTS) throw responseBudgetError()
       await delay(RESERVE_PAUSE_MS, undefined, { signal })
     }
+    this.#unread.set(bytes)
   }
 
   /** Disconnects the client. */

@@ -5,6 +5,7 @@ import { connect } from 'node:net'
 import type { Socket } from 'node:net'
 import { responseBudget } from '@quorate/core'
 import type { FairPool } from '@quorate/core'
+import { serviceAccess } from '@quorate/kv'
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test, vi } from 'vitest'
 import { newToken } from '../../../src/server/auth/tokens.ts'
 import type { Answer, Rig } from './rig.ts'
@@ -160,4 +161,28 @@ test("four unread backups of one admin do not prevent another admin's backup", a
   }
   for (let count = 0; count < 4; count++) await start('bob')
   await expect(start('ann')).resolves.toBeUndefined()
+})
+
+test('a burst of scans that together exceed the budget succeeds', async () => {
+  occupy('bob', 80_000_000)
+  const service = serviceAccess(rig.store.kv)!
+  const scan = async (): Promise<unknown> => {
+    const share = budget.open('bob')
+    const entries = service.trusted(share).scan({ prefix: 'doc/' })[Symbol.asyncIterator]()
+    return entries.next().finally(() => share.close())
+  }
+  expect(await Promise.all(Array.from({ length: 200 }, scan))).toHaveLength(200)
+})
+
+test('a burst of reads builds few results before their callers get them', async () => {
+  const { kv, host } = rig.store
+  const shares = Array.from({ length: 200 }, () => budget.open('bob'))
+  occupy('bob', 5_000_000)
+  const reads = shares.map((share) =>
+    serviceAccess(kv)!
+      .trusted(share)
+      .get('doc/1')
+      .finally(() => host.clock.defer(() => share.close())),
+  )
+  expect(await Promise.all(reads)).toHaveLength(200)
 })
