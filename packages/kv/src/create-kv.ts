@@ -22,6 +22,7 @@ import {
   ActiveCalls,
   QuorateError,
   activeCalls,
+  checkOptionNames,
   isId,
   memoryLimits,
   requirePart,
@@ -34,6 +35,7 @@ import type {
   EventSource,
   Lifecycle,
   NodeId,
+  OptionNames,
   Partitioner,
   Replica,
   ShardId,
@@ -70,8 +72,6 @@ import { offerServiceAccess } from './embedded/service-access.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
 import { hostsOf, shardsOf } from './replica/initial-placement.ts'
 import { Store } from './replica/store.ts'
-import { checkOptionNames } from './options.ts'
-import type { OptionNames } from './options.ts'
 
 /** What a store is made of. */
 export interface KvOptions {

@@ -1,6 +1,9 @@
 // A topic client finds hosts that are not among its addresses, and uses only those of its own log.
 import type { ClientDialer } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
+import { createHost } from '@quorate/runtime'
+import { memoryStorage } from '@quorate/storage-memory'
+import { memoryNetwork } from '@quorate/transport-memory'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { connectLog } from '../src/index.ts'
 import { numbered, pack, unnumbered, unpack } from '../src/wire/message.ts'
@@ -23,6 +26,12 @@ test.each([false, true])(
       ])
     }),
 )
+
+test('the disk id of a host is that of its storage', async () => {
+  const storage = Object.assign(memoryStorage(), { identity: () => ({ store: 'disk', epoch: 1 }) })
+  await using host = await createHost({ id: 'a', storage, transport: memoryNetwork().transport() })
+  expect(host.diskId).toBe('disk')
+})
 
 const SEED = 'wss://a'
 const B = { id: 'b', instance: 'b1', diskId: 'disk-b', address: 'wss://b' }

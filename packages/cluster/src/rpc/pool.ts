@@ -183,7 +183,6 @@ export class Pool<
 
   async close(): Promise<void> {
     this.#isClosed = true
-    this.#refreshAfterMs = Infinity
     await Promise.all([...this.#byAddress.values()].map((link) => link.close()))
   }
 

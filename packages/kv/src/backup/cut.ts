@@ -5,7 +5,7 @@ import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import { encodeAdmin } from '../protocol/admin.ts'
 import type { RangeJson } from '../machine/key-range.ts'
-import { following } from '../routing/following.ts'
+import { retryIfKeysMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import { hexOf, keyOfHex } from '../machine/key-range.ts'
 import { rangeHolds } from './captures.ts'
@@ -136,7 +136,7 @@ async function hold(
   cut: number,
   options: CallOptions,
 ): Promise<HeldShard> {
-  return following(router, options, 'the backup', async (left) => {
+  return retryIfKeysMoved(router, options, 'the backup', async (left) => {
     const shard = wanted.shard ?? router.routes.locate(keyOfHex(wanted.start))?.shard
     if (shard === undefined) throw new KeysInTransitError()
     const payload = encodeAdmin({ op: 'capture', shard, start: wanted.start, cut })

@@ -4,7 +4,7 @@ import type { CallOptions } from '@quorate/core'
 import { keyOfHex } from '../machine/key-range.ts'
 import { encodeAdmin } from '../protocol/admin.ts'
 import type { FenceOrder, Fenced } from '../protocol/backup.ts'
-import { following } from '../routing/following.ts'
+import { retryIfKeysMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import type { Route } from '../routing/routes.ts'
 import { rangeHolds } from './captures.ts'
@@ -23,7 +23,7 @@ export async function fenceShards(
     ) as Fenced
   }
   function fenceRange(start: string): Promise<string | undefined> {
-    return following(router, options, 'the restore', async (left) => {
+    return retryIfKeysMoved(router, options, 'the restore', async (left) => {
       const route = router.routes.locate(keyOfHex(start))
       const range = route && (await fence(route, left)).range
       if (range === undefined || !rangeHolds(range, start)) throw new KeysInTransitError()

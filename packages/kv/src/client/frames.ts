@@ -93,7 +93,6 @@ export function readWelcome(body: Uint8Array): Welcome {
   return { host, cluster, fingerprint, commandBytesMax, inFlightMax, map }
 }
 
-/** Reads a request. */
 export function readRequestRecord(record: Uint8Array): RequestRecord {
   const reader = new ByteReader(record)
   const id = reader.varint()

@@ -1,6 +1,6 @@
 // The calls of a store for one of its users, made on a host: of HTTP requests, say. They go the same way as the
 // host's own, after the same check as the requests of remote clients.
-import { isQuorateError, offAbort, onAbort } from '@quorate/core'
+import { checkSignal, isQuorateError, offAbort, onAbort } from '@quorate/core'
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { KvBackups } from '../backup/backup.ts'
 import type { KvStatus } from '../kv.ts'
@@ -10,7 +10,6 @@ import { LockingOperations } from '../locks/locks.ts'
 import type { LockingContext } from '../locks/locks.ts'
 import type { TransactionBody } from '../machine/command.ts'
 import type { KvAnswer, KvQuery } from '../machine/query.ts'
-import { checkSignal } from '../options.ts'
 import { kvAdmin } from '../placement/admin.ts'
 import { decodeAdmin, encodeAdmin, withUser } from '../protocol/admin.ts'
 import type { AdminContext, KvAdmin } from '../placement/admin.ts'

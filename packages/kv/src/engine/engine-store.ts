@@ -1,15 +1,19 @@
 // A store on another database: the operations, locks and checks of every store, with an engine in the place
 // of shards.
 import { operationNames } from '@quorate/cluster/internal'
-import { QuorateError, createRandom, randomSeed, systemClock } from '@quorate/core'
-import type { Clock, Lifecycle, Random } from '@quorate/core'
+import {
+  QuorateError,
+  checkOptionNames,
+  createRandom,
+  randomSeed,
+  systemClock,
+} from '@quorate/core'
+import type { Clock, Lifecycle, OptionNames, Random } from '@quorate/core'
 import type { BackupOptions, KvBackups } from '../backup/backup.ts'
 import type { KvLifetime } from '../kv.ts'
 import type { KvView } from '../kv-view.ts'
 import type { StoreLocks } from '../locks/api.ts'
 import { LockingOperations } from '../locks/locks.ts'
-import { checkOptionNames } from '../options.ts'
-import type { OptionNames } from '../options.ts'
 import type { KvEngine } from './engine.ts'
 import { EngineRouter } from './engine-router.ts'
 

@@ -9,7 +9,7 @@ import { rangeAfter, rangeOf } from '../operations/bounds.ts'
 import { plainValues } from '../operations/entry.ts'
 import { readRange } from '../operations/read-range.ts'
 import type { Router } from '../routing/router.ts'
-import { following, shardOf } from '../routing/following.ts'
+import { retryIfKeysMoved, shardOf } from '../routing/moved-keys.ts'
 import { nextChanges } from './next-changes.ts'
 import { readRecord } from './records.ts'
 import type { LockRecord } from './records.ts'
@@ -137,7 +137,7 @@ export async function untilChanged(
   }
   try {
     for (let polls = 0; polls < pollsMax; polls++) {
-      if (await following(router, { signal }, 'the wait for a lock', isOver)) return
+      if (await retryIfKeysMoved(router, { signal }, 'the wait for a lock', isOver)) return
     }
   } catch {
     // Also where a range ends between the keys. The next look returns an error that persists.

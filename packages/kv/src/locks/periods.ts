@@ -1,6 +1,6 @@
 // Jobs that run once in each period: a lock keeps two processes from running one at a time, and a record of
 // the last finished period from running it again.
-import { QuorateError, decodeUtf8, sleep } from '@quorate/core'
+import { QuorateError, checkInteger, decodeUtf8, sleep } from '@quorate/core'
 import type { KvOperations } from '../kv.ts'
 import { mayPass } from './failures.ts'
 import type { KeptKey, KeptKeyContext } from './kept-key.ts'
@@ -32,9 +32,7 @@ export interface PeriodJob {
 
 /** Throws unless a period may be so long. */
 export function checkPeriod(periodMs: number): void {
-  if (Number.isSafeInteger(periodMs) && periodMs >= PERIOD_MIN_MS) return
-  const message = `periodMs must be an integer of at least ${PERIOD_MIN_MS}, not ${String(periodMs)}`
-  throw new QuorateError('INVALID_OPTIONS', message)
+  checkInteger('periodMs', periodMs, PERIOD_MIN_MS)
 }
 
 type Records = Pick<KvOperations, 'get' | 'compareAndSet'>

@@ -1,6 +1,6 @@
 // The keys and values of locks and elections. The keys have a reserved prefix, and names are
 // encoded, so that no name conflicts with another or with a key of a user.
-import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { QuorateError, checkInteger, decodeUtf8, encodeUtf8 } from '@quorate/core'
 
 /** Most bytes of a name. */
 const NAME_BYTES_MAX = 256
@@ -61,9 +61,7 @@ export function checkId(id: string): void {
 
 /** The requested lifetime, checked. */
 export function checkedTtl(ttlMs: number = TTL_MS): number {
-  if (Number.isSafeInteger(ttlMs) && ttlMs >= TTL_MIN_MS) return ttlMs
-  const message = `ttlMs of a lock or lease must be an integer of at least ${TTL_MIN_MS}, not ${String(ttlMs)}`
-  throw new QuorateError('INVALID_OPTIONS', message)
+  return checkInteger('ttlMs of a lock or lease', ttlMs, TTL_MIN_MS)
 }
 
 function checkText(what: string, text: string, max: number): void {

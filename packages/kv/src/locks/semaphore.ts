@@ -1,5 +1,5 @@
 // The permits of a semaphore: one key for each, so that no two holders ever have the same.
-import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { checkInteger, encodeUtf8 } from '@quorate/core'
 import type { Router } from '../routing/router.ts'
 import { keyInShard } from './holders.ts'
 import { holderKey } from './records.ts'
@@ -9,9 +9,7 @@ const PERMITS_MAX = 1_000
 
 /** Throws unless a semaphore may have so many permits. */
 export function checkPermits(permits: number): void {
-  if (Number.isSafeInteger(permits) && permits >= 1 && permits <= PERMITS_MAX) return
-  const message = `permits must be an integer from 1 to ${PERMITS_MAX}, not ${String(permits)}`
-  throw new QuorateError('INVALID_OPTIONS', message)
+  checkInteger('permits', permits, 1, PERMITS_MAX)
 }
 
 /** The keys of the permits, in order. They are the same for all callers, and share a hash slot. */

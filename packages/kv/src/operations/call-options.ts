@@ -1,7 +1,7 @@
 // The options of single calls: a misspelt one would otherwise change what a call does in silence, and
 // a scan of everything is a bad answer to a scan of a prefix that was written in another way.
-import { rejectUnknownOptions } from '@quorate/core'
-import type { CallOptions } from '@quorate/core'
+import { checkOptionNames, checkTimeout, rejectUnknownOptions } from '@quorate/core'
+import type { CallOptions, OptionNames } from '@quorate/core'
 import type { BackupOptions } from '../backup/backup.ts'
 import type { BatchOptions, KeyBounds, ReadOptions, ScanOptions } from '../kv.ts'
 import type {
@@ -15,8 +15,6 @@ import type {
   TransactionStep,
   WriteOptions,
 } from '../kv-store.ts'
-import { checkOptionNames, checkTimeout } from '../options.ts'
-import type { OptionNames } from '../options.ts'
 import type { AtomicallyOptions, TransactOptions } from '../kv-transaction.ts'
 
 export const CALL: OptionNames<CallOptions> = { signal: true, timeoutMs: true }

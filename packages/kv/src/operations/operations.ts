@@ -1,8 +1,15 @@
 // The operations of a store, on top of a router: what a caller passes is checked and becomes
 // transactions and queries of single shards.
 import { DEFAULT_TIMEOUT_MS, KeysMovedError } from '@quorate/cluster/internal'
-import { ActiveCalls, QuorateError, abortError, offAbort, onAbort } from '@quorate/core'
-import type { CallOptions, Codec, Key, ShardId } from '@quorate/core'
+import {
+  ActiveCalls,
+  QuorateError,
+  abortError,
+  checkOptionNames,
+  offAbort,
+  onAbort,
+} from '@quorate/core'
+import type { CallOptions, Codec, Key, OptionNames, ShardId } from '@quorate/core'
 import { keyBytes, rawKey, shownKey } from '../key.ts'
 import type {
   BatchOptions,
@@ -82,9 +89,7 @@ import {
   storedKey,
 } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
-import { checkOptionNames } from '../options.ts'
-import type { OptionNames } from '../options.ts'
-import { byShard, following, shardOf, unlessMoved } from '../routing/following.ts'
+import { byShard, retryIfKeysMoved, shardOf, unlessMoved } from '../routing/moved-keys.ts'
 import { readKeys, readType } from './read-keys.ts'
 import { countRange, readRange } from './read-range.ts'
 import { hasSplitTag, readAtomically } from './split-tags.ts'
@@ -166,7 +171,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     const { router } = this.#context
     const query = { type: readType(options), keys: [bytes] } as const
     const { found } = await this.#calls.run(() =>
-      following(router, options, 'get', (left) =>
+      retryIfKeysMoved(router, options, 'get', (left) =>
         router.query(shardOf(router, bytes), query, left, 'get'),
       ),
     )
@@ -216,7 +221,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
       else entries.delete(key)
     }
     let left: readonly number[] = [...bytes.keys()]
-    await following(router, options, 'getMany', async (within) => {
+    await retryIfKeysMoved(router, options, 'getMany', async (within) => {
       const groups = [...byShard(router, left, bytes)]
       const moved = await Promise.all(
         groups.map(([shard, part]) => {
@@ -485,7 +490,7 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
       limit: 1,
       bytesMax: 1,
     } as const
-    const { entries } = await following(router, options, 'get', (left) =>
+    const { entries } = await retryIfKeysMoved(router, options, 'get', (left) =>
       router.query(shardOf(router, start), query, left, 'get'),
     )
     const stored = entries[0]?.stored
@@ -579,7 +584,9 @@ export class Operations<In, Out> implements KvView<In, Out>, KvBackups {
     const { router } = this.#context
     return this.#calls.run(() =>
       bypassingWritesOf(router).write(written, () =>
-        afterWatchStarts(router, keys, options, (left) => following(router, left, what, attempt)),
+        afterWatchStarts(router, keys, options, (left) =>
+          retryIfKeysMoved(router, left, what, attempt),
+        ),
       ),
     )
   }

@@ -5,9 +5,9 @@ import type { CallOptions, ShardId } from '@quorate/core'
 import { rawBound, rawKeyBytes } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { FoundEntry, RangeQuery } from '../machine/query.ts'
+import { retryIfKeysMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import type { Route } from '../routing/routes.ts'
-import { following } from '../routing/following.ts'
 import { rangeAfter } from './bounds.ts'
 import type { Page } from './scan.ts'
 
@@ -49,7 +49,7 @@ export async function* rangedScan(context: RangedScanContext): AsyncGenerator<Fo
 /** Reads the next page of what is left. */
 function read(context: RangedScanContext, range: RangeQuery): Promise<Step> {
   const { router, options } = context
-  return following(router, options, 'scan', async (within) => {
+  return retryIfKeysMoved(router, options, 'scan', async (within) => {
     const { route, part, last } = range.reverse ? lastOf(router, range) : firstOf(router, range)
     const { entries, more } = await context.page(route.shard, part, within)
     const shown = entries.at(-1)

@@ -8,7 +8,7 @@ import { holds, rangeBytes, rangeOfBytes } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
 import type { FoundEntry, RangeQuery } from '../machine/query.ts'
 import type { FoundValue } from '../machine/result.ts'
-import { byShard, following } from '../routing/following.ts'
+import { byShard, retryIfKeysMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import { WHAT } from '../transactions/attempts.ts'
 import type { Attempt } from '../transactions/attempts.ts'
@@ -139,7 +139,9 @@ export class ReadSet {
       const values = Promise.resolve().then(() => {
         this.#batch = undefined
         return this.#inOrder(() =>
-          following(this.#router, this.#attempt.left(), WHAT, () => this.#read(keys, UNVALIDATED)),
+          retryIfKeysMoved(this.#router, this.#attempt.left(), WHAT, () =>
+            this.#read(keys, UNVALIDATED),
+          ),
         )
       })
       this.#batch = { keys, values }

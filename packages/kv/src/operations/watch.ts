@@ -11,7 +11,7 @@ import type { Route } from '../routing/routes.ts'
 import { WATCH, checkCallOptions } from './call-options.ts'
 import { storedBound, storedKey } from './entry.ts'
 import type { ValueFormat } from './entry.ts'
-import { following, shardOf } from '../routing/following.ts'
+import { retryIfKeysMoved, shardOf } from '../routing/moved-keys.ts'
 import { withInitialValues } from './initial-values.ts'
 import type { WatchStart } from './initial-values.ts'
 import { StartingWatch } from './starting-watches.ts'
@@ -149,7 +149,7 @@ async function startPositions(
   starting: StartingWatch,
 ): Promise<WatchStart> {
   const { ranged, routes } = router
-  return following(router, { signal }, 'beginning a watch', async (options) => {
+  return retryIfKeysMoved(router, { signal }, 'beginning a watch', async (options) => {
     // Keys in a transfer are in no known range, and their new shard reports their changes.
     if (ranged && !isWhole(routes.sorted)) throw new KeysInTransitError()
     const shards = (ranged ? routes.sorted : routes.all).map(({ shard, epoch, range }) => ({

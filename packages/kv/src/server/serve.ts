@@ -1,6 +1,12 @@
 // Lets clients reach a store through one host: frames have many requests or answers, and requests
 // above a limit are refused before they use resources.
-import { QuorateError, fairPool, responseBudget } from '@quorate/core'
+import {
+  QuorateError,
+  checkInteger,
+  checkOptionNames,
+  fairPool,
+  responseBudget,
+} from '@quorate/core'
 import type {
   AbortOptions,
   ClientListener,
@@ -10,6 +16,7 @@ import type {
   ConnectionHandlers,
   FairPool,
   Lifecycle,
+  OptionNames,
   PoolShare,
   Random,
   Timer,
@@ -22,8 +29,6 @@ import type { KvOperations } from '../kv.ts'
 import { commandCount } from '../machine/command-batch.ts'
 import type { Store } from '../replica/store.ts'
 import { sendable } from '../protocol/watch-page.ts'
-import { checkOptionNames } from '../options.ts'
-import type { OptionNames } from '../options.ts'
 import { isIdlePoll } from '../compat/idle-poll-call.ts'
 import { errorReply } from '../protocol/wire.ts'
 import type { KvReply, KvRequest } from '../protocol/wire.ts'
@@ -99,10 +104,7 @@ export interface KvServer extends Closeable {
 export async function serveKv(options: ServeKvOptions): Promise<KvServer> {
   checkOptionNames('serveKv', options, OPTIONS)
   const { signInTtlMs = SIGN_IN_TTL_MS } = options
-  if (!Number.isSafeInteger(signInTtlMs) || signInTtlMs < 1) {
-    const message = `signInTtlMs of serveKv must be a positive integer, got ${signInTtlMs}`
-    throw new QuorateError('INVALID_OPTIONS', message)
-  }
+  checkInteger('signInTtlMs of serveKv', signInTtlMs, 1)
   const server = new Server(storeOf(options.kv), options)
   await server.start()
   return server

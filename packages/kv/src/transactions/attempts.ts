@@ -14,7 +14,7 @@ import {
 import type { CallOptions, ShardId } from '@quorate/core'
 import type { AtomicallyOptions } from '../kv-transaction.ts'
 import type { Footprint } from '../machine/footprint.ts'
-import { following } from '../routing/following.ts'
+import { retryIfKeysMoved } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 import { Reservations, merged } from './reservations.ts'
 import { turnsOf } from './turns.ts'
@@ -116,7 +116,7 @@ export async function untilCommitted<T>(
   }
   try {
     for (;;) {
-      const outcome = await following(router, left(), WHAT, attempt)
+      const outcome = await retryIfKeysMoved(router, left(), WHAT, attempt)
       if ('value' in outcome) return outcome.value
       if (outcome.awaitsTurn === true) {
         await withinDeadline({ router, left, timeoutError }, () =>

@@ -3,7 +3,7 @@ import { QuorateError } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { kvLimits } from '../limits.ts'
 import type { Comparison, Op, RangeCheck, TransactionBody } from '../machine/command.ts'
-import { shardOf } from '../routing/following.ts'
+import { shardOf } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 
 /** The conditions and operations of a transaction, by shard. */

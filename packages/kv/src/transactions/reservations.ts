@@ -6,7 +6,7 @@ import type { RawKey } from '../key.ts'
 import type { Footprint } from '../machine/footprint.ts'
 import { holds } from '../machine/key-range.ts'
 import type { KeyRange } from '../machine/key-range.ts'
-import { shardOf } from '../routing/following.ts'
+import { shardOf } from '../routing/moved-keys.ts'
 import type { Router } from '../routing/router.ts'
 
 const RENEW_MS = 300

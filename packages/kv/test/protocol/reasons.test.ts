@@ -40,7 +40,7 @@ test.each(CASES)(
 
 test.each(CASES)(
   '%s is derived from the code and message of an earlier host',
-  (reason, code, message, _) => {
+  (reason, code, message, _number) => {
     expect(readReply(encoded(code, message))).toMatchObject({ error: { reason } })
     expect(readReply(encoded('INVALID_ARGUMENT', message))).not.toHaveProperty('error.reason')
   },

@@ -28,11 +28,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-map-outlasts-deadline',
-    file: 'packages/kv/src/routing/following.ts',
+    file: 'packages/kv/src/routing/moved-keys.ts',
     find: 'nestedSinceMs = router.clock.now()',
     replace: 'nestedSinceMs = router.clock.now() + 2_000',
     breaks: 'A call for keys that are being moved ends with its deadline.',
-    killedBy: ['packages/kv/test/routing/following.test.ts'],
+    killedBy: ['packages/kv/test/routing/moved-keys.test.ts'],
   },
   {
     id: 'kv-calls-session-read-goes-back',
@@ -72,11 +72,11 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-calls-moved-keys-outlast-store',
-    file: 'packages/kv/src/routing/following.ts',
+    file: 'packages/kv/src/routing/moved-keys.ts',
     find: 'router.closed',
     replace: 'new AbortController().signal',
     breaks: 'A call for keys that are being moved goes on after the store was closed.',
-    killedBy: [{ file: 'packages/kv/test/routing/following.test.ts', name: 'get that waits' }],
+    killedBy: [{ file: 'packages/kv/test/routing/moved-keys.test.ts', name: 'get that waits' }],
   },
   {
     id: 'kv-calls-watch-of-new-shard-outlasts-store',
@@ -84,7 +84,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (closed.aborted)',
     replace: 'if (closed === undefined)',
     breaks: 'A watch that waits for a new shard goes on after the store was closed.',
-    killedBy: [{ file: 'packages/kv/test/routing/following.test.ts', name: 'watch that waits' }],
+    killedBy: [{ file: 'packages/kv/test/routing/moved-keys.test.ts', name: 'watch that waits' }],
   },
   {
     id: 'kv-calls-suspension-outvoted',
@@ -100,7 +100,7 @@ export const mutants: readonly Mutant[] = [
     find: 'context.page(route.shard, part, within)',
     replace: 'context.page(route.shard, part, { ...within, timeoutMs: options.timeoutMs })',
     breaks: 'A page of a scan gets its whole time again after a split.',
-    killedBy: [{ file: 'packages/kv/test/routing/following.test.ts', name: 'one time limit' }],
+    killedBy: [{ file: 'packages/kv/test/routing/moved-keys.test.ts', name: 'one time limit' }],
   },
   {
     id: 'kv-calls-watch-stays-cut-off',

@@ -1,5 +1,5 @@
 // Pauses cross-shard transactions at one replica, so that a backup captures none of them in part.
-import { pause } from '../../pause.ts'
+import { sleep } from '@quorate/core'
 import { closeCaptures } from '../../backup/captures.ts'
 import type { Respond } from '../../protocol/wire.ts'
 import { lockedError } from '../transaction-gate.ts'
@@ -28,7 +28,7 @@ export class ShardBackups {
     const deadline = clock.now() + Math.min(DRAIN_WAIT_MS, timeoutMs / 2)
     while (this.#context.machine.transactions.hasStagedWrites || isProposing()) {
       if (this.#closed || clock.now() >= deadline) throw lockedError()
-      await pause(clock, DRAIN_POLL_MS)
+      await sleep(clock, DRAIN_POLL_MS)
     }
     return capture()
   }

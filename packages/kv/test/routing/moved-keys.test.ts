@@ -1,10 +1,10 @@
-// A call whose keys are between two ranges, while the host that is asked for the map does not answer.
+// A call whose keys are between two ranges, while the host that is asked for the map does not respond.
 import { KeysInTransitError } from '@quorate/cluster/internal'
 import { expect, test } from 'vitest'
+import { retryIfKeysMoved } from '../../src/routing/moved-keys.ts'
 import type { Router } from '../../src/routing/router.ts'
 import { routeTable } from '../../src/routing/routes.ts'
 import { plainValues } from '../../src/operations/entry.ts'
-import { following } from '../../src/routing/following.ts'
 import { Operations } from '../../src/operations/operations.ts'
 import { AskedRouter, refusal } from '../support/asked-router.ts'
 import { ManualClock } from '../support/manual-clock.ts'
@@ -21,7 +21,7 @@ test.each([
   const router = { ranged: true, clock, closed, relearn } as unknown as Router
   const stop = new AbortController()
   let ended: unknown
-  following(router, { timeoutMs: 500, signal: stop.signal }, 'get', () =>
+  retryIfKeysMoved(router, { timeoutMs: 500, signal: stop.signal }, 'get', () =>
     Promise.reject(new KeysInTransitError()),
   ).catch((error: unknown) => (ended = error))
   const pass = async (ms: number): Promise<void> => {

@@ -16,7 +16,7 @@ const MOVES_MAX = 4
 /**
  * The shard of a key.
  *
- * @throws KeysInTransitError while the key is on its way from one to another
+ * @throws KeysInTransitError while the key is being transferred between shards
  */
 export function shardOf(router: Router, key: Uint8Array): ShardId {
   const shard = router.shardOf(key)
@@ -24,7 +24,7 @@ export function shardOf(router: Router, key: Uint8Array): ShardId {
   return shard
 }
 
-/** Some of the keys, each by its place in `keys`, by shard; throws {@link KeysInTransitError} likewise. */
+/** Groups indexes into `keys` by shard; throws {@link KeysInTransitError} likewise. */
 export function byShard(
   router: Router,
   members: readonly number[],
@@ -40,7 +40,7 @@ export function byShard(
   return groups
 }
 
-/** Waits for work on some members; resolves with those of which nothing was done since they moved. */
+/** Waits for work on some members; resolves with those to retry because they have moved. */
 export async function unlessMoved(
   work: Promise<void>,
   members: readonly number[],
@@ -57,9 +57,9 @@ export async function unlessMoved(
 /**
  * Attempts a call until its keys stay where they were found.
  *
- * @throws QuorateError `TIMEOUT` where they are on their way for too long, `CLOSED`, and what the call throws
+ * @throws QuorateError `TIMEOUT` if their transfer takes too long, `CLOSED`, and what the call throws
  */
-export function following<T, Options extends CallOptions>(
+export function retryIfKeysMoved<T, Options extends CallOptions>(
   router: Router,
   options: Options,
   what: string,
@@ -81,7 +81,7 @@ export function following<T, Options extends CallOptions>(
         nestedSinceMs,
         backoffMaxMs: BACKOFF_MAX_MS,
         attempt: (leftMs) => attempted(attempt, { ...options, timeoutMs: Math.max(1, leftMs) }),
-        relearn: (done) => void router.relearn().then(done, done),
+        relearn: (resume) => void router.relearn().then(resume, resume),
         failureOf(error) {
           if (!(error instanceof KeysMovedError)) return undefined
           const needsMap = error instanceof KeysInTransitError || ++moves >= MOVES_MAX
