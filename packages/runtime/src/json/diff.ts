@@ -43,19 +43,11 @@ class Differ {
 
   *compare(path: Path, before: Container, after: Container): Generator<readonly string[]> {
     if (path.length > 2 * DEPTH_MAX) throw new TypeError('the state is circular or too deep')
-    let text: string | undefined
-    const at = (): string => (text ??= JSON.stringify(path))
+    const at = JSON.stringify(path)
     const isArray = Array.isArray(after)
-    /** The keys that both objects have, in their previous order. */
-    const kept: string[] = []
     if (isArray && after.length < (before['length'] as number))
-      this.#add(arrangeText(at(), after.length))
-    for (const key of isArray ? [] : this.#capture.keysOf(before)) {
-      if (!Object.hasOwn(after, key) || after[key] === undefined)
-        this.#add(deleteText(at(), `${key}`))
-      else if (!isInteger(`${key}`)) kept.push(`${key}`)
-      if (this.#isStepOver()) yield this.take()
-    }
+      this.#add(arrangeText(at, after.length))
+    const kept = isArray ? [] : yield* this.#deleteMissing(at, before, after)
     let inOrder = 0
     for (const key of isArray ? after.keys() : Object.keys(after)) {
       const value = after[key]
@@ -65,26 +57,40 @@ class Differ {
       if (kept[inOrder] === key) inOrder++
       else if (typeof key === 'string' && !isInteger(key)) {
         inOrder = kept.length
-        if (old !== undefined) this.#add(deleteText(at(), key))
+        if (old !== undefined) this.#add(deleteText(at, key))
         old = undefined
       }
-      if (isPlain(value) && isContainer(old) && Array.isArray(old) === Array.isArray(value))
-        yield* this.compare([...path, `${key}`], old, value)
-      else if (value !== old || value === undefined) yield* this.#assign(path, at(), key, value)
+      const base = this.#replace(at, key, old, value)
+      if (base !== undefined) yield* this.compare([...path, `${key}`], base, value as Container)
       if (this.#isStepOver()) yield this.take()
     }
   }
 
-  *#assign(
-    path: Path,
+  /** Returns the keys that both objects have, in their previous order, without integers. */
+  *#deleteMissing(
     at: string,
-    key: string | number,
-    value: unknown,
-  ): Generator<readonly string[]> {
-    const isSplit = isPlain(value) && this.#capture.sizeOf(value, LINE_SIZE / 8) > LINE_SIZE / 8
-    const first = isSplit ? emptyLike(value) : value
-    this.#add(setText(at, key, exactJson(first, `the state's ${key}`)))
-    if (isSplit) yield* this.compare([...path, `${key}`], first as Container, value)
+    before: Container,
+    after: Container,
+  ): Generator<readonly string[], string[]> {
+    const kept: string[] = []
+    for (const key of this.#capture.keysOf(before)) {
+      if (!Object.hasOwn(after, key) || after[key] === undefined)
+        this.#add(deleteText(at, `${key}`))
+      else if (!isInteger(`${key}`)) kept.push(`${key}`)
+      if (this.#isStepOver()) yield this.take()
+    }
+    return kept
+  }
+
+  /** Sets a value whole, or returns the container that its members must be compared with. */
+  #replace(at: string, key: string | number, old: unknown, value: unknown): Container | undefined {
+    if (value === old && value !== undefined) return undefined
+    if (isPlain(value) && isContainer(old) && Array.isArray(old) === Array.isArray(value))
+      return old
+    const isLarge = isPlain(value) && this.#capture.sizeOf(value, LINE_SIZE / 8) > LINE_SIZE / 8
+    const empty = isLarge ? emptyLike(value) : undefined
+    this.#add(setText(at, key, exactJson(empty ?? value, `the state's ${key}`)))
+    return empty
   }
 
   #add(change: string): void {

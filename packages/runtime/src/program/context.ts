@@ -18,7 +18,7 @@ export interface ProgramEnvironment {
   candidates?(): readonly NodeId[]
   /** The time for timers, in milliseconds since 1970; `undefined` while it is unknown. */
   timeMs?(): number | undefined
-  /** Throws to refuse a command, after which the current batch would have grown the state by `bytes`. */
+  /** Throws if there is no space for `bytes` more: the growth of the current batch, or the copy that a migration needs. */
   checkGrowth?(bytes: number): void
   /** A function has run on this host, and its result counts. */
   onRun?(kind: 'command' | 'query' | 'timer', hasFailed: boolean): void

@@ -28,7 +28,7 @@ export const NOT_REPLAYED: string = errorResponse(
 )
 
 /** What a group records once it replicates effects. */
-interface Ledger {
+export interface Ledger {
   /** The version of the program that the state belongs to. */
   readonly version: number
   /** The index of the entry that made the current state. */

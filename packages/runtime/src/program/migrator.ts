@@ -4,19 +4,13 @@
 // batch. The claim is not needed for safety. Without it, a busy group would change before any large migration is uploaded.
 import { QuorateError } from '@quorate/core'
 import type { LogIndex } from '@quorate/core'
-import { diff } from '../json/diff.ts'
-import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
-import type { Field } from '../json/new-fields.ts'
-import { copyTree } from '../json/snapshot.ts'
-import { copyOf, isContainer } from '../json/values.ts'
-import type { Container } from '../json/values.ts'
 import { Exclusive } from '../time/exclusive.ts'
-import { ignore, isPromise } from '../time/waiting.ts'
 import type { ProgramContext } from './context.ts'
 import { lineOf } from './entries.ts'
 import type { Step } from './entries.ts'
+import type { Ledger } from './machine.ts'
+import { MigrationError, migrationSteps } from './migration.ts'
 import { majorityVersion, surveyMembers } from './peers.ts'
-import type { Program } from './program.ts'
 import { Upload, catchUp, propose } from './proposer.ts'
 
 /** A claim ends after this long without progress. A slow migration can make its host seem unreachable for a while. */
@@ -27,9 +21,6 @@ const COMMIT_MS = 60_000
 
 /** A host migrates one state at a time, because each needs a copy. */
 const queues = new WeakMap<object, Exclusive>()
-
-/** A migration function has thrown, or has left a state that is not JSON. */
-class MigrationError extends Error {}
 
 export class Migrator {
   /** Why the last migration on this host has failed. */
@@ -74,7 +65,7 @@ export class Migrator {
       await queue.run(() => this.#migrate())
     } catch (error) {
       if (!(error instanceof MigrationError)) throw error
-      this.failure = `${error.message}; deploy a corrected migration, or the previous version`
+      this.failure = `${error.message}; correct the cause, or deploy the previous version`
       this.#retryAtMs = host.clock.now() + RETRY_MS
       host.logger.error({ ...this.#context.logFields, error: error.cause }, this.failure)
       await this.#release()
@@ -118,27 +109,14 @@ export class Migrator {
   }
 
   /** Resolves with whether the migrated state was applied. */
-  async #upload(from: NonNullable<ProgramContext['machine']['ledger']>): Promise<boolean> {
-    const { tree, state, program } = this.#context.machine
+  async #upload(from: Ledger): Promise<boolean> {
+    const { version, initial } = this.#context.machine.program
     const upload = new Upload(this.#context, from.revision)
-    const copy: Container = {}
-    for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy)))
-      await this.#nextTurn(from.revision)
-    const steps = tree.captured(function* (capture) {
-      try {
-        runMigrations(program, from.version, from.initial, copy['state'] as Container)
-        yield* diff(capture, ['state'], state, copy['state'] as Container)
-      } catch (cause) {
-        const reason = cause instanceof Error ? cause.message : String(cause)
-        const message = `the migration from version ${from.version} to ${program.version} has failed: ${reason.slice(0, 1_024)}`
-        throw new MigrationError(message, { cause })
-      }
-    })
-    for (const changes of steps) {
+    for (const changes of migrationSteps(this.#context, from)) {
       if (!(await upload.write(lineOf(changes)))) return false
       await this.#nextTurn(from.revision)
     }
-    const last = JSON.stringify(['version', program.version, program.initial] satisfies Step)
+    const last = JSON.stringify(['version', version, initial] satisfies Step)
     return (await upload.write(lineOf([last]))) && upload.commit({ timeoutMs: COMMIT_MS })
   }
 
@@ -148,23 +126,4 @@ export class Migrator {
     if (machine.ledger?.revision !== revision || replica.status !== 'open')
       throw new QuorateError('CONFLICT', 'the migration was interrupted')
   }
-}
-
-/** New top-level fields are added first. Nested ones wait, since their parent may still have its old meaning. */
-function runMigrations(program: Program, from: number, known: Container, state: Container): void {
-  const fields = newFields(known, program.initial)
-  const add = (missing: readonly Field[]): void => {
-    for (const [path, key, value] of missing)
-      (valueAt(state, path) as Container)[key] = copyOf(value, key)
-  }
-  add(missingFields(state, fields).filter(([path]) => path.length === 0))
-  for (let version = from + 1; version <= program.version; version++) {
-    const result = program.migrations[version]?.(state as never)
-    if (isPromise(result)) result.then(ignore, ignore)
-    if (isContainer(result) && result !== state)
-      throw new TypeError(
-        'a migration must change the state in place, synchronously, and return nothing',
-      )
-  }
-  add(missingFields(state, fields))
 }

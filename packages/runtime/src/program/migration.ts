@@ -1,0 +1,65 @@
+// Computes the changes that bring a state to this host's version. Migration functions get a plain copy: a proxy for
+// each of a million records would block the host for many times as long.
+import type { Change } from '../json/changes.ts'
+import { diff } from '../json/diff.ts'
+import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
+import type { Field } from '../json/new-fields.ts'
+import { copyTree } from '../json/snapshot.ts'
+import { copyOf, isContainer } from '../json/values.ts'
+import type { Container } from '../json/values.ts'
+import { ignore, isPromise } from '../time/waiting.ts'
+import type { ProgramContext } from './context.ts'
+import type { Ledger } from './machine.ts'
+
+/** A migration has thrown, has left a state that is not JSON, or has no space for its copy. */
+export class MigrationError extends Error {}
+
+/** Yields the JSON of the changes in steps, some of them empty. The state must not change meanwhile. */
+export function* migrationSteps(
+  { machine, checkGrowth }: ProgramContext,
+  from: Ledger,
+): Generator<readonly string[]> {
+  const { tree, state, program } = machine
+  const fields = newFields(from.initial, program.initial)
+  const migrations = Object.entries(program.migrations).flatMap(([version, migration]) =>
+    Number(version) > from.version ? (migration ?? []) : [],
+  )
+  if (migrations.length === 0) {
+    for (const [path, key, value] of missingFields(state, fields))
+      yield [JSON.stringify(['set', ['state', ...path], key, value] satisfies Change)]
+    return
+  }
+  try {
+    checkGrowth?.(tree.bytes)
+    const copy: Container = {}
+    for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
+    migrate(copy['state'] as Container, migrations, fields)
+    yield* tree.captured((capture) => diff(capture, ['state'], state, copy['state'] as Container))
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    const message = `the migration from version ${from.version} to ${program.version} has failed: ${reason.slice(0, 1_024)}`
+    throw new MigrationError(message, { cause })
+  }
+}
+
+/** New top-level fields are added first. Nested ones wait, since their parent may still have its old meaning. */
+function migrate(
+  state: Container,
+  migrations: readonly ((state: never) => unknown)[],
+  fields: readonly Field[],
+): void {
+  const add = (missing: readonly Field[]): void => {
+    for (const [path, key, value] of missing)
+      (valueAt(state, path) as Container)[key] = copyOf(value, key)
+  }
+  add(missingFields(state, fields).filter(([path]) => path.length === 0))
+  for (const migration of migrations) {
+    const result = migration(state as never)
+    if (isPromise(result)) result.then(ignore, ignore)
+    if (isContainer(result) && result !== state)
+      throw new TypeError(
+        'a migration must change the state in place, synchronously, and return nothing',
+      )
+  }
+  add(missingFields(state, fields))
+}
