@@ -87,7 +87,7 @@ export function notInstalled(text, code) {
 const commentScope = [
   "import { openStore } from 'quorate'",
   "import { createBlobs } from '@quorate/blobs'",
-  "import { createCluster, shardedStore, type Cluster } from '@quorate/cluster'",
+  "import { createCluster, defineStore, hostStore, shardedStore, type Cluster } from '@quorate/cluster'",
   "import { connect, createKv, type HostedKv, type KvView } from '@quorate/kv'",
   "import { connectLog, createLog } from '@quorate/log'",
   "import { paxos } from '@quorate/paxos'",

@@ -77,6 +77,8 @@ const manual: DefaultTheme.SidebarItem[] = [
       'compose-a-store',
       'state-machines',
       'sharded-store',
+      'change-a-store',
+      'own-shards',
       'simulation',
       'durable-state',
       'storage',

@@ -15,7 +15,7 @@ async function start(id: string) {
   const host = await createHost({ id, transport, storage: memoryStorage(), drainTimeoutMs: 0 })
   const cluster = await createCluster({ host, ...options })
   const stop = () => cluster.close().then(() => host.close())
-  return { cluster, stop, counters: await openCounters(cluster) }
+  return { cluster, stop, counters: openCounters(cluster) }
 }
 
 const [a, b, c] = await Promise.all([start('a'), start('b'), start('c')])
