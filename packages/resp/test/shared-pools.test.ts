@@ -94,7 +94,7 @@ test('the pipeline of a client that does not read holds little memory, and conti
 
 test('endless scripts of one user do not delay the scripts of another user', async () => {
   const { connect } = await serve()
-  for (const key of 'abcdef')
+  for (const key of 'abcdefghijklmnopqrstuvwx')
     (await connect('bob')).socket.write(encodeCommand(['EVAL', 'while true do end', '1', key]))
   const ann = await connect('ann')
   expect(await ann.send('EVAL', "return redis.call('incr', KEYS[1])", '1', 'a')).toBe(':1')
