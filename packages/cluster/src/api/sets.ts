@@ -63,6 +63,8 @@ export interface OpenShard {
   readonly replica: Replica
   /** The size of its state, for status and for the rate limit of moves. Default 0. */
   bytes?(): number
+  /** Whether a rolling restart may continue with the next host, for `Cluster.hasCaughtUp`. Default `true`. */
+  hasCaughtUp?(): boolean
   /** Handles a request of {@link KindHandle.call}. Throwing `NOT_LEADER`, as `propose` does, redirects the request. */
   answer?(request: Uint8Array, timeoutMs: number): MaybePromise<Uint8Array>
   /** Releases other resources, after the replica is closed. */

@@ -118,6 +118,7 @@ export class LocalSets {
   hasCaughtUp(host: NodeId): boolean {
     return setShards(this.#placement).every(([shard, { voters }]) => {
       if (!voters.includes(host)) return true
+      if (this.running(shard)?.hasCaughtUp?.() === false) return false
       const status = this.running(shard)?.replica.consensus()
       return status?.leader !== undefined && status.isJoining !== true
     })

@@ -7,7 +7,7 @@ import { programOf } from '@quorate/runtime/internal'
 import type { Functions, Program } from '@quorate/runtime/internal'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'
 import type { DefineStoreOptions, StoreDefinition } from './definition.ts'
-import { checkSchemas, validating } from './schemas.ts'
+import { checkSchemas, validated } from './schemas.ts'
 import { SPEC, checkSpec } from './spec.ts'
 
 type AnyOptions = DefineStoreOptions<unknown, Functions, Functions>
@@ -105,8 +105,9 @@ function versionedProgram(options: AnyOptions): Program {
     version,
     initial,
     migrations,
-    commands: validating(commands, schemas),
-    queries: validating(queries, schemas),
+    commands,
+    queries,
+    validate: (name, args) => validated(schemas, name, args),
     hasContext: true,
   }
 }

@@ -24,19 +24,10 @@ export function checkSchemas(schemas: Schemas, functions: Functions): void {
   }
 }
 
-/** The same functions, which validate their arguments first. */
-export function validating(functions: Functions, schemas: Schemas): Functions {
-  const entries = Object.entries(functions).map(([name, run]) => {
-    const list = Object.hasOwn(schemas, name) ? schemas[name] : undefined
-    function checked(this: unknown, state: never, ...args: never[]): unknown {
-      return run.call(this, state, ...(validated(name, list ?? [], args) as never[]))
-    }
-    return [name, list === undefined ? run : checked] as const
-  })
-  return Object.fromEntries(entries)
-}
-
-function validated(name: string, schemas: readonly ArgumentSchema[], args: unknown[]): unknown[] {
+/** The outputs of a function's schemas, or its arguments if it has none. */
+export function validated(all: Schemas, name: string, args: unknown[]): unknown[] {
+  const schemas = Object.hasOwn(all, name) ? all[name] : undefined
+  if (schemas === undefined) return args
   if (args.length > schemas.length) {
     const message = `${name} takes at most ${schemas.length} arguments, got ${args.length}`
     throw new QuorateError('INVALID_ARGUMENT', message)

@@ -42,6 +42,7 @@ export async function openStoreShard(
       for (const part of [program, backup, marked]) part.close()
     },
     bytes: () => machine.tree.bytes,
+    hasCaughtUp: () => !program.awaitsMigration,
     async answer(request, timeoutMs) {
       const [body, within] = [request.subarray(1), { timeoutMs }]
       switch (request[0]) {

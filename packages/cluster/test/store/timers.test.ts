@@ -7,6 +7,8 @@ import { machineOf, simulated } from '../support/world.ts'
 const alarms = defineStore({
   name: 'alarms',
   initial: { rung: [] as string[] },
+  // Callers cannot pass arguments to `ring`, but timers can.
+  schemas: { ring: [] },
   commands: {
     set(_, id: string, delayMs: number) {
       this.schedule(id, delayMs, 'ring', id, this.now() + delayMs)

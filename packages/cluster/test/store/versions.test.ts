@@ -127,14 +127,16 @@ test.each<[string, (state: State) => unknown]>([
 ])(
   'a migration that fails with "%s" changes nothing, and a corrected one runs',
   (message, broken) =>
-    deployed(release(), async ({ shard, deploy }) => {
+    deployed(release(), async ({ shard, deploy, on }) => {
       await shard('a').add(1)
       await deploy(migrating(broken), 'ab')
+      expect(['a', 'b'].map((id) => on(id).cluster.hasCaughtUp())).toEqual([true, false])
       expect(await shard('a').add(1)).toBe(2)
       await deploy(migrating(broken), 'c')
       await expect(shard('a').add(1)).rejects.toThrow(message)
       await deploy(timesTen, 'c')
       expect(await shard('a').add(1)).toBe(21)
+      expect(on('c').cluster.hasCaughtUp()).toBe(true)
     }),
 )
 
@@ -176,3 +178,14 @@ test('a backup of an earlier version is migrated after its restore, and one of a
     expect(on('a').cluster.restore(backups[1]!)).rejects.toThrow('deploy version 2 first'),
   )
 })
+
+test('a skipped version leaves no shared objects, and a migrated field gets no entries of initial', () =>
+  deployed(release(), async ({ shard, deploy }) => {
+    await shard('a').add(1)
+    const migrations = {
+      2: (state: State) => void (state['x'] = state['y'] = { n: 0 }),
+      3: (state: State) => void (state['x'] as { n: number }).n++,
+    }
+    await deploy(release({ version: 3, migrations, initial: { score: 0, x: { seed: 1 } } }), 'ab')
+    expect(await shard('c').state()).toEqual({ score: 1, x: { n: 1 }, y: { n: 0 } })
+  }))

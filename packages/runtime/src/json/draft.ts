@@ -23,6 +23,8 @@ export class Draft {
   readonly #visited = new Map<unknown, Visited>()
   readonly #written = new Map<Container, Undoable>()
   readonly #added: AddedKeys | undefined
+  /** The assigned objects whose prototypes are removed until the undo. */
+  readonly #stripped: Container[] | undefined
   #isWritable: boolean
   readonly #traps: ProxyHandler<Container> = {
     get: (target, key) => this.#get(target, key as string),
@@ -41,8 +43,12 @@ export class Draft {
     setPrototypeOf: () => false,
   }
 
-  /** @param added - shared by the drafts of a batch; without it, the draft is read-only */
-  constructor(root: Container, added?: AddedKeys) {
+  /**
+   * @param added - shared by the drafts of a batch; without it, the draft is read-only
+   * @param stripsAssigned - whether any key is safe at once in an assigned object, as in `(state.counts ??= {})[key]`
+   */
+  constructor(root: Container, added?: AddedKeys, stripsAssigned: boolean = false) {
+    this.#stripped = stripsAssigned ? [] : undefined
     this.#added = added
     this.#isWritable = added !== undefined
     this.root = this.#visit(root, undefined, '').proxy
@@ -69,6 +75,9 @@ export class Draft {
       for (const key of created) delete target[key]
       added.length = addedBefore
     }
+    for (const object of this.#stripped ?? []) Reflect.setPrototypeOf(object, Object.prototype)
+    // A callback that outlives its command must get read-only proxies for the assigned keys too.
+    this.#written.clear()
   }
 
   #visit(target: Container, parent: Visited | undefined, key: string): Visited {
@@ -101,7 +110,16 @@ export class Draft {
     }
     if (!previous.has(key)) previous.set(key, target[key])
     target[key] = value
+    this.#strip(value)
     return true
+  }
+
+  #strip(value: unknown): void {
+    if (this.#stripped === undefined || !isContainer(value)) return
+    if (Object.getPrototypeOf(value) !== Object.prototype || !Reflect.setPrototypeOf(value, null))
+      return
+    this.#stripped.push(value)
+    for (const member of Object.values(value)) this.#strip(member)
   }
 
   #beginWrites(target: Container): Undoable {

@@ -17,11 +17,9 @@ export function newFields(known: unknown, initial: unknown, path: Path = []): Fi
   )
 }
 
-/** The parts of `fields` that `state` lacks, although it has the object that they belong to. */
+/** The fields that `state` lacks, although it has the object that they belong to. */
 export function missingFields(state: Container, fields: readonly Field[]): Field[] {
-  return fields.flatMap(([path, key, value]) =>
-    newFields(valueAt(state, path), { [key]: value }, path),
-  )
+  return fields.filter(([path, key]) => newFields(valueAt(state, path), { [key]: null }).length > 0)
 }
 
 /** The value at a path, if there is one. */

@@ -92,11 +92,11 @@ export class Batch {
 
   #invoke(kind: Outcome['kind'], call: Invocation): string {
     const { tree, program } = this.#context.machine
-    const draft = new Draft(tree.root, this.#added)
+    const draft = new Draft(tree.root, this.#added, program.hasContext)
     const self = program.hasContext ? this.#thisOf(draft, call.user) : program.commands
     let response: string
     try {
-      response = invoke(program, 'commands', call, draft.root['state'], self)
+      response = invoke(program, kind, call, draft.root['state'], self)
       if (this.#timeError !== undefined) throw this.#timeError
       const { changes, growth } = draft.finish()
       // A timer has no caller who could try again.

@@ -18,7 +18,8 @@ export type Result = string | Error
 
 /** Requests that arrived together. Without any, the job only runs due timers. */
 interface Job {
-  readonly requests: readonly Request[]
+  /** Parsed for each run, because a command may change its arguments. */
+  readonly requests: readonly string[]
   readonly bytes: number
   readonly untilMs: number
   /** The results of the first requests, which are final. */
@@ -40,7 +41,7 @@ export class Executor {
   }
 
   /** Resolves with a result for each request. No request starts after `timeoutMs`. */
-  run(requests: readonly Request[], bytes: number, timeoutMs: number): Promise<readonly Result[]> {
+  run(requests: readonly string[], bytes: number, timeoutMs: number): Promise<readonly Result[]> {
     const { clock, limits } = this.#context.host
     if (this.#requests >= limits.pendingCallsMax || this.#bytes >= limits.uncommittedBytesMax)
       throw new QuorateError('LIMIT_EXCEEDED', 'too many commands are pending', { retryable: true })
@@ -163,9 +164,9 @@ export class Executor {
   }
 }
 
-function resultOf(batch: Batch, request: Request): Result {
+function resultOf(batch: Batch, request: string): Result {
   try {
-    return batch.run(request)
+    return batch.run(JSON.parse(request) as Request)
   } catch (error) {
     return error as Error
   }

@@ -24,7 +24,10 @@ import type { StoredTimers } from './timers.ts'
 
 /** The result of a request that was proposed for replay after the group had switched to effects. */
 export const NOT_REPLAYED: string = errorResponse(
-  new QuorateError('NOT_SUPPORTED', 'this group no longer replays commands: upgrade this host'),
+  new QuorateError(
+    'NOT_SUPPORTED',
+    'this group no longer replays commands: call it through replicate of a release after 0.2.0',
+  ),
 )
 
 /** What a group records once it replicates effects. */
@@ -113,7 +116,7 @@ export class ProgramMachine implements StateMachine {
   answer(query: Invocation): string {
     try {
       const context = { user: query.user }
-      return invoke(this.program, 'queries', query, new Draft(this.state).root, context)
+      return invoke(this.program, 'query', query, new Draft(this.state).root, context)
     } catch (error) {
       return errorResponse(error)
     }
@@ -291,7 +294,7 @@ export class ProgramMachine implements StateMachine {
     }
     const draft = new ReplayDraft()
     try {
-      const response = invoke(this.program, 'commands', call, draft.of(this.state), {})
+      const response = invoke(this.program, 'command', call, draft.of(this.state), {})
       draft.commit()
       return response
     } catch (error) {

@@ -5,6 +5,7 @@ import { diff } from '../json/diff.ts'
 import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
 import type { Field } from '../json/new-fields.ts'
 import { copyTree } from '../json/snapshot.ts'
+import { Tree } from '../json/tree.ts'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
@@ -31,9 +32,18 @@ export function* migrationSteps(
   }
   try {
     checkGrowth?.(tree.bytes)
-    const copy: Container = {}
+    let copy: Container = {}
     for (const _ of tree.captured((capture) => copyTree(capture, { state }, copy))) yield []
-    migrate(copy['state'] as Container, migrations, fields)
+    // Nested fields wait, since their parent may still have its old meaning.
+    addMissing(
+      copy,
+      fields.filter(([path]) => path.length === 0),
+    )
+    for (const [at, migration] of migrations.entries()) {
+      if (at > 0) copy = yield* asStored(copy)
+      migrate(copy['state'], migration)
+    }
+    addMissing(copy, fields)
     yield* tree.captured((capture) => diff(capture, ['state'], state, copy['state'] as Container))
   } catch (cause) {
     const reason = cause instanceof Error ? cause.message : String(cause)
@@ -42,24 +52,27 @@ export function* migrationSteps(
   }
 }
 
-/** New top-level fields are added first. Nested ones wait, since their parent may still have its old meaning. */
-function migrate(
-  state: Container,
-  migrations: readonly ((state: never) => unknown)[],
-  fields: readonly Field[],
-): void {
-  const add = (missing: readonly Field[]): void => {
-    for (const [path, key, value] of missing)
-      (valueAt(state, path) as Container)[key] = copyOf(value, key)
+function addMissing(root: Container, fields: readonly Field[]): void {
+  const state = root['state'] as Container
+  for (const [path, key, value] of missingFields(state, fields))
+    (valueAt(state, path) as Container)[key] = copyOf(value, key)
+}
+
+function migrate(state: unknown, migration: (state: never) => unknown): void {
+  const result = migration(state as never)
+  if (isPromise(result)) result.then(ignore, ignore)
+  if (isContainer(result) && result !== state)
+    throw new TypeError(
+      'a migration must change the state in place, synchronously, and return nothing',
+    )
+}
+
+/** A copy without shared objects or prototypes, which the next migration would get if it were deployed on its own. */
+function* asStored(root: Container): Generator<readonly string[], Container> {
+  const stored = new Tree()
+  for (const changes of new Tree().captured((capture) => diff(capture, [], {}, root))) {
+    for (const change of changes) stored.apply(JSON.parse(change) as Change)
+    yield []
   }
-  add(missingFields(state, fields).filter(([path]) => path.length === 0))
-  for (const migration of migrations) {
-    const result = migration(state as never)
-    if (isPromise(result)) result.then(ignore, ignore)
-    if (isContainer(result) && result !== state)
-      throw new TypeError(
-        'a migration must change the state in place, synchronously, and return nothing',
-      )
-  }
-  add(missingFields(state, fields))
+  return stored.root
 }

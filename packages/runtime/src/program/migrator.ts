@@ -2,7 +2,7 @@
 //
 // The host claims the state, which pauses commands; runs the migrations on a copy; and proposes the difference as one
 // batch. The claim is not needed for safety. Without it, a busy group would change before any large migration is uploaded.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, backoffMs, membersOf } from '@quorate/core'
 import type { LogIndex } from '@quorate/core'
 import { Exclusive } from '../time/exclusive.ts'
 import type { ProgramContext } from './context.ts'
@@ -13,7 +13,7 @@ import { MigrationError, migrationSteps } from './migration.ts'
 import { majorityVersion, surveyMembers } from './peers.ts'
 import { Upload, catchUp, propose } from './proposer.ts'
 
-/** A claim ends after this long without progress. A slow migration can make its host seem unreachable for a while. */
+/** A claim ends after this long without progress. A slow migration can make its host seem unreachable, so each expiry doubles that limit. */
 const CLAIM_MS = { unreachable: 4_000, reachable: 60_000 }
 /** A failed migration is tried again after this long, since commands may have corrected the data. */
 const RETRY_MS = 60_000
@@ -28,6 +28,12 @@ export class Migrator {
   readonly #context: ProgramContext
   #retryAtMs = 0
   #isMigrating = false
+  /** Whether the local state has been current since the start, so that its version means something. */
+  #hasCaughtUp = false
+  /** Whether this host was in a minority with its version. */
+  #isEarly = false
+  /** The revisions of the claims that this host has seen expire. */
+  readonly #expired = new Set<LogIndex>()
   /** The ledger when progress was last seen, and the time. */
   #progress: readonly [unknown, number] = [undefined, 0]
 
@@ -38,8 +44,14 @@ export class Migrator {
   /** Whether {@link Migrator.step} has work, now or once other hosts are upgraded. */
   get hasWork(): boolean {
     const { ledger, program } = this.#context.machine
+    if (program.version > 1 && !this.#hasCaughtUp) return true
     if (ledger === undefined) return false
     return ledger.version < program.version || ledger.migrator === this.#context.host.id
+  }
+
+  /** Whether a rolling restart must wait at this host, because the next host may be the last that can serve the state. */
+  get isAwaited(): boolean {
+    return this.hasWork && !this.#isEarly
   }
 
   /** Whether a host is migrating the state. */
@@ -50,22 +62,28 @@ export class Migrator {
     if (migrator === host.id) return this.#isMigrating
     const nowMs = host.clock.now()
     if (this.#progress[0] !== machine.ledger) this.#progress = [machine.ledger, nowMs]
-    const limitMs = host.reachable(migrator) ? CLAIM_MS.reachable : CLAIM_MS.unreachable
-    return nowMs - this.#progress[1] < limitMs
+    const revision = machine.ledger?.revision as LogIndex
+    const limitMs = host.reachable(migrator)
+      ? CLAIM_MS.reachable
+      : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
+    if (nowMs - this.#progress[1] >= limitMs) this.#expired.add(revision)
+    return !this.#expired.has(revision)
   }
 
   /** Ends a claim that this host has left behind, and migrates if it is time. */
   async step(): Promise<void> {
     const { host } = this.#context
+    if (!this.#hasCaughtUp) await catchUp(this.#context)
+    this.#hasCaughtUp = true
     await this.#release()
-    if (!(await this.#isDue())) return
+    if (!this.hasWork || !(await this.#isDue())) return
     const queue = queues.get(host) ?? new Exclusive()
     queues.set(host, queue)
     try {
       await queue.run(() => this.#migrate())
     } catch (error) {
       if (!(error instanceof MigrationError)) throw error
-      this.failure = `${error.message}; correct the cause, or deploy the previous version`
+      this.failure = `${error.message}; keep the hosts of the previous version running, and correct the cause`
       this.#retryAtMs = host.clock.now() + RETRY_MS
       host.logger.error({ ...this.#context.logFields, error: error.cause }, this.failure)
       await this.#release()
@@ -79,12 +97,17 @@ export class Migrator {
   }
 
   async #isDue(): Promise<boolean> {
-    const { machine, host } = this.#context
+    const { machine, host, replica } = this.#context
     const { version } = machine.program
     const isWanted = (): boolean => machine.version < version && !this.isClaimed
     if (host.clock.now() < this.#retryAtMs || !isWanted()) return false
     const survey = await surveyMembers(this.#context)
-    return majorityVersion(this.#context, survey) >= version && isWanted()
+    const majority = majorityVersion(this.#context, survey)
+    const isComplete = membersOf(replica.consensus().membership).every(
+      (id) => survey.has(id) || !host.reachable(id),
+    )
+    this.#isEarly ||= isComplete && majority > 0 && majority < version
+    return majority >= version && isWanted()
   }
 
   async #migrate(): Promise<void> {

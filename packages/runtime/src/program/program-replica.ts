@@ -9,7 +9,7 @@ import type { ProgramContext, ProgramEnvironment } from './context.ts'
 import { Executor, notRun } from './executor.ts'
 import type { ProgramMachine } from './machine.ts'
 import { isErrorResponse, parse } from './messages.ts'
-import type { Invocation, Request } from './messages.ts'
+import type { Invocation } from './messages.ts'
 import { Migrator } from './migrator.ts'
 import { PEER_REQUESTS, askPeer, majorityVersion, noHostError, surveyMembers } from './peers.ts'
 import type { Report } from './peers.ts'
@@ -75,6 +75,11 @@ export class ProgramReplica {
   get report(): Report {
     const failure = this.#migrator.hasWork ? this.#migrator.failure : undefined
     return { version: this.machine.program.version, failure }
+  }
+
+  /** Whether the migration that this host's start has made possible is still to come. */
+  get awaitsMigration(): boolean {
+    return this.#migrator.isAwaited
   }
 
   /** Calls `listener`, which must not throw, whenever the local state may have changed. */
@@ -173,7 +178,7 @@ export class ProgramReplica {
   }
 
   async #execute(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
-    const requests = linesOf(message).map((line) => JSON.parse(line) as Request)
+    const requests = linesOf(message)
     return encodeResults(await this.#executor.run(requests, message.length, timeoutOf(options)))
   }
 

@@ -23,6 +23,8 @@ export interface Program {
    * Otherwise `this` is the object that holds them.
    */
   readonly hasContext: boolean
+  /** Checks a caller's arguments, and returns those that the function gets. */
+  validate?(name: string, args: unknown[]): unknown[]
 }
 
 /** @throws TypeError unless `initial` is a JSON object or array, and all commands are functions */
@@ -43,19 +45,23 @@ export function programOf(definition: {
 /** Calls a function and returns its response. Throws what the function throws. */
 export function invoke(
   program: Program,
-  kind: 'commands' | 'queries',
+  kind: 'command' | 'query' | 'timer',
   { name, args }: Invocation,
   state: unknown,
   context: object,
 ): string {
-  const functions = program[kind]
+  const list = kind === 'query' ? 'queries' : 'commands'
+  const functions = program[list]
   if (!Object.hasOwn(functions, name)) {
-    const message = `"${name}" is not among the ${kind} of the running program (version ${program.version}); check the name, or finish deploying the release that adds it`
+    const message = `"${name}" is not among the ${list} of the running program (version ${program.version}); check the name, or finish deploying the release that adds it`
     throw new QuorateError('NOT_SUPPORTED', message)
   }
   if (args.length > ARGUMENTS_MAX)
     throw new QuorateError('LIMIT_EXCEEDED', `a call must have at most ${ARGUMENTS_MAX} arguments`)
   const self = program.hasContext ? context : functions
-  const result = functions[name]?.call(self, state as never, ...(Array.from(args) as never[]))
+  const given = Array.from(args)
+  // The arguments of a timer come from a command, and may be the outputs of a schema.
+  const checked = kind === 'timer' ? given : (program.validate?.(name, given) ?? given)
+  const result = functions[name]?.call(self, state as never, ...(checked as never[]))
   return resultResponse(name, result)
 }

@@ -2,6 +2,7 @@
 import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import type { Result } from './executor.ts'
+import { EXPIRED } from './messages.ts'
 
 const REQUESTS_MAX = 256
 /** In characters, unless the first response is longer. */
@@ -62,10 +63,11 @@ export function requestBatcher(
     message.length += request.length + 1
     const response = (await message.responses)[at] ?? AGAIN.unknown
     if (response.length > 1) return response
-    return send(encodeUtf8(request), 1, options).then(decodeUtf8, (cause: Error) => {
-      if (response === AGAIN.notRun) throw cause
-      throw new QuorateError('OUTCOME_UNKNOWN', cause.message, { cause })
-    })
+    const again = send(encodeUtf8(request), 1, options).then(decodeUtf8)
+    if (response === AGAIN.notRun) return again
+    const result = await again.catch((error: Error) => error)
+    if (typeof result === 'string' && result !== EXPIRED) return result
+    throw new QuorateError('OUTCOME_UNKNOWN', 'the response was lost', { cause: result })
   }
 }
 

@@ -3,6 +3,7 @@ import { QuorateError, decodeUtf8, encodeUtf8, membersOf } from '@quorate/core'
 import type { CallOptions, NodeId } from '@quorate/core'
 import type { SnapshotPolicy } from '../api/host.ts'
 import { releaseOf } from '../compat/releases.ts'
+import { newFields } from '../json/new-fields.ts'
 import type { ProgramContext } from './context.ts'
 import type { Result } from './executor.ts'
 import { NOT_REPLAYED } from './machine.ts'
@@ -33,8 +34,17 @@ export async function upgradeStep(context: ProgramContext): Promise<void> {
   const { machine, replica } = context
   const { replayedUntil } = machine
   if (machine.ledger !== undefined) {
-    if (replayedUntil !== undefined && (await replica.takeSnapshot()) >= replayedUntil)
-      machine.replayedUntil = undefined
+    if (replayedUntil === undefined || (await replica.takeSnapshot()) < replayedUntil) return
+    machine.replayedUntil = undefined
+    // Release 0.2.0 did not record `initial`, so commands may have deleted these.
+    const fields = newFields(machine.state, machine.ledger?.initial).map(([path, key]) =>
+      [...path, key].join('.'),
+    )
+    if (fields.length > 0)
+      context.host.logger.error(
+        { ...context.logFields, fields: fields.slice(0, 10) },
+        'a state of release 0.2.0 lacks fields of initial: unless commands have deleted them, add them by a command',
+      )
   } else if ((await blockingHost(context)) === undefined) {
     await catchUp(context)
     if (needsUpgrade(machine) && machine.ledger === undefined) await declare(context)

@@ -135,3 +135,21 @@ test('a snapshot of a large object neither enumerates it at once nor shows later
 test('an array index of "__proto__" does not reach the prototype', () => {
   expect(stateOf(new Draft(treeOf([]).root, new Map()))['__proto__']).toBeUndefined()
 })
+
+test('a callback that outlives its command cannot change what the command has assigned', () => {
+  const tree = treeOf({})
+  const draft = new Draft(tree.root, new Map())
+  stateOf(draft)['job'] = {}
+  const { changes } = draft.finish()
+  draft.undo()
+  applyAll(tree, changes)
+  expect(() => ((stateOf(draft)['job'] as Container)['late'] = 1)).toThrow('only a running command')
+})
+
+test('an assigned object has no prototype until the undo', () => {
+  const draft = new Draft(treeOf({}).root, new Map(), true)
+  const counts = (stateOf(draft)['counts'] ??= {}) as Container
+  expect([counts['constructor'], counts['__proto__']]).toEqual([undefined, undefined])
+  draft.undo()
+  expect(counts['constructor']).toBe(Object)
+})

@@ -1,9 +1,10 @@
 // Batches on a program's state machine without consensus: revisions, pages, sessions, timers and messages.
-import { QuorateError, createRandom } from '@quorate/core'
+import { QuorateError, createRandom, defaultLimits, systemClock } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { Batch } from '../../src/program/batch.ts'
 import { APPLIED, STALE, encodeEntry } from '../../src/program/entries.ts'
 import type { Header } from '../../src/program/entries.ts'
+import { Executor } from '../../src/program/executor.ts'
 import { NOT_REPLAYED, ProgramMachine } from '../../src/program/machine.ts'
 import { EXPIRED } from '../../src/program/messages.ts'
 import type { Request } from '../../src/program/messages.ts'
@@ -16,6 +17,7 @@ const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const initial = { count: 0 }
 const commands = {
   add: (state: typeof initial) => ++state.count,
+  take: (state: typeof initial, list: number[]) => (state.count += list.pop() ?? 0),
   stamp(this: { now(): number }, state: typeof initial) {
     state.count++
     try {
@@ -131,7 +133,8 @@ test('requests without a response are sent again alone, and stay uncertain if th
   const counts: number[] = []
   const send = requestBatcher(async (_, count) => {
     const dropped = new QuorateError('PROPOSAL_DROPPED', '')
-    if (counts.push(count) > 1) throw dropped
+    if (counts.push(count) === 4) return encodeResults([EXPIRED])
+    if (count === 1) throw dropped
     return encodeResults([
       '{}',
       dropped,
@@ -147,4 +150,19 @@ test('requests without a response are sent again alone, and stay uncertain if th
     'OUTCOME_UNKNOWN',
   ])
   expect(counts).toEqual([4, 1, 1, 1])
+})
+
+test('a stale batch runs again on the new state, with the original arguments', async () => {
+  const machine = await opened()
+  const rival = run(machine, call(1))
+  const replica = {
+    async propose(payload: Uint8Array) {
+      await rival.commit()
+      return (await machine.apply([{ index: ++index, payload }]))[0]
+    },
+  }
+  const host = { clock: systemClock(), limits: defaultLimits }
+  const executor = new Executor({ machine, replica, host } as never, () => {})
+  const request = JSON.stringify({ ...call(2, 'ada', 'take'), args: [[10]] })
+  expect(await executor.run([request], 0, 60_000)).toEqual(['{"value":11}'])
 })
