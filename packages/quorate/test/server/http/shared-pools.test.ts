@@ -155,7 +155,10 @@ test('one user may have all 1,000 watches, and loses one to another user', async
 
 test("four unread backups of one admin do not prevent another admin's backup", async () => {
   const start = async (user: string): Promise<void> => {
-    const chunks = rig.store.kv.forCaller({ user, address: '' }).backup()[Symbol.asyncIterator]()
+    const chunks = rig.store.kv
+      .forCaller({ user, address: '' })
+      .backup({ signal: AbortSignal.timeout(10_000) })
+      [Symbol.asyncIterator]()
     onTestFinished(async () => void (await chunks.return?.()))
     while (((await chunks.next()).value as Uint8Array).length < 10_000);
   }
