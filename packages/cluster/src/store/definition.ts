@@ -1,4 +1,4 @@
-// The types of a custom store's definition.
+// The public types with which an application defines a custom store, and that its functions get as `this`.
 import type { Partitioner } from '@quorate/core'
 import type { SnapshotPolicy } from '@quorate/runtime'
 
