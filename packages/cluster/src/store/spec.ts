@@ -5,6 +5,7 @@ import type { SnapshotPolicy } from '@quorate/runtime'
 import type { Program } from '@quorate/runtime/internal'
 import { SET_SHARDS_MAX } from '../map/set-changes.ts'
 import { isRanged } from '../routing/fingerprint.ts'
+import type { StoreDefinition } from './definition.ts'
 
 /** The property of a definition that holds its spec. A program may load several copies of this package. */
 export const SPEC: unique symbol = Symbol.for('quorate.storeSpec')
@@ -15,6 +16,11 @@ export interface StoreSpec {
   readonly program: Program
   readonly replicas: number | undefined
   readonly snapshots: SnapshotPolicy | undefined
+}
+
+/** Whether a value is a result of `defineStore`. */
+export function isStoreDefinition(value: unknown): value is StoreDefinition {
+  return SPEC in Object(value)
 }
 
 /** @throws QuorateError `INVALID_OPTIONS` unless `definition` is a result of `defineStore` */

@@ -48,6 +48,7 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly httpNames?: readonly string[]
   readonly tokenFile?: string
   readonly signInTtl?: number
+  readonly stores?: readonly string[]
   readonly topics?: boolean
   readonly topicHosts?: readonly string[]
 }

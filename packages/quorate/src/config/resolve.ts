@@ -79,7 +79,8 @@ function checkVariables(settings: readonly Setting[], environment: Environment):
       name,
       known.map((variable) => variable.slice('QUORATE_'.length)),
     )
-    if (nearest === undefined) continue
+    // QUORATE_STORE and its like were accepted before there was a setting `stores`.
+    if (nearest === undefined || nearest === 'STORES') continue
     throw new QuorateError(
       'INVALID_OPTIONS',
       `the environment has ${given}, which is unknown; did you mean ${variableOf(nearest)}?`,

@@ -48,6 +48,7 @@ function typeOf({ name, kind, choices = NAMED[name], bounds, option }: Setting):
       return { enum: [true, false, 'true', 'false'] }
     case 'addresses':
       return { type: ['object', 'string'], additionalProperties: { type: 'string' } }
+    case 'paths':
     case 'list': {
       const type = ['string', 'array', ...(option.optional ? ['boolean'] : [])]
       return { type, items: { type: 'string' } }

@@ -7,7 +7,15 @@ import { QuorateError } from '@quorate/core'
 import { valueMistake } from './mistakes.ts'
 
 /** What a setting is in a file. */
-export type SettingKind = 'switch' | 'choice' | 'integer' | 'addresses' | 'list' | 'path' | 'text'
+export type SettingKind =
+  | 'switch'
+  | 'choice'
+  | 'integer'
+  | 'addresses'
+  | 'list'
+  | 'path'
+  | 'paths'
+  | 'text'
 
 /** One setting of a host. */
 export interface Setting {
@@ -44,6 +52,7 @@ export const REJOIN_HINT = 'is for one start only: use the flag --rejoin'
 /** What the help calls the values of options that are more than text. */
 const KINDS: Readonly<Partial<Record<string, SettingKind>>> = {
   file: 'path',
+  files: 'paths',
   directory: 'path',
   list: 'addresses',
   addresses: 'list',
@@ -73,6 +82,12 @@ export function settingsOf(command: Command): readonly Setting[] {
 /** The environment variable for a name. */
 export function variableOf(name: string): string {
   return `QUORATE_${name.toUpperCase().replaceAll('-', '_')}`
+}
+
+/** Adds comma-separated paths to those of an earlier flag. The path of an existing file may contain commas. */
+export function parseFiles(text: string, earlier: readonly string[] = []): readonly string[] {
+  const files = existsSync(text) ? [text] : text.split(',').map((file) => file.trim())
+  return [...earlier, ...files.filter((file) => file !== '')]
 }
 
 function boundsOf({ parseArg }: Option): Bounds | undefined {
@@ -113,6 +128,10 @@ export function valueFromFile(setting: Setting, value: unknown, base: string): u
   if (kind === 'list' && Array.isArray(value) && value.every((one) => typeof one === 'string')) {
     return valueFromText(setting, value.join(','), value)
   }
+  if (kind === 'paths' && [value].flat().every((one) => typeof one === 'string')) {
+    const files = Array.isArray(value) ? (value as string[]) : parseFiles(value as string)
+    return files.map((file) => resolve(dirname(base), file))
+  }
   if (kind === 'integer' && typeof value === 'number')
     return valueFromText(setting, String(value), value)
   if (typeof value !== 'string') throw invalid(name, value, expected(setting))
@@ -128,7 +147,8 @@ export function valueFromFile(setting: Setting, value: unknown, base: string): u
 export function checkText({ kind }: Setting, text: string, where: string, directory = '.'): void {
   // A list may span lines.
   const mistake = valueMistake(kind === 'path' ? text : text.trim().replaceAll(/\s/g, ' '))
-  if (mistake === undefined || (kind === 'path' && existsSync(resolve(directory, text)))) return
+  const isPath = kind === 'path' || kind === 'paths'
+  if (mistake === undefined || (isPath && existsSync(resolve(directory, text)))) return
   throw invalid(where, text, mistake)
 }
 
@@ -141,7 +161,7 @@ function expected({ kind, bounds }: Setting): string {
   if (bounds !== undefined)
     return `It must be an integer from ${bounds.min} to ${bounds.max}${bounds.word ? `, or ${bounds.word}` : ''}.`
   if (kind === 'addresses') return 'It takes names with addresses: {b: "ws://10.0.0.2:7501"}.'
-  if (kind === 'list') return 'It must be a string or a list of strings.'
+  if (kind === 'list' || kind === 'paths') return 'It must be a string or a list of strings.'
   return 'It must be a string: put it in quotes.'
 }
 

@@ -187,6 +187,7 @@ describe('a file', () => {
         addresses: { b: 'wss://b:1' },
         list: ['a'],
         path: 'x',
+        paths: ['seats.js'],
         text: name === 'consensus' ? 'paxos' : name === 'storage' ? 'memory' : 'x',
       }
       return [name, values[kind]]

@@ -4,6 +4,7 @@ import { InvalidArgumentError, Option } from 'commander'
 import { checkId, isQuorateError } from '@quorate/core'
 import { addToClusterFile, DEFAULT_DATA } from '../options/cluster-file.ts'
 import type { NodeOptions } from '../../config/host-options.ts'
+import { parseFiles } from '../../config/settings.ts'
 import { consensusChoices, storageChoices } from '../../host/choices.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { createLogger, logLevels } from '../../output/log.ts'
@@ -156,6 +157,11 @@ export function withHost(command: Command): Command {
     .option(
       '--redis-password-file <file>',
       'the Redis password; required on a non-loopback address without client certificates',
+    )
+    .option(
+      '--stores <files>',
+      'modules that export custom stores; repeat it or separate them with commas, and set it on every host',
+      parseFiles,
     )
     .option('--topics', 'enable topics; set it on every host')
     .option(

@@ -12,6 +12,7 @@ import { CommandEnd } from '../../process/exit-codes.ts'
 import { readCredentials } from '../../tls/credentials.ts'
 import { authorizationOf } from '../options/authorization.ts'
 import { clientAddresses } from '../options/cluster-file.ts'
+import { loadStores } from './load-stores.ts'
 
 const NEVER_MS = Number.MAX_SAFE_INTEGER
 
@@ -37,6 +38,7 @@ export async function translateFlags(
     data,
     state: flags.state,
     blobs: flags.blobs,
+    stores: await loadStores(flags.stores ?? []),
     rejoin,
     ports,
     peers: { [id]: ownAddress(flags, ports.peerPort), ...flags.peers },

@@ -1,0 +1,53 @@
+// Imports the modules of `--stores`, and collects the store definitions that they export.
+import { stat } from 'node:fs/promises'
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type { StoreDefinition } from '@quorate/cluster'
+import { isStoreDefinition } from '@quorate/cluster/internal'
+import { QuorateError } from '@quorate/core'
+
+/**
+ * The definitions of all files, each once.
+ *
+ * @throws QuorateError `INVALID_OPTIONS` if a file is missing, cannot be imported or exports no definition
+ */
+export async function loadStores(files: readonly string[]): Promise<readonly StoreDefinition[]> {
+  const definitions: StoreDefinition[] = []
+  for (const path of files.map((file) => resolve(file))) {
+    const exports = await importFile(path)
+    // The default export may be a list, or all exports of a CommonJS module.
+    const values = [...Object.values(exports), ...Object.values(exports['default'] ?? {})]
+    const found = values.flat().filter(isStoreDefinition)
+    if (found.length === 0)
+      throw invalid(`${path} exports no store: write "export const NAME = defineStore({ … })"`)
+    definitions.push(...found)
+  }
+  return [...new Set(definitions)]
+}
+
+async function importFile(path: string): Promise<Record<string, unknown>> {
+  const stats = await stat(path).catch((cause: NodeJS.ErrnoException) => {
+    throw invalid(cause.code === 'ENOENT' ? `${path} does not exist` : cause.message, cause)
+  })
+  if (!stats.isFile()) throw invalid(`${path} must be a file: name each module`)
+  try {
+    return (await import(pathToFileURL(path).href)) as Record<string, unknown>
+  } catch (cause) {
+    const reason = cause instanceof Error ? cause.message : String(cause)
+    throw invalid(`cannot import ${path}: ${reason}${remedyOf(cause, reason)}`, cause)
+  }
+}
+
+function remedyOf(error: unknown, reason: string): string {
+  const { code } = Object(error) as { readonly code?: unknown }
+  if (code === 'ERR_UNKNOWN_FILE_EXTENSION' && /"\.[cm]?ts"/.test(reason))
+    return `; Node ${process.versions.node} does not load TypeScript: compile the module to JavaScript, or use Node 22.18 or later`
+  if (/TYPESCRIPT_SYNTAX|TYPE_STRIPPING/.test(String(code)))
+    return '; compile the module to JavaScript'
+  if (reason.startsWith('Cannot find package')) return "; install it in the module's project"
+  return error instanceof SyntaxError ? '; run the file with node to see the line' : ''
+}
+
+function invalid(problem: string, cause?: unknown): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `--stores: ${problem}`, { cause })
+}
