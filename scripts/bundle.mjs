@@ -28,6 +28,7 @@ function entryPoints(parts) {
   ])
   return {
     cli: join(home, 'src', 'cli.ts'),
+    browser: join(home, 'src', 'browser.ts'),
     index: join(home, 'src', 'index.ts'),
     ...Object.fromEntries(named),
   }

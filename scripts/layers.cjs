@@ -69,9 +69,9 @@ const layers = {
     '*.ts',
   ],
   quorate: [
-    'cli.ts index.ts',
+    'cli.ts index.ts browser.ts',
     'cli/command-groups.ts',
-    'cli/data cli/cluster cli/host cli/topics cli/blobs cli/users cli/tools cli/top',
+    'cli/data cli/cluster cli/host cli/topics cli/stores cli/blobs cli/users cli/tools cli/top',
     'cli/options dev/chaos dev/demo import/load',
     'dev/supervisor dev/transactions import/files',
     'config recovery',
@@ -79,8 +79,8 @@ const layers = {
     'server/console',
     'server/http server/redis',
     'server/monitor server/auth',
-    'server/topics membership json',
-    'tls net process state',
+    'server/topics server/stores membership json',
+    'tls net process state client server/permissions',
   ],
 }
 

@@ -109,6 +109,7 @@ export const longTests = [
   'packages/paxos/test/simulation/chaos.test.ts',
   'packages/paxos/test/simulation/explore-duels.test.ts',
   'packages/paxos/test/synod.test.ts',
+  'packages/quorate/test/server/stores.test.ts',
   'packages/quorate/test/cli/host/lifecycle.test.ts',
   'packages/quorate/test/dev/chaos/hosts.test.ts',
   'packages/quorate/test/host/close.test.ts',

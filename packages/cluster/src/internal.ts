@@ -61,3 +61,7 @@ export type { ServerStream, StreamHandler, StreamSender } from './streams/stream
 export * from './time/cluster-time.ts'
 export * from './time/median.ts'
 export { isStoreDefinition, specOf } from './store/spec.ts'
+export { connectByName, listStores } from './store/remote/connect-store.ts'
+export { gatewayOf } from './store/remote/gateway.ts'
+export { unknownStore } from './store/remote/protocol.ts'
+export type { StoreDescription } from './store/remote/protocol.ts'

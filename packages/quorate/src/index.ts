@@ -9,6 +9,8 @@
  * @packageDocumentation
  */
 export { defineStore } from '@quorate/cluster'
+export { connectStore } from './client/connect-store.ts'
+export type { ConnectStoreOptions } from './client/connect-with.ts'
 export { openStore } from './host/open-store.ts'
 export type { OpenedStore, Store } from './host/open-store.ts'
 export type { StoreHttpOptions, StoreOptions } from './host/options.ts'

@@ -1,10 +1,11 @@
 // What `@quorate/cluster` builds custom stores from. It is not a public API, and may change in any release.
 export type { ProgramEnvironment } from './program/context.ts'
 export { ProgramMachine } from './program/machine.ts'
+export { errorResponse } from './program/messages.ts'
 export { ProgramReplica } from './program/program-replica.ts'
 export { programOf } from './program/program.ts'
 export type { Functions, Program } from './program/program.ts'
-export { requestBatcher } from './program/request-batcher.ts'
+export { linesOf, requestBatcher } from './program/request-batcher.ts'
 export { snapshotPolicyOf } from './program/upgrade.ts'
-export { SessionClient } from './program/session-client.ts'
+export { SessionClient, invocationOf, valueOf } from './program/session-client.ts'
 export { inTurns } from './snapshot/in-turns.ts'

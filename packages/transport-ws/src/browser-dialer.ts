@@ -19,11 +19,13 @@ export interface WebSocketDialerOptions {
   readonly queueBytesMax?: number | undefined
   /** Milliseconds to wait for a connection. Default 5,000. */
   readonly timeoutMs?: number | undefined
+  /** WebSocket subprotocols to offer, which `authenticate` of the listener can read. Default: none. */
+  readonly protocols?: readonly string[] | undefined
   /** Time. Default: the platform's. */
   readonly clock?: Clock | undefined
 }
 
-const OPTIONS = ['frameBytesMax', 'queueBytesMax', 'timeoutMs', 'clock']
+const OPTIONS = ['frameBytesMax', 'queueBytesMax', 'timeoutMs', 'protocols', 'clock']
 
 /** The part of the platform's WebSocket that is used, without the DOM's types. */
 interface PlatformSocket {
@@ -57,7 +59,7 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
   return {
     async dial(address, handlers, { signal } = {}) {
       if (signal?.aborted === true) throw abortError(signal, `connecting to ${address}`)
-      const socket = connect(address)
+      const socket = connect(address, options.protocols)
       const connection = platformConnection(socket, limits, clock)
       connection.attach(handlers)
       await new Promise<void>((resolve, reject) => {
@@ -93,15 +95,15 @@ export function webSocketDialer(options: WebSocketDialerOptions = {}): ClientDia
   }
 }
 
-function connect(address: string): PlatformSocket {
+function connect(address: string, protocols: readonly string[] = []): PlatformSocket {
   const { WebSocket } = globalThis as unknown as {
-    readonly WebSocket?: new (address: string) => PlatformSocket
+    readonly WebSocket?: new (address: string, protocols: readonly string[]) => PlatformSocket
   }
   if (WebSocket === undefined) {
     throw new QuorateError('NOT_SUPPORTED', 'this platform has no WebSocket of its own')
   }
   try {
-    const socket = new WebSocket(address)
+    const socket = new WebSocket(address, protocols)
     socket.binaryType = 'arraybuffer'
     return socket
   } catch (cause) {

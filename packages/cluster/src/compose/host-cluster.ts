@@ -174,6 +174,11 @@ export class HostCluster implements Cluster {
     return clusterStatus(this.#parts.store, this.#parts.sets, placement, options)
   }
 
+  /** Identifies the cluster to remote clients; empty until this host knows it. */
+  clusterIds(): readonly string[] {
+    return this.#parts.identity.published.cluster
+  }
+
   /** Ends all calls. Later calls fail with `reason`. */
   stop(
     reason: QuorateError = new QuorateError('CLOSED', 'the cluster is closed on this host'),

@@ -4,12 +4,12 @@ import type { AbortOptions, CallOptions, ShardId } from '@quorate/core'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, ShardCallOptions, ShardSet } from '../api/sets.ts'
 import { registerBackupSection } from '../backup/section.ts'
-import { fingerprint } from '../routing/fingerprint.ts'
 import type { StoreDefinition } from './definition.ts'
+import { StoreGateway } from './remote/gateway.ts'
 import { specOf } from './spec.ts'
 import type { StoreSpec } from './spec.ts'
 import { ShardCalls } from './store-client.ts'
-import type { StoreClient } from './store-client.ts'
+import type { ShardChannel, StoreClient } from './store-client.ts'
 import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
 import type { StoreShard } from './store-shard.ts'
@@ -69,20 +69,24 @@ export function hostStore<Commands, Queries>(
 export class CustomStore extends ShardCalls {
   readonly spec: StoreSpec
   readonly handle: KindHandle<StoreShard>
+  readonly gateway: StoreGateway
   readonly #hashing: number
   readonly #unregister: () => void
   #creating: Promise<ShardSet> | undefined
 
   constructor(cluster: Cluster, spec: StoreSpec, options: HostStoreOptions) {
     const { id, clock, random, limits } = cluster.host
-    super(spec, {
+    const channel: ShardChannel = {
       clock,
       random: random.fork(`store/${id}/${spec.name}`),
       commandBytesMax: limits.commandBytesMax,
       send: (shard, request, within) => this.send(shard, request, within),
-    })
+      subscribe: (...given) => this.gateway.subscribe(undefined, ...given),
+    }
+    super(spec, channel)
+    this.gateway = new StoreGateway(spec, channel)
     this.spec = spec
-    this.#hashing = fingerprint(spec.partitioner)
+    this.#hashing = this.gateway.hashing
     const kind = `store-${spec.name}`
     const section = new StoreSection({
       cluster,
@@ -110,6 +114,7 @@ export class CustomStore extends ShardCalls {
   async close(options?: AbortOptions): Promise<void> {
     this.#unregister()
     await this.drain(options)
+    this.gateway.close()
     await this.handle.close()
   }
 

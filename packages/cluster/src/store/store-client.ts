@@ -1,9 +1,11 @@
 // The typed calls of a custom store, over any way of reaching its shards.
 import { QuorateError, activeCalls, rejectUnknownOptions } from '@quorate/core'
-import type { AbortOptions, CallOptions, Clock, Key, Random, ShardId } from '@quorate/core'
+import type { AbortOptions, CallOptions, Clock, Key, Random, ShardId, Unsubscribe } from '@quorate/core'
 import type { Calls } from '@quorate/runtime'
-import { SessionClient, requestBatcher } from '@quorate/runtime/internal'
+import { SessionClient, invocationOf, requestBatcher } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
+import { watchResults } from './queries/watch-results.ts'
+import type { Subscriber } from './queries/watch-results.ts'
 import type { StoreSpec } from './spec.ts'
 import { TAGS, tagged } from './tags.ts'
 
@@ -25,6 +27,32 @@ export type AllShards<Queries> = {
 }
 
 /**
+ * Queries that yield their current result, and then each changed result.
+ *
+ * @typeParam Queries - the queries as a client calls them, by name
+ */
+export type WatchedQueries<Queries> = {
+  readonly [Name in keyof Queries]: Queries[Name] extends (...args: infer Args) => Promise<infer Result>
+    ? (...args: Args) => AsyncIterableIterator<Result>
+    : never
+}
+
+/**
+ * Subscribes to queries. A subscription may skip results, but never goes back in time. It ends with its loop, its
+ * `signal` or the client, and throws what its query throws. `timeoutMs` limits the wait for the first result.
+ *
+ * @typeParam Queries - the queries of the store, by name
+ */
+export interface StoreWatches<Queries> {
+  /** The queries of the shard that holds `key`. */
+  key(key: Key, options?: CallOptions): WatchedQueries<Calls<Queries>>
+  /** The queries of a shard, by its number. */
+  shard(shard: ShardId, options?: CallOptions): WatchedQueries<Calls<Queries>>
+  /** The queries of all shards. Each result is an array with the latest value of each shard. */
+  all(options?: CallOptions): WatchedQueries<AllShards<Queries>>
+}
+
+/**
  * Calls a custom store. Commands take effect exactly once, and queries are linearizable within a shard. A call rejects with
  * what its function throws, or with `OUTCOME_UNKNOWN` if a command may have taken effect.
  *
@@ -40,6 +68,13 @@ export interface StoreClient<Commands, Queries> {
   shard(shard: ShardId, options?: CallOptions): Calls<Commands & Queries>
   /** The queries of all shards. Each shard is read at its own moment. */
   all(options?: CallOptions): AllShards<Queries>
+  /** Subscriptions to the results of queries. */
+  readonly watch: StoreWatches<Queries>
+}
+
+/** What a client needs of a definition. Of the functions, only the names count. */
+export interface ClientSpec extends Pick<StoreSpec, 'partitioner'> {
+  readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> & { readonly hasContext: boolean }
 }
 
 /** How a client reaches the shards of one store. */
@@ -49,14 +84,22 @@ export interface ShardChannel {
   readonly commandBytesMax: number
   /** Sends a tagged request to the leader of a shard. */
   send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
+  subscribe(shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe
 }
 
 type UntypedCalls = Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
+type UntypedQueries = Record<string, (state: never, ...args: unknown[]) => unknown>
 
 /** A {@link StoreClient} without types. */
 export class ShardCalls {
   readonly shards: number
-  readonly #spec: StoreSpec
+  readonly watch: StoreWatches<UntypedQueries> = {
+    key: (key, options) => this.watch.shard(this.#spec.partitioner.shardOf(key), options),
+    shard: (shard, options) => this.#watchesOf([this.#checked(shard)], false, options),
+    all: (options) => this.#watchesOf(Array.from({ length: this.shards }, (_, shard) => shard), true, options),
+  }
+  readonly #closing = new AbortController()
+  readonly #spec: ClientSpec
   readonly #channel: ShardChannel
   readonly #sessions = new Map<ShardId, SessionClient>()
   /** The calls without options. */
@@ -64,7 +107,7 @@ export class ShardCalls {
   readonly #active = activeCalls(this)
   #draining: Promise<void> | undefined
 
-  constructor(spec: StoreSpec, channel: ShardChannel) {
+  constructor(spec: ClientSpec, channel: ShardChannel) {
     this.shards = spec.partitioner.shards
     this.#spec = spec
     this.#channel = channel
@@ -75,10 +118,7 @@ export class ShardCalls {
   }
 
   shard(shard: ShardId, options?: CallOptions): UntypedCalls {
-    if (!Number.isInteger(shard) || shard < 0 || shard >= this.shards) {
-      const message = `the shard must be from 0 to ${this.shards - 1}, got ${String(shard)}`
-      throw new QuorateError('INVALID_ARGUMENT', message)
-    }
+    this.#checked(shard)
     if (options === undefined) return (this.#defaults[shard] ??= this.#callsOf(shard, {}))
     return this.#callsOf(shard, options)
   }
@@ -93,9 +133,32 @@ export class ShardCalls {
     )
   }
 
-  /** Refuses new calls, and waits for those in flight. */
+  /** Ends the subscriptions, refuses new calls, and waits for those in flight. */
   protected drain(options?: AbortOptions): Promise<void> {
+    this.#closing.abort()
     return (this.#draining ??= this.#active.drain(this.#channel.clock, DRAIN_MS, options))
+  }
+
+  #checked(shard: ShardId): ShardId {
+    if (!Number.isInteger(shard) || shard < 0 || shard >= this.shards) {
+      const message = `the shard must be from 0 to ${this.shards - 1}, got ${String(shard)}`
+      throw new QuorateError('INVALID_ARGUMENT', message)
+    }
+    return shard
+  }
+
+  #watchesOf<Watches>(shards: readonly ShardId[], isAll: boolean, options: CallOptions = {}): Watches {
+    rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a subscription')
+    const watched = { clock: this.#channel.clock, shards, isAll, closed: this.#closing.signal }
+    const watch = (name: string, ...args: unknown[]): AsyncIterableIterator<unknown> => {
+      this.#active.check()
+      const query = `{${invocationOf(name, args)}}`
+      const subscribe = (shard: ShardId, subscriber: Subscriber): Unsubscribe =>
+        this.#channel.subscribe(shard, query, subscriber)
+      return watchResults({ ...watched, subscribe }, options)
+    }
+    const names = Object.keys(this.#spec.program.queries)
+    return Object.fromEntries(names.map((name) => [name, watch.bind(undefined, name)])) as Watches
   }
 
   #callsOf(shard: ShardId, options: CallOptions): UntypedCalls {

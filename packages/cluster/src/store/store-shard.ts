@@ -5,6 +5,7 @@ import type { ProgramEnvironment } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
 import { MarkedMachine } from './marked-machine.ts'
+import { RevisionWaits } from './queries/revision-waits.ts'
 import { RestorableMachine } from './restorable-machine.ts'
 import { ShardBackup } from './shard-backup.ts'
 import type { StoreSpec } from './spec.ts'
@@ -34,12 +35,13 @@ export async function openStoreShard(
   const snapshots = snapshotPolicyOf(machine, spec.snapshots)
   const replica = await opening.createReplica({ stateMachine, snapshots })
   const program = new ProgramReplica(environmentOf(context, opening), machine, replica)
+  const waits = new RevisionWaits(host.clock, replica, program)
   const backup = new ShardBackup(host, replica, stateMachine, program)
   return {
     replica,
     program,
     async close() {
-      for (const part of [program, backup, marked]) part.close()
+      for (const part of [program, backup, marked, waits]) part.close()
     },
     bytes: () => machine.tree.bytes,
     hasCaughtUp: () => !program.awaitsMigration,
@@ -51,6 +53,10 @@ export async function openStoreShard(
           return program.submit(body, within)
         case TAGS.query:
           return program.query(body, within)
+        case TAGS.queries:
+          return program.queryMany(body, within)
+        case TAGS.revision:
+          return waits.answer(body, within)
         case TAGS.program:
           return program.answer(body)
         case TAGS.mark:

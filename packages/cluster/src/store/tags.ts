@@ -9,6 +9,8 @@ export const TAGS = {
   refetch: 4,
   commands: 5,
   program: 6,
+  queries: 16,
+  revision: 17,
   backup: 255,
 } as const
 

@@ -3,7 +3,7 @@ import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import type { ProgramMachine } from '@quorate/runtime/internal'
 import { simCluster } from '@quorate/sim'
-import type { SimCluster } from '@quorate/sim'
+import type { HostStart, SimCluster } from '@quorate/sim'
 import { createCluster, shardedStore } from '../../src/index.ts'
 import type { Cluster, SetStatus, StandaloneCluster } from '../../src/index.ts'
 import type { CustomStore } from '../../src/store/hosted-store.ts'
@@ -40,7 +40,7 @@ export interface World<Part> {
 
 /** Starts a, b and c of the hosts a to f. */
 export async function simulated<Part>(
-  open: (cluster: StandaloneCluster) => Part | Promise<Part>,
+  open: (cluster: StandaloneCluster, start: HostStart) => Part | Promise<Part>,
   scenario: (world: World<Part>) => Promise<void>,
   algorithm = 'raft',
 ): Promise<void> {
@@ -51,7 +51,7 @@ export async function simulated<Part>(
     hosts: [...members, 'd', 'e', 'f'],
     rightDates: true,
     promises: algorithm === 'paxos' ? { leaderPerEpoch: false, epochsAgree: false } : {},
-    async program(host) {
+    async program(host, given) {
       const consensus = (algorithm === 'raft' ? raft : paxos)({
         electionTimeoutMs: 600,
         heartbeatIntervalMs: 200,
@@ -63,7 +63,7 @@ export async function simulated<Part>(
         intervalMs: 300,
         replaceAfterMs: 5_000,
       })
-      running.set(host.id, { cluster, part: await open(cluster) })
+      running.set(host.id, { cluster, part: await open(cluster, given) })
     },
   })
   const on: World<Part>['on'] = (id) => {

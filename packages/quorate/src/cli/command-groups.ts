@@ -70,6 +70,11 @@ export const commandGroups: readonly CommandGroup[] = [
   },
   {
     heading: USE,
+    names: ['stores'],
+    load: () => import('./stores/stores.ts').then(({ addStores }) => addStores),
+  },
+  {
+    heading: USE,
     names: ['lock'],
     load: () => import('./data/lock.ts').then(({ addLock }) => addLock),
   },

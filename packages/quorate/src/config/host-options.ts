@@ -46,6 +46,8 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly redisSlots?: boolean
   readonly redisPasswordFile?: string
   readonly httpNames?: readonly string[]
+  /** The origins of pages that may call custom stores. */
+  readonly storeOrigins?: readonly string[]
   readonly tokenFile?: string
   readonly signInTtl?: number
   readonly stores?: readonly string[]

@@ -57,6 +57,7 @@ const KINDS: Readonly<Partial<Record<string, SettingKind>>> = {
   list: 'addresses',
   addresses: 'list',
   names: 'list',
+  origins: 'list',
 }
 
 /** The settings that the options of a command stand for. */

@@ -11,6 +11,9 @@ import type { HostDirectory } from '../membership/host-directory.ts'
 import { createJoinHttp } from '../server/http/hosts-http.ts'
 import { connectionUsers } from '../server/auth/connections.ts'
 import { SignIn } from '../server/auth/sign-in.ts'
+import { STORES_PATH } from '../client/addresses.ts'
+import { refuseOtherUpgrades } from '../net/upgrade-paths.ts'
+import { serveCustomStores } from '../server/stores/serve-stores.ts'
 import { TOPICS_PATH } from '../server/topics/names.ts'
 import { serveTopics } from '../server/topics/serve-topics.ts'
 import type { HostParts } from './start-host.ts'
@@ -38,6 +41,8 @@ export interface ClientPort {
   readonly directory: HostDirectory | undefined
   /** Whether programs on other machines reach the address too. */
   readonly isShared: boolean
+  /** The origins of pages that may call custom stores, and the host names that they may use. */
+  readonly pages: Readonly<Record<'origins' | 'hosts', readonly string[] | undefined>>
 }
 
 /** What serves them. */
@@ -54,20 +59,16 @@ export interface Clients {
  * @throws QuorateError `PORT_IN_USE`
  */
 export async function servePort(
-  { host, kv, topics, open }: HostParts,
-  { port, bind, name, httpOf, cluster, recoveryFile, directory, isShared }: ClientPort,
+  { host, kv, topics, stores, open }: HostParts,
+  { port, bind, name, httpOf, cluster, recoveryFile, directory, isShared, pages }: ClientPort,
 ): Promise<Clients> {
   const signIn = new SignIn({ access: kv.access, cluster, recoveryFile })
   const http = httpOf?.(signIn) ?? createJoinHttp(directory, kv.access, signIn)
   http.headersTimeout = HEADERS_TIMEOUT_MS
-  http.on('upgrade', (request, socket) => {
+  http.on('upgrade', (request) => {
     if (request.url === COMMAND_PATH) request.url = '/'
-    // The store's listener would wait for another listener to claim the path.
-    if (request.url === TOPICS_PATH && topics === undefined)
-      socket
-        .on('error', () => {})
-        .end('HTTP/1.1 404 Not Found\r\nConnection: close\r\n\r\n', () => socket.destroy())
   })
+  refuseOtherUpgrades(http, ['/', topics && TOPICS_PATH, kv.cluster && STORES_PATH])
   open.push(httpOf === undefined ? gracefulClose(http, 0) : gracefulClose(http))
   const remedy = 'stop the program that uses it, or choose another client port'
   const address = `ws://${urlHost(name)}:${await listen(http, port, bind, remedy)}`
@@ -77,9 +78,8 @@ export async function servePort(
   const advertise = isShared ? address : undefined
   const server = await serveKv({ kv, listener, callerOf, advertise })
   open.push(server)
-  if (topics !== undefined) {
-    const context = { host, kv, clients, callerOf, advertise, signInTtlMs: signIn.ttlMs }
-    await serveTopics(topics, context, open)
-  }
+  const context = { host, kv, clients, callerOf, advertise, signInTtlMs: signIn.ttlMs }
+  if (topics !== undefined) await serveTopics(topics, context, open)
+  if (kv.cluster !== undefined) await serveCustomStores(kv.cluster, stores.hosted.values(), { ...context, pages }, open)
   return { server, address }
 }

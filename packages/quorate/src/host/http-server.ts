@@ -22,7 +22,7 @@ interface HttpSettings {
 
 /** The API, dashboard, probes and metrics. The server does not listen yet. */
 export function hostHttp(
-  { host, kv, blobs, consensus, layout, directory, topics, open }: HostParts,
+  { host, kv, blobs, consensus, layout, directory, topics, stores, open }: HostParts,
   { signIn, measured, names, storage, tls, clientAuth = 'none' }: HttpSettings,
 ): ReturnType<typeof createHttp> {
   const choice = { consensus: layout?.plan.consensus ?? consensus.name, storage }
@@ -37,6 +37,7 @@ export function hostHttp(
   const context = {
     kv,
     blobs,
+    stores: stores.hosted,
     directory,
     signIn,
     access: accessRule(tls, clientAuth),

@@ -157,6 +157,7 @@ async function serveClients(
   const recoveryFile = data === undefined ? undefined : recoveryFileOf(data, id)
   const isShared = own !== undefined
   const port = { port: clients, bind, name, httpOf, cluster, recoveryFile, directory, isShared }
-  const { server, address } = await servePort(parts, port)
+  const pages = { origins: options.storeOrigins, hosts: [...names, name] }
+  const { server, address } = await servePort(parts, { ...port, pages })
   return { server, clientAddress: address }
 }

@@ -82,6 +82,8 @@ export interface StoreOptions {
     | undefined
   /** The custom stores to run, from `defineStore`. Set it on every host. Call them with `store.use`. Default: none. */
   readonly stores?: readonly StoreDefinition[] | undefined
+  /** The origins of pages that may use `connectStore`, such as `https://shop.example`. Default: none. */
+  readonly storeOrigins?: readonly string[] | undefined
   /**
    * A number of hash shards, or `'auto'`: sorted ranges that start as one shard, and split and merge by size and load.
    * Fixed when the store is created. Default 16. Not together with `partitioner`.
@@ -130,6 +132,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof StoreOptions, true>> = {
   blobs: true,
   topics: true,
   stores: true,
+  storeOrigins: true,
   shards: true,
   replicas: true,
   rejoin: true,

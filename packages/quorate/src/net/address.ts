@@ -49,3 +49,8 @@ export function boundTo(url: string): { readonly host: string; readonly port: nu
 export function httpOrigin(client: string): string {
   return new URL(client.replace(/^ws/, 'http')).origin
 }
+
+/** Whether a value is the origin of a page, exactly as browsers send it. */
+export function isOrigin(value: unknown): boolean {
+  return typeof value === 'string' && URL.canParse(value) && new URL(value).origin === value
+}

@@ -1,6 +1,6 @@
 // One replica of a program. It passes commands and queries to a host that runs the version of the state, and starts
 // timers, migrations and the upgrade from release 0.2.0 when they are due.
-import { ByteReader, QuorateError, encodeUtf8 } from '@quorate/core'
+import { ByteReader, QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, NodeId, ReadMode, Replica, Unsubscribe } from '@quorate/core'
 import { releaseOf } from '../compat/releases.ts'
 import { ignore, timeoutOf } from '../time/waiting.ts'
@@ -22,6 +22,8 @@ const POLL_MS = 500
 /** A follower suspects its leader once a timer is this late. */
 const OVERDUE_MS = 1_000
 const BACKGROUND: CallOptions = { timeoutMs: 2_000 }
+/** A page of queries ends after this many characters of responses, this time, or this many requests to a delegate. */
+const PAGE = { length: 262_144, ms: 10, delegated: 16 }
 
 export class ProgramReplica {
   readonly machine: ProgramMachine
@@ -134,6 +136,31 @@ export class ProgramReplica {
     return (await this.#queryHere(query, options)) ?? this.#askDelegate('query', query, options)
   }
 
+  /** Runs the first of several queries, one per line, and responds with a line for each that has run. */
+  async queryMany(message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    const { clock } = this.#context.host
+    const queries = linesOf(message)
+    const page = (items: readonly string[], respond: (item: string) => string): Uint8Array => {
+      const [responses, untilMs] = [[] as string[], clock.now() + PAGE.ms]
+      let length = 0
+      for (const item of items) {
+        const response = respond(item)
+        responses.push(response)
+        length += response.length
+        if (length > PAGE.length || clock.now() > untilMs) break
+      }
+      return encodeUtf8(responses.join('\n'))
+    }
+    const here = await this.whenReadable('quorum', options, () =>
+      page(queries, (query) => this.#respondTo(JSON.parse(query) as Invocation)),
+    )
+    if (here !== undefined) return here
+    const delegated = queries
+      .slice(0, PAGE.delegated)
+      .map((query) => this.#askDelegate('query', encodeUtf8(query), options).then(decodeUtf8))
+    return page(await Promise.all(delegated), (response) => response)
+  }
+
   /** Calls `read` once the local state is as fresh as `mode` asks. Resolves with `undefined` if it has another version. */
   async whenReadable<T>(
     mode: ReadMode,
@@ -184,11 +211,13 @@ export class ProgramReplica {
 
   #queryHere(query: Uint8Array, options: CallOptions): Promise<Uint8Array | undefined> {
     const invocation = parse<Invocation>(query)
-    return this.whenReadable('quorum', options, () => {
+    return this.whenReadable('quorum', options, () => encodeUtf8(this.#respondTo(invocation)))
+  }
+
+  #respondTo(invocation: Invocation): string {
       const response = this.machine.answer(invocation)
       this.#context.onRun?.('query', isErrorResponse(response))
-      return encodeUtf8(response)
-    })
+      return response
   }
 
   async #mustReplay(options: CallOptions): Promise<boolean> {

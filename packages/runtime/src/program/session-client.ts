@@ -106,12 +106,13 @@ export class SessionClient {
 }
 
 /** The JSON members of an invocation. Made once, since the caller may change the arguments before a retry. */
-function invocationOf(name: string, args: readonly unknown[]): string {
+export function invocationOf(name: string, args: readonly unknown[]): string {
   const text = exactJson(Object.assign({ length: args.length }, args), 'arguments')
   return `"name":${JSON.stringify(name)},"args":${text}`
 }
 
-function valueOf({ value, error }: Response): unknown {
+/** The value of a response. Throws its error. */
+export function valueOf({ value, error }: Response): unknown {
   if (error === undefined) return value
   if (error.name === 'QuorateError') throw new QuorateError(error.code as ErrorCode, error.message)
   throw Object.assign(new (error.name === 'TypeError' ? TypeError : Error)(error.message), error)

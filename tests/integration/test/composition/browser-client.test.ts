@@ -16,7 +16,9 @@ import { createHost } from '@quorate/runtime'
 import { memoryStorage } from '@quorate/storage-memory'
 import { memoryNetwork } from '@quorate/transport-memory'
 import { webSocketListener } from '@quorate/transport-ws'
+import { defineStore, openStore } from 'quorate'
 import { expect, it } from 'vitest'
+import { newToken } from '../../../../packages/quorate/src/server/auth/tokens.ts'
 import { hasChromium } from '../support/chromium.ts'
 
 const PAGE = `
@@ -38,14 +40,32 @@ async function use() {
 use().then(tell, (error) => tell(String(error)))
 `
 
-async function bundle(): Promise<string> {
+const STORE_PAGE = `
+import { connectStore, defineStore } from 'quorate'
+
+const tell = (text) => fetch('/told', { method: 'POST', body: text })
+const door = defineStore({ name: 'door', initial: {}, commands: { ring() {} }, queries: { last() {} } })
+async function use() {
+  const { store, token } = Object.fromEntries(new URLSearchParams(location.search))
+  const seen = [await connectStore(door, store, { token: 'wrong' }).catch((error) => error.code)]
+  const client = await connectStore(door, store, { token })
+  for await (const last of client.watch.shard(0).last()) {
+    if (seen.push(last) === 2) await client.shard(0).ring()
+    else await client.close()
+  }
+  return seen.join()
+}
+use().then(tell, (error) => tell(String(error)))
+`
+
+async function bundle(contents = PAGE, conditions = ['@quorate/source']): Promise<string> {
   const { outputFiles } = await build({
-    stdin: { contents: PAGE, resolveDir: fileURLToPath(new URL('.', import.meta.url)) },
+    stdin: { contents, resolveDir: fileURLToPath(new URL('.', import.meta.url)) },
     bundle: true,
     write: false,
     format: 'iife',
     platform: 'browser',
-    conditions: ['@quorate/source'],
+    conditions,
   })
   return outputFiles[0]?.text ?? ''
 }
@@ -124,3 +144,30 @@ it.skipIf(!present && !required)(
     }
   },
 )
+
+// Skipped as above. It bundles the built package, to cover its `browser` export.
+it.skipIf(!present && !required)('a page signs in, calls and watches a custom store', async () => {
+  const door = defineStore({
+    name: 'door',
+    initial: { last: 'nobody' },
+    commands: {
+      ring(state) {
+        state.last = `${this.user}`
+      },
+    },
+    queries: { last: (state) => state.last },
+  })
+  const page = await servePage(await bundle(STORE_PAGE, []))
+  const store = await openStore({ storage: memoryStorage(), shards: 1, clients: 0, stores: [door], storeOrigins: [page.origin] })
+  const { text, token } = newToken(3_600_000)
+  await store.kv.admin.changeUsers({ type: 'add', name: 'ada', admin: true, password: { id: 'p', hash: 'x' } })
+  await store.kv.admin.changeUsers({ type: 'add-token', name: 'ada', token })
+  const close = await openPage(`${page.origin}/?store=${store.clientAddress}&token=${text}`)
+  try {
+    expect(await page.told).toBe('UNAUTHORIZED,nobody,ada')
+  } finally {
+    await close()
+    page.server.close()
+    await store.close()
+  }
+})

@@ -4,7 +4,7 @@ import type { Mutant } from '../../src/mutant.ts'
 export const mutants: readonly Mutant[] = [
   {
     id: 'topics-unchecked',
-    file: 'packages/quorate/src/server/topics/topic-access.ts',
+    file: 'packages/quorate/src/server/permissions/connection-access.ts',
     find: 'if (refusal !== undefined) throw refusal',
     replace: '',
     breaks: 'A call on a topic needs its right.',
@@ -17,8 +17,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'topics-empty-host',
-    file: 'packages/quorate/src/server/topics/topic-access.ts',
-    find: '    if (!access.isOn) await this.#confirmNoUsers()\n',
+    file: 'packages/quorate/src/server/permissions/connection-access.ts',
+    find: '    await this.#users.confirm()\n',
     replace: '',
     breaks: 'A host on an empty disk serves no topics before it knows of the users.',
     killedBy: [
@@ -56,7 +56,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'topics-read-whole-map',
-    file: 'packages/quorate/src/server/topics/topic-access.ts',
+    file: 'packages/quorate/src/server/permissions/known-users.ts',
     find: '(await admin.users(options)).length > 0',
     replace: '(await admin.placement(options)).users !== undefined',
     breaks: 'Topics are served where the shard map is too large for a short read.',

@@ -16,6 +16,10 @@ import { connectionUsers } from '../../server/auth/connections.ts'
 import { SignIn, recoveryFileOf } from '../../server/auth/sign-in.ts'
 import type { HostMetrics } from '../../server/monitor/metrics.ts'
 import { redisTls } from '../../server/redis/redis.ts'
+import { STORES_PATH } from '../../client/addresses.ts'
+import { refuseOtherUpgrades } from '../../net/upgrade-paths.ts'
+import { serveCustomStores } from '../../server/stores/serve-stores.ts'
+import { TOPICS_PATH } from '../../server/topics/names.ts'
 import { serveTopics } from '../../server/topics/serve-topics.ts'
 import type { Certificates } from '../../tls/credentials.ts'
 
@@ -43,7 +47,7 @@ export async function openClientPorts(
   flags: NodeOptions,
   { clientPort, tls, redis: forRedis, measured }: PortsContext,
 ): Promise<ClientAddresses & { reload(tls: Certificates): void }> {
-  const { host, kv, topics, open } = parts
+  const { host, kv, topics, stores, open } = parts
   const { bind, advertise = bind, clientAuth = 'certificate', data, storage } = flags
   const { signInTtl: signInTtlMs, connectionsPerAddress: connectionsPerAddressMax } = flags
   const access = accessRule(tls, clientAuth)
@@ -53,6 +57,7 @@ export async function openClientPorts(
   const signIn = new SignIn({ access: kv.access, cluster, recoveryFile, ttlMs: signInTtlMs })
   const http = hostHttp(parts, { signIn, measured, names, storage, tls, clientAuth })
   open.push(gracefulClose(http))
+  refuseOtherUpgrades(http, ['/client', topics && TOPICS_PATH, STORES_PATH])
   if (flags.demoGate !== undefined) serveOrders(kv, connectionGate(http, flags.demoGate === 'open'))
   const remedy = 'stop the program that uses it, or choose another one with --client-port'
   const port = await listen(http, clientPort, bind, remedy)
@@ -65,10 +70,10 @@ export async function openClientPorts(
   // An address of this machine alone would lead clients of others astray.
   const advertised = isWildcard(advertise) ? undefined : clientAddress
   open.push(await serveKv({ kv, listener, callerOf, advertise: advertised, signInTtlMs }))
-  if (topics !== undefined) {
-    const context = { host, kv, clients, callerOf, signInTtlMs: signIn.ttlMs }
-    await serveTopics(topics, { ...context, advertise: advertised }, open)
-  }
+  const pages = { origins: flags.storeOrigins, hosts: names }
+  const context = { host, kv, clients, callerOf, advertise: advertised, signInTtlMs: signIn.ttlMs }
+  if (topics !== undefined) await serveTopics(topics, context, open)
+  if (kv.cluster !== undefined) await serveCustomStores(kv.cluster, stores.hosted.values(), { ...context, pages }, open)
   const byPassword: RedisOptions['signIn'] = (...given) => signIn.byPassword(...given)
   const redis = forRedis && (await serveRedis(kv, { ...forRedis, signInTtlMs, signIn: byPassword }))
   if (redis !== undefined) open.push(redis)

@@ -7,6 +7,7 @@ import type { Bodies } from './body.ts'
 import type { Call, CallScope } from './call.ts'
 import { deleteKey, getKey, putKey } from './keys.ts'
 import { countKeys, scanKeys } from './scan.ts'
+import { callStore, listStores } from './stores.ts'
 import { transact } from './transaction.ts'
 import { bytesOfUrl, rawUrl } from './url-bytes.ts'
 import { watchKeys } from './watch.ts'
@@ -33,6 +34,9 @@ export const routes: readonly Route[] = [
   { method: 'PUT', path: '/v1/blobs/{name}', handle: putBlob },
   { method: 'DELETE', path: '/v1/blobs/{name}', handle: deleteBlob },
   { method: 'POST', path: '/v1/blob-gc/resume', handle: resumeBlobCollection },
+  { method: 'GET', path: '/v1/stores', handle: listStores },
+  { method: 'GET', path: '/v1/stores/{store}/{function}', handle: callStore },
+  { method: 'POST', path: '/v1/stores/{store}/{function}', handle: callStore },
 ]
 
 /** Answers requests to the API with a store; returns `undefined` for those to other paths. */
@@ -47,7 +51,7 @@ export type Api = (
 export function createApi(bodies: Bodies): Api {
   return (scope, request, response, signInTtlMs) => {
     const { path, query } = rawUrl(request.url ?? '/')
-    const [, base, rest = ''] = /^(\/v1\/(?:kv|blobs)\/)(.+)$/s.exec(path) ?? []
+    const [, base, rest = ''] = /^(\/v1\/(?:kv|blobs|stores)\/)(.+)$/s.exec(path) ?? []
     const there = routes.filter((route) =>
       base === undefined ? route.path === path : route.path.startsWith(base),
     )

@@ -3,6 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http'
 import type { HostedBlobs } from '@quorate/blobs'
 import type { FairPool } from '@quorate/core'
 import type { KvAccess, KvCaller, KvView } from '@quorate/kv'
+import type { KnownUsers } from '../permissions/known-users.ts'
 import type { Bodies } from './body.ts'
 import type { ResponseMemory } from './response-memory.ts'
 import type { Query } from './url-bytes.ts'
@@ -16,6 +17,9 @@ export interface CallScope {
   readonly kv: KvView
   /** Checks no permissions: use it through `permit`. */
   readonly blobs: HostedBlobs | undefined
+  /** The custom stores, by name. They check no permissions. */
+  readonly stores: ReadonlyMap<string, object>
+  readonly users: KnownUsers
   readonly access: KvAccess
   readonly caller: KvCaller | undefined
   readonly memory: ResponseMemory
@@ -29,7 +33,7 @@ export interface Call extends CallScope {
   readonly response: ServerResponse
   readonly query: Query
   readonly bodies: Bodies
-  /** The key or blob name in the path; empty where there is none. */
+  /** The key, blob name or store function in the path; empty where there is none. */
   readonly key: Uint8Array
   /** How long its sign-in lasts; `undefined`: it has none. */
   readonly signInTtlMs: number | undefined

@@ -27,6 +27,7 @@ import type { Admission } from './hosts-http.ts'
 import { changeHosts, readObject } from './hosts-http.ts'
 import { HOSTS_PATH } from '../../membership/join.ts'
 import type { Readiness } from '../monitor/readiness.ts'
+import { KnownUsers } from '../permissions/known-users.ts'
 import { endPageSignIn, startPageSignIn } from './page-sign-in.ts'
 import type { SignIn } from '../auth/sign-in.ts'
 import type { Call } from './call.ts'
@@ -46,6 +47,8 @@ const WATCHES_MAX = 1_000
 export interface HttpContext {
   readonly kv: Kv
   readonly blobs?: HostedBlobs | undefined
+  /** The custom stores, by name. */
+  readonly stores?: Call['stores'] | undefined
   /** Who may ask. */
   readonly access: Access
   /** Finds out for which user a request is made. */
@@ -85,11 +88,14 @@ class HttpSide {
   readonly #api: Api
   readonly #bodies = new Bodies()
   readonly #watches = fairPool(WATCHES_MAX, performance)
+  readonly #custom: Pick<Call, 'stores' | 'users'>
   readonly #store: ServiceAccess
 
   constructor(context: HttpContext) {
     this.#context = context
     this.#store = defined(serviceAccess(context.kv), 'the store runs on this host')
+    const { kv, stores = new Map() } = context
+    this.#custom = { stores, users: new KnownUsers({ kv, clock: performance }) }
     this.#api = createApi(this.#bodies)
   }
 
@@ -136,8 +142,9 @@ class HttpSide {
     }
     if (caller !== undefined && path === '/') startPageSignIn(request, response)
     // All that follows is done with the rights of the user.
-    const store = this.#store.forCaller(caller && signIn.onConnection(caller), memory.reads)
-    const scope = { kv: store, blobs, access: kv.access, caller, memory, watches: this.#watches }
+    const user = caller && signIn.onConnection(caller)
+    const store = this.#store.forCaller(user, memory.reads)
+    const scope = { ...this.#custom, kv: store, blobs, access: kv.access, caller: user, memory, watches: this.#watches }
     const answered = this.#api(scope, request, response, caller && signIn.ttlMs)
     if (answered !== undefined) return answered
     const file = Object.hasOwn(FILES, path) ? FILES[path] : undefined

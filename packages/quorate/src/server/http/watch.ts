@@ -1,20 +1,14 @@
 // Changes as server-sent events: each has its position as id, from which a client that lost the connection
 // goes on by itself.
-import { once } from 'node:events'
-import type { PoolShare } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { KvEvent } from '@quorate/kv'
 import { bytesAsJson } from '../../json/bytes-json.ts'
-import { describe, HEADERS } from './answer.ts'
+import { describe } from './answer.ts'
 import type { Call } from './call.ts'
+import { EVENT_HEADERS, SIGN_MS, drained, event, takeSlot } from './event-stream.ts'
 
-/** Between two signs of life, for proxies that end silent connections. */
-const SIGN_MS = 15_000
 /** Combines the progress of all shards into one event. */
 const PROGRESS_MS = 250
-/** What a watch can buffer for a client that does not read, charged once it has been blocked for a moment. */
-const BUFFERED_BYTES = 2_621_440
-const BLOCKED_MS = 250
 
 /** `GET /v1/watch`: the changes of keys, until the client goes or its sign-in ends. */
 export async function watchKeys(call: Call): Promise<void> {
@@ -41,11 +35,7 @@ export async function watchKeys(call: Call): Promise<void> {
   }
   const begin = (): void => {
     if (response.headersSent) return
-    response.writeHead(200, {
-      ...HEADERS,
-      'content-type': 'text/event-stream',
-      'x-accel-buffering': 'no',
-    })
+    response.writeHead(200, EVENT_HEADERS)
     // The client continues with a new request, which has its credentials and the last id.
     if (signInTtlMs !== undefined) expiry = setTimeout(() => gone.abort(), signInTtlMs)
   }
@@ -91,11 +81,6 @@ export async function watchKeys(call: Call): Promise<void> {
   }
 }
 
-/** JSON has no line ends of its own, which would end an event. */
-function event(type: string, id: string | undefined, data: object): string {
-  return `${id === undefined ? '' : `id: ${id}\n`}event: ${type}\ndata: ${JSON.stringify(data)}\n\n`
-}
-
 function changeAsJson({ key, value, version }: KvEvent): object {
   return {
     key: bytesAsJson(key),
@@ -104,18 +89,3 @@ function changeAsJson({ key, value, version }: KvEvent): object {
   }
 }
 
-function takeSlot({ watches, caller, memory }: Call): PoolShare {
-  const slot = watches.open(caller?.user, () => memory.drop())
-  if (slot.request(1)) return slot
-  const message = `this host has ${watches.capacity} watches over HTTP already`
-  throw new QuorateError('LIMIT_EXCEEDED', message, { retryable: true })
-}
-
-async function drained({ memory, response }: Call, signal: AbortSignal): Promise<void> {
-  memory.countUnread()
-  const blocked = setTimeout(() => memory.countUnread(BUFFERED_BYTES), BLOCKED_MS)
-  await once(response, 'drain', { signal }).catch(() => undefined)
-  clearTimeout(blocked)
-  memory.touch()
-  memory.countUnread()
-}

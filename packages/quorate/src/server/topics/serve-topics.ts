@@ -6,11 +6,11 @@ import type { Host } from '@quorate/runtime'
 import type { WebSocketListenerOptions } from '@quorate/transport-ws'
 import { webSocketListener } from '@quorate/transport-ws'
 import { TOPICS_PATH } from './names.ts'
-import type { TopicAccessContext } from './topic-access.ts'
+import type { AccessContext } from '../permissions/connection-access.ts'
 import { TopicAccess } from './topic-access.ts'
 
 /** What topics are served with. */
-export interface TopicsContext extends Omit<TopicAccessContext, 'clock' | 'random'> {
+export interface TopicsContext extends Omit<AccessContext, 'clock' | 'random'> {
   readonly host: Host
   /** The server of clients, and whom it accepts. */
   readonly clients: WebSocketListenerOptions

@@ -107,7 +107,8 @@ export async function blobRig(): Promise<Rig> {
   return { ...rig, close: () => rig.close().then(() => rm(directory, { recursive: true })) }
 }
 
-async function ask(port: number, method: string, path: string, sent: Sent = {}): Promise<Answer> {
+/** Sends a request, and checks a JSON response against the OpenAPI document. */
+export async function ask(port: number, method: string, path: string, sent: Sent = {}): Promise<Answer> {
   const call = request({
     port,
     host: '127.0.0.1',
@@ -133,7 +134,7 @@ function checkAnswer(method: string, path: string, status: number, body: unknown
   const [plain = ''] = path.split('?', 1)
   const template = plain.startsWith('/v1/kv/')
     ? '/v1/kv/{key}'
-    : plain.replace(/(?<=^\/v1\/blobs\/).+/, '{name}')
+    : plain.replace(/(?<=^\/v1\/blobs\/).+/, '{name}').replace(/(?<=^\/v1\/stores\/).+/, '{store}/{function}')
   const operation = openApi.paths[template]?.[method.toLowerCase()]
   const said = operation?.responses?.[status]
   const answered = said === undefined || '$ref' in said ? openApi.components.responses.Error : said

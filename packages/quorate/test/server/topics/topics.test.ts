@@ -17,7 +17,7 @@ import { runHost } from '../../../src/cli/host/run-host.ts'
 import type { RunningHost } from '../../../src/cli/host/run-host.ts'
 import { withTopics } from '../../../src/cli/topics/connect-topics.ts'
 import { TopicAccess } from '../../../src/server/topics/topic-access.ts'
-import type { TopicAccessContext } from '../../../src/server/topics/topic-access.ts'
+import type { AccessContext } from '../../../src/server/permissions/connection-access.ts'
 import { openStore } from '../../../src/index.ts'
 import { newToken } from '../../../src/server/auth/tokens.ts'
 
@@ -154,7 +154,7 @@ it('a host that knows of no users serves topics only while a majority says the s
   const users = vi.fn<() => Promise<readonly object[]>>()
   const access = { isOn: false, onChange: () => () => {} } as unknown as KvAccess
   const topics = new TopicAccess({
-    kv: { access, admin: { placement, users } } as unknown as TopicAccessContext['kv'],
+    kv: { access, admin: { placement, users } } as unknown as AccessContext['kv'],
     clock: { ...systemClock(), now: () => nowMs },
     random: createRandom(1),
     callerOf: () => undefined,

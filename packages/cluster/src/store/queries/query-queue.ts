@@ -1,0 +1,78 @@
+// Sends the queries of remote callers and subscriptions to a shard, one page at a time. A page shares a read barrier, and
+// its size bounds the responses that are in flight.
+import { QuorateError, encodeUtf8 } from '@quorate/core'
+import type { CallOptions, Clock, Timer } from '@quorate/core'
+import { linesOf } from '@quorate/runtime/internal'
+import { TAGS, tagged } from '../tags.ts'
+
+const PAGE_QUERIES_MAX = 512
+/** In characters, unless the first query is longer. */
+const PAGE_LENGTH_MAX = 65_536
+const PAGE: CallOptions = { timeoutMs: 4_000 }
+
+interface Queued {
+  readonly query: string
+  readonly timer: Timer | undefined
+  resolve(response: string): void
+  reject(error: unknown): void
+}
+
+type Send = (request: Uint8Array, options: CallOptions) => Promise<Uint8Array>
+
+/** The pending queries of one shard. Callers bound their number. */
+export class QueryQueue {
+  readonly #clock: Clock
+  readonly #send: Send
+  readonly #queued = new Set<Queued>()
+  #isSending = false
+
+  constructor(clock: Clock, send: Send) {
+    this.#clock = clock
+    this.#send = send
+  }
+
+  /** Runs a linearizable query. Both it and its response are one line of JSON. */
+  run(query: string, timeoutMs?: number): Promise<string> {
+    return new Promise((resolve, reject) => {
+      const expire = (): void =>
+        this.#take(queued).reject(new QuorateError('TIMEOUT', 'the shard did not respond in time'))
+      const timer = timeoutMs === undefined ? undefined : this.#clock.setTimer(timeoutMs, expire)
+      const queued: Queued = { query, timer, resolve, reject }
+      this.#queued.add(queued)
+      if (!this.#isSending) this.#sendSoon()
+    })
+  }
+
+  #sendSoon(): void {
+    this.#isSending = this.#queued.size > 0
+    if (!this.#isSending) return
+    this.#clock.defer(() => {
+      this.#sendPage().then(
+        () => this.#sendSoon(),
+        (error: unknown) => {
+          for (const queued of this.#queued) this.#take(queued).reject(error)
+          this.#isSending = false
+        },
+      )
+    })
+  }
+
+  async #sendPage(): Promise<void> {
+    const page: Queued[] = []
+    let length = 0
+    for (const queued of this.#queued) {
+      length += queued.query.length
+      if (page.length === PAGE_QUERIES_MAX || (page.length > 0 && length > PAGE_LENGTH_MAX)) break
+      page.push(queued)
+    }
+    const request = tagged(TAGS.queries, encodeUtf8(page.map(({ query }) => query).join('\n')))
+    const responses = linesOf(await this.#send(request, PAGE))
+    for (const [at, response] of responses.entries()) this.#take(page[at] as Queued).resolve(response)
+  }
+
+  #take(queued: Queued): Queued {
+    queued.timer?.cancel()
+    this.#queued.delete(queued)
+    return queued
+  }
+}

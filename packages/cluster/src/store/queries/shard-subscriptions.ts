@@ -1,0 +1,173 @@
+// This host's subscriptions to one shard (ADR 77). A replica reports each change, and the distinct queries then run again.
+// The runs of a query are linearizable and sequential, so its results never go back in time.
+import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError, sleep } from '@quorate/core'
+import type { Clock, FairPool, PoolShare, Unsubscribe } from '@quorate/core'
+import type { ShardCallOptions } from '../../api/sets.ts'
+import { TAGS, tagged } from '../tags.ts'
+import type { QueryQueue } from './query-queue.ts'
+import { HOLD_MS } from './revision-waits.ts'
+import type { RevisionReport } from './revision-waits.ts'
+import type { Subscriber } from './watch-results.ts'
+
+const SUBSCRIBER_BYTES = 1_024
+const RETRY_MS = 100
+const STALLED_AFTER_MS = 3_000
+/** After a round, the shard rests three times as long as the round took, within these bounds. */
+const REST_MIN_MS = 10
+const REST_MAX_MS = 1_000
+
+interface ShardContext {
+  readonly clock: Clock
+  readonly queue: QueryQueue
+  /** The bytes of all subscriptions to the store. */
+  readonly memory: FairPool
+  send(request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
+}
+
+/** The subscribers with the same query, arguments and user. */
+interface Shared {
+  readonly query: string
+  readonly share: PoolShare
+  readonly subscribers: Set<Subscriber>
+  /** Subscribers without a result. They need a run that starts after they have subscribed. */
+  readonly joining: Set<Subscriber>
+  response: string
+  isStale: boolean
+  running: Promise<void> | undefined
+}
+
+export class ShardSubscriptions {
+  readonly #context: ShardContext
+  readonly #byQuery = new Map<string, Shared>()
+  readonly #closing = new AbortController()
+  #isFollowing = false
+
+  constructor(context: ShardContext) {
+    this.#context = context
+  }
+
+  /** @throws QuorateError `LIMIT_EXCEEDED` */
+  subscribe(query: string, user: string | undefined, subscriber: Subscriber): Unsubscribe {
+    const shared = this.#byQuery.get(query) ?? this.#create(query, user)
+    const { share, subscribers, joining } = shared
+    if (!share.request(SUBSCRIBER_BYTES + (subscribers.size === 0 ? query.length : 0)))
+      throw this.#memoryError()
+    this.#byQuery.set(query, shared)
+    subscribers.add(subscriber)
+    joining.add(subscriber)
+    this.#refresh(shared)
+    if (!this.#isFollowing) this.#follow().catch((error: Error) => this.close(error))
+    return () => {
+      if (!subscribers.delete(subscriber)) return
+      joining.delete(subscriber)
+      if (subscribers.size === 0) this.#remove(shared)
+      else share.set(share.amount - SUBSCRIBER_BYTES)
+    }
+  }
+
+  close(reason: Error): void {
+    this.#closing.abort()
+    for (const shared of this.#byQuery.values()) this.#fail(shared, reason)
+  }
+
+  #create(query: string, user: string | undefined): Shared {
+    const shared: Shared = {
+      query,
+      share: this.#context.memory.open(user, () => this.#fail(shared, this.#memoryError())),
+      subscribers: new Set(),
+      joining: new Set(),
+      response: '',
+      isStale: false,
+      running: undefined,
+    }
+    return shared
+  }
+
+  async #follow(): Promise<void> {
+    const { clock } = this.#context
+    this.#isFollowing = true
+    let known: RevisionReport | undefined
+    while (this.#byQuery.size > 0) {
+      const report = await this.#nextRevision(known).catch(() => undefined)
+      if (report !== undefined && report.revision === known?.revision) continue
+      known = report
+      const beganMs = clock.now()
+      for (const shared of this.#byQuery.values()) this.#refresh(shared)
+      await Promise.all([...this.#byQuery.values()].flatMap(({ running }) => running ?? []))
+      const restMs = Math.min(REST_MAX_MS, Math.max(REST_MIN_MS, 3 * (clock.now() - beganMs)))
+      await sleep(clock, report === undefined ? RETRY_MS : restMs, this.#closing.signal)
+    }
+    this.#isFollowing = false
+  }
+
+  async #nextRevision(known: RevisionReport | undefined): Promise<RevisionReport> {
+    const request = tagged(TAGS.revision, encodeUtf8(`${known?.revision ?? ''}`))
+    const options = { host: known?.host, timeoutMs: 1.5 * HOLD_MS, signal: this.#closing.signal }
+    return JSON.parse(decodeUtf8(await this.#context.send(request, options))) as RevisionReport
+  }
+
+  #refresh(shared: Shared): void {
+    shared.isStale = shared.running !== undefined
+    shared.running ??= this.#run(shared).then(() => {
+      shared.running = undefined
+      if (shared.subscribers.size === 0) shared.share.close()
+      else if (shared.isStale) this.#refresh(shared)
+    })
+  }
+
+  /** Runs a query until it has a response or no subscribers. Never rejects. */
+  async #run(shared: Shared): Promise<void> {
+    const { clock, queue } = this.#context
+    const beganMs = clock.now()
+    while (shared.subscribers.size > 0) {
+      const joined = [...shared.joining]
+      try {
+        return this.#publish(shared, await queue.run(shared.query), joined)
+      } catch (error) {
+        if (isPermanent(error)) return this.#fail(shared, error as Error)
+        if (clock.now() - beganMs >= STALLED_AFTER_MS)
+          for (const subscriber of shared.subscribers) subscriber.onStall?.()
+        await sleep(clock, RETRY_MS, this.#closing.signal)
+      }
+    }
+  }
+
+  #publish(shared: Shared, response: string, joined: readonly Subscriber[]): void {
+    const { share, subscribers, joining } = shared
+    if (response !== shared.response) {
+      const growth = response.length - shared.response.length
+      if (growth <= 0) share.set(share.amount + growth)
+      else if (!share.request(growth)) return this.#fail(shared, this.#memoryError())
+      // A substring would keep its whole page in memory.
+      shared.response = decodeUtf8(encodeUtf8(response))
+      for (const subscriber of subscribers)
+        if (!joining.has(subscriber)) subscriber.onResponse(shared.response)
+    }
+    for (const subscriber of joined)
+      if (joining.delete(subscriber)) subscriber.onResponse(shared.response)
+  }
+
+  #fail(shared: Shared, error: Error): void {
+    const subscribers = [...shared.subscribers]
+    this.#remove(shared)
+    for (const subscriber of subscribers) subscriber.onError(error)
+  }
+
+  #remove(shared: Shared): void {
+    // A queued query keeps its memory, or subscribing and cancelling could fill the queue.
+    if (shared.running === undefined) shared.share.close()
+    shared.subscribers.clear()
+    shared.joining.clear()
+    if (this.#byQuery.get(shared.query) === shared) this.#byQuery.delete(shared.query)
+  }
+
+  #memoryError(): QuorateError {
+    const message = `the subscriptions to this store exceed ${this.#context.memory.capacity} bytes on this host: use fewer subscriptions or smaller results`
+    return new QuorateError('LIMIT_EXCEEDED', message)
+  }
+}
+
+function isPermanent(error: unknown): boolean {
+  if (!isQuorateError(error)) return true
+  return !error.retryable && error.code !== 'TIMEOUT' && error.code !== 'OUTCOME_UNKNOWN'
+}

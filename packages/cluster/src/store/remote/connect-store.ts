@@ -1,0 +1,145 @@
+// A custom store in a process that is not one of its hosts.
+import { QuorateError, checkOptionNames, checkSignal, checkTimeout, createRandom, decodeUtf8, defined, encodeUtf8, randomSeed, readableErrors, requirePart, silentLogger, systemClock } from '@quorate/core'
+import type { AbortOptions, CallOptions, ClientDialer, Clock, Logger, OptionNames, Random, ShardId } from '@quorate/core'
+import { fingerprint } from '../../routing/fingerprint.ts'
+import type { StoreDefinition } from '../definition.ts'
+import { specOf } from '../spec.ts'
+import { ShardCalls } from '../store-client.ts'
+import type { ClientSpec, StoreClient } from '../store-client.ts'
+import { TAGS } from '../tags.ts'
+import { checkSize } from './protocol.ts'
+import type { StoreDescription, StoreWelcome } from './protocol.ts'
+import { RemoteHosts } from './remote-hosts.ts'
+import type { RemoteContext } from './remote-hosts.ts'
+import { RemoteSubscriptions } from './remote-subscriptions.ts'
+
+/** The parts of a remote store client. `signal` and `timeoutMs` apply to connecting. */
+export interface RemoteStoreOptions extends CallOptions {
+  /** Makes connections, such as `webSocketDialer()`. */
+  readonly dialer: ClientDialer
+  /** Where failed connections are logged. Default: nowhere. */
+  readonly logger?: Logger | undefined
+  /** Time and timers. Default: the platform's. */
+  readonly clock?: Clock | undefined
+  /** The source of jitter. Default: randomly seeded. */
+  readonly random?: Random | undefined
+}
+
+/**
+ * A remote client of a custom store. It reconnects and fails over by itself.
+ *
+ * @typeParam Commands - the commands of the store, by name
+ * @typeParam Queries - the queries of the store, by name
+ */
+export interface RemoteStore<Commands, Queries> extends StoreClient<Commands, Queries>, AsyncDisposable {
+  /** Ends the subscriptions, waits up to a second for calls in flight, and disconnects. Idempotent. */
+  close(options?: AbortOptions): Promise<void>
+}
+
+const OPTIONS: OptionNames<RemoteStoreOptions> = { dialer: true, logger: true, clock: true, random: true, signal: true, timeoutMs: true }
+
+/**
+ * Connects to hosts that run {@link serveStores}, over any transport. The package `quorate` exports a `connectStore` with
+ * a default dialer and credentials.
+ *
+ * @typeParam Commands - the commands of the store, by name
+ * @typeParam Queries - the queries of the store, by name
+ * @throws QuorateError `NOT_SUPPORTED` if no given host runs the store, `INVALID_OPTIONS` also if the hosts partition it
+ * differently, `UNAUTHORIZED`, `UNAVAILABLE`, `ABORTED`
+ */
+export async function connectStore<Commands, Queries>(
+  definition: StoreDefinition<Commands, Queries>,
+  addresses: string | readonly string[],
+  options: RemoteStoreOptions,
+): Promise<RemoteStore<Commands, Queries>> {
+  const spec = specOf(definition)
+  const expected = { shards: spec.partitioner.shards, hashing: fingerprint(spec.partitioner) }
+  const hosts = remoteHosts(addresses, options, spec.name, expected)
+  return new RemoteCalls(spec, hosts, await hosts.connect(options)) as never
+}
+
+/** The stores of the first host that responds. */
+export async function listStores(addresses: readonly string[], options: RemoteStoreOptions): Promise<readonly StoreDescription[]> {
+  const hosts = remoteHosts(addresses, options)
+  const { stores } = await hosts.connect(options)
+  await hosts.close()
+  return stores
+}
+
+/** Connects without a definition. Such a client has no partitioner, so use `locate` and `shard` instead of `key`. */
+export async function connectByName(
+  name: string,
+  addresses: readonly string[],
+  options: RemoteStoreOptions,
+): Promise<{ readonly client: RemoteCalls; readonly description: StoreDescription }> {
+  const hosts = remoteHosts(addresses, options, name)
+  const welcome = await hosts.connect(options)
+  const description = defined(welcome.stores.find((store) => store.name === name), 'the host runs the store')
+  const { shards, commands, queries } = description
+  const program = { commands: keyed(commands), queries: keyed(queries), initial: {}, hasContext: true }
+  const spec = { program, partitioner: { shards, shardOf: () => Number.NaN } }
+  return { client: new RemoteCalls(spec, hosts, welcome), description }
+}
+
+/** A {@link RemoteStore} without types. */
+export class RemoteCalls extends ShardCalls {
+  readonly #hosts: RemoteHosts
+
+  constructor(spec: ClientSpec, hosts: RemoteHosts, { commandBytesMax }: StoreWelcome) {
+    const subscriptions = new RemoteSubscriptions(hosts)
+    super(spec, {
+      clock: hosts.context.clock,
+      random: hosts.context.random,
+      commandBytesMax,
+      async send(shard, request, options) {
+        const payload = request.subarray(1)
+        checkSize(payload.length, commandBytesMax)
+        return hosts.call({ kind: request[0] === TAGS.query ? 'query' : 'commands', shard, payload }, options)
+      },
+      subscribe(shard, query, subscriber) {
+        checkSize(encodeUtf8(query).length, commandBytesMax)
+        return subscriptions.subscribe(shard, query, subscriber)
+      },
+    })
+    this.#hosts = hosts
+  }
+
+  /** Asks a host for the shard of a key. */
+  async locate(key: string, options: CallOptions): Promise<ShardId> {
+    const request = { kind: 'locate', shard: 0, payload: encodeUtf8(key) } as const
+    return Number(decodeUtf8(await this.#hosts.call(request, options)))
+  }
+
+  async close(options?: AbortOptions): Promise<void> {
+    await this.drain(options)
+    await this.#hosts.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+}
+
+function remoteHosts(
+  given: string | readonly string[],
+  options: RemoteStoreOptions,
+  store?: string,
+  expected?: RemoteContext['expected'],
+): RemoteHosts {
+  checkOptionNames('connectStore', options, OPTIONS)
+  checkTimeout(options.timeoutMs)
+  checkSignal(options.signal)
+  const { dialer, clock = systemClock(), random = createRandom(randomSeed()) } = options
+  requirePart('the dialer of connectStore', dialer, ['dial'], 'webSocketDialer()')
+  const addresses = [given].flat()
+  if (addresses.length === 0 || addresses.some((address) => typeof address !== 'string')) {
+    const message = "connectStore needs one or more addresses, such as 'ws://10.0.0.1:7401'"
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  const logger = readableErrors(options.logger ?? silentLogger)
+  return new RemoteHosts({ addresses, dialer, clock, random, logger, store, expected })
+}
+
+function keyed(names: readonly string[]): object {
+  return Object.fromEntries(names.map((name) => [name, true]))
+}

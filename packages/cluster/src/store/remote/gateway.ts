@@ -1,0 +1,129 @@
+// Passes the calls of remote users from this host to the shards of one store, and holds the host's subscriptions.
+import { QuorateError, checkInteger, decodeUtf8, encodeUtf8, fairPool } from '@quorate/core'
+import type { CallOptions, FairPool, ShardId, Unsubscribe } from '@quorate/core'
+import type { ShardCallOptions } from '../../api/sets.ts'
+import { fingerprint } from '../../routing/fingerprint.ts'
+import { QueryQueue } from '../queries/query-queue.ts'
+import { ShardSubscriptions } from '../queries/shard-subscriptions.ts'
+import type { Subscriber } from '../queries/watch-results.ts'
+import type { StoreSpec } from '../spec.ts'
+import { ShardCalls } from '../store-client.ts'
+import type { ShardChannel } from '../store-client.ts'
+import { TAGS, tagged } from '../tags.ts'
+import { checkSize } from './protocol.ts'
+import type { StoreDescription } from './protocol.ts'
+import { checkedCommands, checkedQuery } from './untrusted.ts'
+
+const SUBSCRIPTION_BYTES_MAX = 67_108_864
+/** Most users whose sessions this host keeps. */
+const CLIENTS_MAX = 256
+
+type User = string | undefined
+
+interface Readers {
+  readonly queue: QueryQueue
+  readonly subscriptions: ShardSubscriptions
+}
+
+/** It validates requests, and leaves permissions to its callers. */
+export class StoreGateway {
+  readonly spec: StoreSpec
+  readonly description: StoreDescription
+  readonly hashing: number
+  readonly #channel: ShardChannel
+  readonly #memory: FairPool
+  readonly #readers = new Map<ShardId, Readers>()
+  /** Least recently used first. */
+  readonly #clients = new Map<User, ShardCalls>()
+  #closeReason: QuorateError | undefined
+
+  constructor(spec: StoreSpec, channel: ShardChannel) {
+    const { name, partitioner, program } = spec
+    this.spec = spec
+    this.description = {
+      name,
+      version: program.version,
+      shards: partitioner.shards,
+      commands: Object.keys(program.commands),
+      queries: Object.keys(program.queries),
+    }
+    this.hashing = fingerprint(partitioner)
+    this.#channel = channel
+    this.#memory = fairPool(SUBSCRIPTION_BYTES_MAX, channel.clock)
+  }
+
+  /** Sends a message of `requestBatcher` once. */
+  async commands(user: User, shard: ShardId, message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+    this.#check(shard, message.length)
+    const request = tagged(TAGS.commands, encodeUtf8(checkedCommands(message, user)))
+    return this.#channel.send(shard, request, { ...options, once: true })
+  }
+
+  async query(user: User, shard: ShardId, query: Uint8Array, { timeoutMs }: CallOptions): Promise<Uint8Array> {
+    const checked = this.#checkedQuery(user, shard, decodeUtf8(query))
+    return encodeUtf8(await this.#readersOf(shard).queue.run(checked, timeoutMs))
+  }
+
+  subscribe(user: User, shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
+    const checked = this.#checkedQuery(user, shard, query)
+    return this.#readersOf(shard).subscriptions.subscribe(checked, user, subscriber)
+  }
+
+  /** A client for callers without sessions, such as HTTP requests. The calls of a user share one session per shard. */
+  clientOf(user: User): ShardCalls {
+    const { random } = this.#channel
+    const client =
+      this.#clients.get(user) ??
+      new ShardCalls(this.spec, {
+        ...this.#channel,
+        random: random.fork(`user/${random.uint32()}`),
+        send: (shard, request, options) =>
+          request[0] === TAGS.query
+            ? this.query(user, shard, request.subarray(1), options)
+            : this.commands(user, shard, request.subarray(1), options),
+        subscribe: (...given) => this.subscribe(user, ...given),
+      })
+    this.#clients.delete(user)
+    this.#clients.set(user, client)
+    if (this.#clients.size > CLIENTS_MAX) this.#clients.delete(this.#clients.keys().next().value)
+    return client
+  }
+
+  close(): void {
+    this.#closeReason = new QuorateError('CLOSED', 'the store is closed on this host')
+    for (const { subscriptions } of this.#readers.values()) subscriptions.close(this.#closeReason)
+  }
+
+  #check(shard: ShardId, bytes: number): void {
+    if (this.#closeReason !== undefined) throw this.#closeReason
+    checkInteger('the shard', shard, 0, this.description.shards - 1, 'INVALID_ARGUMENT')
+    checkSize(bytes, this.#channel.commandBytesMax)
+  }
+
+  /** Numbers such as 1e20 grow when they are encoded again. */
+  #checkedQuery(user: User, shard: ShardId, query: string): string {
+    this.#check(shard, query.length)
+    const checked = checkedQuery(query, user)
+    this.#check(shard, encodeUtf8(checked).length)
+    return checked
+  }
+
+  #readersOf(shard: ShardId): Readers {
+    const known = this.#readers.get(shard)
+    if (known !== undefined) return known
+    const { clock } = this.#channel
+    const send = (request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array> =>
+      this.#channel.send(shard, request, options)
+    const queue = new QueryQueue(clock, send)
+    const subscriptions = new ShardSubscriptions({ clock, queue, send, memory: this.#memory })
+    this.#readers.set(shard, { queue, subscriptions })
+    return { queue, subscriptions }
+  }
+}
+
+/** @throws QuorateError `INVALID_OPTIONS` unless `store` is a result of `hostStore` */
+export function gatewayOf(store: unknown): StoreGateway {
+  const gateway = (store as { readonly gateway?: StoreGateway } | null | undefined)?.gateway
+  if (gateway?.spec.program.hasContext === true) return gateway
+  throw new QuorateError('INVALID_OPTIONS', 'a served store must be a result of hostStore')
+}

@@ -1,0 +1,104 @@
+// The protocol between a remote client and a host of custom stores. A connection belongs to the store that its hello names.
+import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import type { ByteReader, NodeId, ShardId } from '@quorate/core'
+import type { Codec, HostWelcome, TimedRequest } from '../../rpc/codec.ts'
+import { FrameBuilder, WELCOME_RECORD, eachReply } from '../../rpc/frames.ts'
+import { malformed } from './untrusted.ts'
+
+const VERSION = 1
+/** Only append: a request encodes its kind by position. */
+const KINDS = ['hello', 'hosts', 'locate', 'commands', 'query', 'stream'] as const
+const TIMEOUT_MAX_MS = 60_000
+
+/**
+ * A stream message ends after the record that exceeds this size. A client's record is a subscription's id, shard and
+ * query; an empty query cancels it. A host's record is an id and a response.
+ */
+export const MESSAGE_BYTES = 131_072
+
+export interface StoreRequest extends TimedRequest {
+  readonly kind: (typeof KINDS)[number]
+  readonly shard: ShardId
+  readonly payload: Uint8Array
+}
+
+/** A store as one host runs it. */
+export interface StoreDescription {
+  readonly name: string
+  readonly version: number
+  readonly shards: number
+  readonly commands: readonly string[]
+  readonly queries: readonly string[]
+}
+
+export interface StoreWelcome extends HostWelcome {
+  readonly stores: readonly StoreDescription[]
+  /** The fingerprint of the named store's partitioner. */
+  readonly hashing: number | undefined
+  /** Whether the host has identified its cluster. */
+  readonly hasCluster: boolean
+}
+
+/** The response to `hosts`. */
+export type HostAddresses = readonly (readonly [NodeId, string])[]
+
+class RequestFrames extends FrameBuilder {
+  request(id: number, _target: string, { kind, shard, timeoutMs, payload }: StoreRequest): void {
+    this.record((writer) => {
+      writer.varint(id)
+      writer.uint8(VERSION)
+      writer.uint8(KINDS.indexOf(kind))
+      writer.varint(shard)
+      writer.varint(Math.min(Math.ceil(timeoutMs), TIMEOUT_MAX_MS))
+      writer.raw(payload)
+    })
+  }
+}
+
+/** Reads the rest of a record, after its id. */
+export function readRequest(reader: ByteReader): StoreRequest {
+  const version = reader.uint8()
+  if (version !== VERSION) {
+    const message = `this host speaks version ${VERSION} of the store protocol, got ${version}: use connectStore of the host's release`
+    throw new QuorateError('WIRE_VERSION_MISMATCH', message)
+  }
+  const kind = KINDS[reader.uint8()]
+  if (kind === undefined) throw malformed('an unknown kind')
+  const shard = reader.varint()
+  const timeoutMs = Math.min(reader.varint(), TIMEOUT_MAX_MS)
+  // A view would keep the whole frame in memory.
+  return { kind, shard, timeoutMs, payload: new Uint8Array(reader.raw(reader.remaining)) }
+}
+
+export function storeCodec(store: string): Codec<StoreRequest, StoreWelcome> {
+  return {
+    hello() {
+      const frame = new RequestFrames()
+      const payload = encodeUtf8(store)
+      frame.request(WELCOME_RECORD, '', { kind: 'hello', shard: 0, timeoutMs: 0, payload })
+      return frame.take()
+    },
+    readWelcome: (body) => JSON.parse(decodeUtf8(body)) as StoreWelcome,
+    writer: () => new RequestFrames(),
+    read: eachReply,
+    sizeOf: ({ payload }) => payload.length,
+    isSame: (pending, retry) => pending === retry,
+  }
+}
+
+/** Clients check this too, because an oversized frame would end the connection for all their calls. */
+export function checkSize(size: number, limit: number): void {
+  if (size <= limit) return
+  const message = `the call has ${size} bytes, the limit is ${limit}`
+  throw new QuorateError('LIMIT_EXCEEDED', message, { details: { limit, size } })
+}
+
+/** The error for a store that is not among those of a host. */
+export function unknownStore(where: string, name: string, known: readonly string[]): QuorateError {
+  const what =
+    known.length === 0
+      ? 'no custom stores'
+      : `no store ${JSON.stringify(name.slice(0, 64))}, only ${known.join(', ')}`
+  const message = `${where} runs ${what}: add the store to the hosts with --stores, or with the option stores of openStore`
+  return new QuorateError('NOT_SUPPORTED', message)
+}

@@ -1,0 +1,164 @@
+// The hosts that a remote client knows. Every host reaches all shards, so the client uses one until a request fails there.
+import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
+import type { CallOptions, ClientDialer, Clock, ErrorCode, Logger, NodeId, Random } from '@quorate/core'
+import { errorReply } from '../../protocol/reply.ts'
+import type { Reply } from '../../protocol/reply.ts'
+import type { Link } from '../../rpc/link.ts'
+import { Pool } from '../../rpc/pool.ts'
+import { RoutedCalls } from '../../rpc/routed-calls.ts'
+import { storeCodec, unknownStore } from './protocol.ts'
+import type { HostAddresses, StoreRequest, StoreWelcome } from './protocol.ts'
+
+const DISCOVERY: StoreRequest = { kind: 'hosts', shard: 0, timeoutMs: 2_000, payload: new Uint8Array(0) }
+const DISCOVER_EVERY_MS = 5_000
+
+/** Failures that another host may not have. */
+export const HOST_FAILURES: readonly ErrorCode[] = ['CLOSED', 'OUTCOME_UNKNOWN', 'TIMEOUT', 'UNAVAILABLE']
+
+/** Sends a request over one connection, and calls `respond` once within its timeout. */
+export type SendToHost = (request: StoreRequest, respond: (reply: Reply) => void) => void
+
+export interface RemoteContext {
+  readonly addresses: readonly string[]
+  readonly dialer: ClientDialer
+  readonly clock: Clock
+  readonly random: Random
+  readonly logger: Logger
+  /** The store that hosts must run; `undefined` to list the stores. */
+  readonly store: string | undefined
+  /** The partitioning that hosts must use; `undefined` without a definition. */
+  readonly expected: { readonly shards: number; readonly hashing: number } | undefined
+}
+
+export class RemoteHosts {
+  readonly context: RemoteContext
+  readonly #pool: Pool<StoreRequest, StoreWelcome>
+  readonly #calls: RoutedCalls<StoreRequest>
+  readonly #failedAtMs = new WeakMap<object, number>()
+  /** The given addresses whose hosts lack the store. */
+  readonly #lacking = new Set<string>()
+  #members: readonly NodeId[] = []
+  #discoverAtMs = -Infinity
+
+  constructor(context: RemoteContext) {
+    this.context = context
+    this.#pool = new Pool({
+      ...context,
+      dialer: { dial: (...given) => this.#dial(...given) },
+      codec: storeCodec(context.store ?? ''),
+      discovery: DISCOVERY,
+      onDiscovery: (body) => this.#learn(body),
+      verify: (...given) => this.#verify(...given),
+    })
+    this.#calls = new RoutedCalls({
+      ...context,
+      exchange: { send: (_, request, respond) => this.pick()(request, respond), nearest: () => undefined },
+    })
+  }
+
+  async connect(options: CallOptions): Promise<StoreWelcome> {
+    try {
+      const welcome = await this.#pool.connect(options)
+      // The first host may fail before the first call.
+      await this.#pool.askAny(DISCOVERY, 0).then((body) => this.#learn(body), () => {})
+      return welcome
+    } catch (error) {
+      await this.close()
+      throw error
+    }
+  }
+
+  /** Sends a request with retries. Commands are not sent again once they may have run: their session does that. */
+  call(request: Omit<StoreRequest, 'timeoutMs'>, options: CallOptions): Promise<Uint8Array> {
+    const write = request.kind === 'commands'
+    return this.#calls.run(
+      {
+        route: { shard: request.shard, epoch: 0, leader: '', members: [''] },
+        what: 'the request',
+        write,
+        once: write,
+        anyReplica: true,
+        polls: true,
+        isLong: true,
+        // The remaining time is too short to learn the outcome of another attempt.
+        isFinal: ({ code }) => code === 'TIMEOUT',
+        request: (timeoutMs) => ({ ...request, timeoutMs }),
+        read: (value) => ({ value }),
+      },
+      options,
+    )
+  }
+
+  /** Chooses the connection whose last failure is longest ago. */
+  pick(): SendToHost {
+    const failedAtMs = (link: object): number => this.#failedAtMs.get(link) ?? -Number.MAX_VALUE
+    const [link] = this.#pool.responsive().toSorted((a, b) => failedAtMs(a) - failedAtMs(b))
+    if (link === undefined) return (_, respond) => respond(errorReply(0, this.#pool.unreachable()))
+    return (request, respond) => this.#send(link, request, respond)
+  }
+
+  close(): Promise<void> {
+    this.#calls.close()
+    return this.#pool.close()
+  }
+
+  #send(link: Link<StoreRequest, StoreWelcome>, request: StoreRequest, respond: (reply: Reply) => void): void {
+    const { clock } = this.context
+    if (clock.now() >= this.#discoverAtMs) {
+      this.#discoverAtMs = clock.now() + DISCOVER_EVERY_MS
+      this.#pool.refresh()
+    }
+    link.send(request, '', (reply) => {
+      if (!reply.ok && HOST_FAILURES.includes(reply.error.code)) {
+        this.#failedAtMs.set(link, clock.now())
+        for (const host of this.#members) this.#pool.dial(host)
+      }
+      respond(reply)
+    })
+  }
+
+  #learn(body: Uint8Array): void {
+    // Credentials that were meant for TLS must not be sent without it.
+    const needsTls = this.context.addresses.some(isEncrypted)
+    const addresses = (JSON.parse(decodeUtf8(body)) as HostAddresses).filter(
+      ([, address]) => !needsTls || isEncrypted(address),
+    )
+    this.#members = addresses.map(([host]) => host)
+    this.#pool.learn(addresses, this.#members)
+    this.#pool.prune()
+  }
+
+  readonly #dial: ClientDialer['dial'] = (address, ...rest) =>
+    this.context.dialer.dial(address, ...rest).catch((cause: unknown) => {
+      if (!isQuorateError(cause) || cause.details['status'] !== 404) throw cause
+      const message = `${address} serves no custom stores: connect to the client port of a host that runs them`
+      throw this.#lacks(address, new QuorateError('NOT_SUPPORTED', message, { cause }))
+    })
+
+  #verify({ stores, hashing, hasCluster }: StoreWelcome, address: string, isReplaced: boolean): void {
+    const { addresses, store, expected } = this.context
+    // From this machine, an advertised address may lead to another cluster.
+    if (!addresses.includes(address) && (isReplaced || !hasCluster))
+      throw new QuorateError('UNAVAILABLE', `${address} is not a known host of this cluster`)
+    if (store === undefined) return
+    const found = stores.find(({ name }) => name === store)
+    if (found === undefined)
+      throw this.#lacks(address, unknownStore(address, store, stores.map(({ name }) => name)))
+    if (expected === undefined || expected.hashing === hashing) return
+    const difference =
+      expected.shards === found.shards ? 'another partitioner than' : `${found.shards} shards, but ${expected.shards} in`
+    const message = `store "${store}" at ${address} has ${difference} this client's definition: import the hosts' definition`
+    throw new QuorateError('INVALID_OPTIONS', message, { details: { isReplaced } })
+  }
+
+  /** While a store is being deployed, another given host may run it already. */
+  #lacks(address: string, error: QuorateError): QuorateError {
+    const { addresses } = this.context
+    if (addresses.includes(address)) this.#lacking.add(address)
+    return addresses.every((one) => this.#lacking.has(one)) ? error : new QuorateError('UNAVAILABLE', error.message)
+  }
+}
+
+function isEncrypted(address: string): boolean {
+  return address.startsWith('wss:')
+}

@@ -1,0 +1,125 @@
+// Serves the custom stores of a host to remote clients, and tells them the addresses of the other hosts.
+import { QuorateError, checkOptionNames, decodeUtf8, encodeUtf8, fairPool, requirePart, responseBudget } from '@quorate/core'
+import type { AbortOptions, ClientListener, Closeable, Connection, MaybePromise, NodeId, OptionNames } from '@quorate/core'
+import type { Cluster } from '../../api/cluster.ts'
+import { FrameBuilder } from '../../rpc/frames.ts'
+import { StreamServer } from '../../streams/stream-server.ts'
+import type { HostedStore } from '../hosted-store.ts'
+import { gatewayOf } from './gateway.ts'
+import type { HostAddresses } from './protocol.ts'
+import { ServedConnection } from './served-connection.ts'
+import type { ServerContext, StoreAction, Watcher } from './served-connection.ts'
+import { SubscriptionStream } from './subscription-stream.ts'
+
+const PENDING_BYTES_MAX = 67_108_864
+/** How long a peer may take to report its address, and how long the reports are reused. */
+const ADDRESS_MS = 500
+
+/** Options of {@link serveStores}. */
+export interface ServeStoresOptions {
+  /** `kv.cluster` of a managed store, or the result of `createCluster`. */
+  readonly cluster: Cluster | undefined
+  /** Results of `hostStore` on that cluster. */
+  readonly stores: readonly HostedStore<unknown, unknown>[]
+  /** Accepts clients, such as `webSocketListener({ port, path: '/stores' })`. A connection's user becomes `this.user`. */
+  readonly listener: ClientListener
+  /** The address at which clients reach the listener, so that they can fail over to it. One server per host can have it. */
+  readonly advertise?: string | undefined
+  /**
+   * Called before each request and before subscription results are sent. It refuses by throwing a `QuorateError` with the
+   * code `UNAUTHORIZED`. Default: every client that the listener admits may do everything.
+   */
+  readonly authorize?: ((action: StoreAction, connection: Connection) => MaybePromise<void>) | undefined
+}
+
+const OPTIONS: OptionNames<ServeStoresOptions> = { cluster: true, stores: true, listener: true, advertise: true, authorize: true }
+
+/**
+ * Serves custom stores to clients of `connectStore`, on a host that you have composed. Close the result before the stores.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`, `PORT_IN_USE`, `CONFLICT` if another server of the host has `advertise`
+ */
+export async function serveStores(options: ServeStoresOptions): Promise<Closeable> {
+  const server = contextOf(options)
+  const { listener, advertise, cluster } = options
+  const { host } = server
+  const { clock, limits, logger, metrics } = host
+  const stopAdvertising =
+    advertise === undefined ? undefined : host.serve(serviceOf(cluster as Cluster), () => encodeUtf8(advertise))
+  let connections = 0
+  try {
+    await listener.start(
+      { clock, limits, logger, metrics, responses: responseBudget(host) },
+      (connection) => new ServedConnection(server, connection, `${++connections}`),
+    )
+  } catch (error) {
+    stopAdvertising?.()
+    throw error
+  }
+  const close = (how?: AbortOptions): Promise<void> => {
+    stopAdvertising?.()
+    server.streams.close()
+    return listener.close(how)
+  }
+  return {
+    get status() {
+      return listener.status
+    },
+    close,
+    [Symbol.asyncDispose]: () => close(),
+  }
+}
+
+function contextOf(options: ServeStoresOptions): ServerContext {
+  checkOptionNames('serveStores', options, OPTIONS)
+  const { stores, listener, advertise = '', authorize = () => {} } = options
+  requirePart('the cluster of serveStores', options.cluster, ['clusterIds'], 'kv.cluster of a managed store')
+  requirePart('the listener of serveStores', listener, ['start'], 'webSocketListener({ … })')
+  if (!Array.isArray(stores) || typeof advertise !== 'string' || typeof authorize !== 'function') {
+    const message = 'serveStores: stores must be an array, advertise a string, and authorize a function'
+    throw new QuorateError('INVALID_OPTIONS', message)
+  }
+  const cluster = options.cluster as Cluster & Pick<ServerContext, 'clusterIds'>
+  const { host } = cluster
+  return {
+    host,
+    authorize,
+    gateways: new Map(stores.map(gatewayOf).map((gateway) => [gateway.spec.name, gateway])),
+    requests: fairPool(PENDING_BYTES_MAX, host.clock),
+    frames: new FrameBuilder(),
+    streams: new StreamServer<Watcher>({
+      clock: host.clock,
+      random: host.random.fork(`store-streams/${host.id}`),
+      mapVersion: () => 0,
+      accept: (stream, { gateway, user }) => new SubscriptionStream(stream, gateway, user),
+    }),
+    addresses: addressBook(cluster),
+    clusterIds: () => cluster.clusterIds(),
+  }
+}
+
+function serviceOf({ name }: Cluster): string {
+  return `addr-${name}`
+}
+
+/** A member that does not respond keeps its last address. */
+function addressBook(cluster: Cluster): () => Promise<HostAddresses> {
+  const { host } = cluster
+  let known = new Map<NodeId, string>()
+  let last: { readonly atMs: number; readonly addresses: Promise<HostAddresses> } | undefined
+  const ask = async (id: NodeId): Promise<HostAddresses> => {
+    const address = await host
+      .call(id, serviceOf(cluster), new Uint8Array(0), { timeoutMs: ADDRESS_MS })
+      .then(decodeUtf8, () => known.get(id))
+    return address === undefined ? [] : [[id, address]]
+  }
+  const askAll = async (): Promise<HostAddresses> => {
+    known = new Map((await Promise.all(cluster.view().hosts.map(({ id }) => ask(id)))).flat())
+    return [...known]
+  }
+  return () => {
+    const atMs = host.clock.now()
+    if (last === undefined || atMs - last.atMs > ADDRESS_MS) last = { atMs, addresses: askAll() }
+    return last.addresses
+  }
+}

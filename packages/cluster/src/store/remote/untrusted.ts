@@ -1,0 +1,66 @@
+// Validates the requests of remote callers and encodes them again with the caller's user. Replicas trust what they get,
+// so no byte of a remote request may reach them in another way.
+import { QuorateError, decodeUtf8, isInteger } from '@quorate/core'
+
+const REQUESTS_MAX = 256
+const ARGUMENTS_MAX = 256
+const NAME_LENGTH_MAX = 256
+const DEPTH_MAX = 100
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** A message of `requestBatcher`. */
+export function checkedCommands(message: Uint8Array, user: string | undefined): string {
+  const lines = decodeUtf8(message).split('\n', REQUESTS_MAX + 1)
+  if (lines.length > REQUESTS_MAX) throw malformed(`more than ${REQUESTS_MAX} commands`)
+  return lines.map((line) => JSON.stringify({ ...requestOf(parse(line)), user })).join('\n')
+}
+
+/** A query. Equal queries of a user have the same text. */
+export function checkedQuery(query: string, user: string | undefined): string {
+  return JSON.stringify({ ...invocationOf(parse(query)), user })
+}
+
+export function malformed(what: string): QuorateError {
+  return new QuorateError('MALFORMED', `malformed store request: ${what}`)
+}
+
+function requestOf(fields: Fields): object {
+  const { type, nonce, session, seq, floor } = fields
+  if (type === 'open' && isInteger(nonce, 0)) return { type, nonce, initial: {} }
+  if (type !== 'call') throw malformed('an unknown type or an invalid nonce')
+  if (typeof session !== 'string' || !/^\d{1,16}-\d{1,16}$/.test(session))
+    throw malformed('an invalid session')
+  if (!isInteger(seq, 1) || !isInteger(floor, 1, seq)) throw malformed('an invalid sequence number')
+  return { type, session, seq, floor, ...invocationOf(fields) }
+}
+
+function invocationOf({ name, args }: Fields): object {
+  if (typeof name !== 'string' || name.length > NAME_LENGTH_MAX) throw malformed('an invalid name')
+  if (!isObject(args) || !isInteger(args['length'], 0)) throw malformed('invalid arguments')
+  const { length } = args
+  if (length > ARGUMENTS_MAX || isDeeper(args, DEPTH_MAX + 1)) {
+    const message = `a remote call must have at most ${ARGUMENTS_MAX} arguments, each of at most ${DEPTH_MAX} levels`
+    throw new QuorateError('LIMIT_EXCEEDED', message)
+  }
+  return { name, args: Object.assign({ length }, Array.from({ length }, (_, at) => args[at])) }
+}
+
+function parse(text: string): Fields {
+  try {
+    const fields: unknown = JSON.parse(text)
+    if (isObject(fields)) return fields
+  } catch {
+    // Reported below.
+  }
+  throw malformed('not a JSON object')
+}
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null
+}
+
+function isDeeper(value: unknown, levels: number): boolean {
+  if (!isObject(value)) return false
+  return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1))
+}

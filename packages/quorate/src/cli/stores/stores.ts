@@ -1,0 +1,107 @@
+// stores: lists, calls and watches custom stores, without their definitions.
+import type { Command } from 'commander'
+import { connectByName, listStores } from '@quorate/cluster/internal'
+import { storesAddress } from '../../client/addresses.ts'
+import { callNamed, checkCall, selectShard, watchNamed } from '../../client/untyped-calls.ts'
+import type { NamedCall } from '../../client/untyped-calls.ts'
+import { jsonLine, printResult, table, writeLine } from '../../output/report.ts'
+import { untilInterrupted } from '../../process/until-stopped.ts'
+import { connected, integer, refuseUnknown, withClient } from '../options/options.ts'
+import type { ClientOptions } from '../options/options.ts'
+
+interface CallFlags extends ClientOptions {
+  readonly key?: string
+  readonly shard?: number
+  readonly all?: true
+  readonly count?: number
+}
+
+type Given = [store: string, name: string, args: readonly string[], flags: CallFlags]
+type Job = (client: Parameters<typeof callNamed>[0], call: NamedCall, flags: CallFlags) => Promise<void>
+
+export function addStores(program: Command): void {
+  const stores = withClient(program.command('stores').description('list, call and watch custom stores'))
+    .allowExcessArguments()
+    .action((options: ClientOptions, command: Command) => {
+      refuseUnknown(command)
+      return list(options)
+    })
+  withClient(stores.command('list').description('print the stores with their commands and queries')).action(list)
+  withCall(stores.command('call'))
+    .description('run a command or query, and print its result as JSON; exit code 1 if it throws')
+    .action((...given: Given) => withStore(given, undefined, call))
+  withCall(stores.command('watch'))
+    .description('print the result of a query whenever it changes, until ctrl-C')
+    .option('--count <count>', 'exit after this many results', integer(1, Number.MAX_SAFE_INTEGER))
+    .action((...given: Given) => withStore(given, 'watch', watch))
+}
+
+function withCall(command: Command): Command {
+  return withClient(command)
+    .argument('<store>')
+    .argument('<function>')
+    .argument('[arguments...]', 'JSON values; any other text is a string')
+    .option('--key <key>', 'use the shard of this key')
+    .option('--shard <number>', 'use this shard', integer(0, 8_191))
+    .option('--all', 'run a query on every shard')
+}
+
+async function list(options: ClientOptions): Promise<void> {
+  const stores = await connected(options, (addresses, dialer) =>
+    listStores(addresses.map(storesAddress), { dialer, timeoutMs: options.timeout }),
+  )
+  printResult(options, stores, () => {
+    if (stores.length === 0) return 'there are no custom stores: start the hosts with --stores'
+    const rows = stores.map(({ name, version, shards, commands, queries }) => [
+      name, `${version}`, `${shards}`, commands.join(', '), queries.join(', '),
+    ])
+    return table([['store', 'version', 'shards', 'commands', 'queries'], ...rows])
+  })
+}
+
+const call: Job = async (client, named, flags) => {
+  const value = await callNamed(client, named, { timeoutMs: flags.timeout })
+  printResult(flags, { value }, () => (value === undefined ? '' : jsonLine(value)))
+}
+
+const watch: Job = async (client, named, { timeout, json, count }) => {
+  const interrupted = untilInterrupted()
+  let seen = 0
+  try {
+    for await (const value of watchNamed(client, named, { timeoutMs: timeout, signal: interrupted.signal })) {
+      await writeLine(jsonLine(json === true ? { value } : (value ?? null)))
+      if (++seen === count) break
+    }
+  } finally {
+    interrupted.forget()
+  }
+}
+
+async function withStore([store, name, args, flags]: Given, readOnly: string | undefined, job: Job): Promise<void> {
+  const { key, all, timeout: timeoutMs } = flags
+  const { client, description } = await connected(flags, (addresses, dialer) =>
+    connectByName(store, addresses.map(storesAddress), { dialer, timeoutMs }),
+  )
+  try {
+    const shard = selectShard(description, {
+      '--key': key === undefined ? undefined : await client.locate(key, { timeoutMs }),
+      '--shard': flags.shard,
+      '--all': all && 'all',
+    })
+    const named = { name, args: args.map(parseArgument), shard }
+    checkCall(description, named, readOnly)
+    await job(client, named, flags)
+  } finally {
+    await client.close()
+  }
+}
+
+/** A long numeric ID stays a string, because a number would lose digits. */
+function parseArgument(text: string): unknown {
+  if (/^-?\d+$/.test(text) && !Number.isSafeInteger(Number(text))) return text
+  try {
+    return JSON.parse(text)
+  } catch {
+    return text
+  }
+}

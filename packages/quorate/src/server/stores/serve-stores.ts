@@ -1,0 +1,54 @@
+// Serves the custom stores of a host on its client port, with the same certificates and users as its keys.
+import type { IncomingMessage } from 'node:http'
+import { serveStores } from '@quorate/cluster'
+import type { Cluster, HostedStore, ServeStoresOptions } from '@quorate/cluster'
+import { QuorateError } from '@quorate/core'
+import type { Closeable } from '@quorate/core'
+import { webSocketListener } from '@quorate/transport-ws'
+import type { WebSocketListenerOptions } from '@quorate/transport-ws'
+import { AUTHORIZATION_PROTOCOL, STORES_PATH, storesAddress } from '../../client/addresses.ts'
+import { ConnectionAccess } from '../permissions/connection-access.ts'
+import type { AccessContext } from '../permissions/connection-access.ts'
+import { storeNeeds } from './store-needs.ts'
+
+/** The identity of a page that has failed to sign in. It cannot see status 401, so its handshake is refused instead. */
+const REFUSED = JSON.stringify({ user: '', address: '' })
+
+interface StoresContext extends Omit<AccessContext, 'clock' | 'random'> {
+  /** The server of clients, and whom it accepts. */
+  readonly clients: WebSocketListenerOptions
+  /** The advertised address for keys on the same port. */
+  readonly advertise: string | undefined
+  readonly pages: Pick<WebSocketListenerOptions, 'origins' | 'hosts'>
+}
+
+/** Also serves an empty list, so that clients learn what is missing. What it opens is added to `open`. */
+export async function serveCustomStores(
+  cluster: Cluster,
+  stores: Iterable<HostedStore<unknown, unknown>>,
+  context: StoresContext,
+  open: Pick<Closeable, 'close'>[],
+): Promise<void> {
+  const { clients, pages } = context
+  const { id, clock, random } = cluster.host
+  const access = new ConnectionAccess({ ...context, clock, random: random.fork(`store-sign-ins/${id}`) })
+  open.push(access)
+  const authenticate = async (request: IncomingMessage): Promise<string | undefined> => {
+    readPageCredentials(request)
+    const identity = await clients.authenticate?.(request)
+    return identity ?? (request.headers.origin === undefined ? undefined : REFUSED)
+  }
+  const authorize: ServeStoresOptions['authorize'] = async (action, connection) => {
+    if (connection.identity === REFUSED)
+      throw new QuorateError('UNAUTHORIZED', 'the credentials are missing, wrong, expired or revoked')
+    await access.check(connection, `store-${action.operation}`, storeNeeds(action))
+  }
+  const listener = access.watch(webSocketListener({ ...clients, ...pages, authenticate, path: STORES_PATH }))
+  const advertise = context.advertise && storesAddress(context.advertise)
+  open.push(await serveStores({ cluster, stores: [...stores], listener, advertise, authorize }))
+}
+
+function readPageCredentials({ headers }: IncomingMessage): void {
+  const hex = headers['sec-websocket-protocol']?.split(AUTHORIZATION_PROTOCOL)[1]
+  if (hex !== undefined) headers.authorization = Buffer.from(hex, 'hex').toString('latin1')
+}
