@@ -28,7 +28,6 @@ function entryPoints(parts) {
   ])
   return {
     cli: join(home, 'src', 'cli.ts'),
-    browser: join(home, 'src', 'browser.ts'),
     index: join(home, 'src', 'index.ts'),
     ...Object.fromEntries(named),
   }
@@ -61,6 +60,13 @@ async function writeModules(entries, parts) {
       target: 'node20.19',
       external: Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies }),
       chunkNames: 'chunk-[hash]',
+    }),
+    // One file, so that a page can also import it without a bundler.
+    build({
+      ...common,
+      entryPoints: [join(home, 'src', 'browser.ts')],
+      outdir: dist,
+      target: 'es2023',
     }),
     bundleWeb(join(dist, 'web'), parts),
   ])

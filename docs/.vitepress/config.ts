@@ -77,6 +77,7 @@ const manual: DefaultTheme.SidebarItem[] = [
       'compose-a-store',
       'state-machines',
       'sharded-store',
+      'call-a-store',
       'change-a-store',
       'own-shards',
       'simulation',

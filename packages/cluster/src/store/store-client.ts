@@ -1,6 +1,14 @@
 // The typed calls of a custom store, over any way of reaching its shards.
 import { QuorateError, activeCalls, rejectUnknownOptions } from '@quorate/core'
-import type { AbortOptions, CallOptions, Clock, Key, Random, ShardId, Unsubscribe } from '@quorate/core'
+import type {
+  AbortOptions,
+  CallOptions,
+  Clock,
+  Key,
+  Random,
+  ShardId,
+  Unsubscribe,
+} from '@quorate/core'
 import type { Calls } from '@quorate/runtime'
 import { SessionClient, invocationOf, requestBatcher } from '@quorate/runtime/internal'
 import type { ShardCallOptions } from '../api/sets.ts'
@@ -32,7 +40,9 @@ export type AllShards<Queries> = {
  * @typeParam Queries - the queries as a client calls them, by name
  */
 export type WatchedQueries<Queries> = {
-  readonly [Name in keyof Queries]: Queries[Name] extends (...args: infer Args) => Promise<infer Result>
+  readonly [Name in keyof Queries]: Queries[Name] extends (
+    ...args: infer Args
+  ) => Promise<infer Result>
     ? (...args: Args) => AsyncIterableIterator<Result>
     : never
 }
@@ -74,7 +84,9 @@ export interface StoreClient<Commands, Queries> {
 
 /** What a client needs of a definition. Of the functions, only the names count. */
 export interface ClientSpec extends Pick<StoreSpec, 'partitioner'> {
-  readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> & { readonly hasContext: boolean }
+  readonly program: Readonly<Record<'initial' | 'commands' | 'queries', object>> & {
+    readonly hasContext: boolean
+  }
 }
 
 /** How a client reaches the shards of one store. */
@@ -96,7 +108,12 @@ export class ShardCalls {
   readonly watch: StoreWatches<UntypedQueries> = {
     key: (key, options) => this.watch.shard(this.#spec.partitioner.shardOf(key), options),
     shard: (shard, options) => this.#watchesOf([this.#checked(shard)], false, options),
-    all: (options) => this.#watchesOf(Array.from({ length: this.shards }, (_, shard) => shard), true, options),
+    all: (options) =>
+      this.#watchesOf(
+        Array.from({ length: this.shards }, (_, shard) => shard),
+        true,
+        options,
+      ),
   }
   readonly #closing = new AbortController()
   readonly #spec: ClientSpec
@@ -147,7 +164,11 @@ export class ShardCalls {
     return shard
   }
 
-  #watchesOf<Watches>(shards: readonly ShardId[], isAll: boolean, options: CallOptions = {}): Watches {
+  #watchesOf<Watches>(
+    shards: readonly ShardId[],
+    isAll: boolean,
+    options: CallOptions = {},
+  ): Watches {
     rejectUnknownOptions(options, ['timeoutMs', 'signal'], 'a subscription')
     const watched = { clock: this.#channel.clock, shards, isAll, closed: this.#closing.signal }
     const watch = (name: string, ...args: unknown[]): AsyncIterableIterator<unknown> => {

@@ -60,45 +60,52 @@ function collect(results: AsyncIterable<unknown>): unknown[] {
   return seen
 }
 
-const ascending = (values: unknown[]): number[] => [...new Set(values as number[])].sort((a, b) => a - b)
+const ascending = (values: unknown[]): number[] =>
+  [...new Set(values as number[])].sort((a, b) => a - b)
 
-test.each(['raft', 'paxos'])('%s: commands run once and results ascend through resets, crashes and partitions', (algorithm) =>
-  served(async ({ client, sim, pass, start, eventually }) => {
-    const seen = collect(client.watch.shard(0).count())
-    const counts: number[] = []
-    const stop = new AbortController()
-    const writers = [1, 2, 3].map(async (writer) => {
-      for (; !stop.signal.aborted; await pass(40 * writer))
-        counts.push(await client.shard(0, { timeoutMs: 30_000 }).add())
-    })
-    const progress = (least = counts.length + 5): Promise<void> =>
-      eventually(() => expect(Math.min(counts.length, seen.at(-1) as number)).toBeGreaterThan(least))
-    for (const id of 'abc') {
-      sim.crash(id)
-      await progress()
-      await start(id)
-      for (let resets = 0; resets < 30; resets++, await pass(37)) sim.resetClients('abc'[resets % 3]!)
-    }
-    for (const id of 'abc')
-      for (const isCut of [true, false]) {
-        for (const other of 'abc'.replace(id, '')) {
-          sim.setCut(id, other, isCut)
-          sim.setCut(other, id, isCut)
-        }
+test.each(['raft', 'paxos'])(
+  '%s: commands run once and results ascend through resets, crashes and partitions',
+  (algorithm) =>
+    served(async ({ client, sim, pass, start, eventually }) => {
+      const seen = collect(client.watch.shard(0).count())
+      const counts: number[] = []
+      const stop = new AbortController()
+      const writers = [1, 2, 3].map(async (writer) => {
+        for (; !stop.signal.aborted; await pass(40 * writer))
+          counts.push(await client.shard(0, { timeoutMs: 30_000 }).add())
+      })
+      const progress = (least = counts.length + 5): Promise<void> =>
+        eventually(() =>
+          expect(Math.min(counts.length, seen.at(-1) as number)).toBeGreaterThan(least),
+        )
+      for (const id of 'abc') {
+        sim.crash(id)
         await progress()
+        await start(id)
+        for (let resets = 0; resets < 30; resets++, await pass(37))
+          sim.resetClients('abc'[resets % 3]!)
       }
-    stop.abort()
-    await Promise.all(writers)
-    expect(ascending(counts)).toEqual(counts.map((_, at) => at + 1))
-    await eventually(() => expect(seen.at(-1)).toBe(counts.length))
-    expect(seen).toEqual(ascending(seen))
-  }, algorithm),
+      for (const id of 'abc')
+        for (const isCut of [true, false]) {
+          for (const other of 'abc'.replace(id, '')) {
+            sim.setCut(id, other, isCut)
+            sim.setCut(other, id, isCut)
+          }
+          await progress()
+        }
+      stop.abort()
+      await Promise.all(writers)
+      expect(ascending(counts)).toEqual(counts.map((_, at) => at + 1))
+      await eventually(() => expect(seen.at(-1)).toBe(counts.length))
+      expect(seen).toEqual(ascending(seen))
+    }, algorithm),
 )
 
 test('a subscription continues through a migration and a move', () =>
   served(async ({ client, releases, sim, start, on, eventually }) => {
     const seen = collect(client.watch.all().count())
-    const expectLast = (count: number): Promise<void> => eventually(() => expect(seen.at(-1)).toEqual([count, count]))
+    const expectLast = (count: number): Promise<void> =>
+      eventually(() => expect(seen.at(-1)).toEqual([count, count]))
     const add = (): Promise<unknown> => Promise.all([client.shard(0).add(), client.shard(1).add()])
     await add()
     const next = release({ version: 2, migrations: { 2: (state: State) => (state.count *= 10) } })
@@ -112,7 +119,9 @@ test('a subscription continues through a migration and a move', () =>
     const local = collect(on('a').part.watch.shard(0).count())
     await on('a').cluster.admin.join('d')
     await on('a').cluster.admin.drain('a')
-    await eventually(() => expect(sim.stored('a').filter((group) => /-s\d/.test(group))).toEqual([]))
+    await eventually(() =>
+      expect(sim.stored('a').filter((group) => /-s\d/.test(group))).toEqual([]),
+    )
     await add()
     await expectLast(24)
     await eventually(() => expect(local).toEqual([23, 24]))
@@ -121,7 +130,9 @@ test('a subscription continues through a migration and a move', () =>
 test('2,000 subscriptions run no query while idle, and each distinct query once per change', () =>
   served(async ({ client, pass }) => {
     await client.shard(0).add()
-    const all = Array.from({ length: 2_000 }, (_, at) => collect(client.watch.shard(0).count(at % 700)))
+    const all = Array.from({ length: 2_000 }, (_, at) =>
+      collect(client.watch.shard(0).count(at % 700)),
+    )
     await pass(2_000)
     runs = 0
     await pass(10_000)
@@ -150,7 +161,12 @@ test('a subscription ends with its signal, iterator, query error, timeout or cli
     const stop = new AbortController()
     const { count, zero, text } = client.watch.shard(0)
     const returned = count()
-    const all = [client.watch.shard(0, { signal: stop.signal }).count(), returned, zero(), text(1)].map(collect)
+    const all = [
+      client.watch.shard(0, { signal: stop.signal }).count(),
+      returned,
+      zero(),
+      text(1),
+    ].map(collect)
     await pass(500)
     stop.abort()
     await returned.return?.()
@@ -163,7 +179,12 @@ test('a subscription ends with its signal, iterator, query error, timeout or cli
     await expect(count().next()).rejects.toMatchObject({ code: 'TIMEOUT' })
     await client.close()
     await pass(1)
-    expect(all).toEqual([[0, 'end'], [0, 'end'], [undefined, 'not zero'], ['x', 'end']])
+    expect(all).toEqual([
+      [0, 'end'],
+      [0, 'end'],
+      [undefined, 'not zero'],
+      ['x', 'end'],
+    ])
     expect(() => count()).toThrow('closed')
   }))
 
@@ -182,7 +203,8 @@ test('subscriptions above the memory limit fail, and ended ones free their memor
 test('connectStore names a missing store or another partitioning, and skips a host without the store', () =>
   served(async ({ sim, releases, start }) => {
     const { clock, random, dialer } = sim.client('other')
-    const connect = (changes: object) => connectStore(release(changes), ['a', 'b', 'c'], { clock, random, dialer })
+    const connect = (changes: object) =>
+      connectStore(release(changes), ['a', 'b', 'c'], { clock, random, dialer })
     await expect(connect({ name: 'new' })).rejects.toMatchObject({
       code: 'NOT_SUPPORTED',
       message: expect.stringContaining('no store "new", only counter') as string,

@@ -7,7 +7,14 @@ import type { StoreRequest } from '../../src/store/remote/protocol.ts'
 import { checkedCommands, checkedQuery } from '../../src/store/remote/untrusted.ts'
 import { simulated } from '../support/world.ts'
 
-const CALL = { type: 'call', session: '1-7', seq: 2, floor: 1, name: 'add', args: { 0: 1, length: 1 } }
+const CALL = {
+  type: 'call',
+  session: '1-7',
+  seq: 2,
+  floor: 1,
+  name: 'add',
+  args: { 0: 1, length: 1 },
+}
 const OPEN = { type: 'open', nonce: 7, initial: {} }
 const checked = (request: unknown, user?: string): unknown =>
   JSON.parse(checkedCommands(encodeUtf8(JSON.stringify(request)), user))
@@ -16,7 +23,9 @@ test("a client's user, initial state and unknown fields are dropped", () => {
   const forged = { user: 'root', initial: { count: 9 }, base: 1 }
   expect(checked({ ...CALL, ...forged })).toEqual(CALL)
   expect(checked({ ...OPEN, ...forged }, 'ada')).toEqual({ ...OPEN, user: 'ada' })
-  expect(checkedQuery('{"user":"root",\n"name":"q","args":[]}', undefined)).toBe('{"name":"q","args":{"length":0}}')
+  expect(checkedQuery('{"user":"root",\n"name":"q","args":[]}', undefined)).toBe(
+    '{"name":"q","args":{"length":0}}',
+  )
 })
 
 test('requests of another shape are refused', () => {
@@ -36,7 +45,11 @@ test('requests of another shape are refused', () => {
 })
 
 test('mutated frames get typed errors, and the store keeps working', () => {
-  const counter = defineStore({ name: 'counter', initial: { count: 0 }, commands: { add: (state) => ++state.count } })
+  const counter = defineStore({
+    name: 'counter',
+    initial: { count: 0 },
+    commands: { add: (state) => ++state.count },
+  })
   const random = createRandom(Number(process.env.SOAK_SEED ?? 1))
   const codec = storeCodec('counter')
   const samples: [StoreRequest['kind'], string][] = [
@@ -66,7 +79,11 @@ test('mutated frames get typed errors, and the store keeps working', () => {
       const { dialer } = sim.client('client')
       const outcomes = new Set<string>()
       const onFrame = (frame: Uint8Array): void =>
-        codec.read(frame, (_, reply) => void outcomes.add(reply.ok ? 'ok' : `${reply.error.code} ${reply.error.message}`))
+        codec.read(
+          frame,
+          (_, reply) =>
+            void outcomes.add(reply.ok ? 'ok' : `${reply.error.code} ${reply.error.message}`),
+        )
       for (let round = 0; round < 500; round++) {
         const connection = await dialer.dial('a', { onFrame, onClose() {} })
         if (round % 10 > 0) connection.send(codec.hello())

@@ -19,6 +19,9 @@ export function connectStore<Commands, Queries>(
   options: ConnectStoreOptions = {},
 ): Promise<RemoteStore<Commands, Queries>> {
   return connectWith(definition, addresses, options, (authorization) =>
-    webSocketDialer({ tls: options.tls, headers: authorization === undefined ? undefined : { authorization } }),
+    webSocketDialer({
+      tls: options.tls,
+      headers: authorization === undefined ? undefined : { authorization },
+    }),
   )
 }

@@ -22,7 +22,16 @@ export interface ConnectStoreOptions extends CallOptions {
   readonly logger?: Logger | undefined
 }
 
-const OPTIONS: OptionNames<ConnectStoreOptions> = { token: true, user: true, password: true, tls: true, dialer: true, logger: true, signal: true, timeoutMs: true }
+const OPTIONS: OptionNames<ConnectStoreOptions> = {
+  token: true,
+  user: true,
+  password: true,
+  tls: true,
+  dialer: true,
+  logger: true,
+  signal: true,
+  timeoutMs: true,
+}
 
 /** @param dialerOf - makes the default dialer for an `Authorization` header */
 export async function connectWith<Commands, Queries>(
@@ -36,7 +45,9 @@ export async function connectWith<Commands, Queries>(
   const authorization = authorizationOf(options)
   if (dialer !== undefined && (authorization ?? tls) !== undefined)
     throw invalid('pass credentials and certificates to your dialer, or omit dialer')
-  const addresses = [given].flat().map((one) => (typeof one === 'string' ? storesAddress(one) : one))
+  const addresses = [given]
+    .flat()
+    .map((one) => (typeof one === 'string' ? storesAddress(one) : one))
   const parts = { dialer: dialer ?? dialerOf(authorization), logger, signal, timeoutMs }
   return connectStore(definition, addresses, parts).catch((cause: unknown) => {
     if (!isQuorateError(cause, 'UNAUTHORIZED')) throw cause

@@ -6,7 +6,10 @@ import type { CallOptions, ShardId } from '@quorate/core'
 
 type Functions = Record<string, (state: never, ...args: unknown[]) => unknown>
 type Client = Pick<StoreClient<Functions, Functions>, 'watch'> & {
-  shard(shard: ShardId, options: CallOptions): Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
+  shard(
+    shard: ShardId,
+    options: CallOptions,
+  ): Readonly<Record<string, (...args: unknown[]) => Promise<unknown>>>
   all(options: CallOptions): ReturnType<Client['shard']>
 }
 
@@ -26,7 +29,9 @@ export function selectShard(
 ): NamedCall['shard'] {
   const given = Object.values(selectors).filter((shard) => shard !== undefined)
   if (given.length === 1 || (given.length === 0 && shards === 1)) return given[0] ?? 0
-  throw invalid(`select the shards of "${name}" with exactly one of ${Object.keys(selectors).join(', ')}`)
+  throw invalid(
+    `select the shards of "${name}" with exactly one of ${Object.keys(selectors).join(', ')}`,
+  )
 }
 
 /**
@@ -34,13 +39,22 @@ export function selectShard(
  *
  * @param readOnly - names the way of calling, if it allows only queries
  */
-export function checkCall(store: StoreDescription, { name, args, shard }: NamedCall, readOnly: string | undefined): void {
+export function checkCall(
+  store: StoreDescription,
+  { name, args, shard }: NamedCall,
+  readOnly: string | undefined,
+): void {
   const names = [...store.commands, ...store.queries]
   if (!names.includes(name))
-    throw invalid(`store "${store.name}" has no function ${JSON.stringify(name.slice(0, 64))}, only ${names.join(', ')}`)
+    throw invalid(
+      `store "${store.name}" has no function ${JSON.stringify(name.slice(0, 64))}, only ${names.join(', ')}`,
+    )
   if (store.commands.includes(name) && (readOnly !== undefined || shard === 'all'))
-    throw invalid(`"${name}" is a command, but ${readOnly ?? 'a call on all shards'} takes only queries`)
-  if (args.length > ARGUMENTS_MAX) throw invalid(`a call must have at most ${ARGUMENTS_MAX} arguments`)
+    throw invalid(
+      `"${name}" is a command, but ${readOnly ?? 'a call on all shards'} takes only queries`,
+    )
+  if (args.length > ARGUMENTS_MAX)
+    throw invalid(`a call must have at most ${ARGUMENTS_MAX} arguments`)
   try {
     exactJson(args, 'arguments')
   } catch (error) {
@@ -49,12 +63,20 @@ export function checkCall(store: StoreDescription, { name, args, shard }: NamedC
 }
 
 /** Makes a checked call. */
-export async function callNamed(client: Client, { name, args, shard }: NamedCall, options: CallOptions): Promise<unknown> {
+export async function callNamed(
+  client: Client,
+  { name, args, shard }: NamedCall,
+  options: CallOptions,
+): Promise<unknown> {
   return (shard === 'all' ? client.all(options) : client.shard(shard, options))[name]?.(...args)
 }
 
 /** Subscribes to a checked query. */
-export function watchNamed({ watch }: Client, { name, args, shard }: NamedCall, options: CallOptions): AsyncIterable<unknown> {
+export function watchNamed(
+  { watch }: Client,
+  { name, args, shard }: NamedCall,
+  options: CallOptions,
+): AsyncIterable<unknown> {
   const queries = shard === 'all' ? watch.all(options) : watch.shard(shard, options)
   return queries[name]?.(...args) as AsyncIterable<unknown>
 }

@@ -1,7 +1,7 @@
 // The checks of options that need no file and no socket: a mistake is refused before anything is opened,
 // with the option that is meant.
 import { checkId, isId, QuorateError, rejectUnknownOptions, requirePart } from '@quorate/core'
-import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard , isOrigin } from '../net/address.ts'
+import { endpointOf, isPeerAddress, isWebSocketUrl, isWildcard, isOrigin } from '../net/address.ts'
 import type { StoreOptions } from './options.ts'
 import { STORE_OPTIONS } from './options.ts'
 
@@ -72,7 +72,9 @@ export function checkStoreOptions(options: StoreOptions): void {
 
 function checkOrigins({ storeOrigins = [] }: StoreOptions): void {
   if (Array.isArray(storeOrigins) && storeOrigins.every(isOrigin)) return
-  throw invalid("storeOrigins must be an array of origins without a path, such as ['https://shop.example']")
+  throw invalid(
+    "storeOrigins must be an array of origins without a path, such as ['https://shop.example']",
+  )
 }
 
 function checkHttp({ http = false, clients }: StoreOptions): void {

@@ -80,6 +80,7 @@ export async function servePort(
   open.push(server)
   const context = { host, kv, clients, callerOf, advertise, signInTtlMs: signIn.ttlMs }
   if (topics !== undefined) await serveTopics(topics, context, open)
-  if (kv.cluster !== undefined) await serveCustomStores(kv.cluster, stores.hosted.values(), { ...context, pages }, open)
+  if (kv.cluster !== undefined)
+    await serveCustomStores(kv.cluster, stores.hosted.values(), { ...context, pages }, open)
   return { server, address }
 }

@@ -2,7 +2,10 @@
 import type { Server } from 'node:http'
 
 /** Responds with status 404 to upgrades for any path but these. */
-export function refuseOtherUpgrades(server: Pick<Server, 'on'>, paths: readonly (string | undefined)[]): void {
+export function refuseOtherUpgrades(
+  server: Pick<Server, 'on'>,
+  paths: readonly (string | undefined)[],
+): void {
   server.on('upgrade', ({ url = '/' }, socket) => {
     if (paths.includes(url.split('?', 1)[0])) return
     socket

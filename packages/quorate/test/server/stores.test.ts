@@ -34,7 +34,14 @@ const seats = defineStore({
 
 let store: Store
 beforeEach(async () => {
-  store = await openStore({ storage: memoryStorage(), shards: 1, stores: [seats], storeOrigins: [PAGE], clients: 0, http: true })
+  store = await openStore({
+    storage: memoryStorage(),
+    shards: 1,
+    stores: [seats],
+    storeOrigins: [PAGE],
+    clients: 0,
+    http: true,
+  })
 })
 afterEach(() => store.close())
 
@@ -47,7 +54,10 @@ async function connect(options?: ConnectStoreOptions, address = store.clientAddr
 async function http(path: string, body?: string, more: object = {}): Promise<[number, unknown]> {
   const headers = { 'content-type': 'application/json', ...more }
   const port = Number(new URL(store.clientAddress!).port)
-  const answer = await ask(port, body === undefined ? 'GET' : 'POST', `/v1/stores${path}`, { headers, ...(body && { body }) })
+  const answer = await ask(port, body === undefined ? 'GET' : 'POST', `/v1/stores${path}`, {
+    headers,
+    ...(body && { body }),
+  })
   return [answer.status, answer.json()]
 }
 
@@ -59,7 +69,13 @@ const grant = (name: string, right: KvRight, of = 'seats') => ({
 
 async function user(name: string, right: KvRight, of?: string): Promise<string> {
   const { admin, access } = store.kv
-  if (!access.isOn) await admin.changeUsers({ type: 'add', name: 'root', admin: true, password: await hashPassword('pässword:long') })
+  if (!access.isOn)
+    await admin.changeUsers({
+      type: 'add',
+      name: 'root',
+      admin: true,
+      password: await hashPassword('pässword:long'),
+    })
   const { text, token } = newToken(3_600_000)
   await admin.changeUsers({ type: 'add', name })
   await admin.changeUsers({ type: 'grant', ...grant(name, right, of) })
@@ -68,7 +84,8 @@ async function user(name: string, right: KvRight, of?: string): Promise<string> 
 }
 
 const bearer = (token: string) => ({ authorization: `Bearer ${token}` })
-const outcome = (call: Promise<unknown>): Promise<unknown> => call.catch(({ code }: { code: string }) => code)
+const outcome = (call: Promise<unknown>): Promise<unknown> =>
+  call.catch(({ code }: { code: string }) => code)
 
 it('a remote client gets results, errors, and more responses than its connection queues', async () => {
   const seat = (await connect({}, `${store.clientAddress}/client`)).key('1A')
@@ -79,7 +96,12 @@ it('a remote client gets results, errors, and more responses than its connection
 })
 
 it('connectStore refuses invalid options, other paths, unlisted origins and hosts without stores', async () => {
-  for (const options of [{ user: 'ada' }, { token: 'a\nb' }, { token: 't', dialer: webSocketDialer() }, { tokn: 't' }])
+  for (const options of [
+    { user: 'ada' },
+    { token: 'a\nb' },
+    { token: 't', dialer: webSocketDialer() },
+    { tokn: 't' },
+  ])
     expect(await outcome(connect(options as ConnectStoreOptions))).toBe('INVALID_OPTIONS')
   expect(await outcome(connect({}, `${store.clientAddress}/other`))).toBe('NOT_SUPPORTED')
   const from = (origin: string) => connect({ dialer: webSocketDialer({ headers: { origin } }) })
@@ -88,7 +110,9 @@ it('connectStore refuses invalid options, other paths, unlisted origins and host
   await user('ada', 'read')
   await expect(from(PAGE)).rejects.toThrow('credentials are missing')
   await store.close()
-  await expect(openStore({ storage: memoryStorage(), storeOrigins: [`${PAGE}/`] })).rejects.toThrow('without a path')
+  await expect(openStore({ storage: memoryStorage(), storeOrigins: [`${PAGE}/`] })).rejects.toThrow(
+    'without a path',
+  )
   store = await openStore({ storage: memoryStorage(), shards: 1, clients: 0 })
   await expect(connect()).rejects.toThrow(/runs no custom stores: .* --stores/)
 })
@@ -103,28 +127,51 @@ it('commands need write, queries and subscriptions need read, and functions know
   for (const [token, expected] of cases) {
     const client = await connect({ token })
     const viaHttp = (name: string): Promise<unknown> =>
-      http(`/seats/${name}?shard=0`, '["2A"]', bearer(token)).then(([status, body]) => (body as { value?: string }).value ?? status)
-    const first = client.watch.shard(0).me().next().then(({ value }) => value as string)
-    const calls = [client.shard(0).hold('1A'), client.shard(0).me(), first, viaHttp('hold'), viaHttp('me')]
+      http(`/seats/${name}?shard=0`, '["2A"]', bearer(token)).then(
+        ([status, body]) => (body as { value?: string }).value ?? status,
+      )
+    const first = client.watch
+      .shard(0)
+      .me()
+      .next()
+      .then(({ value }) => value as string)
+    const calls = [
+      client.shard(0).hold('1A'),
+      client.shard(0).me(),
+      first,
+      viaHttp('hold'),
+      viaHttp('me'),
+    ]
     expect(await Promise.all(calls.map(outcome))).toEqual(expected)
   }
   const root = await connect({ user: 'root', password: 'pässword:long' })
   expect((await root.watch.all().me().next()).value).toEqual(['root', 'root'])
-  expect([await outcome(anonymous.shard(0).me()), await outcome(connect()), (await http(''))[0]]).toEqual([no, no, 401])
+  expect([
+    await outcome(anonymous.shard(0).me()),
+    await outcome(connect()),
+    (await http(''))[0],
+  ]).toEqual([no, no, 401])
 })
 
-it.each(['revoke', 'remove'] as const)('subscriptions get no result after "user %s"', async (type) => {
-  const token = await user('ada', 'read')
-  const results = (await connect({ token })).watch.key('1A').holder('1A')
-  const url = `${store.httpAddress}/v1/stores/seats/holder?key=1A&args=["1A"]&watch`
-  const events = await fetch(url, { headers: bearer(token) })
-  await results.next()
-  const next = outcome(results.next())
-  await store.kv.admin.changeUsers(type === 'remove' ? { type, name: 'ada' } : { type, ...grant('ada', 'read') })
-  await store.use(seats).key('1A').hold('1A')
-  expect(await next).toBe('UNAUTHORIZED')
-  expect(await events.text()).toMatch(/^event: value\ndata: {}\n\nevent: failure\ndata: {"code":"UNAUTHORIZED"/)
-})
+it.each(['revoke', 'remove'] as const)(
+  'subscriptions get no result after "user %s"',
+  async (type) => {
+    const token = await user('ada', 'read')
+    const results = (await connect({ token })).watch.key('1A').holder('1A')
+    const url = `${store.httpAddress}/v1/stores/seats/holder?key=1A&args=["1A"]&watch`
+    const events = await fetch(url, { headers: bearer(token) })
+    await results.next()
+    const next = outcome(results.next())
+    await store.kv.admin.changeUsers(
+      type === 'remove' ? { type, name: 'ada' } : { type, ...grant('ada', 'read') },
+    )
+    await store.use(seats).key('1A').hold('1A')
+    expect(await next).toBe('UNAUTHORIZED')
+    expect(await events.text()).toMatch(
+      /^event: value\ndata: {}\n\nevent: failure\ndata: {"code":"UNAUTHORIZED"/,
+    )
+  },
+)
 
 it("HTTP calls share a session, and a function's own error has status 422", async () => {
   const send = vi.spyOn(store.use(seats) as unknown as { send(): unknown }, 'send')
@@ -132,7 +179,13 @@ it("HTTP calls share a session, and a function's own error has status 422", asyn
   send.mockClear()
   expect(await http('/seats/hold?key=1A', '["1A"]')).toEqual([
     422,
-    { error: { code: 'APPLICATION_ERROR', message: '1A is taken', cause: { name: 'Error', code: 'TAKEN' } } },
+    {
+      error: {
+        code: 'APPLICATION_ERROR',
+        message: '1A is taken',
+        cause: { name: 'Error', code: 'TAKEN' },
+      },
+    },
   ])
   expect(send).toHaveBeenCalledOnce()
   const value = (await store.use(seats).all().holder('1A')).map((one) => one ?? null)
@@ -155,17 +208,31 @@ it('HTTP refuses invalid calls, and commands by GET, from forms and from other o
     [400, '/seats/constructor?shard=0'],
     [404, '/seat/me?shard=0'],
   ]
-  for (const [status, ...call] of cases) expect([call, (await http(...call))[0]]).toEqual([call, status])
+  for (const [status, ...call] of cases)
+    expect([call, (await http(...call))[0]]).toEqual([call, status])
   expect(await store.use(seats).shard(0).holder('1A')).toBeUndefined()
 })
 
 it('the CLI lists, calls and watches a store without its definition', async () => {
   const bin = fileURLToPath(new URL('../../bin/quorate.mjs', import.meta.url))
   const cli = (line: string): Promise<unknown> =>
-    outcome(promisify(execFile)(process.execPath, [bin, 'stores', ...line.split(' '), '--connect', store.clientAddress!]).then(({ stdout }) => stdout))
+    outcome(
+      promisify(execFile)(process.execPath, [
+        bin,
+        'stores',
+        ...line.split(' '),
+        '--connect',
+        store.clientAddress!,
+      ]).then(({ stdout }) => stdout),
+    )
   expect(await cli('list')).toMatch(/seats +1 +2 +hold +holder, large, me/)
   expect(await cli('call seats hold 1A --key 1A')).toBe('"nobody"\n')
   expect(await store.use(seats).key('1A').holder('1A')).toBe('nobody')
-  expect(await cli('watch seats holder "1A" --key 1A --count 1 --json')).toBe('{"value":"nobody"}\n')
-  expect([await cli('call seats hold 1A --key 1A'), await cli('watch seats hold --shard 0')]).toEqual([1, 2])
+  expect(await cli('watch seats holder "1A" --key 1A --count 1 --json')).toBe(
+    '{"value":"nobody"}\n',
+  )
+  expect([
+    await cli('call seats hold 1A --key 1A'),
+    await cli('watch seats hold --shard 0'),
+  ]).toEqual([1, 2])
 })

@@ -215,9 +215,9 @@ export class ProgramReplica {
   }
 
   #respondTo(invocation: Invocation): string {
-      const response = this.machine.answer(invocation)
-      this.#context.onRun?.('query', isErrorResponse(response))
-      return response
+    const response = this.machine.answer(invocation)
+    this.#context.onRun?.('query', isErrorResponse(response))
+    return response
   }
 
   async #mustReplay(options: CallOptions): Promise<boolean> {

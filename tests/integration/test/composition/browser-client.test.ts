@@ -158,9 +158,20 @@ it.skipIf(!present && !required)('a page signs in, calls and watches a custom st
     queries: { last: (state) => state.last },
   })
   const page = await servePage(await bundle(STORE_PAGE, []))
-  const store = await openStore({ storage: memoryStorage(), shards: 1, clients: 0, stores: [door], storeOrigins: [page.origin] })
+  const store = await openStore({
+    storage: memoryStorage(),
+    shards: 1,
+    clients: 0,
+    stores: [door],
+    storeOrigins: [page.origin],
+  })
   const { text, token } = newToken(3_600_000)
-  await store.kv.admin.changeUsers({ type: 'add', name: 'ada', admin: true, password: { id: 'p', hash: 'x' } })
+  await store.kv.admin.changeUsers({
+    type: 'add',
+    name: 'ada',
+    admin: true,
+    password: { id: 'p', hash: 'x' },
+  })
   await store.kv.admin.changeUsers({ type: 'add-token', name: 'ada', token })
   const close = await openPage(`${page.origin}/?store=${store.clientAddress}&token=${text}`)
   try {

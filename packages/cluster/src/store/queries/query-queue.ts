@@ -67,7 +67,8 @@ export class QueryQueue {
     }
     const request = tagged(TAGS.queries, encodeUtf8(page.map(({ query }) => query).join('\n')))
     const responses = linesOf(await this.#send(request, PAGE))
-    for (const [at, response] of responses.entries()) this.#take(page[at] as Queued).resolve(response)
+    for (const [at, response] of responses.entries())
+      this.#take(page[at] as Queued).resolve(response)
   }
 
   #take(queued: Queued): Queued {

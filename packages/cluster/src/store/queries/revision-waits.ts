@@ -30,7 +30,8 @@ export class RevisionWaits {
   async answer(known: Uint8Array, options: CallOptions): Promise<Uint8Array> {
     const isKnown = (): boolean => decodeUtf8(known) === `${this.#revision()}`
     if (isKnown()) await this.#replica.readBarrier('quorum', options)
-    if (isKnown()) await sleep(this.#clock, HOLD_MS, (this.#changed ??= new AbortController()).signal)
+    if (isKnown())
+      await sleep(this.#clock, HOLD_MS, (this.#changed ??= new AbortController()).signal)
     const report: RevisionReport = { host: this.#replica.id, revision: this.#revision() }
     return encodeUtf8(JSON.stringify(report))
   }

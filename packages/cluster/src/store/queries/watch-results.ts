@@ -25,7 +25,10 @@ interface Watched {
 }
 
 /** Subscribes at the first `next`. `timeoutMs` limits the wait for the first result. */
-export function watchResults(watched: Watched, options: CallOptions): AsyncIterableIterator<unknown> {
+export function watchResults(
+  watched: Watched,
+  options: CallOptions,
+): AsyncIterableIterator<unknown> {
   checkTimeout(options.timeoutMs)
   checkSignal(options.signal)
   const watch = new Watch(watched)

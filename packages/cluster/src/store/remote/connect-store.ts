@@ -1,6 +1,29 @@
 // A custom store in a process that is not one of its hosts.
-import { QuorateError, checkOptionNames, checkSignal, checkTimeout, createRandom, decodeUtf8, defined, encodeUtf8, randomSeed, readableErrors, requirePart, silentLogger, systemClock } from '@quorate/core'
-import type { AbortOptions, CallOptions, ClientDialer, Clock, Logger, OptionNames, Random, ShardId } from '@quorate/core'
+import {
+  QuorateError,
+  checkOptionNames,
+  checkSignal,
+  checkTimeout,
+  createRandom,
+  decodeUtf8,
+  defined,
+  encodeUtf8,
+  randomSeed,
+  readableErrors,
+  requirePart,
+  silentLogger,
+  systemClock,
+} from '@quorate/core'
+import type {
+  AbortOptions,
+  CallOptions,
+  ClientDialer,
+  Clock,
+  Logger,
+  OptionNames,
+  Random,
+  ShardId,
+} from '@quorate/core'
 import { fingerprint } from '../../routing/fingerprint.ts'
 import type { StoreDefinition } from '../definition.ts'
 import { specOf } from '../spec.ts'
@@ -31,12 +54,20 @@ export interface RemoteStoreOptions extends CallOptions {
  * @typeParam Commands - the commands of the store, by name
  * @typeParam Queries - the queries of the store, by name
  */
-export interface RemoteStore<Commands, Queries> extends StoreClient<Commands, Queries>, AsyncDisposable {
+export interface RemoteStore<Commands, Queries>
+  extends StoreClient<Commands, Queries>, AsyncDisposable {
   /** Ends the subscriptions, waits up to a second for calls in flight, and disconnects. Idempotent. */
   close(options?: AbortOptions): Promise<void>
 }
 
-const OPTIONS: OptionNames<RemoteStoreOptions> = { dialer: true, logger: true, clock: true, random: true, signal: true, timeoutMs: true }
+const OPTIONS: OptionNames<RemoteStoreOptions> = {
+  dialer: true,
+  logger: true,
+  clock: true,
+  random: true,
+  signal: true,
+  timeoutMs: true,
+}
 
 /**
  * Connects to hosts that run {@link serveStores}, over any transport. The package `quorate` exports a `connectStore` with
@@ -59,7 +90,10 @@ export async function connectStore<Commands, Queries>(
 }
 
 /** The stores of the first host that responds. */
-export async function listStores(addresses: readonly string[], options: RemoteStoreOptions): Promise<readonly StoreDescription[]> {
+export async function listStores(
+  addresses: readonly string[],
+  options: RemoteStoreOptions,
+): Promise<readonly StoreDescription[]> {
   const hosts = remoteHosts(addresses, options)
   const { stores } = await hosts.connect(options)
   await hosts.close()
@@ -74,9 +108,17 @@ export async function connectByName(
 ): Promise<{ readonly client: RemoteCalls; readonly description: StoreDescription }> {
   const hosts = remoteHosts(addresses, options, name)
   const welcome = await hosts.connect(options)
-  const description = defined(welcome.stores.find((store) => store.name === name), 'the host runs the store')
+  const description = defined(
+    welcome.stores.find((store) => store.name === name),
+    'the host runs the store',
+  )
   const { shards, commands, queries } = description
-  const program = { commands: keyed(commands), queries: keyed(queries), initial: {}, hasContext: true }
+  const program = {
+    commands: keyed(commands),
+    queries: keyed(queries),
+    initial: {},
+    hasContext: true,
+  }
   const spec = { program, partitioner: { shards, shardOf: () => Number.NaN } }
   return { client: new RemoteCalls(spec, hosts, welcome), description }
 }
@@ -94,7 +136,10 @@ export class RemoteCalls extends ShardCalls {
       async send(shard, request, options) {
         const payload = request.subarray(1)
         checkSize(payload.length, commandBytesMax)
-        return hosts.call({ kind: request[0] === TAGS.query ? 'query' : 'commands', shard, payload }, options)
+        return hosts.call(
+          { kind: request[0] === TAGS.query ? 'query' : 'commands', shard, payload },
+          options,
+        )
       },
       subscribe(shard, query, subscriber) {
         checkSize(encodeUtf8(query).length, commandBytesMax)

@@ -53,13 +53,23 @@ export class StoreGateway {
   }
 
   /** Sends a message of `requestBatcher` once. */
-  async commands(user: User, shard: ShardId, message: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+  async commands(
+    user: User,
+    shard: ShardId,
+    message: Uint8Array,
+    options: CallOptions,
+  ): Promise<Uint8Array> {
     this.#check(shard, message.length)
     const request = tagged(TAGS.commands, encodeUtf8(checkedCommands(message, user)))
     return this.#channel.send(shard, request, { ...options, once: true })
   }
 
-  async query(user: User, shard: ShardId, query: Uint8Array, { timeoutMs }: CallOptions): Promise<Uint8Array> {
+  async query(
+    user: User,
+    shard: ShardId,
+    query: Uint8Array,
+    { timeoutMs }: CallOptions,
+  ): Promise<Uint8Array> {
     const checked = this.#checkedQuery(user, shard, decodeUtf8(query))
     return encodeUtf8(await this.#readersOf(shard).queue.run(checked, timeoutMs))
   }

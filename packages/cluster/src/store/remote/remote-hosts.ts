@@ -1,6 +1,14 @@
 // The hosts that a remote client knows. Every host reaches all shards, so the client uses one until a request fails there.
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
-import type { CallOptions, ClientDialer, Clock, ErrorCode, Logger, NodeId, Random } from '@quorate/core'
+import type {
+  CallOptions,
+  ClientDialer,
+  Clock,
+  ErrorCode,
+  Logger,
+  NodeId,
+  Random,
+} from '@quorate/core'
 import { errorReply } from '../../protocol/reply.ts'
 import type { Reply } from '../../protocol/reply.ts'
 import type { Link } from '../../rpc/link.ts'
@@ -9,11 +17,21 @@ import { RoutedCalls } from '../../rpc/routed-calls.ts'
 import { storeCodec, unknownStore } from './protocol.ts'
 import type { HostAddresses, StoreRequest, StoreWelcome } from './protocol.ts'
 
-const DISCOVERY: StoreRequest = { kind: 'hosts', shard: 0, timeoutMs: 2_000, payload: new Uint8Array(0) }
+const DISCOVERY: StoreRequest = {
+  kind: 'hosts',
+  shard: 0,
+  timeoutMs: 2_000,
+  payload: new Uint8Array(0),
+}
 const DISCOVER_EVERY_MS = 5_000
 
 /** Failures that another host may not have. */
-export const HOST_FAILURES: readonly ErrorCode[] = ['CLOSED', 'OUTCOME_UNKNOWN', 'TIMEOUT', 'UNAVAILABLE']
+export const HOST_FAILURES: readonly ErrorCode[] = [
+  'CLOSED',
+  'OUTCOME_UNKNOWN',
+  'TIMEOUT',
+  'UNAVAILABLE',
+]
 
 /** Sends a request over one connection, and calls `respond` once within its timeout. */
 export type SendToHost = (request: StoreRequest, respond: (reply: Reply) => void) => void
@@ -52,7 +70,10 @@ export class RemoteHosts {
     })
     this.#calls = new RoutedCalls({
       ...context,
-      exchange: { send: (_, request, respond) => this.pick()(request, respond), nearest: () => undefined },
+      exchange: {
+        send: (_, request, respond) => this.pick()(request, respond),
+        nearest: () => undefined,
+      },
     })
   }
 
@@ -60,7 +81,10 @@ export class RemoteHosts {
     try {
       const welcome = await this.#pool.connect(options)
       // The first host may fail before the first call.
-      await this.#pool.askAny(DISCOVERY, 0).then((body) => this.#learn(body), () => {})
+      await this.#pool.askAny(DISCOVERY, 0).then(
+        (body) => this.#learn(body),
+        () => {},
+      )
       return welcome
     } catch (error) {
       await this.close()
@@ -102,7 +126,11 @@ export class RemoteHosts {
     return this.#pool.close()
   }
 
-  #send(link: Link<StoreRequest, StoreWelcome>, request: StoreRequest, respond: (reply: Reply) => void): void {
+  #send(
+    link: Link<StoreRequest, StoreWelcome>,
+    request: StoreRequest,
+    respond: (reply: Reply) => void,
+  ): void {
     const { clock } = this.context
     if (clock.now() >= this.#discoverAtMs) {
       this.#discoverAtMs = clock.now() + DISCOVER_EVERY_MS
@@ -135,7 +163,11 @@ export class RemoteHosts {
       throw this.#lacks(address, new QuorateError('NOT_SUPPORTED', message, { cause }))
     })
 
-  #verify({ stores, hashing, hasCluster }: StoreWelcome, address: string, isReplaced: boolean): void {
+  #verify(
+    { stores, hashing, hasCluster }: StoreWelcome,
+    address: string,
+    isReplaced: boolean,
+  ): void {
     const { addresses, store, expected } = this.context
     // From this machine, an advertised address may lead to another cluster.
     if (!addresses.includes(address) && (isReplaced || !hasCluster))
@@ -143,10 +175,19 @@ export class RemoteHosts {
     if (store === undefined) return
     const found = stores.find(({ name }) => name === store)
     if (found === undefined)
-      throw this.#lacks(address, unknownStore(address, store, stores.map(({ name }) => name)))
+      throw this.#lacks(
+        address,
+        unknownStore(
+          address,
+          store,
+          stores.map(({ name }) => name),
+        ),
+      )
     if (expected === undefined || expected.hashing === hashing) return
     const difference =
-      expected.shards === found.shards ? 'another partitioner than' : `${found.shards} shards, but ${expected.shards} in`
+      expected.shards === found.shards
+        ? 'another partitioner than'
+        : `${found.shards} shards, but ${expected.shards} in`
     const message = `store "${store}" at ${address} has ${difference} this client's definition: import the hosts' definition`
     throw new QuorateError('INVALID_OPTIONS', message, { details: { isReplaced } })
   }
@@ -155,7 +196,9 @@ export class RemoteHosts {
   #lacks(address: string, error: QuorateError): QuorateError {
     const { addresses } = this.context
     if (addresses.includes(address)) this.#lacking.add(address)
-    return addresses.every((one) => this.#lacking.has(one)) ? error : new QuorateError('UNAVAILABLE', error.message)
+    return addresses.every((one) => this.#lacking.has(one))
+      ? error
+      : new QuorateError('UNAVAILABLE', error.message)
   }
 }
 

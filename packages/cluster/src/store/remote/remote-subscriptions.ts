@@ -33,7 +33,8 @@ export class RemoteSubscriptions {
     this.#hosts = hosts
     this.#stream = new StreamClient({
       clock: hosts.context.clock,
-      request: (payload, timeoutMs, respond) => this.#send?.({ kind: 'stream', shard: 0, timeoutMs, payload }, respond),
+      request: (payload, timeoutMs, respond) =>
+        this.#send?.({ kind: 'stream', shard: 0, timeoutMs, payload }, respond),
       onOpen: () => this.#stream.notify(),
       pull: () => this.#pull(),
       onMessage: (message) => this.#onMessage(message),
@@ -77,7 +78,7 @@ export class RemoteSubscriptions {
 
   #onMessage(message: Uint8Array): void {
     this.#failures = 0
-    for (const reader = new ByteReader(message); reader.remaining > 0; ) {
+    for (const reader = new ByteReader(message); reader.remaining > 0;) {
       const [id, response] = [reader.varint(), reader.text()]
       this.#active.get(id)?.subscriber.onResponse(response)
     }

@@ -1,6 +1,22 @@
 // Serves the custom stores of a host to remote clients, and tells them the addresses of the other hosts.
-import { QuorateError, checkOptionNames, decodeUtf8, encodeUtf8, fairPool, requirePart, responseBudget } from '@quorate/core'
-import type { AbortOptions, ClientListener, Closeable, Connection, MaybePromise, NodeId, OptionNames } from '@quorate/core'
+import {
+  QuorateError,
+  checkOptionNames,
+  decodeUtf8,
+  encodeUtf8,
+  fairPool,
+  requirePart,
+  responseBudget,
+} from '@quorate/core'
+import type {
+  AbortOptions,
+  ClientListener,
+  Closeable,
+  Connection,
+  MaybePromise,
+  NodeId,
+  OptionNames,
+} from '@quorate/core'
 import type { Cluster } from '../../api/cluster.ts'
 import { FrameBuilder } from '../../rpc/frames.ts'
 import { StreamServer } from '../../streams/stream-server.ts'
@@ -29,10 +45,18 @@ export interface ServeStoresOptions {
    * Called before each request and before subscription results are sent. It refuses by throwing a `QuorateError` with the
    * code `UNAUTHORIZED`. Default: every client that the listener admits may do everything.
    */
-  readonly authorize?: ((action: StoreAction, connection: Connection) => MaybePromise<void>) | undefined
+  readonly authorize?:
+    | ((action: StoreAction, connection: Connection) => MaybePromise<void>)
+    | undefined
 }
 
-const OPTIONS: OptionNames<ServeStoresOptions> = { cluster: true, stores: true, listener: true, advertise: true, authorize: true }
+const OPTIONS: OptionNames<ServeStoresOptions> = {
+  cluster: true,
+  stores: true,
+  listener: true,
+  advertise: true,
+  authorize: true,
+}
 
 /**
  * Serves custom stores to clients of `connectStore`, on a host that you have composed. Close the result before the stores.
@@ -45,7 +69,9 @@ export async function serveStores(options: ServeStoresOptions): Promise<Closeabl
   const { host } = server
   const { clock, limits, logger, metrics } = host
   const stopAdvertising =
-    advertise === undefined ? undefined : host.serve(serviceOf(cluster as Cluster), () => encodeUtf8(advertise))
+    advertise === undefined
+      ? undefined
+      : host.serve(serviceOf(cluster as Cluster), () => encodeUtf8(advertise))
   let connections = 0
   try {
     await listener.start(
@@ -73,10 +99,16 @@ export async function serveStores(options: ServeStoresOptions): Promise<Closeabl
 function contextOf(options: ServeStoresOptions): ServerContext {
   checkOptionNames('serveStores', options, OPTIONS)
   const { stores, listener, advertise = '', authorize = () => {} } = options
-  requirePart('the cluster of serveStores', options.cluster, ['clusterIds'], 'kv.cluster of a managed store')
+  requirePart(
+    'the cluster of serveStores',
+    options.cluster,
+    ['clusterIds'],
+    'kv.cluster of a managed store',
+  )
   requirePart('the listener of serveStores', listener, ['start'], 'webSocketListener({ … })')
   if (!Array.isArray(stores) || typeof advertise !== 'string' || typeof authorize !== 'function') {
-    const message = 'serveStores: stores must be an array, advertise a string, and authorize a function'
+    const message =
+      'serveStores: stores must be an array, advertise a string, and authorize a function'
     throw new QuorateError('INVALID_OPTIONS', message)
   }
   const cluster = options.cluster as Cluster & Pick<ServerContext, 'clusterIds'>

@@ -1,6 +1,13 @@
 // One remote client on a host: its handshake, the permission of each request, and the responses that it has not read.
 import { ByteReader, QuorateError, decodeUtf8, encodeUtf8, responseBudget } from '@quorate/core'
-import type { Connection, ConnectionHandlers, FairPool, MaybePromise, PoolShare, Timer } from '@quorate/core'
+import type {
+  Connection,
+  ConnectionHandlers,
+  FairPool,
+  MaybePromise,
+  PoolShare,
+  Timer,
+} from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { errorOf, errorReply, okReply } from '../../protocol/reply.ts'
 import type { Reply } from '../../protocol/reply.ts'
@@ -75,8 +82,12 @@ export class ServedConnection implements ConnectionHandlers {
     this.#id = id
     this.#user = (connection.userName ?? connection.identity) || undefined
     this.#pending = requests.open(this.#user)
-    this.#unread = responseBudget(host).open(this.#user, () => this.#end('responses are not read fast enough'))
-    this.#helloTimer = host.clock.setTimer(HELLO_TIMEOUT_MS, () => this.#end('no handshake in time'))
+    this.#unread = responseBudget(host).open(this.#user, () =>
+      this.#end('responses are not read fast enough'),
+    )
+    this.#helloTimer = host.clock.setTimer(HELLO_TIMEOUT_MS, () =>
+      this.#end('no handshake in time'),
+    )
   }
 
   onFrame(frame: Uint8Array): void {
@@ -114,7 +125,8 @@ export class ServedConnection implements ConnectionHandlers {
       const request = readRequest(reader)
       if ((request.kind === 'hello') !== (this.#state === 'greeting'))
         throw malformed('a connection must begin with one hello')
-      if (request.kind === 'hello') this.#gateway = this.#server.gateways.get(decodeUtf8(request.payload))
+      if (request.kind === 'hello')
+        this.#gateway = this.#server.gateways.get(decodeUtf8(request.payload))
       await this.#authorize(OPERATIONS[request.kind])
       return await this.#handle(request)
     } finally {
@@ -133,7 +145,8 @@ export class ServedConnection implements ConnectionHandlers {
     if (kind === 'hosts') return encodeUtf8(JSON.stringify(await this.#server.addresses()))
     const gateway = this.#gateway
     if (gateway === undefined) throw malformed('the hello has named no store of this host')
-    if (kind === 'locate') return encodeUtf8(`${gateway.spec.partitioner.shardOf(decodeUtf8(payload))}`)
+    if (kind === 'locate')
+      return encodeUtf8(`${gateway.spec.partitioner.shardOf(decodeUtf8(payload))}`)
     if (kind === 'stream') return this.#stream(gateway, payload)
     // Responding before the client gives up tells it the cause, and whether a command may have run.
     return gateway[kind](this.#user, shard, payload, { timeoutMs: Math.ceil(0.9 * timeoutMs) })
@@ -154,7 +167,9 @@ export class ServedConnection implements ConnectionHandlers {
 
   async #stream(gateway: StoreGateway, payload: Uint8Array): Promise<Uint8Array> {
     const watcher = { connection: this.#id, owner: this.#id, gateway, user: this.#user }
-    const reply = await new Promise<Reply>((resolve) => this.#server.streams.handle(payload, watcher, resolve))
+    const reply = await new Promise<Reply>((resolve) =>
+      this.#server.streams.handle(payload, watcher, resolve),
+    )
     if (!reply.ok) throw errorOf(reply.error)
     // The permission may have been revoked while the request was held.
     await this.#authorize('watch').catch((error: unknown) => {

@@ -23,7 +23,7 @@ export class SubscriptionStream implements StreamHandler {
   }
 
   onMessage(message: Uint8Array): void {
-    for (const reader = new ByteReader(message); reader.remaining > 0; ) {
+    for (const reader = new ByteReader(message); reader.remaining > 0;) {
       const [id, shard, query] = [reader.varint(), reader.varint(), reader.text()]
       this.#active.get(id)?.()
       this.#active.delete(id)

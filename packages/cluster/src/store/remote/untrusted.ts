@@ -43,7 +43,13 @@ function invocationOf({ name, args }: Fields): object {
     const message = `a remote call must have at most ${ARGUMENTS_MAX} arguments, each of at most ${DEPTH_MAX} levels`
     throw new QuorateError('LIMIT_EXCEEDED', message)
   }
-  return { name, args: Object.assign({ length }, Array.from({ length }, (_, at) => args[at])) }
+  return {
+    name,
+    args: Object.assign(
+      { length },
+      Array.from({ length }, (_, at) => args[at]),
+    ),
+  }
 }
 
 function parse(text: string): Fields {

@@ -73,7 +73,8 @@ export async function openClientPorts(
   const pages = { origins: flags.storeOrigins, hosts: names }
   const context = { host, kv, clients, callerOf, advertise: advertised, signInTtlMs: signIn.ttlMs }
   if (topics !== undefined) await serveTopics(topics, context, open)
-  if (kv.cluster !== undefined) await serveCustomStores(kv.cluster, stores.hosted.values(), { ...context, pages }, open)
+  if (kv.cluster !== undefined)
+    await serveCustomStores(kv.cluster, stores.hosted.values(), { ...context, pages }, open)
   const byPassword: RedisOptions['signIn'] = (...given) => signIn.byPassword(...given)
   const redis = forRedis && (await serveRedis(kv, { ...forRedis, signInTtlMs, signIn: byPassword }))
   if (redis !== undefined) open.push(redis)

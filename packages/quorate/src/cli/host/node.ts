@@ -9,7 +9,7 @@ import { consensusChoices, storageChoices } from '../../host/choices.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { createLogger, logLevels } from '../../output/log.ts'
 import { printResult } from '../../output/report.ts'
-import { isWebSocketUrl , isOrigin } from '../../net/address.ts'
+import { isWebSocketUrl, isOrigin } from '../../net/address.ts'
 import type { RunningHost } from './run-host.ts'
 import { runHost } from './run-host.ts'
 import { tuneV8 } from '../../process/tune-v8.ts'
@@ -117,7 +117,11 @@ export function withHost(command: Command): Command {
       'DNS names that HTTP clients and proxies may use, besides --advertise',
       parseHttpNames,
     )
-    .option('--store-origins <origins>', 'origins of pages that may call custom stores, such as https://shop.example', parseOrigins)
+    .option(
+      '--store-origins <origins>',
+      'origins of pages that may call custom stores, such as https://shop.example',
+      parseOrigins,
+    )
     .option(
       '--secret-file <file>',
       'the shared secret for peer authentication; during rotation one per line, the preferred secret first',
@@ -282,7 +286,9 @@ function parseHttpNames(text: string): readonly string[] {
 function parseOrigins(text: string): readonly string[] {
   const origins = text.match(/[^\s,]+/g) ?? []
   if (origins.every(isOrigin)) return origins
-  throw new InvalidArgumentError('Each must be an origin without a path, such as https://shop.example.')
+  throw new InvalidArgumentError(
+    'Each must be an origin without a path, such as https://shop.example.',
+  )
 }
 
 /** Parses `a,b,c`. */

@@ -17,16 +17,24 @@ interface CallFlags extends ClientOptions {
 }
 
 type Given = [store: string, name: string, args: readonly string[], flags: CallFlags]
-type Job = (client: Parameters<typeof callNamed>[0], call: NamedCall, flags: CallFlags) => Promise<void>
+type Job = (
+  client: Parameters<typeof callNamed>[0],
+  call: NamedCall,
+  flags: CallFlags,
+) => Promise<void>
 
 export function addStores(program: Command): void {
-  const stores = withClient(program.command('stores').description('list, call and watch custom stores'))
+  const stores = withClient(
+    program.command('stores').description('list, call and watch custom stores'),
+  )
     .allowExcessArguments()
     .action((options: ClientOptions, command: Command) => {
       refuseUnknown(command)
       return list(options)
     })
-  withClient(stores.command('list').description('print the stores with their commands and queries')).action(list)
+  withClient(
+    stores.command('list').description('print the stores with their commands and queries'),
+  ).action(list)
   withCall(stores.command('call'))
     .description('run a command or query, and print its result as JSON; exit code 1 if it throws')
     .action((...given: Given) => withStore(given, undefined, call))
@@ -53,7 +61,11 @@ async function list(options: ClientOptions): Promise<void> {
   printResult(options, stores, () => {
     if (stores.length === 0) return 'there are no custom stores: start the hosts with --stores'
     const rows = stores.map(({ name, version, shards, commands, queries }) => [
-      name, `${version}`, `${shards}`, commands.join(', '), queries.join(', '),
+      name,
+      `${version}`,
+      `${shards}`,
+      commands.join(', '),
+      queries.join(', '),
     ])
     return table([['store', 'version', 'shards', 'commands', 'queries'], ...rows])
   })
@@ -68,7 +80,10 @@ const watch: Job = async (client, named, { timeout, json, count }) => {
   const interrupted = untilInterrupted()
   let seen = 0
   try {
-    for await (const value of watchNamed(client, named, { timeoutMs: timeout, signal: interrupted.signal })) {
+    for await (const value of watchNamed(client, named, {
+      timeoutMs: timeout,
+      signal: interrupted.signal,
+    })) {
       await writeLine(jsonLine(json === true ? { value } : (value ?? null)))
       if (++seen === count) break
     }
@@ -77,7 +92,11 @@ const watch: Job = async (client, named, { timeout, json, count }) => {
   }
 }
 
-async function withStore([store, name, args, flags]: Given, readOnly: string | undefined, job: Job): Promise<void> {
+async function withStore(
+  [store, name, args, flags]: Given,
+  readOnly: string | undefined,
+  job: Job,
+): Promise<void> {
   const { key, all, timeout: timeoutMs } = flags
   const { client, description } = await connected(flags, (addresses, dialer) =>
     connectByName(store, addresses.map(storesAddress), { dialer, timeoutMs }),

@@ -12,10 +12,10 @@ const BUFFERED_BYTES = 2_621_440
 const BLOCKED_MS = 250
 
 export const EVENT_HEADERS: Readonly<Record<string, string>> = {
-      ...HEADERS,
-      'content-type': 'text/event-stream',
-      'x-accel-buffering': 'no',
-    }
+  ...HEADERS,
+  'content-type': 'text/event-stream',
+  'x-accel-buffering': 'no',
+}
 
 /** JSON has no line ends of its own, which would end an event. */
 export function event(type: string, id: string | undefined, data: object): string {

@@ -144,7 +144,15 @@ class HttpSide {
     // All that follows is done with the rights of the user.
     const user = caller && signIn.onConnection(caller)
     const store = this.#store.forCaller(user, memory.reads)
-    const scope = { ...this.#custom, kv: store, blobs, access: kv.access, caller: user, memory, watches: this.#watches }
+    const scope = {
+      ...this.#custom,
+      kv: store,
+      blobs,
+      access: kv.access,
+      caller: user,
+      memory,
+      watches: this.#watches,
+    }
     const answered = this.#api(scope, request, response, caller && signIn.ttlMs)
     if (answered !== undefined) return answered
     const file = Object.hasOwn(FILES, path) ? FILES[path] : undefined

@@ -91,7 +91,11 @@ async function argumentsOf({ request, response, query, bodies }: Call): Promise<
 }
 
 /** The results of all shards are charged to the response budget as they arrive. */
-async function run({ caller, query, memory }: Call, gateway: Gateway, named: NamedCall): Promise<unknown> {
+async function run(
+  { caller, query, memory }: Call,
+  gateway: Gateway,
+  named: NamedCall,
+): Promise<unknown> {
   const [client, timeoutMs] = [gateway.clientOf(caller?.user), timeoutOf(query)]
   if (named.shard !== 'all') return callNamed(client, named, { timeoutMs })
   const untilMs = performance.now() + timeoutMs
@@ -109,7 +113,12 @@ async function run({ caller, query, memory }: Call, gateway: Gateway, named: Nam
 }
 
 /** Sends results until the client disconnects, its sign-in ends, or `check` throws. */
-async function watch(call: Call, gateway: Gateway, named: NamedCall, check: () => void): Promise<void> {
+async function watch(
+  call: Call,
+  gateway: Gateway,
+  named: NamedCall,
+  check: () => void,
+): Promise<void> {
   const { response, caller, query, signInTtlMs = Infinity } = call
   if (response.destroyed) return
   const ended = new AbortController()
@@ -146,5 +155,7 @@ async function watch(call: Call, gateway: Gateway, named: NamedCall, check: () =
 /** The function's own error has a code that the cluster never uses. */
 function failureOf(error: unknown): object {
   const { name, code, message } = error as NodeJS.ErrnoException
-  return isQuorateError(error) ? { code, message } : { code: 'APPLICATION_ERROR', message, cause: { name, code } }
+  return isQuorateError(error)
+    ? { code, message }
+    : { code: 'APPLICATION_ERROR', message, cause: { name, code } }
 }

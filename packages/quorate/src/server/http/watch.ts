@@ -88,4 +88,3 @@ function changeAsJson({ key, value, version }: KvEvent): object {
     version,
   }
 }
-

@@ -28,7 +28,7 @@ export class ConnectionAccess {
 
   constructor(context: AccessContext) {
     this.#context = context
-this.#users = new KnownUsers(context)
+    this.#users = new KnownUsers(context)
     const { access } = context.kv
     this.#forget = access.onChange(() => {
       for (const [connection, { caller }] of this.#clients) {
@@ -66,7 +66,12 @@ this.#users = new KnownUsers(context)
    * @param audited - the subject of an operation that the audit log records even if it is allowed
    * @throws QuorateError `UNAUTHORIZED`; `UNAVAILABLE` while this host does not know the users
    */
-  async check(connection: Connection, operation: string, needs: readonly KvNeed[], audited?: string): Promise<void> {
+  async check(
+    connection: Connection,
+    operation: string,
+    needs: readonly KvNeed[],
+    audited?: string,
+  ): Promise<void> {
     const { access } = this.#context.kv
     await this.#users.confirm()
     if (!access.isOn) return
@@ -74,8 +79,7 @@ this.#users = new KnownUsers(context)
     if (client === undefined) throw new QuorateError('UNAVAILABLE', 'the connection has ended')
     const refusal = access.refusal(client.caller, operation, needs)
     if (refusal !== undefined) throw refusal
-    if (audited !== undefined)
-      access.allowed(client.caller, operation, audited)
+    if (audited !== undefined) access.allowed(client.caller, operation, audited)
   }
 
   async close(): Promise<void> {
@@ -100,5 +104,4 @@ this.#users = new KnownUsers(context)
     this.#remove(connection)
     connection.close('sign in again')
   }
-
 }

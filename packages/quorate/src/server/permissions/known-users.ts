@@ -18,9 +18,9 @@ export class KnownUsers {
   #noUsersAtMs = Number.NEGATIVE_INFINITY
   #asking: Promise<void> | undefined
 
-constructor(context: UsersContext) {
-this.#context = context
-}
+  constructor(context: UsersContext) {
+    this.#context = context
+  }
 
   /** A host on an empty disk does not know of users yet, and the other hosts trust all of its requests. */
   async confirm(): Promise<void> {
@@ -53,4 +53,3 @@ this.#context = context
     }
   }
 }
-

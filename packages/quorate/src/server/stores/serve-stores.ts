@@ -31,7 +31,11 @@ export async function serveCustomStores(
 ): Promise<void> {
   const { clients, pages } = context
   const { id, clock, random } = cluster.host
-  const access = new ConnectionAccess({ ...context, clock, random: random.fork(`store-sign-ins/${id}`) })
+  const access = new ConnectionAccess({
+    ...context,
+    clock,
+    random: random.fork(`store-sign-ins/${id}`),
+  })
   open.push(access)
   const authenticate = async (request: IncomingMessage): Promise<string | undefined> => {
     readPageCredentials(request)
@@ -40,10 +44,15 @@ export async function serveCustomStores(
   }
   const authorize: ServeStoresOptions['authorize'] = async (action, connection) => {
     if (connection.identity === REFUSED)
-      throw new QuorateError('UNAUTHORIZED', 'the credentials are missing, wrong, expired or revoked')
+      throw new QuorateError(
+        'UNAUTHORIZED',
+        'the credentials are missing, wrong, expired or revoked',
+      )
     await access.check(connection, `store-${action.operation}`, storeNeeds(action))
   }
-  const listener = access.watch(webSocketListener({ ...clients, ...pages, authenticate, path: STORES_PATH }))
+  const listener = access.watch(
+    webSocketListener({ ...clients, ...pages, authenticate, path: STORES_PATH }),
+  )
   const advertise = context.advertise && storesAddress(context.advertise)
   open.push(await serveStores({ cluster, stores: [...stores], listener, advertise, authorize }))
 }

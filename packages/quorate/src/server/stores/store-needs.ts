@@ -7,5 +7,7 @@ import type { KvNeed } from '@quorate/kv'
 /** The permissions for an action. Every user may list the stores. */
 export function storeNeeds({ operation, store }: StoreAction): readonly KvNeed[] {
   if (operation === 'describe') return []
-  return [keyNeed(operation === 'command' ? 'write' : 'read', encodeUtf8(`quorate.store/${store}/`))]
+  return [
+    keyNeed(operation === 'command' ? 'write' : 'read', encodeUtf8(`quorate.store/${store}/`)),
+  ]
 }

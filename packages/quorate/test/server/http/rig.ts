@@ -108,7 +108,12 @@ export async function blobRig(): Promise<Rig> {
 }
 
 /** Sends a request, and checks a JSON response against the OpenAPI document. */
-export async function ask(port: number, method: string, path: string, sent: Sent = {}): Promise<Answer> {
+export async function ask(
+  port: number,
+  method: string,
+  path: string,
+  sent: Sent = {},
+): Promise<Answer> {
   const call = request({
     port,
     host: '127.0.0.1',
@@ -134,7 +139,9 @@ function checkAnswer(method: string, path: string, status: number, body: unknown
   const [plain = ''] = path.split('?', 1)
   const template = plain.startsWith('/v1/kv/')
     ? '/v1/kv/{key}'
-    : plain.replace(/(?<=^\/v1\/blobs\/).+/, '{name}').replace(/(?<=^\/v1\/stores\/).+/, '{store}/{function}')
+    : plain
+        .replace(/(?<=^\/v1\/blobs\/).+/, '{name}')
+        .replace(/(?<=^\/v1\/stores\/).+/, '{store}/{function}')
   const operation = openApi.paths[template]?.[method.toLowerCase()]
   const said = operation?.responses?.[status]
   const answered = said === undefined || '$ref' in said ? openApi.components.responses.Error : said

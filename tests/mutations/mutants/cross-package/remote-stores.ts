@@ -1,0 +1,59 @@
+// Bugs in remote calls and subscriptions of custom stores.
+import type { Mutant } from '../../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'remote-store-no-failover',
+    file: 'packages/cluster/src/store/remote/remote-hosts.ts',
+    find: 'this.#failedAtMs.set(link, clock.now())',
+    replace: '',
+    breaks: 'A client leaves a host that is cut off.',
+    killedBy: [
+      { file: 'packages/cluster/test/store/remote.test.ts', name: 'raft: commands run once' },
+    ],
+  },
+  {
+    id: 'remote-store-stale-first-result',
+    file: 'packages/cluster/src/store/queries/shard-subscriptions.ts',
+    find: 'joining.add(subscriber)',
+    replace: "if (shared.response !== '') subscriber.onResponse(shared.response)",
+    breaks: 'The first result of a subscription is linearizable.',
+    killedBy: [
+      { file: 'packages/cluster/test/store/remote.test.ts', name: 'the first result includes' },
+    ],
+  },
+  {
+    id: 'remote-store-session-of-another-user',
+    file: 'packages/cluster/src/store/remote/untrusted.ts',
+    find: '\\d{1,16}$/',
+    replace: '\\d{1,16}/',
+    breaks: "A client cannot name another user's session.",
+    killedBy: [{ file: 'packages/cluster/test/store/untrusted.test.ts', name: 'another shape' }],
+  },
+  {
+    id: 'remote-store-reader-writes',
+    file: 'packages/quorate/src/server/stores/store-needs.ts',
+    find: "? 'write' :",
+    replace: "? 'read' :",
+    breaks: 'A command needs write.',
+    killedBy: [
+      { file: 'packages/quorate/test/server/stores.test.ts', name: 'commands need write' },
+    ],
+  },
+  {
+    id: 'remote-store-result-after-revocation',
+    file: 'packages/cluster/src/store/remote/served-connection.ts',
+    find: "this.#authorize('watch')",
+    replace: "this.#authorize('describe')",
+    breaks: 'A subscription gets no result after a revocation.',
+    killedBy: [{ file: 'packages/quorate/test/server/stores.test.ts', name: 'user revoke' }],
+  },
+  {
+    id: 'remote-store-command-by-get',
+    file: 'packages/quorate/src/server/http/stores.ts',
+    find: "isPost ? undefined : 'GET'",
+    replace: 'undefined',
+    breaks: 'A link cannot run a command.',
+    killedBy: [{ file: 'packages/quorate/test/server/stores.test.ts', name: 'commands by GET' }],
+  },
+]
