@@ -9,13 +9,13 @@ import { connectWith } from './client/connect-with.ts'
 export { defineStore } from '@quorate/cluster'
 
 /** Connects a page to a custom store. */
-export const connectStore: typeof connectInNode = async (definition, addresses, options = {}) => {
-  if (options.tls !== undefined)
+export const connectStore: typeof connectInNode = async (definition, addresses, options) => {
+  if (options?.tls !== undefined)
     throw new QuorateError(
       'INVALID_OPTIONS',
       'connectStore: omit tls, since a browser chooses its own certificates',
     )
-  return connectWith(definition, addresses, options, dialerOf).catch((cause: unknown) => {
+  return connectWith(definition, addresses, options ?? {}, dialerOf).catch((cause: unknown) => {
     // A browser does not reveal why a connection was refused.
     if (!isQuorateError(cause, 'UNAVAILABLE')) throw cause
     const message = `${cause.message}; check that the hosts list this page's origin in storeOrigins or --store-origins`

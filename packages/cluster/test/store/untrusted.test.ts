@@ -39,7 +39,7 @@ test('requests of another shape are refused', () => {
   }
   for (const [field, values] of Object.entries(wrong))
     for (const value of values)
-      expect(() => checked({ ...CALL, [field]: value }), field).toThrow(/malformed|at most/)
+      expect(() => checked({ ...CALL, [field]: value })).toThrow(/malformed|at most/)
   const many = Array.from({ length: 257 }, () => JSON.stringify(OPEN)).join('\n')
   expect(() => checkedCommands(encodeUtf8(many), undefined)).toThrow('more than 256')
 })
