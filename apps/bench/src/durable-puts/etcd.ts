@@ -76,6 +76,7 @@ export function etcdVersion(): string {
 /** A cluster of etcd, and where its leader takes clients. */
 export interface MeasuredEtcd extends ReadableStore {
   readonly leader: string
+  readonly pids: readonly number[]
   readonly session: ClientHttp2Session
 }
 
@@ -95,6 +96,7 @@ export async function startEtcd(
     return {
       name: `etcd ${etcdVersion()}`,
       leader,
+      pids: children.map(({ pid }) => pid as number),
       session,
       put: (key, value, at = 0) =>
         grpcPut(sessions[at % connections] as ClientHttp2Session, key, value),

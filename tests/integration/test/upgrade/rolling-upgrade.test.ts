@@ -1,5 +1,5 @@
-// A cluster of the released version is upgraded host by host while clients of both versions write and
-// read: no request fails, nothing acknowledged is lost, and every mix of versions works.
+// A cluster of the released version is upgraded host by host while clients of both versions write, read and
+// watch: no request fails, nothing acknowledged is lost, and every mix of versions works.
 import { describe, expect, it } from 'vitest'
 import type { KvClient } from '@quorate/kv'
 import { hasReleases, RELEASES, V0_1_0 } from '../../../../scripts/releases.mjs'
@@ -76,6 +76,21 @@ class Load {
   }
 }
 
+/** Resolves once a watch has started, with a function that lists the keys of its events. */
+async function watchKeys(client: KvClient): Promise<() => readonly string[]> {
+  const seen: string[] = []
+  await new Promise<unknown>((onStart, reject) => {
+    const read = async (): Promise<void> => {
+      for await (const event of client.watch({ prefix: 'watched/', onStart })) seen.push(event.keyText())
+    }
+    read().catch((error: Error) => {
+      seen.push(String(error))
+      reject(error)
+    })
+  })
+  return () => seen.toSorted()
+}
+
 /** Upgrades a cluster under load; what went wrong for a client is in the result. */
 async function upgradeUnderLoad(consensus: string, release: Release): Promise<readonly string[]> {
   const builds = new Map(IDS.map((id) => [id, release.cli]))
@@ -88,15 +103,20 @@ async function upgradeUnderLoad(consensus: string, release: Release): Promise<re
       connect(options: object): Promise<KvClient>
       webSocketDialer(): unknown
     }
-    const loads = [
-      new Load('old', await old.connect({ addresses, dialer: old.webSocketDialer() })),
-      new Load('new', await cluster.client()),
-    ]
+    const oldClient = await old.connect({ addresses, dialer: old.webSocketDialer() })
+    const newClient = await cluster.client()
+    const watches = await Promise.all([oldClient, newClient].map(watchKeys))
+    const watched: string[] = []
+    const loads = [new Load('old', oldClient), new Load('new', newClient)]
     const counts: Record<string, string> = {}
     const phase = async (name: string): Promise<void> => {
       const before = loads.map(({ answered }) => answered)
       await Promise.all(loads.map((load) => load.more(PHASE_REQUESTS)))
       counts[name] = loads.map(({ answered }, at) => answered - (before[at] as number)).join(' + ')
+      const keys = Array.from({ length: 24 }, (_, at) => `watched/${name}/${at}`)
+      await Promise.all(keys.map((key) => newClient.put(key, '')))
+      watched.push(...keys)
+      for (const seen of watches) await expect.poll(seen, { timeout: 30_000 }).toEqual(watched.toSorted())
     }
     await phase('three released hosts')
     for (const id of IDS) {

@@ -1,0 +1,139 @@
+// The cost of many prefix watches on three processes, beside etcd: idle CPU, and the put rate without watches, with
+// watches of other keys, and with one matching watch per put. Needs Linux.
+//
+//   bench watches [--watches 10000] [--seconds 3] [--idle 8] [--warm-up 8] [--port 17700] [--dir DIRECTORY]
+import { readFileSync } from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { loadavg, tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { parseArgs } from 'node:util'
+import { hasEtcd, startEtcd } from './durable-puts/etcd.ts'
+import type { MeasuredStore } from './durable-puts/etcd.ts'
+import { closedLoop } from './durable-puts/load.ts'
+import type { Put } from './durable-puts/load.ts'
+import { startQuorate } from './durable-puts/quorate.ts'
+import { record, round } from './record.ts'
+import { etcdWatches } from './watches/etcd.ts'
+
+const { values } = parseArgs({
+  options: {
+    watches: { type: 'string', default: '10000' },
+    seconds: { type: 'string', default: '3' },
+    idle: { type: 'string', default: '8' },
+    'warm-up': { type: 'string', default: '8' },
+    port: { type: 'string', default: '17700' },
+    dir: { type: 'string', default: tmpdir() },
+  },
+})
+const PORT = Number(values.port)
+const CALLERS = 64
+const SETTLE_MS = 3_000
+const EVENTS_TIMEOUT_MS = 20_000
+const prefixes = Array.from({ length: Number(values.watches) }, (_, at) => `user/${at}/`)
+
+interface WatchedStore extends MeasuredStore {
+  readonly pids: readonly number[]
+  /** Resolves once all watches have started. */
+  watch(onEvent: () => void): Promise<unknown>
+}
+
+async function quorate(directory: string): Promise<WatchedStore> {
+  const store = await startQuorate(directory, PORT, { consensus: 'raft', shards: 16 })
+  const follow = (prefix: string, onEvent: () => void): Promise<void> => {
+    const watch = store.client.watch({ prefix })
+    const read = async (): Promise<void> => {
+      for await (const _ of watch) onEvent()
+    }
+    // A watch that ends early shows as missing events.
+    read().catch(() => {})
+    return watch.ready
+  }
+  return {
+    ...store,
+    watch: (onEvent) => Promise.all(prefixes.map((prefix) => follow(prefix, onEvent))),
+  }
+}
+
+async function etcd(directory: string): Promise<WatchedStore> {
+  const store = await startEtcd(directory, PORT + 50)
+  return { ...store, watch: (onEvent) => etcdWatches(store.session, prefixes, onEvent) }
+}
+
+/** The user and system time of a process, in hundredths of a second. */
+function cpuTicks(pid: number): number {
+  const fields = readFileSync(`/proc/${pid}/stat`, 'utf8')
+    .replace(/^.*\) /, '')
+    .split(' ')
+  return Number(fields[11]) + Number(fields[12])
+}
+
+async function idlePercent(pids: readonly number[]): Promise<number[]> {
+  const before = pids.map(cpuTicks)
+  await sleep(Number(values.idle) * 1_000)
+  return pids.map((pid, at) => round((cpuTicks(pid) - before[at]!) / Number(values.idle)))
+}
+
+async function rate(put: Put, seconds = Number(values.seconds)): Promise<number> {
+  return round(
+    (await closedLoop(put, { clients: CALLERS, seconds, valueBytes: 256, label: 'watches' }))
+      .perSecond,
+  )
+}
+
+async function measure(store: WatchedStore, warmUpSeconds: number): Promise<object> {
+  let [written, events] = [0, 0]
+  await rate(store.put, warmUpSeconds)
+  const putsWithoutWatches = await rate(store.put)
+  const beganMs = performance.now()
+  await store.watch(() => events++)
+  const startMs = round(performance.now() - beganMs)
+  await sleep(SETTLE_MS)
+  const putsNotMatching = await rate(store.put)
+  const putsMatching = await rate((_, value) =>
+    store.put(`${prefixes[written++ % prefixes.length]}k`, value),
+  )
+  await sleep(SETTLE_MS)
+  const [idleClientPercent, ...idleHostPercent] = await idlePercent([process.pid, ...store.pids])
+  // Shows that every watch was alive during the idle time.
+  const unwritten = [...prefixes]
+  const writeRest = async (): Promise<void> => {
+    for (; unwritten.length > 0; written++)
+      await store.put(`${unwritten.pop()}last`, new Uint8Array(1))
+  }
+  await Promise.all(Array.from({ length: CALLERS }, writeRest))
+  for (let waitedMs = 0; waitedMs < EVENTS_TIMEOUT_MS; waitedMs += 100) {
+    if (events === written)
+      return {
+        store: store.name,
+        startMs,
+        idleClientPercent,
+        idleHostPercent,
+        putsWithoutWatches,
+        putsNotMatching,
+        putsMatching,
+      }
+    await sleep(100)
+  }
+  throw new Error(`${store.name} delivered ${events} events for ${written} puts`)
+}
+
+async function run(start: typeof etcd, warmUpSeconds: number): Promise<object> {
+  const directory = await mkdtemp(join(values.dir, 'quorate-bench-'))
+  try {
+    const store = await start(directory)
+    return await measure(store, warmUpSeconds).finally(() => store.stop())
+  } finally {
+    await rm(directory, { recursive: true, force: true })
+  }
+}
+
+const loadBefore = loadavg()[0]
+const rows = [await run(quorate, Number(values['warm-up']))]
+if (hasEtcd()) rows.push(await run(etcd, 1))
+else
+  console.error(
+    'etcd is not installed (Debian packages etcd-server and etcd-client): measured without it',
+  )
+console.table(rows)
+record('watches', { watches: prefixes.length, callers: CALLERS, loadBefore, rows })
