@@ -115,7 +115,7 @@ test('a new stream replaces the previous stream of its connection', async () => 
   expect([host.open, first.seen, second.seen]).toEqual([1, ['UNAVAILABLE'], []])
 })
 
-test('the timeout grows on a slow link, and returns to 4 s on a fast one', async () => {
+test('the timeout grows on a slow link, and returns to 3.5 s on a fast one', async () => {
   const { stream, link, seen } = await echoHost().connect(5_000)
   await vi.advanceTimersByTimeAsync(4_000)
   stream.open()
@@ -124,6 +124,6 @@ test('the timeout grows on a slow link, and returns to 4 s on a fast one', async
   await vi.advanceTimersByTimeAsync(20_000)
   expect([seen, stream.isOpen]).toEqual([['OUTCOME_UNKNOWN'], true])
   link.delayMs = 60_000
-  await vi.advanceTimersByTimeAsync(4_010)
+  await vi.advanceTimersByTimeAsync(3_510)
   expect(stream.isOpen).toBe(false)
 })

@@ -7,7 +7,8 @@ import type { Reply, ReplyError } from '../protocol/reply.ts'
 import { HEARTBEAT_MS, STREAM_TIMEOUT_MAX_MS, encodeStreamFrame } from './stream-frame.ts'
 import type { StreamFrame } from './stream-frame.ts'
 
-const TIMEOUT_MIN_MS = 2 * HEARTBEAT_MS
+/** Leaves two seconds for a round trip, and enough of five seconds to move to another host. */
+const TIMEOUT_MIN_MS = HEARTBEAT_MS + 2_000
 /** After this many timely messages in a row, a link no longer counts as slow. */
 const TIMELY_MESSAGES = 3
 const BUSY_RETRY_MS = 50

@@ -81,7 +81,8 @@ async function watchKeys(client: KvClient): Promise<() => readonly string[]> {
   const seen: string[] = []
   await new Promise<unknown>((onStart, reject) => {
     const read = async (): Promise<void> => {
-      for await (const event of client.watch({ prefix: 'watched/', onStart })) seen.push(event.keyText())
+      for await (const event of client.watch({ prefix: 'watched/', onStart }))
+        seen.push(event.keyText())
     }
     read().catch((error: Error) => {
       seen.push(String(error))
@@ -116,7 +117,8 @@ async function upgradeUnderLoad(consensus: string, release: Release): Promise<re
       const keys = Array.from({ length: 24 }, (_, at) => `watched/${name}/${at}`)
       await Promise.all(keys.map((key) => newClient.put(key, '')))
       watched.push(...keys)
-      for (const seen of watches) await expect.poll(seen, { timeout: 30_000 }).toEqual(watched.toSorted())
+      for (const seen of watches)
+        await expect.poll(seen, { timeout: 30_000 }).toEqual(watched.toSorted())
     }
     await phase('three released hosts')
     for (const id of IDS) {

@@ -169,7 +169,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'Math.min(POLL_MS, POLL_MS + neededMs)',
     breaks:
       'On a slow line a watch that is behind shows nothing more, and fills the line for ever.',
-    killedBy: [{ file: 'packages/kv/test/watch/watch-slow-line.test.ts', name: 'through 1 Mbit' }],
+    killedBy: ['packages/kv/test/watch/slow-polls.test.ts'],
   },
   {
     id: 'kv-calls-watch-late-page-of-host',
@@ -178,9 +178,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'A watch on a distant host without replicas discards every page, since each comes late.',
-    killedBy: [
-      { file: 'packages/kv/test/watch/watch-slow-line.test.ts', name: 'without replicas' },
-    ],
+    killedBy: ['packages/kv/test/watch/slow-polls.test.ts'],
   },
   {
     id: 'kv-calls-watch-compacted-cut-off',
@@ -188,7 +186,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (!mayHavePage) break',
     replace: 'break',
     breaks: 'A watch at a replica that was cut off ends if it reaches a restarted one first.',
-    killedBy: [{ file: 'packages/kv/test/watch/watch-cut-off.test.ts', name: 'restarted replica' }],
+    killedBy: ['packages/kv/test/watch/slow-polls.test.ts'],
   },
   {
     id: 'kv-calls-watch-compacted-late-page',
@@ -268,7 +266,7 @@ export const mutants: readonly Mutant[] = [
     find: 'polls.open(to, request, respond, WAIT_MAX_MS)',
     replace: 'polls.open(to, request, respond, request.timeoutMs)',
     breaks: 'A distant host discards every page of the watch of a client, since each comes late.',
-    killedBy: [{ file: 'packages/kv/test/watch/watch-slow-line.test.ts', name: 'passes on' }],
+    killedBy: ['packages/kv/test/watch/slow-polls.test.ts'],
   },
   {
     id: 'kv-calls-follower-read-stays-cut-off',

@@ -1,0 +1,107 @@
+// Bugs in watch streams.
+import type { Mutant } from '../../src/mutant.ts'
+
+export const mutants: readonly Mutant[] = [
+  {
+    id: 'kv-pushed-write-wakes-all',
+    file: 'packages/kv/src/watch/host/replica-subscriptions.ts',
+    find: 'handover !== undefined',
+    replace: 'true',
+    breaks: 'A write causes work only for the watches that match it.',
+    killedBy: [
+      { file: 'packages/kv/test/watch/pushed.test.ts', name: 'matching watch of a client' },
+    ],
+  },
+  {
+    id: 'kv-pushed-match-skipped',
+    file: 'packages/kv/src/watch/host/replica-subscriptions.ts',
+    find: 'revision - 1',
+    replace: 'revision',
+    breaks: 'The write that wakes a subscription is delivered.',
+    killedBy: [
+      { file: 'packages/kv/test/watch/pushed.test.ts', name: 'matching watch of a client' },
+    ],
+  },
+  {
+    id: 'kv-pushed-long-history-skipped',
+    file: 'packages/kv/src/watch/host/scan-history.ts',
+    find: 'isComplete ? newest : revision',
+    replace: 'newest',
+    breaks: 'A pass that ends early skips no change.',
+    killedBy: [{ file: 'packages/kv/test/watch/pushed.test.ts', name: 'than one pass' }],
+  },
+  {
+    id: 'kv-pushed-no-progress',
+    file: 'packages/kv/src/watch/host/watch-stream.ts',
+    find: 'this.#notices.size === 0',
+    replace: 'false',
+    breaks: 'An idle watch stays within the history.',
+    killedBy: [{ file: 'packages/kv/test/watch/pushed.test.ts', name: 'has left the history' }],
+  },
+  {
+    id: 'kv-pushed-progress-before-registration',
+    file: 'packages/kv/src/watch/client/shard-subscriptions.ts',
+    find: 'this.id !== UNSENT && this.id <= id',
+    replace: 'true',
+    breaks: 'Progress applies only to subscriptions that the host has examined.',
+    killedBy: [{ file: 'packages/kv/test/watch/pushed.test.ts', name: 'any token' }],
+  },
+  {
+    id: 'kv-pushed-unchecked',
+    file: 'packages/kv/src/watch/host/watch-stream.ts',
+    find: 'this.#context.mayRead(prefix)',
+    replace: 'true',
+    breaks: 'Each subscription needs the permission for its prefix.',
+    killedBy: [{ file: 'packages/kv/test/watch/stream-guards.test.ts', name: 'one by one' }],
+  },
+  {
+    id: 'kv-pushed-idle-not-rechecked',
+    file: 'packages/kv/src/watch/host/watch-stream.ts',
+    find: 'version === this.#usersVersion',
+    replace: 'true',
+    breaks: 'A revocation ends an idle watch.',
+    killedBy: [{ file: 'packages/kv/test/watch/stream-guards.test.ts', name: 'end after' }],
+  },
+  {
+    id: 'kv-pushed-stream-unlimited',
+    file: 'packages/kv/src/watch/host/watch-stream.ts',
+    find: 'share.amount + bytes > CLIENT_BYTES_MAX',
+    replace: 'false',
+    breaks: 'One stream cannot fill the host.',
+    killedBy: [{ file: 'packages/kv/test/watch/stream-guards.test.ts', name: 'of a stream above' }],
+  },
+  {
+    id: 'kv-pushed-claimed-origin',
+    file: 'packages/kv/src/server/serve.ts',
+    find: '{ ...request, origin }',
+    replace: '{ origin, ...request }',
+    breaks: 'A client cannot choose the user of its stream.',
+    killedBy: [{ file: 'packages/kv/test/watch/stream-guards.test.ts', name: 'claims' }],
+  },
+  {
+    id: 'kv-pushed-older-permissions',
+    file: 'packages/kv/src/replica/watch-streams.ts',
+    find: 'access.version < origin.usersVersion',
+    replace: 'false',
+    breaks: 'A forwarded stream follows the permissions of its first host.',
+    killedBy: [
+      { file: 'packages/kv/test/watch/stream-guards.test.ts', name: 'lacks the revocation' },
+    ],
+  },
+  {
+    id: 'kv-pushed-unbounded-fetches',
+    file: 'packages/kv/src/operations/watch-pages.ts',
+    find: 'FETCHES_MAX = 2',
+    replace: 'FETCHES_MAX = 99',
+    breaks: 'A watch that is not read holds few large pages.',
+    killedBy: [{ file: 'packages/kv/test/watch/pushed.test.ts', name: 'is not read' }],
+  },
+  {
+    id: 'kv-pushed-foreign-owner',
+    file: 'packages/cluster/src/streams/stream-server.ts',
+    find: ' || stream.owner !== sender.owner',
+    replace: '',
+    breaks: 'Only its user can use a stream.',
+    killedBy: [{ file: 'packages/cluster/test/streams.test.ts', name: 'another user' }],
+  },
+]
