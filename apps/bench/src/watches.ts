@@ -88,7 +88,8 @@ async function measure(store: WatchedStore, warmUpSeconds: number): Promise<obje
   const beganMs = performance.now()
   await store.watch(() => events++)
   const startMs = round(performance.now() - beganMs)
-  await sleep(SETTLE_MS)
+  // Node recompiles the request path once it has seen the requests of watches.
+  await rate(store.put, warmUpSeconds / 2)
   const putsNotMatching = await rate(store.put)
   const putsMatching = await rate((_, value) =>
     store.put(`${prefixes[written++ % prefixes.length]}k`, value),
@@ -122,7 +123,11 @@ async function run(start: typeof etcd, warmUpSeconds: number): Promise<object> {
   const directory = await mkdtemp(join(values.dir, 'quorate-bench-'))
   try {
     const store = await start(directory)
-    return await measure(store, warmUpSeconds).finally(() => store.stop())
+    try {
+      return await measure(store, warmUpSeconds)
+    } finally {
+      await store.stop()
+    }
   } finally {
     await rm(directory, { recursive: true, force: true })
   }

@@ -50,7 +50,7 @@ class Entry implements Subscription {
   }
 }
 
-/** The subscriptions of one shard. */
+/** Tracks which subscriptions the current host has, and how far each has advanced. */
 export class ShardSubscriptions {
   readonly shard: ShardId
   /** The last progress record of the current carrier. */
