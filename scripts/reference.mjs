@@ -122,6 +122,7 @@ function settingRow({ name, byDefault, choices, option, description }) {
  */
 const METRIC_GROUPS = [
   ['Store', 'kv_'],
+  ['Custom stores', 'quorate_store_'],
   ['Host', ''],
   ['Storage', 'quorate_storage_'],
   ['Transport', 'quorate_transport_'],

@@ -65,3 +65,13 @@ export { connectByName, listStores } from './store/remote/connect-store.ts'
 export { gatewayOf } from './store/remote/gateway.ts'
 export { unknownStore } from './store/remote/protocol.ts'
 export type { StoreDescription } from './store/remote/protocol.ts'
+export {
+  QUOTA_BYTES_MIN,
+  REPLACEMENT_RATIO,
+  WARNING_RATIO,
+  checkQuotaBytes,
+  defaultQuotaBytes,
+  logWindowBytes,
+  mebibytes,
+} from './hosts/memory-limits.ts'
+export { firstGroups, localOmittedGroups } from './backup/omitted-groups.ts'

@@ -11,6 +11,8 @@ import {
   mapRouteOf,
   mayLackMap,
   operationNames,
+  checkQuotaBytes,
+  defaultQuotaBytes,
 } from '@quorate/cluster/internal'
 import type {
   Administration,
@@ -66,8 +68,6 @@ import type { StoreLocks } from './locks/api.ts'
 import { LockingOperations } from './locks/locks.ts'
 import type { LockingContext } from './locks/locks.ts'
 import { shownShard } from './operations/operations.ts'
-import { defaultQuotaBytes } from './embedded/memory-limits.ts'
-import { QUOTA_BYTES_MIN } from './replica/quota.ts'
 import { offerServiceAccess } from './embedded/service-access.ts'
 import { ShardReplicas } from './embedded/shard-replicas.ts'
 import { hostsOf, shardsOf } from './replica/initial-placement.ts'
@@ -143,7 +143,7 @@ export interface KvOptions {
    */
   readonly leaveDatabase?: boolean | undefined
   /**
-   * The most data on this host, in bytes: the keys and values of its replicas, plus 64 for each key. At the quota,
+   * The most data on this host, in bytes: the keys and values of its replicas, plus 64 for each key, and custom stores. At the quota,
    * writes that add data to its shards fail with `NO_SPACE`. At least 1,048,576, or `Infinity` for no quota; hosts
    * may differ. Default: a third of the heap limit or of the container's memory above 256 MiB, whichever is less;
    * no quota with a `database` or in a browser.
@@ -274,7 +274,8 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     rejects: (peer) => identity.rejects(peer),
     administration,
   })
-  const sets = new LocalSets(store)
+  const sets = new LocalSets(store, { quotaBytes: options.quotaBytes, keys: store.quota })
+  store.quota.stores = sets.quota
   const identity: HostIdentity = new HostIdentity({
     store,
     sets,
@@ -385,9 +386,7 @@ function bootstrapDelayOf({ bootstrapDelayMs = 0 }: KvOptions): number {
 function quotaOf({ quotaBytes, database, leaveDatabase = false }: KvOptions): number {
   if (quotaBytes === undefined)
     return database === undefined || leaveDatabase ? defaultQuotaBytes(memoryLimits()) : Infinity
-  if (typeof quotaBytes === 'number' && quotaBytes >= QUOTA_BYTES_MIN) return quotaBytes
-  const message = `quotaBytes must be a number of at least ${QUOTA_BYTES_MIN}, or Infinity for no quota, got ${String(quotaBytes)}`
-  throw new QuorateError('INVALID_OPTIONS', message)
+  return checkQuotaBytes(quotaBytes)
 }
 
 function checkHistory(history: Partial<HistoryLimits>): void {

@@ -17,6 +17,7 @@ import { Locks } from './pages/locks.tsx'
 import { Overview } from './pages/overview.tsx'
 import { healthOf } from './pages/page.ts'
 import { Shards } from './pages/shards.tsx'
+import { Stores } from './pages/stores.tsx'
 import { Topics } from './pages/topics.tsx'
 import { duration, partName } from './ui/format.ts'
 import { Icon, Logo } from './ui/icon.tsx'
@@ -27,6 +28,7 @@ const PAGES = [
   ['hosts', 'Hosts', Hosts],
   ['shards', 'Shards', Shards],
   ['keys', 'Keys', Keys],
+  ['stores', 'Stores', Stores],
   ['topics', 'Topics', Topics],
   ['blobs', 'Blobs', Blobs],
   ['locks', 'Locks', Locks],

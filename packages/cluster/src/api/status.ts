@@ -15,7 +15,7 @@ export interface SetStatus {
   readonly bytes: number
   /** The shards with fewer voting replicas than the replication factor. */
   readonly underReplicated: readonly ShardId[]
-  /** The shards without a leader or a quorum. */
+  /** The shards without a leader or a quorum, or without a host that runs their version. */
   readonly unavailable: readonly ShardId[]
   /** How many more hosts can fail without an outage; -1 if a quorum is lost. */
   readonly failuresTolerated: number
@@ -25,6 +25,54 @@ export interface SetStatus {
   readonly leaders: Readonly<Record<NodeId, number>>
   /** Running hosts that should have replicas, but have not registered the kind. */
   readonly notRunningOn: readonly NodeId[]
+  /** Present for a custom store, unless the responding host runs release 0.2.0. */
+  readonly store?: StoreStatus | undefined
+}
+
+/** The versions and activity of a custom store. */
+export interface StoreStatus {
+  /** The responding hosts that run the store. */
+  readonly hosts: readonly StoreHostStatus[]
+  /** The shards, in order. */
+  readonly shards: readonly StoreShardStatus[]
+  /** Failed migrations, and shards whose version no host runs, each with its remedy. */
+  readonly problems: readonly string[]
+}
+
+/** A custom store on one host. The counts are of the functions that the host has run since it opened the store. */
+export interface StoreHostStatus {
+  /** The id of the host. */
+  readonly id: NodeId
+  /** The version of its code. */
+  readonly version: number
+  /** Commands, including those of timers. */
+  readonly commands: number
+  /** Queries, including those that subscriptions have repeated. */
+  readonly queries: number
+  /** Commands and queries that threw or were refused. */
+  readonly errors: number
+}
+
+/** One shard of a custom store. */
+export interface StoreShardStatus {
+  /** Its consensus group. */
+  readonly group: string
+  /** Its leader, if that has responded. */
+  readonly leader?: NodeId | undefined
+  /** Its voters in the shard map. */
+  readonly voters: readonly NodeId[]
+  /** The version of its state; absent while it is unused or unknown. */
+  readonly version?: number | undefined
+  /** An estimate of the heap that one copy takes. */
+  readonly bytes: number
+}
+
+/** The memory of all custom stores on a host. */
+export interface StoreUsage {
+  /** An estimate of their heap. */
+  readonly bytes: number
+  /** The size from which they refuse to grow, even if the quota has space left; absent if there is no limit. */
+  readonly bytesMax?: number | undefined
 }
 
 /** The redundancy of data that a service places itself, counted in its own items. */
@@ -59,6 +107,8 @@ export interface ClusterStatus {
   readonly services: readonly ServiceStatus[]
   /** How many more hosts can fail without an outage of a set, a service or the shard map; -1 during an outage. */
   readonly failuresTolerated: number
+  /** The first 11 groups of `replicate` or `createReplica`, which status, verification and backups omit; absent if there is none. */
+  readonly omittedGroups?: readonly string[] | undefined
 }
 
 /** Options of a verification. */

@@ -1,4 +1,4 @@
-// Finds the groups that an application runs outside any store, so that a backup can warn that it omits them.
+// Finds the groups that an application runs outside any store, so that backups and the status can say that they omit them.
 import { compareIds } from '@quorate/core'
 import type { CallOptions, GroupId, NodeId, Unsubscribe } from '@quorate/core'
 import type { PlacedStore } from '../hosts/placed-store.ts'
@@ -14,16 +14,19 @@ type NamedStore = Pick<PlacedStore, 'host' | 'name'>
 
 /** Responds to {@link omittedGroups} until the returned function is called. */
 export function serveOmittedGroups({ host, name }: NamedStore): Unsubscribe {
-  return host.serve(serviceOf(name), () => {
-    const { opening, opened } = storeReplicas()
-    const known = new Set([
-      ...[...opening].map(({ group }) => group),
-      // A section's name does not count: an application may call its group "topics".
-      ...backupSections(host).flatMap(({ covers = [] }) => covers),
-    ])
-    const omitted = host.replicas().filter((each) => !opened.has(each) && !known.has(each.group))
-    return toJson(firstNames(omitted.map(({ group }) => group)))
-  })
+  return host.serve(serviceOf(name), () => toJson(localOmittedGroups(host)))
+}
+
+/** The first omitted groups of this host. */
+export function localOmittedGroups(host: NamedStore['host']): readonly GroupId[] {
+  const { opening, opened } = storeReplicas()
+  const known = new Set([
+    ...[...opening].map(({ group }) => group),
+    // A section's name does not count: an application may call its group "topics".
+    ...backupSections(host).flatMap(({ covers = [] }) => covers),
+  ])
+  const omitted = host.replicas().filter((each) => !opened.has(each) && !known.has(each.group))
+  return firstGroups(omitted.map(({ group }) => group))
 }
 
 /** The first omitted groups of this host and of `hosts`. Hosts that are down or run 0.2.0 or earlier report none. */
@@ -42,7 +45,7 @@ export async function omittedGroups(
     }
   }
   const reachable = [...new Set([host.id, ...hosts])].filter((id) => host.reachable(id))
-  return firstNames((await Promise.all(reachable.map(ask))).flat())
+  return firstGroups((await Promise.all(reachable.map(ask))).flat())
 }
 
 /** Adds one warning for all `groups`, if there are any. */
@@ -56,7 +59,7 @@ export function warnOfOmittedGroups(job: BackupJob, groups: readonly GroupId[]):
 }
 
 /** Keeps one name more than the warning shows, to signal that there are more. */
-function firstNames(groups: readonly GroupId[]): readonly GroupId[] {
+export function firstGroups(groups: readonly GroupId[]): readonly GroupId[] {
   return [...new Set(groups)].sort(compareIds).slice(0, NAMES_MAX + 1)
 }
 

@@ -17,6 +17,7 @@ import { HostCluster } from './host-cluster.ts'
 import type { HostClusterParts } from './host-cluster.ts'
 import { PLACEMENT_OPTIONS, initialMapHosts, managedPlacement, mayLackMap } from './managed.ts'
 import type { ManagedPlacement, PlacementOptions } from './managed.ts'
+import { checkQuotaBytes } from '../hosts/memory-limits.ts'
 
 /** What a cluster is made of on one host. */
 export interface ClusterOptions extends PlacementOptions {
@@ -36,6 +37,11 @@ export interface ClusterOptions extends PlacementOptions {
   readonly bootstrap?: boolean | undefined
   /** How long the only initial member waits for peers before it bootstraps, in milliseconds. Default 0. */
   readonly bootstrapDelayMs?: number | undefined
+  /**
+   * Lowers the bytes that custom stores may hold on this host, from 1,048,576; `Infinity` removes the limit. Default: a third of
+   * the heap limit, or less in a small container.
+   */
+  readonly quotaBytes?: number | undefined
 }
 
 /** The cluster that {@link createCluster} returns. */
@@ -65,6 +71,7 @@ const OPTIONS: OptionNames<ClusterOptions> = {
   rejoin: true,
   bootstrap: true,
   bootstrapDelayMs: true,
+  quotaBytes: true,
 }
 
 /**
@@ -82,6 +89,7 @@ const OPTIONS: OptionNames<ClusterOptions> = {
  */
 export async function createCluster(options: ClusterOptions): Promise<StandaloneCluster> {
   checkOptions(options)
+  checkQuotaBytes(options.quotaBytes ?? Infinity)
   const {
     host,
     consensus,
@@ -104,7 +112,7 @@ export async function createCluster(options: ClusterOptions): Promise<Standalone
     administration,
     rejects,
   })
-  const sets = new LocalSets(store)
+  const sets = new LocalSets(store, { quotaBytes: options.quotaBytes })
   const identity = new HostIdentity({
     store,
     sets,

@@ -12,6 +12,7 @@ import type { CallOptions, MaybePromise, NodeId, Unsubscribe } from '@quorate/co
 import type { Host } from '@quorate/runtime'
 import type { ClusterAdmin } from '../api/admin.ts'
 import type { Cluster, ClusterService, ClusterView } from '../api/cluster.ts'
+import { omittedGroups } from '../backup/omitted-groups.ts'
 import { unregisterSections } from '../backup/section.ts'
 import type { KindHandle, OpenShard, ShardKind } from '../api/sets.ts'
 import type { ClusterStatus } from '../api/status.ts'
@@ -74,6 +75,11 @@ export class HostCluster implements Cluster {
         return managed()?.readMap
       },
     })
+  }
+
+  /** For custom stores, which report to it. */
+  get localSets(): LocalSets {
+    return this.#parts.sets
   }
 
   view(): ClusterView {
@@ -171,7 +177,12 @@ export class HostCluster implements Cluster {
       )
       .catch(() => {})
     const { placement } = follower
-    return clusterStatus(this.#parts.store, this.#parts.sets, placement, options)
+    const timeoutMs = Math.min(options.timeoutMs ?? Infinity, STATUS_MAP_MS)
+    const [status, groups] = await Promise.all([
+      clusterStatus(this.#parts.store, this.#parts.sets, placement, options),
+      omittedGroups(this, Object.keys(placement.hosts), { ...options, timeoutMs }),
+    ])
+    return groups.length === 0 ? status : { ...status, omittedGroups: groups }
   }
 
   /** Identifies the cluster to remote clients; empty until this host knows it. */

@@ -115,6 +115,8 @@ export class AdminHandler {
     const replicas = isOfSet ? this.#parts.setReplicas : this.#parts.replicas
     await follower.fetch({ timeoutMs })
     if (request.mayVoteNext !== true && !isOfSet) await hooks.checkRoom?.(request.shard, timeoutMs)
+    if (request.mayVoteNext !== true && isOfSet)
+      await this.#context.sets.quota.checkMove(request.shard)
     // Until the queue has got this far, the replica may be one that an older map has it drop.
     const isCurrent = await finishesWithin(store.host.clock, replicas.idle, timeoutMs)
     const isThere = isCurrent && (await isReady(this.#context, follower.placement, request))
@@ -176,11 +178,12 @@ export class AdminHandler {
     this.#isUnsound ||= shards.length > 0
     const { store, sets } = this.#context
     const { refused = [], isFull = false } = hooks.room?.() ?? {}
+    const stores = sets.quota.room()
     const report = {
-      shards: [...shards, ...refused, ...setReplicas.failed()],
+      shards: [...shards, ...refused, ...stores.refused, ...setReplicas.failed()],
       ...(follower.placement.kinds && { kinds: [...sets.kinds.keys()], leads: sets.led() }),
       isUnsound: this.#isUnsound,
-      ...(isFull && { isFull }),
+      ...((isFull || stores.isFull) && { isFull: true }),
     }
     return withFullDisk(report, store, follower.placement)
   }

@@ -17,6 +17,9 @@ import { memoized } from '../memoized.ts'
 import type { PlacedSet, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
 import { SetMonitor } from './set-monitor.ts'
+import { StoreQuota } from './store-quota.ts'
+import type { StoreQuotaOptions } from './store-quota.ts'
+import type { StoreReport } from './store-report.ts'
 
 /** A replica of a set on this host. */
 export interface LocalShard {
@@ -46,6 +49,9 @@ export class LocalSets {
   readonly services: Map<string, ClusterService> = new Map()
   /** The replicas that run or have stopped, by their number in the map. */
   readonly open: Map<ShardId, LocalShard> = new Map()
+  /** The monitors of the custom stores that run here. */
+  readonly stores: Set<{ report(): StoreReport; measure(): void }> = new Set()
+  readonly quota: StoreQuota
   readonly events: Emitter<{ change: undefined }>
   readonly #store: PlacedStore
   readonly #routes = new Map<ShardId, GroupRoute>()
@@ -53,7 +59,8 @@ export class LocalSets {
   #placement: ShardMap = { version: 0, shards: [], hosts: {}, paused: false }
   #isConfirmed = false
 
-  constructor(store: PlacedStore) {
+  constructor(store: PlacedStore, quota: StoreQuotaOptions = {}) {
+    this.quota = new StoreQuota(store, quota)
     this.#store = store
     this.events = createEmitter(store.host.logger)
   }
@@ -73,6 +80,7 @@ export class LocalSets {
     const isNew = placement.version !== this.#placement.version
     this.#placement = placement
     if (!isNew) return false
+    this.quota.install(placement)
     for (const shard of this.#routes.keys())
       if (setOf(placement, shard) === undefined) this.#routes.delete(shard)
     this.events.emit('change', undefined)
@@ -128,6 +136,8 @@ export class LocalSets {
   measure(failed: readonly ShardId[]): void {
     this.#monitor ??= new SetMonitor(this.#store)
     this.#monitor.update(this, failed)
+    for (const store of this.stores) store.measure()
+    this.quota.tick()
   }
 
   #newRoute(shard: ShardId): GroupRoute {

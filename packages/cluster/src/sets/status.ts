@@ -9,24 +9,26 @@ import { holdersOf, liveSets, shardsOfSet } from '../map/shards.ts'
 import type { KindRequest } from '../protocol/admin.ts'
 import type { PlacedSet, ShardMap } from '../protocol/shard-map.ts'
 import type { LocalSets } from './local-sets.ts'
+import type { QuotaReport } from './store-quota.ts'
+import { isStoreSet } from './store-report.ts'
+import type { StoreReport } from './store-report.ts'
+import { withStoreStatus } from './store-status.ts'
 
 const REPORT_TIMEOUT_MS = 1_000
 const SERVICE_TIMEOUT_MS = 2_000
 
 /** What one host runs. */
-export interface SetReport {
+export interface SetReport extends QuotaReport {
   /** Its kinds and services. */
   readonly kinds: readonly string[]
   readonly votesInMap: boolean
   /** Its replicas that vote. */
   readonly voters: readonly ShardId[]
-  /** The shards that it leads, with their bytes. */
-  readonly leads: readonly (readonly [ShardId, number])[]
+  /** Absent from release 0.2.0. */
+  readonly stores?: readonly StoreReport[] | undefined
 }
 
-interface IndexedReport {
-  readonly kinds: readonly string[]
-  readonly votesInMap: boolean
+interface IndexedReport extends Omit<SetReport, 'voters' | 'leads'> {
   readonly voters: ReadonlySet<ShardId>
   readonly leads: ReadonlyMap<ShardId, number>
 }
@@ -35,7 +37,9 @@ interface IndexedReport {
 export function setReport(sets: LocalSets, votesInMap: boolean): SetReport {
   const voters = [...sets.open.keys()].filter((shard) => isVoting(sets.running(shard)?.replica))
   const leads = sets.led().map((shard) => [shard, sets.running(shard)?.bytes?.() ?? 0] as const)
-  return { kinds: [...sets.kinds.keys(), ...sets.services.keys()], votesInMap, voters, leads }
+  const kinds = [...sets.kinds.keys(), ...sets.services.keys()]
+  const stores = [...sets.stores].map((store) => store.report())
+  return { kinds, votesInMap, voters, leads, stores, limits: sets.quota.limits }
 }
 
 /** Whether a replica works and its vote counts. */
@@ -100,7 +104,10 @@ export async function clusterStatus(
     ),
   ])
   const replicas = map.replicationFactor ?? store.partitioner.replicas
-  const sets = liveSets(map).map((set) => statusOfSet(set, set.replicas ?? replicas, reports))
+  const sets = liveSets(map).map((set) => {
+    const status = statusOfSet(set, set.replicas ?? replicas, reports)
+    return isStoreSet(set) ? withStoreStatus(status, set, reports, map.users !== undefined) : status
+  })
   const failuresTolerated = Math.min(
     votesToSpare(map.map?.hosts ?? [], (id) => reports.get(id)?.votesInMap === true),
     ...sets.map((set) => set.failuresTolerated),

@@ -10,6 +10,7 @@ import { specOf } from './spec.ts'
 import type { StoreSpec } from './spec.ts'
 import { ShardCalls } from './store-client.ts'
 import type { ShardChannel, StoreClient } from './store-client.ts'
+import { StoreMonitor } from './store-monitor.ts'
 import { StoreSection } from './store-section.ts'
 import { openStoreShard } from './store-shard.ts'
 import type { StoreShard } from './store-shard.ts'
@@ -71,6 +72,7 @@ export class CustomStore extends ShardCalls {
   readonly handle: KindHandle<StoreShard>
   readonly gateway: StoreGateway
   readonly #hashing: number
+  readonly #monitor: StoreMonitor
   readonly #unregister: () => void
   #creating: Promise<ShardSet> | undefined
 
@@ -87,6 +89,7 @@ export class CustomStore extends ShardCalls {
     this.gateway = new StoreGateway(spec, channel)
     this.spec = spec
     this.#hashing = this.gateway.hashing
+    this.#monitor = new StoreMonitor(cluster, spec)
     const kind = `store-${spec.name}`
     const section = new StoreSection({
       cluster,
@@ -94,6 +97,8 @@ export class CustomStore extends ShardCalls {
       shards: this.shards,
       hashing: this.#hashing,
       storeVersion: spec.program.version,
+      checkSizes: async (sizes, within) =>
+        this.#monitor.checkRestore((await this.#set(within)).id, sizes),
       exists: () => this.handle.sets().length > 0,
       send: (shard, request, within) => this.send(shard, request, within),
     })
@@ -104,6 +109,7 @@ export class CustomStore extends ShardCalls {
       this.#unregister()
       throw error
     }
+    this.#monitor.start()
   }
 
   /** Sends a tagged request to a shard. */
@@ -115,7 +121,7 @@ export class CustomStore extends ShardCalls {
     this.#unregister()
     await this.drain(options)
     this.gateway.close()
-    await this.handle.close()
+    await this.handle.close().finally(() => this.#monitor.close())
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -138,7 +144,10 @@ export class CustomStore extends ShardCalls {
     return cluster.register({
       name: kind,
       open: async (opening) => {
-        const shard = await openStoreShard({ cluster, spec, handle: () => this.handle }, opening)
+        const shard = await openStoreShard(
+          { cluster, spec, monitor: this.#monitor, handle: () => this.handle },
+          opening,
+        )
         watchVersion(shard)
         return shard
       },

@@ -19,6 +19,8 @@ export type ShardBackupRequest = SectionRequest | RestoreStep | { readonly op: '
 export interface ShardDescription {
   readonly host: NodeId
   readonly hasData: boolean
+  /** The bytes that count against the quota. */
+  readonly bytes?: number | undefined
   /** The version of the state, if its snapshot has format 2. */
   readonly version?: number | undefined
   /** Whether all hosts read snapshots of format 2. */
@@ -60,6 +62,7 @@ export class ShardBackup {
     return toJson({
       host: this.#replica.id,
       hasData: this.#machine.hasData,
+      bytes: this.#program.machine.tree.bytes,
       version: this.#program.machine.ledger?.version,
       readsFormat2: (await this.#program.blockingHost()) === undefined,
     } satisfies ShardDescription)

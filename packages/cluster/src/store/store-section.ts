@@ -36,14 +36,18 @@ interface Manifest {
   readonly shards: number
   /** The fingerprint of the partitioner. */
   readonly hashing: number
+  /** The bytes of each shard that count against the quota. */
+  readonly sizes?: readonly number[]
 }
 
 /** What the section needs of its store. */
-export interface BackedUpStore extends Omit<Manifest, 'version'> {
+export interface BackedUpStore extends Omit<Manifest, 'version' | 'sizes'> {
   readonly cluster: Cluster
   readonly kind: string
   /** Whether this host's shard map has the store's set. */
   exists(): boolean
+  /** Rejects with `NO_SPACE` unless shards of these sizes fit. */
+  checkSizes(sizes: readonly number[], options: CallOptions): Promise<void>
   /** Sends a request to a shard, and creates the set if necessary. */
   send(shard: ShardId, request: Uint8Array, options: ShardCallOptions): Promise<Uint8Array>
 }
@@ -62,11 +66,13 @@ export class StoreSection implements BackupSection {
   async *export(options: CallOptions): AsyncGenerator<Uint8Array, SectionSummary> {
     const shards = await this.#existingShards(options)
     let bytes = 0
-    const manifest = { version: 1, storeVersion: 1, shards, hashing: this.#store.hashing }
+    const sizes: number[] = []
+    const manifest = { version: 1, storeVersion: 1, shards, sizes, hashing: this.#store.hashing }
     for (let shard = 0; shard < shards; shard++) {
       bytes += yield* this.#exportShard(shard, options)
       // Asked afterwards, because a migration may have come just before the snapshot.
-      const { version } = await this.#describe(shard, options)
+      const { version, bytes: size = 0 } = await this.#describe(shard, options)
+      sizes.push(size)
       if (version === undefined) continue
       manifest.version = 2
       manifest.storeVersion = Math.max(manifest.storeVersion, version)
@@ -102,7 +108,13 @@ export class StoreSection implements BackupSection {
     { manifest }: SectionSummary,
     { overwrite, ...options }: SectionRestoreOptions,
   ): Promise<void> {
-    const { version, storeVersion = 1, shards, hashing } = (manifest ?? {}) as Partial<Manifest>
+    const {
+      version,
+      storeVersion = 1,
+      shards,
+      hashing,
+      sizes,
+    } = (manifest ?? {}) as Partial<Manifest>
     if (version !== 1 && version !== 2) {
       throw new QuorateError(
         'STORAGE_VERSION_MISMATCH',
@@ -123,6 +135,7 @@ export class StoreSection implements BackupSection {
     }
     if ((await this.#shardsWithData(options)) > 0 && !overwrite)
       throw new QuorateError('CONFLICT', `${this.name} has data`)
+    if (version === 2 && sizes !== undefined) await this.#store.checkSizes(sizes, options)
   }
 
   async previewImport(

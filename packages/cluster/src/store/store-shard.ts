@@ -1,20 +1,23 @@
 // One replica of a custom store. It handles commands, queries, verification and backups.
-import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { QuorateError, decodeUtf8, defaultLimits, encodeUtf8, memoryLimits } from '@quorate/core'
 import { ProgramMachine, ProgramReplica, snapshotPolicyOf } from '@quorate/runtime/internal'
 import type { ProgramEnvironment } from '@quorate/runtime/internal'
 import type { Cluster } from '../api/cluster.ts'
 import type { KindHandle, OpenShard, OpeningShard, SetShard } from '../api/sets.ts'
+import { logWindowBytes } from '../hosts/memory-limits.ts'
 import { MarkedMachine } from './marked-machine.ts'
 import { RevisionWaits } from './queries/revision-waits.ts'
 import { RestorableMachine } from './restorable-machine.ts'
 import { ShardBackup } from './shard-backup.ts'
 import type { StoreSpec } from './spec.ts'
+import type { StoreMonitor } from './store-monitor.ts'
 import { TAGS, tagged } from './tags.ts'
 
 /** What the shards of a store share on one host. */
 export interface StoreContext {
   readonly cluster: Cluster
   readonly spec: StoreSpec
+  readonly monitor: StoreMonitor
   handle(): KindHandle
 }
 
@@ -27,14 +30,24 @@ export async function openStoreShard(
   context: StoreContext,
   opening: OpeningShard,
 ): Promise<StoreShard> {
-  const { cluster, spec, handle } = context
+  const { cluster, spec, monitor, handle } = context
   const { host } = cluster
   const machine = new ProgramMachine(spec.program, host.clock)
   const marked = new MarkedMachine(machine, host.clock)
   const stateMachine = new RestorableMachine(marked, (index) => machine.revise(index))
   const snapshots = snapshotPolicyOf(machine, spec.snapshots)
-  const replica = await opening.createReplica({ stateMachine, snapshots })
-  const program = new ProgramReplica(environmentOf(context, opening), machine, replica)
+  const environment = { ...environmentOf(context, opening), ...monitor.hooks(opening) }
+  const hasDefaultWindow = host.limits.logWindowBytesMax === defaultLimits.logWindowBytesMax
+  const replica = await opening.createReplica({
+    stateMachine,
+    snapshots,
+    logFields: environment.logFields,
+    logWindowBytesMax: hasDefaultWindow
+      ? logWindowBytes(memoryLimits(), opening.set.shards)
+      : undefined,
+  })
+  const program = new ProgramReplica(environment, machine, replica)
+  const unwatch = monitor.watch(opening, replica, program)
   const waits = new RevisionWaits(host.clock, replica, program)
   const backup = new ShardBackup(host, replica, stateMachine, program)
   return {
@@ -42,6 +55,7 @@ export async function openStoreShard(
     program,
     async close() {
       for (const part of [program, backup, marked, waits]) part.close()
+      unwatch()
     },
     bytes: () => machine.tree.bytes,
     hasCaughtUp: () => !program.awaitsMigration,
@@ -50,11 +64,11 @@ export async function openStoreShard(
       switch (request[0]) {
         case TAGS.command:
         case TAGS.commands:
-          return program.submit(body, within)
+          return monitor.timed('command', () => program.submit(body, within))
         case TAGS.query:
-          return program.query(body, within)
+          return monitor.timed('query', () => program.query(body, within))
         case TAGS.queries:
-          return program.queryMany(body, within)
+          return monitor.timed('query', () => program.queryMany(body, within))
         case TAGS.revision:
           return waits.answer(body, within)
         case TAGS.program:

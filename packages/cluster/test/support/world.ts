@@ -43,6 +43,7 @@ export async function simulated<Part>(
   open: (cluster: StandaloneCluster, start: HostStart) => Part | Promise<Part>,
   scenario: (world: World<Part>) => Promise<void>,
   algorithm = 'raft',
+  quotas: Readonly<Record<string, number>> = {},
 ): Promise<void> {
   const running = new Map<string, ReturnType<World<Part>['on']>>()
   const members = ['a', 'b', 'c']
@@ -60,6 +61,7 @@ export async function simulated<Part>(
         host,
         consensus,
         members,
+        quotaBytes: quotas[host.id],
         intervalMs: 300,
         replaceAfterMs: 5_000,
       })

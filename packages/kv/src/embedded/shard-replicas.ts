@@ -1,5 +1,5 @@
 // Starts and drops the replicas of a store's shards on one host, with their state in memory or in a database.
-import { HostMark, createStoreReplica } from '@quorate/cluster/internal'
+import { HostMark, createStoreReplica, logWindowBytes } from '@quorate/cluster/internal'
 import type { HostIdentity } from '@quorate/cluster/internal'
 import { QuorateError, defaultLimits, memoryLimits } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, ShardId } from '@quorate/core'
@@ -18,7 +18,6 @@ import type { PlacedShard } from '../replica/initial-placement.ts'
 import type { Store } from '../replica/store.ts'
 import { FullDiskRecovery } from './full-disk-recovery.ts'
 import { checkKeyHash } from './key-hash-check.ts'
-import { logWindowBytes } from './memory-limits.ts'
 
 /** A store of ranges may start with a single range, and splits it as it grows. */
 const RANGES_EXPECTED = 16

@@ -1,5 +1,7 @@
 // Limits the data on each host. A leader refuses a write that adds data while any host of its shard is at its
 // quota. It decides before proposing, so replicas apply whatever is committed and cannot diverge over a quota.
+import { QUOTA_BYTES_MIN, REPLACEMENT_RATIO, WARNING_RATIO } from '@quorate/cluster/internal'
+import type { LocalSets } from '@quorate/cluster/internal'
 import { QuorateError, membersOf } from '@quorate/core'
 import type { NodeId, Replica, ShardId, Timer } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
@@ -7,15 +9,11 @@ import { dataBytes, growthOf } from '../machine/growth.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
 import type { RouteTable } from '../routing/routes.ts'
 import type { HostReport } from './report.ts'
-import { UsageMonitor, WARNING_RATIO, quotaMessage } from './usage-monitor.ts'
+import { UsageMonitor, quotaMessage } from './usage-monitor.ts'
 import type { Usage } from './usage-monitor.ts'
 
-/** The smallest quota. */
-export const QUOTA_BYTES_MIN = 1_048_576
 /** With less data than this, a host does not ask for the quotas of its peers. */
 const POLL_FROM_BYTES = QUOTA_BYTES_MIN / 16
-/** A full host is above its quota, and an equal host must be able to replace it. The default leaves memory for this. */
-const REPLACEMENT_RATIO = 1.5
 const TICK_MS = 1_000
 /** The part of the free quota that commands may use before usage is computed again. */
 const CREDIT_RATIO = 1 / 64
@@ -50,6 +48,8 @@ export interface QuotaContext {
 
 /** The quotas and the usage of all hosts, as far as this host knows them. */
 export class Quota {
+  /** The custom stores, which share the quota. */
+  stores: LocalSets['quota'] | undefined
   readonly #context: QuotaContext
   readonly #monitor: UsageMonitor
   /** The quota of a host that is down still counts: it must be able to catch up. */
@@ -85,6 +85,17 @@ export class Quota {
   /** The quota of this host; `Infinity`: none. */
   get bytes(): number {
     return this.#context.quotaBytes
+  }
+
+  /** The bytes of keys that a host holds. */
+  bytesOn(host: NodeId): number {
+    this.#measureChanged()
+    return this.#totals.get(host) ?? 0
+  }
+
+  /** Counts a refusal of a custom store, so that one alert covers all data. */
+  countRefusal(): void {
+    this.#monitor.refused()
   }
 
   /** Why a leader must not propose a command now; `undefined`: it may. */
@@ -142,8 +153,9 @@ export class Quota {
     readonly refused: readonly ShardId[]
     readonly isFull: boolean
   } {
-    const { replicas, routes } = this.#context
+    const { host, replicas, routes } = this.#context
     let [free, largest] = [this.bytes * (isReplacing ? REPLACEMENT_RATIO : 1), 0]
+    free -= this.#storeBytesOn(host.id)
     for (const { shard, members } of routes.all) {
       if (incoming.includes(shard) || members.length === 0) continue
       if (replicas.has(shard)) free -= this.#usageOf(shard).bytes
@@ -199,6 +211,7 @@ export class Quota {
     this.#creditBytes = 0
     const usedBytes = this.#monitor.update(
       [...replicas.values()].map(({ machine }) => machine.info()),
+      this.#storeBytesOn(host.id),
       this.bytes,
     )
     // Followers poll too: they may have to lead while the smallest host is down.
@@ -223,8 +236,12 @@ export class Quota {
     for (const host of members) this.#totals.set(host, (this.#totals.get(host) ?? 0) + sign * bytes)
   }
 
-  /** The usage of each host. Only changed shards are measured: once a host is full, every write asks. */
-  #usages(): Usage[] {
+  #storeBytesOn(host: NodeId): number {
+    return this.stores?.bytesOn(host) ?? 0
+  }
+
+  /** Only changed shards are measured: once a host is full, every write asks. */
+  #measureChanged(): void {
     for (const shard of this.#stale) {
       const usage = this.#usageOf(shard)
       this.#addToTotals(this.#counted.get(shard) ?? NO_USAGE, -1)
@@ -232,9 +249,14 @@ export class Quota {
       this.#counted.set(shard, usage)
     }
     this.#stale.clear()
-    return [...this.#totals].map(([host, usedBytes]) => ({
+  }
+
+  #usages(): Usage[] {
+    this.#measureChanged()
+    return [...this.#totals].map(([host, keyBytes]) => ({
       host,
-      usedBytes,
+      usedBytes: keyBytes + this.#storeBytesOn(host),
+      storeBytes: this.#storeBytesOn(host),
       quotaBytes: this.#quotas.get(host) ?? Infinity,
     }))
   }

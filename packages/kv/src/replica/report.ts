@@ -1,5 +1,6 @@
 // The report of one host about its replicas, and the status that is built from the reports of all
 // hosts. Reports are JSON, for readers and dashboards.
+import { firstGroups } from '@quorate/cluster/internal'
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
 import type { NodeId, Replica, ShardId } from '@quorate/core'
 import { dataBytes } from '../machine/growth.ts'
@@ -43,6 +44,8 @@ export interface HostReport {
   readonly votesInMap?: boolean | undefined
   /** Its quota; absent if it has none. */
   readonly quotaBytes?: number | undefined
+  readonly stores?: HostStatus['stores']
+  readonly omittedGroups?: KvStatus['omittedGroups']
   /** Set if it keeps its keys on disk. */
   readonly onDisk?: boolean | undefined
   /** How far its clock is ahead of the median of all hosts, in milliseconds, if known. */
@@ -137,8 +140,12 @@ export function statusOf(parts: StatusParts): KvStatus {
       replicas: report?.replicas.length ?? 0,
       ...(report?.quotaBytes !== undefined && {
         quotaBytes: report.quotaBytes,
-        usedBytes: report.replicas.reduce((sum, replica) => sum + dataBytes(replica), 0),
+        usedBytes: report.replicas.reduce(
+          (sum, replica) => sum + dataBytes(replica),
+          report.stores?.bytes ?? 0,
+        ),
       }),
+      ...(report?.stores && { stores: report.stores }),
       ...(report?.services === undefined ? {} : { services: report.services }),
       ...(report?.clockOffsetMs === undefined ? {} : { clockOffsetMs: report.clockOffsetMs }),
       ...(report?.spaceLow === true && { spaceLow: true }),
@@ -156,7 +163,9 @@ export function statusOf(parts: StatusParts): KvStatus {
     failuresTolerated = Math.min(failuresTolerated, spareVotes({ voters, available }))
   }
   const redundancy = { replicationFactor: parts.replicas, ...(map && { map }), failuresTolerated }
-  return { name, cluster, mapVersion, hosts, shards, ...redundancy }
+  const omittedGroups = firstGroups(parts.reports.flatMap((report) => report.omittedGroups ?? []))
+  const omitted = omittedGroups.length > 0 && { omittedGroups }
+  return { name, cluster, mapVersion, hosts, shards, ...redundancy, ...omitted }
 }
 
 function mapStatus({ mapVoters: voters, reports }: StatusParts): MapStatus | undefined {

@@ -1,4 +1,5 @@
 // Describes a store to clients and peers: this host's report, the cluster status, and the shard map.
+import { localOmittedGroups } from '@quorate/cluster/internal'
 import type { Administration, ClusterTime, PlacedStore } from '@quorate/cluster/internal'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import type { KvStatus } from '../kv.ts'
@@ -53,12 +54,15 @@ export class StoreReports {
     const { votesInMap } = this.#context.administration
     const spaceLow =
       this.#store.host.health().reasons.some(({ code }) => code === 'SPACE_LOW') || undefined
+    const omitted = localOmittedGroups(this.#store.host)
     const quotaBytes = this.#store.quota.bytes === Infinity ? undefined : this.#store.quota.bytes
     return {
       host: this.#store.host.id,
       votesInMap,
       address,
       quotaBytes,
+      stores: this.#store.quota.stores?.usage(),
+      omittedGroups: omitted.length > 0 ? omitted : undefined,
       onDisk: this.#context.onDisk || undefined,
       services,
       replicas,

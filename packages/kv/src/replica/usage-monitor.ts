@@ -1,12 +1,11 @@
 // Tells operators how much of its quota a host uses, by metrics and by a log line at each change of level.
+import { WARNING_RATIO, mebibytes } from '@quorate/cluster/internal'
 import type { Counter, Gauge, NodeId } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { dataBytes } from '../machine/growth.ts'
 import type { ShardInfo } from '../machine/query.ts'
 import { QUOTA_EXCEEDED } from '../protocol/quota-error.ts'
 
-/** The part of the quota from which a host warns. */
-export const WARNING_RATIO = 0.8
 /** A level ends only this far below its start, so that usage at a threshold does not flood the log. */
 const HYSTERESIS_RATIO = 0.05
 const LEVELS = ['info', 'warn', 'error'] as const
@@ -15,19 +14,19 @@ const LEVELS = ['info', 'warn', 'error'] as const
 export interface Usage {
   readonly host: NodeId
   readonly usedBytes: number
+  /** The part of `usedBytes` that custom stores hold. */
+  readonly storeBytes: number
   readonly quotaBytes: number
 }
 
 /** Describes the usage of a host, with the remedy if it is high. */
-export function quotaMessage({ host, usedBytes, quotaBytes }: Usage): string {
+export function quotaMessage({ host, usedBytes, storeBytes, quotaBytes }: Usage): string {
   const holds = `host ${host} holds ${mebibytes(usedBytes)} of its ${mebibytes(quotaBytes)} quota`
   if (usedBytes < quotaBytes * WARNING_RATIO) return holds
   const state = usedBytes < quotaBytes ? 'quota nearly reached: ' : QUOTA_EXCEEDED
+  if (2 * storeBytes > usedBytes)
+    return `${state}${holds}, mostly in custom stores; delete data, add hosts, or restart the host with more memory and a larger heap (--max-old-space-size), and raise quotaBytes (--quota-bytes) if it is set`
   return `${state}${holds}; delete keys, add hosts, or restart the host with more memory and a higher quotaBytes (--quota-bytes); a host with keys on disk (--state disk) has no quota once that option is removed`
-}
-
-function mebibytes(bytes: number): string {
-  return `${(bytes / 1_048_576).toFixed(1)} MiB`
 }
 
 function levelOf(ratio: number): number {
@@ -62,10 +61,10 @@ export class UsageMonitor {
   }
 
   /** Records the sizes of this host's replicas, and returns the bytes that count against its quota. */
-  update(shards: readonly ShardInfo[], quotaBytes: number): number {
+  update(shards: readonly ShardInfo[], storeBytes: number, quotaBytes: number): number {
     const keys = shards.reduce((sum, shard) => sum + shard.keys, 0)
     const bytes = shards.reduce((sum, shard) => sum + shard.bytes, 0)
-    const usedBytes = dataBytes({ keys, bytes })
+    const usedBytes = dataBytes({ keys, bytes }) + storeBytes
     this.#gauges.keys.set(keys)
     this.#gauges.data.set(bytes)
     this.#gauges.used.set(usedBytes)
@@ -73,7 +72,7 @@ export class UsageMonitor {
     const ratio = usedBytes / quotaBytes
     if (levelOf(ratio) > this.#level || levelOf(ratio + HYSTERESIS_RATIO) < this.#level) {
       this.#level = levelOf(ratio)
-      const message = quotaMessage({ host: this.#host.id, usedBytes, quotaBytes })
+      const message = quotaMessage({ host: this.#host.id, usedBytes, storeBytes, quotaBytes })
       this.#host.logger[LEVELS[this.#level] ?? 'error'](
         { alarm: 'quota', store: this.#store, usedBytes, quotaBytes },
         message,

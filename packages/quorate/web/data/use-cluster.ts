@@ -18,6 +18,8 @@ export function useCluster(): Polled<Cluster> {
       : 'fresh'
     const state = await request<ConsoleState>(`/api/console/state?${query}`)
     const points = [...(before?.points ?? []), ...state.points].slice(-POINTS_MAX)
-    return { ...state, points, view: (state.view ?? before?.view) as ClusterView }
+    // Behind a load balancer, a host of release 0.2.0 may respond.
+    const view = { stores: [], ...(state.view ?? before?.view) } as ClusterView
+    return { ...state, points, view }
   })
 }

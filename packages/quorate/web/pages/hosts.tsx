@@ -20,6 +20,7 @@ export function usagesOf(
   const { usedBytes = 0, quotaBytes = 0, diskBytes = 0, diskFreeBytes = 0 } = host
   return [
     { name: 'Quota', used: usedBytes, total: quotaBytes },
+    { name: 'Store memory', used: host.stores?.bytes ?? 0, total: host.stores?.bytesMax ?? 0 },
     { name: 'Disk', used: diskBytes - diskFreeBytes, total: diskBytes },
   ].flatMap((usage) => (usage.total > 0 ? { ...usage, share: usage.used / usage.total } : []))
 }

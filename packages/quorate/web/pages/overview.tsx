@@ -90,6 +90,7 @@ function Tile({
 
 function Summary({ view }: { view: ClusterView }): JSX.Element {
   const { hosts, shards, leaderless, failuresTolerated: spare = 0, replicationFactor = 1 } = view
+  const { stores } = view
   const [word, tone] = healthOf(view)
   // The limit that new data would reach first.
   const [fullest] = hosts
@@ -129,6 +130,13 @@ function Summary({ view }: { view: ClusterView }): JSX.Element {
         {size(sum(shards.map(({ bytes }) => bytes)))} of data
         <br />
         <a href="#/keys">Browse keys</a>
+        {stores.length > 0 && (
+          <p>
+            <a href="#/stores">
+              {size(sum(stores.map(({ bytes }) => bytes)))} in {counted(stores.length, 'store')}
+            </a>
+          </p>
+        )}
       </Tile>
     </dl>
   )

@@ -6,6 +6,7 @@ const PATHS = {
   hosts: 'M4 4h16v6H4zM4 14h16v6H4zM8 7h.1M8 17h.1',
   shards: 'M4 4h6v6H4zM14 4h6v6h-6zM4 14h6v6H4zM14 14h6v6h-6z',
   keys: 'M11 12a4 4 0 1 1-8 0 4 4 0 0 1 8 0h10v4M17 12v3',
+  stores: 'M12 3l8 4.5v9L12 21l-8-4.5v-9zM4 7.5l8 4.5 8-4.5M12 12v9',
   topics: 'M4 6h16M4 12h16M4 18h9',
   blobs: 'M6 3h8l5 5v13H6zM13 3v6h6',
   locks: 'M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4',

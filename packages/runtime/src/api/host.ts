@@ -11,6 +11,7 @@ import type {
   GroupId,
   HostStorage,
   Limits,
+  LogFields,
   Logger,
   MembershipTarget,
   Metrics,
@@ -96,6 +97,8 @@ export interface ReplicaOptions {
   readonly mayGrow?: ((command: Uint8Array) => boolean) | undefined
   /** Lowers the host's limit `logWindowBytesMax` for this replica, so that many groups can share a budget. */
   readonly logWindowBytesMax?: number | undefined
+  /** Added to the log lines of this replica, such as the name of its store. */
+  readonly logFields?: LogFields | undefined
 }
 
 /** When a replica takes a snapshot of its state machine and drops the log before it. A `DurableStateMachine` is flushed instead. The host also compacts earlier to free disk space. */

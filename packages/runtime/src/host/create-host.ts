@@ -94,6 +94,7 @@ const REPLICA_OPTIONS: readonly (keyof ReplicaOptions)[] = [
   'stateMachine',
   'members',
   'isNew',
+  'logFields',
   'logWindowBytesMax',
   'snapshots',
   'stateBytes',

@@ -6,6 +6,8 @@ export type Container = Record<string, unknown>
 
 /** Far below the stack limit, which differs between replicas. */
 export const DEPTH_MAX = 100
+/** Overheads in V8. A property of a large object has a key, a hash table entry and an index entry; that of a record takes less. */
+const BYTES = { element: 12, property: 80, string: 16, container: 48 }
 
 export function isContainer(value: unknown): value is Container {
   return typeof value === 'object' && value !== null
@@ -33,12 +35,17 @@ export function emptyLike(container: Container): Container {
 /** An estimate of the heap that one member of a container takes, in bytes; 0 if the member is absent. */
 export function footprint(parent: Container, key: string | number, value: unknown): number {
   if (value === undefined) return 0
-  let bytes = Array.isArray(parent) ? 8 : 24 + String(key).length
-  if (typeof value === 'string') return bytes + 16 + value.length
+  let bytes = Array.isArray(parent) ? BYTES.element : BYTES.property + textBytes(String(key))
+  if (typeof value === 'string') return bytes + BYTES.string + textBytes(value)
   if (!isContainer(value)) return bytes
   for (const each of Array.isArray(value) ? value.keys() : Object.keys(value))
     bytes += footprint(value, each, value[each])
-  return bytes + 32
+  return bytes + BYTES.container
+}
+
+/** A string takes two bytes per character unless all are Latin-1. */
+function textBytes(text: string): number {
+  return /[\u0100-\uffff]/.test(text) ? 2 * text.length : text.length
 }
 
 /** Throws unless JSON can hold the property. */

@@ -2,6 +2,7 @@
 import type {
   DurableState,
   Limits,
+  Logger,
   LogIndex,
   LogStorage,
   SnapshotMeta,
@@ -48,7 +49,7 @@ export async function openReplica(
     limits,
     tracer: context.tracer,
   })
-  const replica = new RunningReplica(context, options, {
+  const replica = new RunningReplica(withLogFields(context, options), options, {
     log,
     core,
     random,
@@ -59,6 +60,16 @@ export async function openReplica(
   })
   replica.start(recovered.faulty.length > 0)
   return replica
+}
+
+function withLogFields(context: ReplicaContext, { logFields }: ReplicaOptions): ReplicaContext {
+  if (logFields === undefined) return context
+  const at =
+    (level: keyof Logger): Logger[typeof level] =>
+    (fields, message) =>
+      context.logger[level]({ ...logFields, ...fields }, message)
+  const logger = { debug: at('debug'), info: at('info'), warn: at('warn'), error: at('error') }
+  return { ...context, logger }
 }
 
 function coreLimitsOf(limits: Limits, { logWindowBytesMax }: ReplicaOptions): Limits {

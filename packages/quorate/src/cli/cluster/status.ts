@@ -3,6 +3,7 @@ import type { Command } from 'commander'
 import type { KvStatus } from '@quorate/kv'
 import { lacksQuorum, missingQuorums, votersOf } from '../../membership/availability.ts'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
+import { stateVersions, storeLimitShare, storeProblems, storesOf } from '../../membership/stores.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { shownRange } from '../../output/key-range.ts'
 import { counted, printResult, table } from '../../output/report.ts'
@@ -13,6 +14,8 @@ import { withClient, withConnection } from '../options/options.ts'
 const CLOCK_OFFSET_MS = 1_000
 /** Hosts log a warning from the same usage on. */
 const QUOTA_WARNING_PERCENT = 80
+const STORE_REMEDY = 'delete data, add hosts, or raise memory and --max-old-space-size'
+const GROUPS_MAX = 10
 
 export function addStatus(program: Command): void {
   withClient(
@@ -31,8 +34,11 @@ export function addStatus(program: Command): void {
       missingQuorums(status) ??
       unavailableSets(status) ??
       missingSpace(status) ??
-      exceededQuotas(status)
+      exceededQuotas(status) ??
+      exceededStoreLimits(status)
     if (missing !== undefined) throw new CommandEnd('unavailable', missing)
+    const [problem] = storeProblems(status)
+    if (problem !== undefined) throw new CommandEnd('failed', problem)
   })
 }
 
@@ -66,11 +72,24 @@ function standing({ reachable, suspect, spaceLow }: KvStatus['hosts'][number]): 
 function exceededQuotas({ hosts }: KvStatus): string | undefined {
   const full = hosts.filter(({ usedBytes = 0, quotaBytes = Infinity }) => usedBytes >= quotaBytes)
   if (full.length === 0) return undefined
+  if (full.some(({ stores, usedBytes = 0 }) => 2 * (stores?.bytes ?? 0) > usedBytes))
+    return `quota exceeded on ${full.map(({ id }) => id).join(', ')}, mostly by custom stores: ${STORE_REMEDY}, and raise --quota-bytes if it is set`
   return `quota exceeded on ${full.map(({ id }) => id).join(', ')}: writes that add data are refused; delete keys, add hosts, raise memory and --quota-bytes, or use --state disk without --quota-bytes`
 }
 
+function exceededStoreLimits({ hosts }: KvStatus): string | undefined {
+  const full = hosts.filter((host) => (storeLimitShare(host) ?? 0) >= 1).map(({ id }) => id)
+  if (full.length === 0) return undefined
+  return `custom stores are at their memory limit on ${full.join(', ')}: ${STORE_REMEDY}`
+}
+
 function stateOf(host: KvStatus['hosts'][number]): string {
-  return [host.onDisk === true ? 'keys on disk' : '', quotaOf(host)].filter(Boolean).join(', ')
+  const share = storeLimitShare(host)
+  const stores =
+    share === undefined ? '' : `custom stores at ${Math.floor(100 * share)}% of their limit`
+  return [host.onDisk === true ? 'keys on disk' : '', quotaOf(host), stores]
+    .filter(Boolean)
+    .join(', ')
 }
 
 function quotaOf({ usedBytes = 0, quotaBytes }: KvStatus['hosts'][number]): string {
@@ -116,10 +135,6 @@ export function replicationLine(status: KvStatus, keys: string | undefined): str
 
 /** The tables of sets and of services, each after an empty line; nothing if the cluster has only keys. */
 export function setLines({ sets = [], services = [] }: KvStatus): readonly string[] {
-  const byHost = (counts: Readonly<Record<string, number>>): string =>
-    Object.entries(counts)
-      .map(([id, count]) => `${id}:${count}`)
-      .join(' ')
   const setRows = sets.map((set) => [
     set.kind,
     set.name,
@@ -141,6 +156,41 @@ export function setLines({ sets = [], services = [] }: KvStatus): readonly strin
     [['kind', 'set', 'shards', ...shared], ...setRows],
     [['service', 'items', ...shared], ...serviceRows],
   ].flatMap((rows) => (rows.length > 1 ? ['', ...table(rows)] : []))
+}
+
+function byHost(counts: Readonly<Record<string, number>>): string {
+  return Object.entries(counts)
+    .map(([id, count]) => `${id}:${count}`)
+    .join(' ')
+}
+
+function storeLines(status: KvStatus): readonly string[] {
+  const counts = ['commands', 'queries', 'errors'] as const
+  const rows = storesOf(status).map(({ name, shards, leaders, bytes, store }) => [
+    name,
+    String(shards),
+    byHost(leaders),
+    String(bytes),
+    ...counts.map((kind) => String(store.hosts.reduce((sum, host) => sum + host[kind], 0))),
+    stateVersions(store),
+    store.hosts.map(({ id, version }) => `${id}:${version}`).join(' '),
+  ])
+  const title = ['store', 'shards', 'leaders', 'bytes', ...counts, 'state version', 'code version']
+  return rows.length === 0 ? [] : ['', ...table([title, ...rows]), ...storeProblems(status)]
+}
+
+/** Names the groups that the cluster does not manage, after an empty line. */
+export function omittedGroupLines({
+  omittedGroups = [],
+}: Pick<KvStatus, 'omittedGroups'>): readonly string[] {
+  if (omittedGroups.length === 0) return []
+  const names =
+    omittedGroups.slice(0, GROUPS_MAX).join(', ') +
+    (omittedGroups.length > GROUPS_MAX ? ' and more' : '')
+  return [
+    '',
+    `not covered: groups created with replicate or createReplica (${names}); use defineStore to include their state`,
+  ]
 }
 
 /** The status as tables of hosts and shards. */
@@ -187,5 +237,7 @@ export function statusLines(status: KvStatus): string[] {
       ...shards,
     ]),
     ...setLines(status),
+    ...storeLines(status),
+    ...omittedGroupLines(status),
   ]
 }

@@ -8,6 +8,7 @@ import { printResult, table } from '../../output/report.ts'
 import type { Lines } from '../../output/report.ts'
 import type { ClientOptions } from '../options/options.ts'
 import { integer, withClient, withConnection } from '../options/options.ts'
+import { omittedGroupLines } from './status.ts'
 
 interface VerifyOptions extends ClientOptions {
   readonly shard?: number
@@ -32,15 +33,20 @@ export function addVerify(program: Command): void {
 }
 
 async function verify(options: VerifyOptions): Promise<void> {
-  const { shards, sets } = await withConnection(options, async (client) => {
+  const { shards, sets, omittedGroups } = await withConnection(options, async (client) => {
     const status = await client.status({ timeoutMs: options.timeout })
     return {
       shards: await compare(client, status, options),
+      omittedGroups: status.omittedGroups,
       sets: await verifySets(client, status, options),
     }
   })
   const others = sets ?? []
-  printResult(options, { shards, sets }, () => [summary(shards), ...others.map(setSummary)])
+  printResult(options, { shards, sets, omittedGroups }, () => [
+    summary(shards),
+    ...others.map(setSummary),
+    omittedGroupLines({ omittedGroups }),
+  ])
   const left = [
     ...shards.flatMap(({ replicas }) => replicas),
     ...others.flatMap(({ problems }) => problems),

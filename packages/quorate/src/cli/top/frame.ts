@@ -1,5 +1,6 @@
 // What `top` shows, as lines of text: a function of two looks at the cluster and of the size of the terminal. Names
 // come from hosts, so every line is made harmless before a terminal gets it.
+import { stateVersions, storeProblems, storeRates, storesOf } from '../../membership/stores.ts'
 import { counted, printable, table } from '../../output/report.ts'
 import type { Distribution } from './metrics-text.ts'
 import { quantile } from './metrics-text.ts'
@@ -24,7 +25,13 @@ const NONE = '–'
 
 /** A whole frame: of all shards without room, and otherwise of those that fit. */
 export function frameOf(before: Sample, now: Sample, room?: Room): readonly Line[] {
-  const head = [...summaryOf(before, now), { text: '' }, ...hostsOf(before, now), { text: '' }]
+  const head = [
+    ...summaryOf(before, now),
+    { text: '' },
+    ...hostsOf(before, now),
+    { text: '' },
+    ...storeLinesOf(before, now),
+  ]
   const [title, ...shards] = shardsOf(before, now)
   const lines = [...head, ...(title === undefined ? [] : [title]), ...shards]
   if (room === undefined) return lines
@@ -88,6 +95,32 @@ function speedOf(distribution: Distribution, seconds: number): readonly string[]
   const count = distribution.buckets.at(-1)?.[1] ?? 0
   const bound = quantile(distribution, 0.99)
   return [number(count / seconds), bound === undefined ? NONE : `≤ ${number(bound * 1_000)}`]
+}
+
+function storeLinesOf(before: Sample, now: Sample): readonly Line[] {
+  const stores = storesOf(now.status)
+  if (stores.length === 0) return []
+  const rows = stores.map((set) => {
+    const rates = storeRates(set, before.status, (now.atMs - before.atMs) / 1_000)
+    const { name, shards, unavailable, leaders, bytes, store } = set
+    return [
+      name,
+      stateVersions(store),
+      `${shards}${unavailable.length > 0 ? ` (${unavailable.length} unavailable)` : ''}`,
+      String(bytes),
+      ...[rates.commands, rates.queries, rates.errors].map(number),
+      Object.entries(leaders)
+        .map(([id, count]) => `${id}:${count}`)
+        .join(' '),
+    ]
+  })
+  const title = 'store,version,shards,bytes,commands/s,queries/s,errors/s,leaders'.split(',')
+  const troubled = stores.map((set) => set.unavailable.length + set.underReplicated.length > 0)
+  return [
+    ...tableOf(title, rows, (at) => troubled[at] === true),
+    ...storeProblems(now.status).map((problem) => line(problem, 'problem')),
+    { text: '' },
+  ]
 }
 
 function shardsOf(before: Sample, now: Sample): readonly Line[] {

@@ -2,6 +2,7 @@
 import type { KvStatus } from '@quorate/kv'
 import { lacksQuorum } from '../../membership/availability.ts'
 import type { ClusterOverview } from '../../membership/overview-types.ts'
+import { storeLimitShare } from '../../membership/stores.ts'
 import { findingsOf } from './findings.ts'
 import type { HostReport } from './host-reports.ts'
 import type { ClusterView, HostView, ShardSummary, ShardView } from './view.ts'
@@ -11,6 +12,7 @@ export function clusterViewOf(
   { status, overview }: { readonly status: KvStatus; readonly overview: ClusterOverview },
   reports: ReadonlyMap<string, HostReport>,
   choice: Pick<ClusterView, 'consensus' | 'storage'>,
+  stores: ClusterView['stores'] = [],
 ): ClusterView {
   const replicasOf = new Map(overview.hosts.map(({ id }): [string, ShardView[]] => [id, []]))
   const shards = status.shards.map((one): ShardSummary => {
@@ -26,7 +28,8 @@ export function clusterViewOf(
   })
   const hosts = overview.hosts.map(({ id, state, reachable, address, shards: holds }): HostView => {
     const { pid = 0, upSeconds = 0, memoryBytes = 0, activity } = reports.get(id) ?? {}
-    const { usedBytes, quotaBytes } = status.hosts.find((host) => host.id === id) ?? {}
+    const known = status.hosts.find((host) => host.id === id)
+    const { usedBytes, quotaBytes } = known ?? {}
     const { diskBytes, diskFreeBytes } = activity ?? {}
     const usage = { memoryBytes, usedBytes, quotaBytes, diskBytes, diskFreeBytes }
     return {
@@ -39,12 +42,13 @@ export function clusterViewOf(
       pid,
       upSeconds,
       ...usage,
+      stores: known && storeLimitShare(known) !== undefined ? known.stores : undefined,
     }
   })
   const { underReplicated, moves, paused, mapError } = overview
   const { cluster, replicationFactor, failuresTolerated } = status
   const leaderless = shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard)
   const redundancy = { replicationFactor, failuresTolerated, underReplicated, leaderless }
-  const view = { cluster, ...choice, hosts, shards, ...redundancy, moves, paused, mapError }
+  const view = { cluster, ...choice, hosts, shards, stores, ...redundancy, moves, paused, mapError }
   return { ...view, findings: findingsOf(view, status) }
 }

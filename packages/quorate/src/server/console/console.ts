@@ -18,6 +18,7 @@ import { serveReports } from './host-reports.ts'
 import { listBlobs, listKeys, listLocks, listTopics } from './listings.ts'
 import { Pacer } from './pacer.ts'
 import { Recorder } from './recorder.ts'
+import { storeViews } from './store-views.ts'
 import type { ClusterView, ConsoleState, Listing, Session } from './view.ts'
 
 const TIMEOUT_MS = 1_000
@@ -47,9 +48,15 @@ export function openConsole(
     onError: (error) => host.logger.warn({ error }, 'the console could not record a sample'),
   })
   const unsubscribe = kv.on('leadership', () => recorder.wake())
+  const storesOf = storeViews()
   const view = async (): Promise<ClusterView> => {
     const [read, reports] = await Promise.all([readOverview(kv, TIMEOUT_MS), recorder.collect()])
-    return clusterViewOf(read, reports, { consensus, storage })
+    return clusterViewOf(
+      read,
+      reports,
+      { consensus, storage },
+      storesOf(read.status, host.clock.now()),
+    )
   }
   const routes: Readonly<Record<string, Read>> = {
     state: stateRoute(host, recorder, view),

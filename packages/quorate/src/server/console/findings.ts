@@ -1,6 +1,7 @@
 // The console's diagnosis: what is wrong with a cluster, and what an operator should do about it.
 import type { KvStatus } from '@quorate/kv'
 import { someOf, unavailableSets, underReplicatedSets } from '../../membership/sets.ts'
+import { storeLimitShare, storesOf } from '../../membership/stores.ts'
 import type { ClusterView, Finding } from './view.ts'
 
 /** Hosts log warnings from the same thresholds on. */
@@ -13,7 +14,12 @@ type Found = Generator<readonly [level: Finding['level'], text: string, advice: 
 
 /** All findings, the most severe first. */
 export function findingsOf(view: Facts, status: KvStatus): readonly Finding[] {
-  return [...availability(view, status), ...resources(status), ...placement(view)]
+  return [
+    ...availability(view, status),
+    ...resources(status),
+    ...stores(status),
+    ...placement(view),
+  ]
     .map(([level, text, advice]) => ({ level, text, advice }))
     .toSorted((a, b) => LEVELS.indexOf(a.level) - LEVELS.indexOf(b.level))
 }
@@ -89,6 +95,25 @@ function* resources({ hosts }: KvStatus): Found {
         'notice',
         `The clock of host ${id} is off by ${Math.round(Math.abs(clockOffsetMs) / 1_000)} s`,
         'Check its time synchronisation.',
+      ]
+  }
+}
+
+function* stores(status: KvStatus): Found {
+  for (const { name, store } of storesOf(status))
+    if (store.problems.length > 0)
+      yield [
+        'degraded',
+        `The deployment of store ${name} is incomplete`,
+        'The Stores page and `quorate status` show the cause.',
+      ]
+  for (const host of status.hosts) {
+    const used = storeLimitShare(host) ?? 0
+    if (used >= QUOTA_WARNING)
+      yield [
+        used >= 1 ? 'degraded' : 'notice',
+        `Custom stores use ${Math.floor(100 * used)}% of their memory on host ${host.id}`,
+        'Delete data, add hosts, or raise `--max-old-space-size`.',
       ]
   }
 }

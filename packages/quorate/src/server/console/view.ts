@@ -31,6 +31,8 @@ export interface HostView
   /** Its quota and the usage of it, if it has one. */
   readonly quotaBytes?: number | undefined
   readonly usedBytes?: number | undefined
+  /** The memory of its custom stores, if they can reach their limit before the quota. */
+  readonly stores?: { readonly bytes: number; readonly bytesMax?: number | undefined } | undefined
   /** The size and free space of its data volume, if it has one. */
   readonly diskBytes?: number | undefined
   readonly diskFreeBytes?: number | undefined
@@ -47,6 +49,7 @@ export interface ClusterView extends Pick<
   /** The hosts, in order. */
   readonly hosts: readonly HostView[]
   readonly shards: readonly ShardSummary[]
+  readonly stores: readonly StoreView[]
   readonly replicationFactor?: number | undefined
   /** How many more hosts can fail without an outage; -1 if a quorum is lost. */
   readonly failuresTolerated?: number | undefined
@@ -65,6 +68,25 @@ export interface ShardSummary {
   readonly bytes: number
   /** The highest commit index among the replicas. */
   readonly commitIndex: number
+}
+
+/** One custom store. */
+export interface StoreView {
+  readonly name: string
+  readonly bytes: number
+  readonly stateVersion: string
+  readonly hosts: readonly { readonly id: string; readonly version: number }[]
+  readonly shards: readonly {
+    readonly leader?: string | undefined
+    readonly voters: readonly string[]
+    readonly version?: number | undefined
+    readonly bytes: number
+  }[]
+  readonly unavailable: readonly number[]
+  readonly underReplicated: readonly number[]
+  readonly problems: readonly string[]
+  /** Per second; absent without a recent view to compare with. */
+  readonly rates?: Readonly<Record<'commands' | 'queries' | 'errors', number>> | undefined
 }
 
 /** A problem and its remedy. Backticks in `advice` enclose commands. */

@@ -1,5 +1,5 @@
 // Taps the metrics that the console charts. Latencies get finer buckets than the Prometheus histograms have.
-import type { Metrics } from '@quorate/core'
+import type { MetricLabels, Metrics } from '@quorate/core'
 
 const BUCKETS_PER_DOUBLING = 4
 /** From one microsecond to about two minutes. */
@@ -18,6 +18,7 @@ export interface Activity {
 }
 
 const GAUGES = new Map<string, 'dataBytes' | 'diskFreeBytes' | 'diskBytes'>([
+  ['quorate_store_bytes', 'dataBytes'],
   ['kv_data_bytes', 'dataBytes'],
   ['quorate_storage_free_bytes', 'diskFreeBytes'],
   ['quorate_storage_capacity_bytes', 'diskBytes'],
@@ -28,29 +29,39 @@ export function tapActivity(inner: Metrics): { metrics: Metrics; activity: Activ
   const latencies = Array.from({ length: BUCKETS }, () => 0)
   const activity: Activity = { reads: 0, writes: 0, errors: 0, latencies }
   const metrics: Metrics = {
-    counter(name, ...rest) {
-      const counter = inner.counter(name, ...rest)
-      if (name !== 'kv_request_errors_total') return counter
+    counter(name, help, labels) {
+      const [counter, field] = [inner.counter(name, help, labels), countedAs(name, labels)]
+      if (field === undefined) return counter
       return {
         add(by = 1) {
           counter.add(by)
-          activity.errors += by
+          activity[field] += by
         },
       }
     },
     gauge(name, ...rest) {
       const [gauge, field] = [inner.gauge(name, ...rest), GAUGES.get(name)]
-      return field === undefined ? gauge : { set: (value) => gauge.set((activity[field] = value)) }
+      if (field === undefined) return gauge
+      // The data is the sum of several series.
+      let own = 0
+      return {
+        set(value) {
+          gauge.set(value)
+          activity[field] = value + (field === 'dataBytes' ? (activity[field] ?? 0) - own : 0)
+          own = value
+        },
+      }
     },
     histogram(name, help, labels) {
       const histogram = inner.histogram(name, help, labels)
-      if (name !== 'kv_request_seconds') return histogram
+      const isOfKeys = name === 'kv_request_seconds'
+      if (!isOfKeys && name !== 'quorate_store_request_seconds') return histogram
       const isRead = labels?.['kind'] === 'read'
       return {
         record(seconds) {
           histogram.record(seconds)
           if (isRead) activity.reads++
-          else activity.writes++
+          else if (isOfKeys) activity.writes++
           const exact = BUCKETS_PER_DOUBLING * Math.log2(Math.max(1, seconds * 1e6))
           const bucket = Math.min(BUCKETS - 1, Math.round(exact))
           latencies[bucket] = (latencies[bucket] ?? 0) + 1
@@ -59,6 +70,13 @@ export function tapActivity(inner: Metrics): { metrics: Metrics; activity: Activ
     },
   }
   return { metrics, activity }
+}
+
+function countedAs(name: string, labels?: MetricLabels): 'reads' | 'writes' | 'errors' | undefined {
+  if (name === 'quorate_store_calls_total') return labels?.['kind'] === 'query' ? 'reads' : 'writes'
+  const isError =
+    name === 'kv_request_errors_total' || name === 'quorate_store_request_errors_total'
+  return isError ? 'errors' : undefined
 }
 
 /** A quantile of bucketed latencies, within 10 %; `null` without requests. */

@@ -2,7 +2,7 @@
 import type { NodeProcess } from '@quorate/core'
 import { memoryLimits } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { defaultQuotaBytes } from '../../src/embedded/memory-limits.ts'
+import { defaultQuotaBytes } from '../src/hosts/memory-limits.ts'
 
 const MIB = 1_048_576
 const node: NodeProcess = {

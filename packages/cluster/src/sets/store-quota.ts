@@ -1,0 +1,236 @@
+// Limits the memory of custom stores. The host that runs a command refuses growth while any voter of the shard is full, so
+// replicas apply whatever is committed.
+import { QuorateError, memoryLimits } from '@quorate/core'
+import type { NodeId, ShardId } from '@quorate/core'
+import type { StoreUsage } from '../api/status.ts'
+import {
+  REPLACEMENT_RATIO,
+  WARNING_RATIO,
+  defaultQuotaBytes,
+  mebibytes,
+} from '../hosts/memory-limits.ts'
+import { askJson } from '../hosts/placed-store.ts'
+import type { PlacedStore } from '../hosts/placed-store.ts'
+import type { ShardMap } from '../protocol/shard-map.ts'
+import type { StoreLimits } from './store-report.ts'
+import { StoreSizes } from './store-sizes.ts'
+
+const POLL_MS = { active: 1_000, idle: 10_000, timeout: 500 }
+/** The last commands may exceed a limit by this part of it, so that a host that refuses is also reported as full. */
+const EXCESS_RATIO = 1 / 32
+const HEAP_REMEDY =
+  'delete data, add hosts, or restart the host with more memory and a larger heap (--max-old-space-size)'
+
+/** What the quota of custom stores follows from. */
+export interface StoreQuotaOptions {
+  /** The option, as the user has given it. */
+  readonly quotaBytes?: number | undefined
+  /** The keys that share the quota: its effective size, and their bytes on each host. */
+  readonly keys?: { readonly bytes: number; bytesOn(host: NodeId): number; countRefusal(): void }
+}
+
+/** The quota's part of a host's report. */
+export interface QuotaReport {
+  /** The shards that it leads, with their bytes. */
+  readonly leads: readonly (readonly [ShardId, number])[]
+  readonly limits?: StoreLimits | undefined
+}
+
+/** The limit that a host reaches first. */
+interface Space {
+  readonly used: number
+  readonly limit: number
+  readonly isHeap: boolean
+}
+
+/** The limits and the usage of all hosts, as far as this host knows them. Shards have their numbers in the map. */
+export class StoreQuota {
+  readonly limits: StoreLimits
+  readonly #store: PlacedStore
+  readonly #keys: StoreQuotaOptions['keys']
+  readonly #sizes = new StoreSizes()
+  /** The limits of a host that is down still count: it must be able to catch up. */
+  readonly #peerLimits = new Map<NodeId, StoreLimits>()
+  /** The growth of the batch that each shard has in flight. */
+  readonly #reserved = new Map<ShardId, number>()
+  #reservedBytes = 0
+  #hosts: ShardMap['hosts'] = {}
+  #polling: Promise<unknown> | undefined
+  #polledMs = -Infinity
+  /** The bytes that were changed or refused since the last poll. */
+  #unpolledBytes = 0
+  #hasWarned = false
+
+  constructor(store: PlacedStore, { quotaBytes, keys }: StoreQuotaOptions) {
+    this.#store = store
+    this.#keys = keys
+    this.limits = {
+      quotaBytes: finite(keys?.bytes ?? quotaBytes),
+      bytesMax: quotaBytes === Infinity ? undefined : finite(defaultQuotaBytes(memoryLimits())),
+    }
+  }
+
+  install(placement: ShardMap): void {
+    this.#hosts = placement.hosts
+    this.#sizes.install(placement)
+    this.#polledMs = -Infinity
+  }
+
+  /** The bytes of custom stores that a host holds. */
+  bytesOn(host: NodeId): number {
+    return this.#sizes.bytesOn(host)
+  }
+
+  /** The usage of this host; `undefined` if it holds nothing. */
+  usage(): StoreUsage | undefined {
+    const bytes = this.bytesOn(this.#store.host.id)
+    return bytes === 0 ? undefined : { bytes, bytesMax: this.limits.bytesMax }
+  }
+
+  /** Records the size of a local replica, which ends its reservation. */
+  resized(shard: ShardId, bytes: number): void {
+    this.#reserve(shard, 0)
+    // A replica that is moving here may still be empty.
+    if (this.#isLocal(shard)) this.#unpolledBytes += Math.abs(this.#sizes.set(shard, bytes))
+  }
+
+  /**
+   * Reserves space for the batch of a shard, instead of the shard's previous reservation.
+   *
+   * @throws QuorateError `NO_SPACE`
+   */
+  admit(shard: ShardId, bytes: number): void {
+    const pending = this.#reservedBytes - (this.#reserved.get(shard) ?? 0) + bytes
+    for (const host of this.#sizes.votersOf(shard)) {
+      const space = this.#spaceOn(host)
+      const { used, limit } = space
+      if (this.#polledMs === -Infinity || this.#unpolledBytes > limit * EXCESS_RATIO) this.#poll()
+      if (used < limit && used + pending <= limit * (1 + EXCESS_RATIO)) continue
+      this.#unpolledBytes ||= 1
+      this.#keys?.countRefusal()
+      throw noSpace(host, space, bytes)
+    }
+    this.#reserve(shard, bytes)
+  }
+
+  /** @throws QuorateError `NO_SPACE` unless the shards fit on their hosts with these sizes */
+  async checkRestore(sizes: readonly (readonly [ShardId, number])[]): Promise<void> {
+    await this.#refresh()
+    const growths = new Map<NodeId, number>()
+    for (const [shard, bytes] of sizes) {
+      const growth = bytes - (this.#sizes.shards.get(shard)?.bytes ?? 0)
+      for (const host of this.#sizes.votersOf(shard))
+        growths.set(host, (growths.get(host) ?? 0) + growth)
+    }
+    for (const [host, growth] of growths) {
+      const space = this.#spaceOn(host)
+      // The backup of a full host must fit on an equal host.
+      if (growth > 0 && space.used + growth > space.limit * (1 + 4 * EXCESS_RATIO))
+        throw noSpace(host, space, growth)
+    }
+  }
+
+  /** @throws QuorateError `NO_SPACE` if a shard that is moving here does not fit */
+  async checkMove(shard: ShardId): Promise<void> {
+    if (!this.#sizes.shards.has(shard)) return
+    await this.#refresh()
+    const { id } = this.#store.host
+    if (this.room().refused.includes(shard))
+      throw noSpace(id, this.#spaceOn(id), this.#sizes.shards.get(shard)?.bytes ?? 0)
+  }
+
+  /** Which of the shards that are moving here do not fit, and whether any shard of another host would not. */
+  room(): { readonly refused: readonly ShardId[]; readonly isFull: boolean } {
+    const others = [...this.#sizes.shards].filter(([shard]) => !this.#isLocal(shard))
+    const refused: ShardId[] = []
+    if (others.length === 0) return { refused, isFull: false }
+    const { id } = this.#store.host
+    const isReplacing =
+      this.#store.suspects().size > 0 || Object.values(this.#hosts).includes('draining')
+    const { used, limit } = this.#spaceOn(id, isReplacing ? REPLACEMENT_RATIO : 1)
+    let [free, largest] = [limit - used, 0]
+    for (const [shard, { held, bytes }] of others) {
+      if (held.move?.to.includes(id) !== true) largest = Math.max(largest, bytes)
+      else if (bytes > free) refused.push(shard)
+      else free -= bytes
+    }
+    return { refused, isFull: refused.length > 0 || largest > free }
+  }
+
+  /** Polls the peers when it is due, and warns of a full heap. Keys warn of the shared quota. */
+  tick(): void {
+    if (this.#sizes.shards.size === 0) return
+    const { id, clock, logger } = this.#store.host
+    if (clock.now() - this.#polledMs >= POLL_MS[this.#unpolledBytes > 0 ? 'active' : 'idle'])
+      this.#poll()
+    const space = this.#spaceOn(id)
+    const ratio = space.isHeap || this.#keys === undefined ? space.used / space.limit : 0
+    if (ratio < 0.9 * WARNING_RATIO) this.#hasWarned = false
+    if (ratio < WARNING_RATIO || this.#hasWarned) return
+    this.#hasWarned = true
+    const fields = { alarm: 'quota', usedBytes: space.used, quotaBytes: space.limit }
+    logger.warn(fields, `quota nearly reached: ${describe(id, space)}`)
+  }
+
+  #isLocal(shard: ShardId): boolean {
+    return this.#sizes.votersOf(shard).includes(this.#store.host.id)
+  }
+
+  #reserve(shard: ShardId, bytes: number): void {
+    this.#reservedBytes += bytes - (this.#reserved.get(shard) ?? 0)
+    if (bytes === 0) this.#reserved.delete(shard)
+    else this.#reserved.set(shard, bytes)
+  }
+
+  #spaceOn(host: NodeId, ratio = 1): Space {
+    const limits = host === this.#store.host.id ? this.limits : this.#peerLimits.get(host)
+    const quota = ratio * (limits?.quotaBytes ?? Infinity)
+    const heap = ratio * (limits?.bytesMax ?? Infinity)
+    const [storeBytes, keyBytes] = [this.bytesOn(host), this.#keys?.bytesOn(host) ?? 0]
+    return heap < quota - keyBytes
+      ? { used: storeBytes, limit: heap, isHeap: true }
+      : { used: storeBytes + keyBytes, limit: quota, isHeap: false }
+  }
+
+  async #refresh(): Promise<void> {
+    this.#poll()
+    await this.#polling
+  }
+
+  #poll(): void {
+    if (this.#polling !== undefined) return
+    const { host } = this.#store
+    this.#polledMs = host.clock.now()
+    this.#unpolledBytes = 0
+    const peers = Object.keys(this.#hosts).filter((id) => id !== host.id && host.reachable(id))
+    const polls = peers.map(async (id) => {
+      const report = await askJson<QuotaReport>(
+        this.#store,
+        id,
+        { op: 'set-report' },
+        POLL_MS.timeout,
+      )
+      this.#peerLimits.set(id, report.limits ?? {})
+      for (const [shard, bytes] of report.leads)
+        if (!this.#isLocal(shard) && this.#sizes.set(shard, bytes) !== 0) this.#unpolledBytes ||= 1
+    })
+    this.#polling = Promise.allSettled(polls).finally(() => (this.#polling = undefined))
+  }
+}
+
+/** JSON has no `Infinity`. */
+function finite(bytes: number | undefined): number | undefined {
+  return bytes === Infinity ? undefined : bytes
+}
+
+function describe(host: NodeId, { used, limit, isHeap }: Space): string {
+  const holds = `host ${host} holds ${mebibytes(used)} of its ${mebibytes(limit)}`
+  return isHeap
+    ? `${holds} for custom stores; ${HEAP_REMEDY}`
+    : `${holds} quota; ${HEAP_REMEDY}, and raise quotaBytes (--quota-bytes) if it is set`
+}
+
+function noSpace(host: NodeId, space: Space, bytes: number): QuorateError {
+  const message = `quota exceeded: ${bytes} more bytes do not fit, as ${describe(host, space)}`
+  return new QuorateError('NO_SPACE', message, { details: { reason: 'quota-exceeded' } })
+}

@@ -1,0 +1,26 @@
+// What hosts tell each other about their custom stores, for the status and the quota.
+import type { ShardId } from '@quorate/core'
+import type { StoreHostStatus } from '../api/status.ts'
+import type { PlacedSet } from '../protocol/shard-map.ts'
+
+/** One custom store on one host. */
+export interface StoreReport extends Omit<StoreHostStatus, 'id'> {
+  readonly name: string
+  /** Its running replicas. Version 0: unused. */
+  readonly replicas: readonly (readonly [shard: ShardId, version: number, bytes: number])[]
+  /** The shards whose migration has failed here, with the first cause. */
+  readonly failure?: { readonly shards: readonly ShardId[]; readonly cause: string } | undefined
+}
+
+/** The limits of a host. An absent limit is infinite. */
+export interface StoreLimits {
+  /** For keys and custom stores together. */
+  readonly quotaBytes?: number | undefined
+  /** For custom stores alone, which are on the heap wherever the keys are. */
+  readonly bytesMax?: number | undefined
+}
+
+/** Whether a set holds the shards of a custom store. */
+export function isStoreSet({ kind, name }: Pick<PlacedSet, 'kind' | 'name'>): boolean {
+  return kind === `store-${name}`
+}

@@ -1,0 +1,98 @@
+// Adds versions, activity and deployment problems to the status of a custom store's set.
+import { compareIds } from '@quorate/core'
+import type { NodeId, ShardId } from '@quorate/core'
+import type { SetStatus, StoreHostStatus, StoreShardStatus } from '../api/status.ts'
+import { groupOfShard, holdersOf, shardNumber } from '../map/shards.ts'
+import type { PlacedSet } from '../protocol/shard-map.ts'
+import type { StoreReport } from './store-report.ts'
+
+const LISTED_MAX = 8
+/** Release 0.2.0 reports only that it runs the kind. */
+const UNREPORTED: StoreReport = {
+  name: '',
+  version: 1,
+  commands: 0,
+  queries: 0,
+  errors: 0,
+  replicas: [],
+}
+
+interface HostReport {
+  readonly kinds: readonly string[]
+  readonly leads: ReadonlyMap<ShardId, number>
+  readonly stores?: readonly StoreReport[] | undefined
+}
+
+/** @param hasUsers - every user may read the status, and the error of a migration may quote the state */
+export function withStoreStatus(
+  status: SetStatus,
+  set: PlacedSet,
+  reports: ReadonlyMap<NodeId, HostReport>,
+  hasUsers: boolean,
+): SetStatus {
+  const running = [...reports]
+    .filter(([, { kinds }]) => kinds.includes(set.kind))
+    .sort(([a], [b]) => compareIds(a, b))
+    .map(([id, { stores }]) => ({
+      id,
+      ...(stores?.find(({ name }) => name === set.name) ?? UNREPORTED),
+    }))
+  const hosts = running.map(({ id, version, commands, queries, errors }) => ({
+    id,
+    version,
+    commands,
+    queries,
+    errors,
+  }))
+  const shards = shardsOf(set, reports, running)
+  const stranded = set.shards.flatMap((held, shard) => {
+    const version = shards[shard]?.version
+    const runs = (host: StoreHostStatus): boolean =>
+      host.version === version && holdersOf(held).includes(host.id)
+    return version === undefined || hosts.some(runs) ? [] : shard
+  })
+  const problems = running.flatMap(({ id, version, failure }) => {
+    if (failure === undefined) return []
+    const cause = hasUsers
+      ? `the migration to version ${version} has failed; see the host's log`
+      : failure.cause
+    return `${listed(failure.shards)} on host ${id}: ${cause}`
+  })
+  for (const version of new Set(stranded.map((shard) => shards[shard]?.version))) {
+    const affected = listed(stranded.filter((shard) => shards[shard]?.version === version))
+    problems.push(
+      `no reachable replica of ${affected} runs version ${version} of the state; deploy that version, or let a later one finish its migration`,
+    )
+  }
+  return {
+    ...status,
+    bytes: shards.reduce((sum, { bytes }) => sum + bytes, 0),
+    unavailable: [...new Set([...status.unavailable, ...stranded])].sort((a, b) => a - b),
+    store: { hosts, shards, problems },
+  }
+}
+
+/** Each shard as its leader reports it, or else as any replica does. */
+function shardsOf(
+  set: PlacedSet,
+  reports: ReadonlyMap<NodeId, HostReport>,
+  running: readonly (StoreReport & { readonly id: NodeId })[],
+): readonly StoreShardStatus[] {
+  const shards = set.shards.map((held, shard): StoreShardStatus => {
+    const number = shardNumber(set.id, shard)
+    const leader = holdersOf(held).find((id) => reports.get(id)?.leads.has(number))
+    return { group: groupOfShard(set, number), leader, voters: held.voters, bytes: 0 }
+  })
+  for (const { id, replicas } of running)
+    for (const [shard, version, bytes] of replicas) {
+      const known = shards[shard]
+      if (known && (known.leader === id || known.version === undefined))
+        shards[shard] = { ...known, version: version || undefined, bytes }
+    }
+  return shards
+}
+
+function listed(shards: readonly ShardId[]): string {
+  const more = shards.length > LISTED_MAX ? ` and ${shards.length - LISTED_MAX} more` : ''
+  return `${shards.length === 1 ? 'shard' : 'shards'} ${shards.slice(0, LISTED_MAX).join(', ')}${more}`
+}

@@ -1,0 +1,139 @@
+// Connects the replicas of a custom store on one host to the status, the metrics and the quota.
+import { isQuorateError } from '@quorate/core'
+import type { Clock, Replica, ShardId, Unsubscribe } from '@quorate/core'
+import type { ProgramEnvironment, ProgramReplica } from '@quorate/runtime/internal'
+import type { Cluster } from '../api/cluster.ts'
+import type { SetShard } from '../api/sets.ts'
+import { indexInSet, shardNumber } from '../map/shards.ts'
+import type { LocalSets } from '../sets/local-sets.ts'
+import type { StoreReport } from '../sets/store-report.ts'
+import type { StoreSpec } from './spec.ts'
+import { storeMeters } from './store-meters.ts'
+import type { StoreMeters } from './store-meters.ts'
+
+interface Watched {
+  /** Its number in the shard map. */
+  readonly number: ShardId
+  readonly replica: Replica
+  readonly program: ProgramReplica
+}
+
+export class StoreMonitor {
+  readonly #spec: StoreSpec
+  readonly #clock: Clock
+  readonly #sets: LocalSets
+  readonly #meters: StoreMeters
+  readonly #watched = new Set<Watched>()
+  readonly #counts = { commands: 0, queries: 0, errors: 0 }
+
+  constructor(cluster: Cluster, spec: StoreSpec) {
+    this.#spec = spec
+    this.#clock = cluster.host.clock
+    this.#sets = (cluster as Cluster & { readonly localSets: LocalSets }).localSets
+    this.#meters = storeMeters(cluster.host.metrics, spec.name)
+  }
+
+  start(): void {
+    this.#sets.stores.add(this)
+    this.#meters.codeVersion.set(this.#spec.program.version)
+    this.#meters.limit.set(this.#sets.quota.limits.bytesMax ?? 0)
+  }
+
+  /** Call it once the replicas are closed. */
+  close(): void {
+    if (this.#sets.stores.delete(this)) this.measure()
+  }
+
+  /** The hooks for the program of a shard. */
+  hooks({ set, shard }: SetShard): Pick<ProgramEnvironment, 'onRun' | 'checkGrowth'> {
+    const { runs, refusals } = this.#meters
+    return {
+      onRun: (kind, hasFailed) => {
+        this.#counts[kind === 'query' ? 'queries' : 'commands']++
+        runs[kind].calls.add(1)
+        if (!hasFailed) return
+        this.#counts.errors++
+        runs[kind].errors.add(1)
+      },
+      checkGrowth: (bytes) => {
+        try {
+          this.#sets.quota.admit(shardNumber(set.id, shard), bytes)
+        } catch (error) {
+          refusals.add(1)
+          throw error
+        }
+      },
+    }
+  }
+
+  /** Follows a replica until the returned function is called. */
+  watch({ set, shard }: SetShard, replica: Replica, program: ProgramReplica): Unsubscribe {
+    const watched = { number: shardNumber(set.id, shard), replica, program }
+    const stop = program.onChange(() => this.#resized(watched))
+    this.#watched.add(watched)
+    this.#resized(watched)
+    return () => {
+      stop()
+      this.#resized(watched)
+      this.#watched.delete(watched)
+    }
+  }
+
+  /** Measures a request. A redirect to the leader is no error. */
+  timed<T>(kind: 'command' | 'query', run: () => Promise<T>): Promise<T> {
+    const beganMs = this.#clock.now()
+    const response = run()
+    response.then(
+      () => this.#meters.seconds[kind].record((this.#clock.now() - beganMs) / 1_000),
+      (error: unknown) => isQuorateError(error, 'NOT_LEADER') || this.#meters.requestErrors.add(1),
+    )
+    return response
+  }
+
+  /** @throws QuorateError `NO_SPACE` unless the shards of the set fit on their hosts with these sizes */
+  checkRestore(set: number, sizes: readonly number[]): Promise<void> {
+    return this.#sets.quota.checkRestore(
+      sizes.map((bytes, shard) => [shardNumber(set, shard), bytes]),
+    )
+  }
+
+  report(): StoreReport {
+    const running = this.#running()
+    const failed = running.filter(({ program }) => program.report.failure !== undefined)
+    const cause = failed[0]?.program.report.failure
+    const shards = failed.map(({ number }) => indexInSet(number))
+    return {
+      name: this.#spec.name,
+      version: this.#spec.program.version,
+      ...this.#counts,
+      replicas: running.map(({ number, program: { machine } }) => [
+        indexInSet(number),
+        machine.version,
+        machine.tree.bytes,
+      ]),
+      failure: cause === undefined ? undefined : { shards, cause },
+    }
+  }
+
+  /** Updates the gauges, and ends the reservations of batches that were never applied. */
+  measure(): void {
+    for (const watched of this.#watched) this.#resized(watched)
+    const meters = this.#meters
+    const { replicas, failure } = this.report()
+    const versions = replicas.flatMap(([, version]) => version || [])
+    const led = this.#running().filter(({ replica }) => replica.consensus().role === 'leader')
+    meters.bytes.set(replicas.reduce((sum, [, , bytes]) => sum + bytes, 0))
+    meters.replicas.set(replicas.length)
+    meters.leaders.set(led.length)
+    meters.stateVersion.set(versions.length === 0 ? 0 : Math.min(...versions))
+    meters.failedMigrations.set(failure?.shards.length ?? 0)
+  }
+
+  #running(): readonly Watched[] {
+    return [...this.#watched].filter(({ replica }) => replica.status === 'open')
+  }
+
+  #resized({ number, program }: Watched): void {
+    this.#sets.quota.resized(number, program.machine.tree.bytes)
+  }
+}

@@ -1,0 +1,58 @@
+// Custom stores as `status`, `top` and the console present them.
+import type { SetStatus, StoreStatus } from '@quorate/cluster'
+import type { KvStatus } from '@quorate/kv'
+
+/** The set of a custom store. */
+export type StoreSet = SetStatus & { readonly store: StoreStatus }
+
+/** Numbers of calls, in total or per second. */
+export type CallCounts = Readonly<Record<'commands' | 'queries' | 'errors', number>>
+
+export function storesOf({ sets = [] }: KvStatus): readonly StoreSet[] {
+  return sets.filter((set): set is StoreSet => set.store !== undefined)
+}
+
+/** The problems of all stores, each with the store's name. */
+export function storeProblems(status: KvStatus): readonly string[] {
+  return storesOf(status).flatMap(({ name, store }) =>
+    store.problems.map((problem) => `store "${name}": ${problem}`),
+  )
+}
+
+/** The version of the state, such as `2`, or `1 (3 shards), 2 (1 shard)` during a migration. */
+export function stateVersions({ shards }: StoreStatus): string {
+  const all = shards.flatMap(({ version }) => version ?? [])
+  const versions = [...new Set(all)].sort((a, b) => a - b)
+  if (versions.length <= 1) return String(versions[0] ?? '–')
+  return versions
+    .map((version) => {
+      const { length } = all.filter((each) => each === version)
+      return `${version} (${length} ${length === 1 ? 'shard' : 'shards'})`
+    })
+    .join(', ')
+}
+
+/** Calls per second since an earlier status. A restarted host counts from zero, and a host that was absent is skipped. */
+export function storeRates(
+  { name, store }: StoreSet,
+  before: KvStatus,
+  seconds: number,
+): CallCounts {
+  const earlier = storesOf(before).find((set) => set.name === name)?.store.hosts
+  const rates = { commands: 0, queries: 0, errors: 0 }
+  for (const host of store.hosts) {
+    const base = earlier?.find(({ id }) => id === host.id) ?? host
+    for (const kind of ['commands', 'queries', 'errors'] as const)
+      rates[kind] += (host[kind] < base[kind] ? host[kind] : host[kind] - base[kind]) / seconds
+  }
+  return rates
+}
+
+/** The used part of a host's limit for custom stores; `undefined` if the quota is reached first. */
+export function storeLimitShare({
+  stores,
+  quotaBytes = Infinity,
+}: KvStatus['hosts'][number]): number | undefined {
+  const { bytes = 0, bytesMax = Infinity } = stores ?? {}
+  return bytesMax < quotaBytes ? bytes / bytesMax : undefined
+}

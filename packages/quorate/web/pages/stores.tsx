@@ -1,0 +1,97 @@
+// One card for each custom store: its versions, size, rates and shards.
+import type { JSX } from 'preact'
+import { useState } from 'preact/hooks'
+import type { StoreView } from '../../src/server/console/view.ts'
+import { figure, size } from '../ui/format.ts'
+import type { Tone } from '../ui/parts.tsx'
+import { Alert, Badge, Card, Empty, Pager, Table } from '../ui/parts.tsx'
+import type { PageProps } from './page.ts'
+
+const PAGE_SHARDS = 16
+
+export function Stores({ cluster: { view } }: PageProps): JSX.Element {
+  if (view.stores.length === 0)
+    return (
+      <section class="card">
+        <Empty
+          title="No custom stores yet"
+          hint="Write one with `defineStore`, and start the hosts with `--stores ./seats.js`. It appears after its first call."
+        />
+      </section>
+    )
+  return (
+    <>
+      {view.stores.map((store) => (
+        <Store key={store.name} store={store} />
+      ))}
+    </>
+  )
+}
+
+function conditionOf({
+  unavailable,
+  underReplicated,
+  problems,
+  hosts,
+  shards,
+}: StoreView): readonly [string, Tone] {
+  if (unavailable.length > 0) return ['unavailable', 'bad']
+  if (problems.length > 0) return ['migration failed', 'warn']
+  const versions = new Set([...hosts, ...shards].flatMap(({ version }) => version ?? []))
+  if (versions.size > 1) return ['deploying', 'info']
+  return underReplicated.length > 0 && hosts.length > 1
+    ? ['under-replicated', 'warn']
+    : ['healthy', 'good']
+}
+
+function Store({ store }: { store: StoreView }): JSX.Element {
+  const [page, setPage] = useState(0)
+  const { name, bytes, stateVersion, hosts, shards, unavailable, problems, rates } = store
+  const [word, tone] = conditionOf(store)
+  const codeVersions = [...new Set(hosts.map(({ version }) => version))].map((version) => {
+    const ids = hosts.filter((host) => host.version === version).map(({ id }) => id)
+    return `${version} on ${ids.join(', ')}`
+  })
+  const facts = {
+    'State version': stateVersion,
+    'Code version': codeVersions.join('; '),
+    Size: size(bytes),
+    'Commands/s': rates && figure(rates.commands),
+    'Queries/s': rates && figure(rates.queries),
+    'Errors/s': rates && figure(rates.errors),
+  }
+  const first = page * PAGE_SHARDS
+  return (
+    <Card title={name} aside={<Badge tone={tone}>{word}</Badge>}>
+      {problems.map((problem) => (
+        <Alert key={problem}>{problem}</Alert>
+      ))}
+      <dl class="facts">
+        {Object.entries(facts).map(([title, value]) => (
+          <div key={title}>
+            <dt>{title}</dt>
+            <dd>{value || '–'}</dd>
+          </div>
+        ))}
+      </dl>
+      <Table
+        rows={shards
+          .slice(first, first + PAGE_SHARDS)
+          .map((row, at) => ({ ...row, shard: first + at }))}
+        idOf={({ shard }) => shard}
+        columns={[
+          ['Shard', ({ shard }) => shard],
+          [
+            'Leader',
+            ({ shard, leader }) =>
+              unavailable.includes(shard) ? <Badge tone="bad">unavailable</Badge> : leader,
+          ],
+          ['Voters', ({ voters }) => voters.join(', ')],
+          ['Version', ({ version }) => version ?? '–', 'number'],
+          ['Size', (row) => size(row.bytes), 'number'],
+        ]}
+      />
+      <Pager page={page} hasNext={first + PAGE_SHARDS < shards.length} go={setPage} />
+    </Card>
+  )
+}
