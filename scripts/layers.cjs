@@ -1,7 +1,10 @@
 // The layers inside the larger packages, as rules for dependency-cruiser. A folder or file imports only from rows
 // below its own, so folders cannot form a cycle.
 
-/** The rows of each package's `src`, top first. `*.ts` stands for the files of `src` that no other row names. */
+/**
+ * The rows of each package's `src`, top first. `*.ts` stands for the files of `src` that no other row names. `a+b` is one
+ * layer: code in `compat` belongs to the folder whose old format it handles.
+ */
 const layers = {
   runtime: [
     'index.ts internal.ts',
@@ -21,7 +24,7 @@ const layers = {
     'repair scrub',
     'log',
     'recovery snapshots',
-    'allocation lock',
+    'allocation lock+compat',
     'format pipe groups metrics',
     'files',
   ],
@@ -30,7 +33,7 @@ const layers = {
     'compose store',
     'backup rebalance',
     'reconcile',
-    'sets identity',
+    'sets identity+compat/host-mark.ts',
     'hosts plan time',
     'map routing',
     'api rpc streams',
@@ -54,7 +57,7 @@ const layers = {
     'kv-view.ts',
     'kv-transaction.ts',
     'kv-store.ts',
-    'users disk kv.ts',
+    'users disk+compat/page-format.ts kv.ts',
     'machine time',
     '*.ts',
   ],
@@ -62,7 +65,7 @@ const layers = {
     'index.ts',
     'host recovery',
     'backup',
-    'placement client',
+    'placement+compat client',
     'replica',
     'disk',
     'wire',
@@ -80,7 +83,7 @@ const layers = {
     'server/http server/redis',
     'server/monitor server/auth',
     'server/topics server/stores membership json',
-    'tls net process state client server/permissions',
+    'tls net process state client compat server/permissions',
   ],
 }
 
@@ -91,9 +94,14 @@ const layers = {
 function rulesOf(name, rows) {
   const src = `^packages/${name}/src/`
   const members = rows.flatMap((row, depth) => row.split(' ').map((path) => ({ path, depth })))
-  const named = members.map(({ path }) => path).filter((path) => path !== '*.ts')
+  const named = members.flatMap(({ path }) => path.split('+')).filter((path) => path !== '*.ts')
+  /** Matches a file or folder, except for the files in it that another layer names. */
+  const own = (/** @type {string} */ path) => {
+    const claimed = named.filter((other) => other.startsWith(`${path}/`))
+    return `${claimed.map((other) => `(?!${other})`).join('')}${path}`
+  }
   const pattern = (/** @type {{ path: string }} */ { path }) =>
-    path === '*.ts' ? `${src}(?!(${named.join('|')})$)[^/]+$` : `${src}${path}(/|$)`
+    path === '*.ts' ? `${src}(?!(${named.join('|')})$)[^/]+$` : `${src}(${path.split('+').map(own).join('|')})(/|$)`
   return [
     ...members.map((member) => ({
       name: `layers-of-${name}`,

@@ -1,4 +1,4 @@
-// Earlier releases send no reason, and match error messages instead. Hosts must keep these phrases for their sake.
+// Releases up to 0.2.0 send no reason, and match error messages instead. Hosts must keep these phrases.
 import type { Reason } from '../reasons.ts'
 
 const PHRASES: readonly (readonly [Reason, codes: readonly string[], RegExp])[] = [

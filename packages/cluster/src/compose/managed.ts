@@ -21,7 +21,7 @@ import { encodeAnswerJson } from '../protocol/admin.ts'
 import type { AskLeader } from '../reconcile/map-reader.ts'
 import { Reconciler } from '../reconcile/reconciler.ts'
 import type { ReconcilerContext, ReconcilerHooks } from '../reconcile/context.ts'
-import { HostMark } from '../identity/host-mark.ts'
+import { HostMark } from '../compat/host-mark.ts'
 import { Loss } from '../reconcile/loss.ts'
 import { isResizing, unlistedMapHosts } from '../map/map-group.ts'
 import { Rebalancer } from '../rebalance/rebalancer.ts'
@@ -111,7 +111,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
   const left = new HostMark(store, consensus, 'left')
   const { record } = identity
   const isFounder = mapHosts.includes(host.id)
-  const hasLeft = left.isThere
+  const hasLeft = left.exists
   let held: HeldMap | undefined
   // A host that has had all of its shards has had the map too: if the map is missing, so are its votes.
   const mayHaveVoted =
@@ -119,7 +119,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
   const founds = isFounder && !hasLeft && !mayHaveVoted
   const isRepaired = host.mayLackGroups === true
   // Without that record it asks its peers for the hosts of the map.
-  const known = (hasLeft ? await left.known() : undefined) ?? { map: mapHosts, hosts: [] }
+  const known = (hasLeft ? await left.read() : undefined) ?? { map: mapHosts, hosts: [] }
   if (host.stores(group) || (isFounder && !hasLeft)) {
     const isResumed = host.stores(group) && !hasLeft
     const conflict = isResumed ? identity.initialMapConflict() : undefined
@@ -253,7 +253,7 @@ export async function managedPlacement(parts: PlacementParts): Promise<ManagedPl
   async function dropMap(): Promise<void> {
     if (held !== undefined || !host.stores(group)) return
     // Without any record, a founding host would create the group again.
-    if (isFounder && !left.isThere) await left.make(reconciler.placement)
+    if (isFounder && !left.exists) await left.create(reconciler.placement)
     await host.dropReplica(group)
   }
 }
@@ -303,7 +303,7 @@ export function mayLackMap(
 ): boolean {
   const { host, name } = store
   if (host.mayLackGroups !== true || mapHosts.join() !== host.id) return false
-  return !host.stores(`${name}-map`) && !new HostMark(store, consensus, 'left').isThere
+  return !host.stores(`${name}-map`) && !new HostMark(store, consensus, 'left').exists
 }
 
 /** The initial voters of the shard map. */

@@ -1,4 +1,4 @@
-// Decides when watches must poll, because the available hosts run a release without watch streams.
+// Decides when watches must poll, because the available hosts run release 0.2.0 or earlier, without watch streams.
 import type { Clock, NodeId, ShardId } from '@quorate/core'
 import type { ReplyError } from '../protocol/wire.ts'
 

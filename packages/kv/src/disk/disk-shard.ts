@@ -27,7 +27,7 @@ import type { CapturedBlocks, RestoredState } from '../machine/snapshot.ts'
 import type { Stored } from '../machine/stored.ts'
 import { DiskKeys, readCounters } from './disk-keys.ts'
 import type { EntryCache } from './entry-cache.ts'
-import { readPagedState } from './page-format.ts'
+import { readPagedState } from '../compat/page-format.ts'
 import type { Generation, Records } from './records.ts'
 
 /**

@@ -8,7 +8,7 @@ import { CheckedDatabase, sealedPut } from './checked-database.ts'
 import type { KvDatabase } from './database.ts'
 import { DiskShard } from './disk-shard.ts'
 import { EntryCache } from './entry-cache.ts'
-import { checkMigrationSpace } from './page-format.ts'
+import { checkMigrationSpace } from '../compat/page-format.ts'
 import { Records, clearOtherShards, rootPrefix } from './records.ts'
 
 const CACHE_BYTES = 134_217_728
@@ -27,12 +27,12 @@ export interface DiskShardsContext {
   group(shard: ShardId): string
   /** The record in the log that the store has a database, and of its token: hosts of two stores can have one name. */
   readonly mark: {
-    readonly isThere: boolean
+    readonly exists: boolean
     /** Whether it names any token. */
     readonly hasToken: boolean
     names(token: string): boolean
     /** Makes what is missing of it. */
-    make(token: string): Promise<void>
+    create(token: string): Promise<void>
     /** Removes the record. */
     remove(token: string): Promise<void>
   }
@@ -55,7 +55,7 @@ export async function openDiskShards(
   { database, databaseCacheBytes = CACHE_BYTES, rejoin = false }: DiskShardsOptions,
 ): Promise<DiskShards | undefined> {
   if (database === undefined) {
-    if (!context.mark.isThere) return undefined
+    if (!context.mark.exists) return undefined
     throw refused(
       context,
       `has its keys in a database: pass that as "database", ${REJOIN}`,
@@ -97,25 +97,25 @@ export class DiskShards {
     // A repair may have dropped the record, and the database may be the only copy of the keys: unless what is left
     // names another one, it is this log's.
     const isRepaired = host.mayLackGroups === true && owner !== undefined
-    if (isRepaired && (mark.names(token) || !mark.hasToken)) await mark.make(token)
-    if (owner === undefined && mark.isThere) {
+    if (isRepaired && (mark.names(token) || !mark.hasToken)) await mark.create(token)
+    if (owner === undefined && mark.exists) {
       const what = 'has its keys in another database than this empty one: check its directory'
       throw refused(this.#context, `${what}, ${REJOIN}`, MISSING)
     }
-    if (mark.isThere && !mark.names(token)) {
+    if (mark.exists && !mark.names(token)) {
       const what =
         'was given the database of another store or of an earlier log: check its directory'
       throw refused(this.#context, `${what}, ${REJOIN}`)
     }
-    if (roots.length > 0 && !mark.isThere && !rejoin) {
+    if (roots.length > 0 && !mark.exists && !rejoin) {
       const what = 'has keys in its database that are not those of its log: check both directories'
       throw refused(this.#context, `${what}, or start with rejoin, which empties the database`)
     }
     for (const root of roots) {
       const shard = Number(root.slice(prefix.length))
-      if (!mark.isThere || !this.#hasLog(shard)) await this.drop(shard)
+      if (!mark.exists || !this.#hasLog(shard)) await this.drop(shard)
     }
-    if (mark.isThere) {
+    if (mark.exists) {
       checkMigrationSpace(this.#database, roots)
       this.#token = token
       const kept = this.#storedShards()
@@ -124,7 +124,7 @@ export class DiskShards {
     // The seed may be the same at each start.
     const fresh = String(host.random.fork(`kv/${name}/database/${host.clock.wallNow()}`).uint32())
     await this.#database.write([sealedPut(key, encodeUtf8(`${own}\n${fresh}`))])
-    await mark.make(fresh)
+    await mark.create(fresh)
     this.#token = fresh
   }
 

@@ -17,7 +17,7 @@ import { shardsOf } from '../replica/initial-placement.ts'
 import type { PlacedShard } from '../replica/initial-placement.ts'
 import type { Store } from '../replica/store.ts'
 import { FullDiskRecovery } from './full-disk-recovery.ts'
-import { checkKeyHash } from './key-hash-check.ts'
+import { checkKeyHash } from '../compat/key-hash-check.ts'
 
 /** A store of ranges may start with a single range, and splits it as it grows. */
 const RANGES_EXPECTED = 16
@@ -60,15 +60,15 @@ export class ShardReplicas {
     const record = (token?: string): HostMark =>
       new HostMark(store, this.#options.consensus, 'disk', token)
     const mark = {
-      get isThere() {
-        return record().isThere
+      get exists() {
+        return record().exists
       },
-      hasToken: record().hasOther,
-      names: (token: string) => record(token).isThere,
-      async make(token: string) {
+      hasToken: record().hasOtherToken,
+      names: (token: string) => record(token).exists,
+      async create(token: string) {
         const map = initialShardMap(partitioner, [])
         // A crash between the two must not leave a log that has a database and knows no token.
-        for (const one of [record(token), record()]) if (!one.isThere) await one.make(map)
+        for (const one of [record(token), record()]) if (!one.exists) await one.create(map)
       },
       async remove(token: string) {
         for (const one of [record(), record(token)]) await one.remove()

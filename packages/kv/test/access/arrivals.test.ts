@@ -39,7 +39,7 @@ class Leader {
       host: { id: 'a', clock: new ManualClock(), logger: silentLogger, reachable: () => true },
       timeMs: () => 0,
     },
-    mark: { isThere: false },
+    mark: { exists: false },
     placement: () => this.machine.placement,
     held: () => undefined,
     map: () => ({ replica: this.#replica, machine: this.machine }),

@@ -197,9 +197,9 @@ describe('a host that has promised to check its clients', () => {
     const clock = { ...systemClock(), now: () => now }
     const access = new Access({ clock, logger: silentLogger, timeMs: () => 0 })
     const mark = {
-      isThere: false,
-      make: () => Promise.resolve(void (mark.isThere = true)),
-      remove: () => Promise.resolve(void (mark.isThere = false)),
+      exists: false,
+      create: () => Promise.resolve(void (mark.exists = true)),
+      remove: () => Promise.resolve(void (mark.exists = false)),
     }
     const keeper = new UserKeeper({
       store: { access, host: { clock, logger: silentLogger } },
@@ -209,7 +209,7 @@ describe('a host that has promised to check its clients', () => {
       fetch: () => Promise.resolve(),
     } as unknown as UserKeeperContext)
     await keeper.answer({ op: 'users-seen', version: 0, after: 0 }, 1_000)
-    expect([mark.isThere, keeper.isDue]).toEqual([true, true])
+    expect([mark.exists, keeper.isDue]).toEqual([true, true])
     const isOnAt = (ms: number): boolean => {
       now = ms
       keeper.look()
@@ -220,7 +220,7 @@ describe('a host that has promised to check its clients', () => {
     expect([isOnAt(RIGHTS_VALID_MS), isOnAt(RIGHTS_VALID_MS + 1)]).toEqual([false, true])
     keeper.confirmed({} as ShardMap, now + 1_000)
     expect(access.isOn).toBe(false)
-    await eventually(() => !mark.isThere)
+    await eventually(() => !mark.exists)
     expect(keeper.isDue).toBe(false)
   })
 
@@ -232,7 +232,7 @@ describe('a host that has promised to check its clients', () => {
     const readBarrier = async (): Promise<void> => void machine.apply([{ index: 1, payload }])
     const keeper = new UserKeeper({
       store: storeOf(cluster.kv('a')),
-      mark: { isThere: false },
+      mark: { exists: false },
       held: () => undefined,
       map: () => ({ replica: { consensus, readBarrier }, machine }),
       ask: () => Promise.reject(new QuorateError('MALFORMED', 'it cannot be read')),
@@ -255,7 +255,7 @@ describe('a host that has promised to check its clients', () => {
     const promised = new Promise<void>((resolve) => (promise = resolve))
     const keeper = new UserKeeper({
       store: storeOf(cluster.kv('a')),
-      mark: { isThere: false },
+      mark: { exists: false },
       placement: () => machine.placement,
       held: () => undefined,
       map: () => ({ replica: { consensus, propose, readBarrier }, machine }),
@@ -333,7 +333,7 @@ describe('the map with users', () => {
     const { users: _, ...without } = await admin.placement()
     const keeper = new UserKeeper({
       store,
-      mark: { isThere: true } as HostMark,
+      mark: { exists: true } as HostMark,
       placement: () => without,
       held: () => undefined,
     } as unknown as UserKeeperContext)

@@ -26,7 +26,7 @@ const NO_MAJORITY = new Error('no majority')
 /** A keeper that knows of a map and reaches no other host. */
 function keeperOf(access: Access, placement: () => ShardMap): UserKeeper {
   const store = { access, host: { clock, logger: silentLogger } } as unknown as Store
-  const mark = { isThere: true, remove: () => Promise.resolve() } as unknown as HostMark
+  const mark = { exists: true, remove: () => Promise.resolve() } as unknown as HostMark
   const context: Partial<UserKeeperContext> = {
     store,
     mark,
@@ -105,7 +105,7 @@ test('a host that learns late of the removal of all users keeps its promise for 
   let now = 0
   const host = { clock: { ...clock, now: () => now }, logger: silentLogger, reachable: () => false }
   const access = newAccess()
-  const mark = { isThere: true, remove: async () => void (mark.isThere = false) }
+  const mark = { exists: true, remove: async () => void (mark.exists = false) }
   const lagging = new UserKeeper({ store: { access, host }, mark } as unknown as UserKeeperContext)
   const machine = shardMapMachine({ ...without, hosts: { c: 'active' } })
   let index = 0
@@ -113,7 +113,7 @@ test('a host that learns late of the removal of all users keeps its promise for 
     machine.apply([{ index: ++index, payload }])[0]
   const leader = new UserKeeper({
     store: { host, timeMs: () => 0 },
-    mark: { isThere: false },
+    mark: { exists: false },
     placement: () => machine.placement,
     held: () => undefined,
     map: () => ({ replica: { consensus, propose, readBarrier: () => Promise.resolve() }, machine }),
@@ -133,7 +133,7 @@ test('a host that learns late of the removal of all users keeps its promise for 
   await Promise.resolve()
   now = RIGHTS_VALID_MS + 1
   lagging.look()
-  expect([access.isOn, mark.isThere]).toEqual([true, true])
+  expect([access.isOn, mark.exists]).toEqual([true, true])
 })
 
 test.each(['MALFORMED', 'TIMEOUT'] as const)(

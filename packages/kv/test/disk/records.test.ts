@@ -228,10 +228,10 @@ describe('the shards of a store', () => {
       random: createRandom(1),
     }
     const mark = {
-      isThere: logs.size > 0,
+      exists: logs.size > 0,
       hasToken: logs.size > 0,
       names: (token: string) => logs.has(`token ${token}`),
-      make: async (token: string) => void logs.add(`token ${token}`),
+      create: async (token: string) => void logs.add(`token ${token}`),
       remove: async (token: string) => void logs.delete(`token ${token}`),
     }
     const context = { host, name: 'kv', group: (shard: number) => `kv-${shard}`, mark }

@@ -107,7 +107,7 @@ describe('nothing is left', () => {
     const managed = { ...options, managed: {} }
     const kv = await createKv(managed)
     // As after a crash between the record and the removal of the map.
-    await new HostMark(storeOf(kv), raft(), 'left').make(await kv.admin.placement())
+    await new HostMark(storeOf(kv), raft(), 'left').create(await kv.admin.placement())
     await kv.close()
     const createReplica = host.createReplica.bind(host)
     host.createReplica = (own) =>

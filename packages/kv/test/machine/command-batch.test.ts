@@ -1,6 +1,6 @@
 // A log entry with several commands has the effect of as many entries, in memory and on disk.
 import { expect, test, vi } from 'vitest'
-import { checkKeyHash } from '../../src/embedded/key-hash-check.ts'
+import { checkKeyHash } from '../../src/compat/key-hash-check.ts'
 import { decodeBatchResults, encodeBatch } from '../../src/machine/command-batch.ts'
 import { encodeCommand, outlineOf, phaseBody } from '../../src/machine/command.ts'
 import { decodeResult } from '../../src/machine/result.ts'

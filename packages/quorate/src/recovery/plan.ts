@@ -9,7 +9,7 @@ import type { LogRecoveryPlan } from '@quorate/log'
 import type { SurvivingReplica } from '@quorate/runtime'
 import { chooseSurvivor } from '@quorate/runtime'
 import { shownRange } from '../output/key-range.ts'
-import { areTopicsMigrated } from '../server/topics/migrated.ts'
+import { areTopicsMigrated } from '../compat/topic-migration.ts'
 import type { SurvivorReport } from './report.ts'
 import { digestOf } from './report.ts'
 

@@ -30,7 +30,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'topics-old-retention',
-    file: 'packages/log/src/placement/catalog.ts',
+    file: 'packages/log/src/compat/catalog.ts',
     find: 'changedRetention(retention, command.retention)',
     replace: 'changedRetention(retention, {})',
     breaks: 'A longer retention keeps records in running partitions.',
@@ -43,7 +43,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'topics-change-beside-old-hosts',
-    file: 'packages/log/src/placement/fixed-placement.ts',
+    file: 'packages/log/src/compat/fixed-placement.ts',
     find: 'this.#askAll(this.hosts(),',
     replace: 'this.#askAll([],',
     breaks: 'No command reaches a host that would stop at it.',

@@ -152,8 +152,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-disk-emptied-without-rejoin',
     file: 'packages/kv/src/disk/disk-shards.ts',
-    find: 'roots.length > 0 && !mark.isThere && !rejoin',
-    replace: 'roots.length < 0 && !mark.isThere && !rejoin',
+    find: 'roots.length > 0 && !mark.exists && !rejoin',
+    replace: 'roots.length < 0 && !mark.exists && !rejoin',
     breaks: 'A wrong directory for the log deletes nothing.',
     killedBy: [{ file: store, name: 'without its log' }],
   },

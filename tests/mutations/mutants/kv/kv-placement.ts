@@ -326,7 +326,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-placement-mark-needs-others',
-    file: 'packages/cluster/src/identity/host-mark.ts',
+    file: 'packages/cluster/src/compat/host-mark.ts',
     find: 'this.#consensus = consensus.alone ?? consensus',
     replace: 'this.#consensus = consensus',
     breaks: 'A host that has lost its disk starts again also if it should never lead.',
@@ -522,7 +522,7 @@ export const mutants: readonly Mutant[] = [
     file: 'packages/cluster/src/compose/managed.ts',
     find: '  const known = (hasLeft ?',
     replace:
-      '  if (hasLeft) await left.known().catch(() => startMap(undefined))\n  const known = (hasLeft ?',
+      '  if (hasLeft) await left.read().catch(() => startMap(undefined))\n  const known = (hasLeft ?',
     breaks: 'A start that fails at the record of having left the map leaves no replica of the map.',
     killedBy: [{ file: 'packages/kv/test/embedded/closing.test.ts', name: 'having left the map' }],
   },

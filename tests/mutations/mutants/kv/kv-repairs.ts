@@ -50,7 +50,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-repairs-damaged-record-stops-start',
-    file: 'packages/cluster/src/identity/host-mark.ts',
+    file: 'packages/cluster/src/compat/host-mark.ts',
     find: "isQuorateError(error, 'TIMEOUT')",
     replace: "isQuorateError(error, 'ABORTED')",
     breaks: 'A damaged entry that only names other hosts does not keep a host from starting.',

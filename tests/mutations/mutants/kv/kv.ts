@@ -261,9 +261,9 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-left-map-founded-again',
     file: 'packages/cluster/src/compose/managed.ts',
-    find: 'if (isFounder && !left.isThere) await left.make(reconciler.placement)',
+    find: 'if (isFounder && !left.exists) await left.create(reconciler.placement)',
     replace:
-      'if (isFounder && !left.isThere && intervalMs < 0) await left.make(reconciler.placement)',
+      'if (isFounder && !left.exists && intervalMs < 0) await left.create(reconciler.placement)',
     breaks: 'A host that has left the map and dropped it does not found it once more.',
     killedBy: [managed],
   },

@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'log-founded-again',
-    file: 'packages/log/src/placement/fixed-replicas.ts',
+    file: 'packages/log/src/compat/fixed-replicas.ts',
     find: 'topic.id >= foundsFrom',
     replace: 'foundsFrom >= 0',
     breaks: 'A replaced disk does not count as the lost one.',

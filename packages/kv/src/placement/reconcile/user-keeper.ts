@@ -95,7 +95,7 @@ export class UserKeeper {
   constructor(context: UserKeeperContext) {
     this.#context = context
     // Until a majority says otherwise, it is as when this host was stopped.
-    if (!context.mark.isThere) return
+    if (!context.mark.exists) return
     this.#promisedMs = context.store.host.clock.now()
     this.#firstPromisedMs = this.#promisedMs
     context.store.access.turnOn()
@@ -132,7 +132,7 @@ export class UserKeeper {
     this.#seal().catch((error: unknown) => {
       this.#context.store.host.logger.warn({ error }, 'the map with its users has no snapshot yet')
     })
-    if (!this.#context.mark.isThere) this.#promise().catch(() => {})
+    if (!this.#context.mark.exists) this.#promise().catch(() => {})
     if (access.version < users) this.#read().catch(() => {})
   }
 
@@ -207,7 +207,7 @@ export class UserKeeper {
     const { mark, store } = this.#context
     const { access } = store
     this.#lane = this.#lane
-      .then(() => (mark.isThere && !access.isOn ? mark.remove() : undefined))
+      .then(() => (mark.exists && !access.isOn ? mark.remove() : undefined))
       .catch((error: unknown) => {
         store.host.logger.warn({ error }, 'the record that there are users is not removed yet')
       })
@@ -218,7 +218,7 @@ export class UserKeeper {
     const { mark, placement, store } = this.#context
     this.#promisedMs = store.host.clock.now()
     this.#firstPromisedMs ??= this.#promisedMs
-    const made = this.#lane.then(() => (mark.isThere ? undefined : mark.make(placement())))
+    const made = this.#lane.then(() => (mark.exists ? undefined : mark.create(placement())))
     this.#lane = made.catch(() => {})
     return made
   }

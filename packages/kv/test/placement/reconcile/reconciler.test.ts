@@ -103,7 +103,7 @@ class Follower {
         if (mode === 'quorum' && !this.hasQuorum) throw new QuorateError('NO_QUORUM', 'cut off')
       },
     }
-    const hooked = { store, usersMark: { isThere: false }, ...own } as unknown as HookedStore
+    const hooked = { store, usersMark: { exists: false }, ...own } as unknown as HookedStore
     this.reconciler = new Reconciler(
       {
         store,
@@ -247,7 +247,7 @@ describe('a host that follows the map', () => {
     async (shard, events) => {
       let finish = (): void => {}
       const made = new Promise<void>((resolve) => (finish = resolve))
-      const usersMark = { isThere: false, make: () => made } as unknown as HostMark
+      const usersMark = { exists: false, create: () => made } as unknown as HostMark
       const host = new Follower('d', { usersMark })
       host.confirmed = { ...mapOf(3, MOVED), users: 1 }
       await host.start()
@@ -458,7 +458,7 @@ describe('the keeper of users', () => {
     const host = { id: 'a', clock, logger: silentLogger, reachable: (id: string) => id !== 'c' }
     const keeper = new UserKeeper({
       store: { access, host, timeMs: () => 5_000, owners: { learn: () => hooks.learnt++ } },
-      mark: { isThere: false, make: async () => {} },
+      mark: { exists: false, create: async () => {} },
       placement: () => machine.placement,
       held: () => undefined,
       map: () => ({ replica: { consensus, readBarrier: async () => {}, propose }, machine }),

@@ -1,4 +1,4 @@
-// The replicated list of topics on fixed hosts. It is small, and every host has it in memory.
+// The replicated topic list of fixed placement, the layout of release 0.1.0. Every host keeps it in memory.
 import type { Command, NodeId, StateMachine } from '@quorate/core'
 import {
   changedRetention,
@@ -28,14 +28,14 @@ export type CatalogCommand =
   | { readonly op: 'seal'; readonly voters: Voters }
   | { readonly op: 'register'; readonly host: NodeId; readonly disk: string }
 
-/** The current disk of a host. */
+/** The current disk of a host. The field names are part of the snapshot format. */
 interface Registration {
   readonly disk: string
-  /** An earlier disk may have voted in the topics with lower ids, so this one must not found their groups. */
+  /** An earlier disk may have voted in the topics with lower ids, so this disk must not bootstrap their groups. */
   readonly foundsFrom: number
 }
 
-interface Saved {
+interface CatalogSnapshot {
   readonly topics: readonly Topic[]
   readonly hosts: readonly (readonly [NodeId, Registration])[]
   readonly isSealed?: true | undefined
@@ -48,7 +48,7 @@ export class Catalog implements StateMachine {
   /** By id, which is the log index of their creation. */
   topics: Map<number, Topic> = new Map()
   hosts: Map<NodeId, Registration> = new Map()
-  /** Set once the topics are being handed to the cluster. They never change here afterwards. */
+  /** Set when the migration to the shard map begins. The topics are read-only here afterwards. */
   isSealed: true | undefined
 
   named(name: string): Topic | undefined {
@@ -72,14 +72,14 @@ export class Catalog implements StateMachine {
         topics: [...this.topics.values()],
         hosts: [...this.hosts],
         isSealed: this.isSealed,
-      } satisfies Saved),
+      } satisfies CatalogSnapshot),
     ]
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
     const parts: Uint8Array[] = []
     for await (const chunk of chunks) parts.push(chunk)
-    const { topics, hosts, isSealed } = unpack<Saved>(concat(parts)).head
+    const { topics, hosts, isSealed } = unpack<CatalogSnapshot>(concat(parts)).head
     this.topics = new Map(topics.map((topic) => [topic.id, topic]))
     this.hosts = new Map(hosts)
     this.isSealed = isSealed

@@ -1,5 +1,5 @@
-// Moves the topics of a catalog into the shard map, without copying records: seal the catalog, adopt each topic, record
-// the completion, drop the catalog. Each step can be repeated by any host. See ADR 61.
+// Migrates the topics of release 0.1.0 to the shard map, without copying records: seal the catalog, adopt each topic, record
+// the completion, drop the catalog. Any host can retry any step. See ADR 61.
 import type { Cluster, KindHandle } from '@quorate/cluster'
 import type { NodeId } from '@quorate/core'
 import { isQuorateError, QuorateError } from '@quorate/core'
@@ -7,9 +7,9 @@ import type { Topic } from '../log.ts'
 import type { HostContext } from '../replica/context.ts'
 import { ATTEMPT_MS } from '../wire/requests.ts'
 import { CATALOG_IDS_END, catalogGroupOf } from './catalog.ts'
-import { dropPartitions } from './directory.ts'
+import { dropPartitions } from '../placement/directory.ts'
 import { FixedPlacement } from './fixed-placement.ts'
-import type { KindSettings, TopicSets } from './topic-sets.ts'
+import type { KindSettings, TopicSets } from '../placement/topic-sets.ts'
 
 /** What a host knows about the log before the cluster placed it. */
 export interface Origin {
@@ -35,13 +35,13 @@ export class Migration {
     this.fixed = fixed
   }
 
-  /** Whether the shard map lists all topics. A catalog that turns up late is migrated too. */
+  /** Whether the shard map lists all topics. A catalog that is discovered late is migrated too. */
   get isComplete(): boolean {
     const { catalog } = (this.#context.handle.settings() ?? {}) as Partial<KindSettings>
     return catalog === 'migrated' || (catalog === 'none' && this.fixed === undefined)
   }
 
-  /** Takes the next steps, and resolves with whether none remain on this host. Rejects with what it waits for. */
+  /** Takes the next steps, and resolves with whether none remain on this host. Rejects with the reason for a delay. */
   async advance(signal: AbortSignal): Promise<boolean> {
     const { cluster } = this.#context
     if (!this.isComplete) {
@@ -64,23 +64,23 @@ export class Migration {
       hosts.map((id) =>
         peers.ask(id, 'endpoint', {}).then(
           ({ hasCatalog }) => hasCatalog,
-          // A log of an earlier release always has a catalog.
+          // A log of release 0.1.0 always has a catalog.
           (error: unknown) => isQuorateError(error, 'NOT_SUPPORTED') || undefined,
         ),
       ),
     )
     if (this.isComplete) return
-    const holders = hosts.filter((_, at) => replies[at] === true)
-    if (holders.length > 0) {
+    const catalogHosts = hosts.filter((_, at) => replies[at] === true)
+    if (catalogHosts.length > 0) {
       if (!members.includes(host.id))
-        throw waiting(`until all hosts are upgraded, only ${holders.join(', ')} serve them`)
+        throw blockedError(`until all hosts are upgraded, only ${catalogHosts.join(', ')} serve them`)
       this.fixed = await FixedPlacement.open(this.#context, members, rejoin())
       return
     }
     const present = members.filter((id) => hosts.includes(id))
-    const silent = present.filter((id) => replies[hosts.indexOf(id)] === undefined)
-    if (silent.length > 0 && silent.length * 2 >= present.length)
-      throw waiting(`start a majority of ${present.join(', ')} with topics enabled`)
+    const unresponsive = present.filter((id) => replies[hosts.indexOf(id)] === undefined)
+    if (unresponsive.length > 0 && unresponsive.length * 2 >= present.length)
+      throw blockedError(`start a majority of ${present.join(', ')} with topics enabled`)
     const settings: KindSettings = { catalog: 'none', generation: newId() }
     await handle.configure(settings, { ...call, expected: null })
   }
@@ -128,7 +128,7 @@ export class Migration {
       if (reply?.details?.learners.every((learner) => !host.reachable(learner)))
         return reply.details.voters
     }
-    throw waiting(
+    throw blockedError(
       `partition ${partition} of topic "${name}" has no leader or is being rebuilt; start its hosts, or delete the topic`,
     )
   }
@@ -145,6 +145,6 @@ export class Migration {
   }
 }
 
-function waiting(reason: string): QuorateError {
+function blockedError(reason: string): QuorateError {
   return new QuorateError('UNAVAILABLE', reason)
 }

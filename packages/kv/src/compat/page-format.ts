@@ -5,13 +5,13 @@ import { rawKey } from '../key.ts'
 import type { RawKey } from '../key.ts'
 import type { HistoryPage } from '../machine/packed-history.ts'
 import type { Stored } from '../machine/stored.ts'
-import type { CheckedDatabase } from './checked-database.ts'
-import { PAGES_FORMAT } from './records.ts'
-import type { Records } from './records.ts'
+import type { CheckedDatabase } from '../disk/checked-database.ts'
+import { PAGES_FORMAT } from '../disk/records.ts'
+import type { Records } from '../disk/records.ts'
 
-/** A longer value has a record of its own. */
+/** Longer values are stored in separate records. */
 const INLINE_BYTES_MAX = 64
-/** What a key takes in the current format besides its bytes and its value, approximately. A TTL takes as much. */
+/** The approximate overhead of each key, and of each TTL, in the current format. */
 const RECORD_OVERHEAD_BYTES = 100
 
 /** A shard in the page format. */
@@ -42,7 +42,7 @@ export function checkMigrationSpace(database: CheckedDatabase, roots: readonly s
 function copyBytes(database: CheckedDatabase, rootKey: string): number {
   try {
     const root = database.get(rootKey)
-    return root?.[0] === PAGES_FORMAT ? readHead(new ByteReader(root.subarray(1))).copyBytes : 0
+    return root?.[0] === PAGES_FORMAT ? readRootHeader(new ByteReader(root.subarray(1))).copyBytes : 0
   } catch (error) {
     // A damaged root fails only its own shard, when that is opened.
     if (isQuorateError(error)) return 0
@@ -50,26 +50,26 @@ function copyBytes(database: CheckedDatabase, rootKey: string): number {
   }
 }
 
-function readHead(root: ByteReader): { index: LogIndex; topPage: number; copyBytes: number } {
+function readRootHeader(root: ByteReader): { index: LogIndex; rootPage: number; copyBytes: number } {
   const skip = (fields: number): void => {
     for (let left = fields; left > 0; left--) root.varint()
   }
   // The next record number, the end of a replaced state, and the lists of freed records.
   skip(2)
   skip(root.count(1))
-  const [index, topPage, keys] = [root.varint(), root.varint(), root.varint()]
+  const [index, rootPage, keys] = [root.varint(), root.varint(), root.varint()]
   // The expiry tree follows from the entries.
   skip(2)
   const [bytes, ttls] = [root.varint(), root.varint()]
-  return { index, topPage, copyBytes: bytes + (keys + ttls) * RECORD_OVERHEAD_BYTES }
+  return { index, rootPage, copyBytes: bytes + (keys + ttls) * RECORD_OVERHEAD_BYTES }
 }
 
 /** Reads a root after its format byte. */
 export function readPagedState(records: Records, root: ByteReader): PagedState {
   const read = (id: number): Uint8Array =>
     records.read(records.prefix + id.toString(16).padStart(12, '0'))
-  const { index, topPage } = readHead(root)
-  const entries = entriesOf(read(topPage), read)
+  const { index, rootPage } = readRootHeader(root)
+  const entries = entriesOf(read(rootPage), read)
   const history = Array.from({ length: root.count(4) }, () => {
     const [after, last, changes] = [root.varint(), root.varint(), root.varint()]
     return { after, last, changes, bytes: read(root.varint()), oldBytes: 0 }

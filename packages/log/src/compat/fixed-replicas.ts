@@ -1,4 +1,5 @@
-// Keeps this host's replicas in line with the catalog of a log on fixed hosts, and balances their leaders.
+// Reconciles this host's replicas with the catalog, and balances their leaders. Only for fixed placement, the layout of
+// release 0.1.0.
 import { createStoreReplica } from '@quorate/cluster/internal'
 import type { Replica } from '@quorate/core'
 import { isQuorateError, sleep } from '@quorate/core'
@@ -11,7 +12,7 @@ import type { Address } from '../wire/requests.ts'
 import { ATTEMPT_MS, keyOf } from '../wire/requests.ts'
 import type { Catalog, CatalogCommand } from './catalog.ts'
 import { CATALOG_IDS_END } from './catalog.ts'
-import { dropPartitions } from './directory.ts'
+import { dropPartitions } from '../placement/directory.ts'
 import { preferLeader, promoteLearners } from './fixed-groups.ts'
 
 const REGISTER_RETRY_MS = 100
@@ -33,7 +34,7 @@ export class FixedReplicas {
 
   constructor(context: FixedContext) {
     this.#context = context
-    this.#reconciling = this.#reconcileAlways()
+    this.#reconciling = this.#reconcileLoop()
   }
 
   find(address: Address): Partition | undefined {
@@ -66,7 +67,7 @@ export class FixedReplicas {
     return !this.#closing.signal.aborted && host.status === 'open' && !catalog.isSealed
   }
 
-  /** Waits for a current catalog that knows this disk. A stale one could bring back the groups of a deleted topic. */
+  /** Waits until the catalog is current and lists this disk. A stale catalog could recreate the groups of a deleted topic. */
   async #register(): Promise<number> {
     const { host, catalog, catalogReplica, disk } = this.#context
     const call = { signal: this.#closing.signal, timeoutMs: ATTEMPT_MS }
@@ -85,17 +86,17 @@ export class FixedReplicas {
     return Infinity
   }
 
-  async #reconcileAlways(): Promise<void> {
+  async #reconcileLoop(): Promise<void> {
     const { host, catalog, maintenanceMs } = this.#context
-    const foundsFrom = await this.#register()
+    const bootstrapFromId = await this.#register()
     while (this.#isOpen) {
       const { changes } = catalog
       await this.#dropDeleted().catch((error: unknown) =>
         host.logger.warn({ error }, 'a deleted topic could not be removed'),
       )
       for (const topic of catalog.topics.values()) {
-        const founds = topic.id >= foundsFrom
-        await Promise.all(topic.hosts.map((_, partition) => this.#ensure(topic, partition, founds)))
+        const bootstraps = topic.id >= bootstrapFromId
+        await Promise.all(topic.hosts.map((_, partition) => this.#ensureReplica(topic, partition, bootstraps)))
       }
       await this.#adjustGroups()
       if (catalog.changes === changes)
@@ -142,8 +143,8 @@ export class FixedReplicas {
     await partition?.close()
   }
 
-  /** Starts a replica of this host. After a failure, only one that found the disk full is started again. */
-  async #ensure(topic: Topic, partition: number, founds: boolean): Promise<void> {
+  /** Starts a local replica. A failed replica is restarted only if the cause was a full disk. */
+  async #ensureReplica(topic: Topic, partition: number, bootstraps: boolean): Promise<void> {
     const { host, consensus, name } = this.#context
     const voters = topic.hosts[partition] ?? []
     if (!this.#isOpen || !voters.includes(host.id)) return
@@ -156,9 +157,9 @@ export class FixedReplicas {
       )
         await this.#stop(key)
       if (this.#running.has(key) || this.#failures.has(key)) return
-      const members = founds ? { voters } : undefined
+      const members = bootstraps ? { voters } : undefined
       const opened = await Partition.open(this.#context, address, topic, (options) =>
-        createStoreReplica(host, { ...options, group, consensus, members, isNew: founds }),
+        createStoreReplica(host, { ...options, group, consensus, members, isNew: bootstraps }),
       )
       this.#running.set(key, opened)
     } catch (error) {

@@ -1,4 +1,5 @@
-// Topics on a fixed list of hosts, with a catalog group of their own: logs without a cluster, and those not migrated yet.
+// Fixed placement, the layout of release 0.1.0: topics on a fixed host list, with their own catalog group. Serves logs that
+// have not migrated yet, and programs that call `createLog` without `cluster`.
 import { createStoreReplica } from '@quorate/cluster/internal'
 import type { NodeId } from '@quorate/core'
 import { isQuorateError, membersOf, QuorateError } from '@quorate/core'
@@ -11,12 +12,12 @@ import { pack, unpack, unpackReply } from '../wire/message.ts'
 import { ATTEMPT_MS } from '../wire/requests.ts'
 import type { CatalogCommand, Voters } from './catalog.ts'
 import { Catalog, catalogGroupOf } from './catalog.ts'
-import { identify } from './directory.ts'
+import { identify } from '../placement/directory.ts'
 import type { FixedContext } from './fixed-replicas.ts'
 import { FixedReplicas } from './fixed-replicas.ts'
-import type { Placement, TopicList } from './placement.ts'
+import type { Placement, TopicList } from '../placement/placement.ts'
 
-/** Shorter than an attempt of the request to leave, so that the caller gets the reason. */
+/** Shorter than one attempt of a leave request, so that the caller gets the reason. */
 const LEAVE_CHECK_MS = 1_000
 
 export class FixedPlacement extends FixedReplicas implements Placement, TopicList {
@@ -94,7 +95,7 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
 
   async change(topic: number, retention: RetentionChange): Promise<Topic> {
     const { peers } = this.#context
-    await this.#askAll(this.hosts(), (to) => peers.ask(to, 'changeTopic', { topic, retention }))
+    await this.#requireSupport(this.hosts(), (to) => peers.ask(to, 'changeTopic', { topic, retention }))
     return this.#propose({ op: 'changeTopic', topic, retention })
   }
 
@@ -111,7 +112,7 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
   }
 
   requireUpgraded(hosts: readonly NodeId[]): Promise<void> {
-    return this.#askAll(hosts, (to) => this.#context.peers.ask(to, 'endpoint', {}))
+    return this.#requireSupport(hosts, (to) => this.#context.peers.ask(to, 'endpoint', {}))
   }
 
   override async close(): Promise<void> {
@@ -123,10 +124,10 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
     }
   }
 
-  /** A replica of an earlier release would stop at a command that it does not know. */
-  async #askAll(hosts: readonly NodeId[], ask: (to: NodeId) => Promise<unknown>): Promise<void> {
+  /** Probes all other hosts, because a replica of release 0.1.0 stops at an unknown command. */
+  async #requireSupport(hosts: readonly NodeId[], probe: (to: NodeId) => Promise<unknown>): Promise<void> {
     const check = (to: NodeId): Promise<unknown> =>
-      ask(to).catch((cause: unknown) => {
+      probe(to).catch((cause: unknown) => {
         if (isQuorateError(cause, 'NOT_SUPPORTED'))
           throw new QuorateError(
             'NOT_SUPPORTED',
@@ -138,7 +139,7 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
     await Promise.all(hosts.filter((id) => id !== this.#context.host.id).map(check))
   }
 
-  /** Every topic needs the catalog, so every member counts, also one without a partition. */
+  /** Every topic needs the catalog, so every member counts, even without a partition. */
   async #leaveObjection(id: NodeId): Promise<string | undefined> {
     if (!this.hosts().includes(id)) return undefined
     try {

@@ -1,10 +1,11 @@
-// Returns a group on fixed hosts to its layout: its voters after a recovery from quorum loss, and its leader after a restart.
+// Restores the voters of a group after quorum loss, and its preferred leader after a restart. Only for fixed placement, the
+// layout of release 0.1.0.
 import type { Logger, NodeId, Replica } from '@quorate/core'
 import { ATTEMPT_MS } from '../wire/requests.ts'
 
 const LAG_ENTRIES_MAX = 64
 
-/** On a leader, makes voters of the learners that have caught up. */
+/** On a leader, promotes the learners that have caught up. */
 export async function promoteLearners(
   replica: Replica,
   logger: Logger,

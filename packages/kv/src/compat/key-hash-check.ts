@@ -4,7 +4,7 @@ import { rawKey, rawKeyBytes } from '../key.ts'
 import type { ReplicaMachine } from '../machine/shard-machine.ts'
 
 const SAMPLE_KEYS = 256
-/** Another hash misplaces at least half of the keys. A few left by an earlier mistake must not refuse the correct hash. */
+/** A wrong hash misplaces at least half of the keys. A few keys misplaced earlier must not fail the check. */
 const MISPLACED_SHARE_MAX = 0.25
 
 /** Samples the keys of a replica now, and again until it has applied its stored log, which ends at `lastIndex`. */

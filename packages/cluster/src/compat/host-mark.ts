@@ -1,5 +1,5 @@
-// Facts that release 0.1.0 must still find after a rollback, and that therefore are not in the host record. Each is
-// stored as a group with one member.
+// Durable markers in the format of release 0.1.0, each a single-member group. They are not in the host record, because that
+// release must find them after a downgrade.
 import { crc32c, decodeUtf8, encodeUtf8, isId, isQuorateError } from '@quorate/core'
 import type { ConsensusFactory, NodeId, Replica, StateMachine } from '@quorate/core'
 import { createStoreReplica } from '../hosts/store-groups.ts'
@@ -11,9 +11,9 @@ const READ_TIMEOUT_MS = 3_000
 
 type MarkKind = 'left' | 'users' | 'disk'
 
-/** What a host knew when it made the record. */
-export interface Known {
-  /** The hosts of the map. */
+/** The cluster membership when a marker was created. */
+export interface StoredMembership {
+  /** The voters of the shard map. */
   readonly map: readonly NodeId[]
   readonly hosts: readonly NodeId[]
 }
@@ -28,7 +28,7 @@ export class HostMark {
   readonly #kind: MarkKind
   readonly #token: string
 
-  /** @param token - tells it from other records of its kind */
+  /** @param token - distinguishes markers of the same kind */
   constructor(store: PlacedStore, consensus: ConsensusFactory, kind: MarkKind, token = '') {
     this.#store = store
     this.#consensus = consensus.alone ?? consensus
@@ -36,25 +36,25 @@ export class HostMark {
     this.#token = token
   }
 
-  /** Whether there is the record. */
-  get isThere(): boolean {
+  /** Whether the marker is stored on this host. */
+  get exists(): boolean {
     return this.#store.host.stores(this.#group)
   }
 
-  /** Whether there is a record of its kind with another token. */
-  get hasOther(): boolean {
+  /** Whether a marker of the same kind has a different token. */
+  get hasOtherToken(): boolean {
     const { name, host } = this.#store
-    const ofKind = new RegExp(`^${name}-${this.#kind}-[0-9a-f]{8}$`)
-    return (host.stored?.() ?? []).some((group) => group !== this.#group && ofKind.test(group))
+    const sameKind = new RegExp(`^${name}-${this.#kind}-[0-9a-f]{8}$`)
+    return (host.stored?.() ?? []).some((group) => group !== this.#group && sameKind.test(group))
   }
 
-  /** Makes the record, with the known hosts. */
-  async make({ map, hosts }: ShardMap): Promise<void> {
-    const known: Known = { map: map?.hosts ?? [], hosts: Object.keys(hosts) }
-    await this.#with(async (replica) => {
-      // It leads once its vote for itself is stored.
+  /** Creates the marker, and stores the current membership in it. */
+  async create({ map, hosts }: ShardMap): Promise<void> {
+    const membership: StoredMembership = { map: map?.hosts ?? [], hosts: Object.keys(hosts) }
+    await this.#withReplica(async (replica) => {
+      // The replica becomes leader once its own vote is durable.
       await replica.readBarrier('quorum', { timeoutMs: TIMEOUT_MS })
-      await replica.propose(encodeUtf8(JSON.stringify(known)), { timeoutMs: TIMEOUT_MS })
+      await replica.propose(encodeUtf8(JSON.stringify(membership)), { timeoutMs: TIMEOUT_MS })
     })
   }
 
@@ -63,14 +63,14 @@ export class HostMark {
   }
 
   /**
-   * The hosts that were known when it was made; `undefined` where they cannot be read. A group of one member has no
-   * other from which to fetch a damaged entry, and so never has a leader again.
+   * Reads the stored membership; `undefined` if it is corrupt. A single-member group has no peer to repair an entry from,
+   * so it never elects a leader again.
    */
-  async known(): Promise<Known | undefined> {
-    return this.#with(async (replica, machine) => {
+  async read(): Promise<StoredMembership | undefined> {
+    return this.#withReplica(async (replica, machine) => {
       try {
         await replica.readBarrier('quorum', { timeoutMs: READ_TIMEOUT_MS })
-        return machine.known
+        return machine.membership
       } catch (error) {
         if (isQuorateError(error, 'TIMEOUT')) return undefined
         throw error
@@ -78,15 +78,15 @@ export class HostMark {
     })
   }
 
-  /** Each host has a group of its own. */
+  /** The group name differs between hosts. */
   get #group(): string {
     const { name, host } = this.#store
     return `${name}-${this.#kind}-${checksumOf(host.id + this.#token)}`
   }
 
-  async #with<T>(work: (replica: Replica, machine: KnownHosts) => Promise<T>): Promise<T> {
+  async #withReplica<T>(work: (replica: Replica, machine: MarkerMachine) => Promise<T>): Promise<T> {
     const { host } = this.#store
-    const stateMachine = new KnownHosts()
+    const stateMachine = new MarkerMachine()
     const members = { voters: [host.id] }
     const consensus = this.#consensus
     const replica = await createStoreReplica(host, {
@@ -108,12 +108,12 @@ function checksumOf(host: NodeId): string {
   return crc32c(encodeUtf8(host)).toString(16).padStart(8, '0')
 }
 
-/** The names of hosts that were written down last. */
-class KnownHosts implements StateMachine {
+/** Stores the most recently written membership. */
+class MarkerMachine implements StateMachine {
   #bytes: Uint8Array = encodeUtf8('{}')
 
-  get known(): Known {
-    const { map = [], hosts = [] } = JSON.parse(decodeUtf8(this.#bytes)) as Partial<Known>
+  get membership(): StoredMembership {
+    const { map = [], hosts = [] } = JSON.parse(decodeUtf8(this.#bytes)) as Partial<StoredMembership>
     return { map: map.filter(isId), hosts: hosts.filter(isId) }
   }
 
