@@ -14,6 +14,7 @@ import { memoized } from '../memoized.ts'
 import type { PlacementChange, ShardMapResult } from '../protocol/map-changes.ts'
 import { isRangeJson } from '../protocol/shard-map.ts'
 import type { HostState, ShardMap, ShardPlacement } from '../protocol/shard-map.ts'
+import { canonicalMap } from './canonical-map.ts'
 import { inNextEpoch } from './first-voters.ts'
 import { isMapChange, mapChanged } from './map-group.ts'
 import { isSetChange, isWholeSetChange, pruned, setChanged } from './set-changes.ts'
@@ -152,7 +153,7 @@ export class MapMachine implements StateMachine {
   snapshot(): Iterable<Uint8Array> {
     const operations = [...this.#operations]
     const kept = this.saveExtra()
-    const bytes = encodeUtf8(JSON.stringify({ ...this.#placement, operations, ...kept }))
+    const bytes = encodeUtf8(JSON.stringify({ ...canonicalMap(this.#placement), operations, ...kept }))
     const format = this.#placement.kinds ? 'sets' : kept ? 'users' : 'first'
     // Not a generator, which would read the state only when its first chunk is asked for.
     return [encodeUtf8(`${checksumOf(bytes, MASKS[format])}\n`), bytes]
@@ -225,7 +226,7 @@ function checksumOf(bytes: Uint8Array, mask: number): string {
 }
 
 /** The bytes of a placement, which hosts poll. */
-const encodeShardMap = memoized((placement: ShardMap) => encodeUtf8(JSON.stringify(placement)))
+const encodeShardMap = memoized((placement: ShardMap) => encodeUtf8(JSON.stringify(canonicalMap(placement))))
 
 /**
  * Reads a placement.
