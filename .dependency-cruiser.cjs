@@ -123,6 +123,13 @@ module.exports = {
       to: { path: '^packages/(raft|paxos)/' },
     },
     {
+      name: 'cluster-knows-no-store',
+      comment: 'Stores build on the cluster layer; neither it nor its tests import one.',
+      severity: 'error',
+      from: { path: '^packages/cluster/' },
+      to: { path: '^packages/(kv|log|blobs)/' },
+    },
+    {
       name: 'raft-and-paxos-apart',
       comment:
         'What the two algorithms share is in core; neither imports the other, in tests either.',
@@ -170,6 +177,8 @@ module.exports = {
           '^packages/$1/',
           ...entryPoints,
           '^packages/kv/test/support/cluster\\.ts$',
+          // Stores test their hooks on the fixtures of the cluster layer.
+          '^packages/cluster/test/support/',
           '^packages/runtime/test/support/manual-clock\\.ts$',
         ],
       },

@@ -537,6 +537,12 @@ importers:
       '@quorate/sim':
         specifier: workspace:^
         version: link:../sim
+      '@quorate/storage-memory':
+        specifier: workspace:^
+        version: link:../storage-memory
+      '@quorate/transport-memory':
+        specifier: workspace:^
+        version: link:../transport-memory
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

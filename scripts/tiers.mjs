@@ -64,7 +64,6 @@ export const longTests = [
   'packages/kv/test/placement/managed.test.ts',
   'packages/kv/test/placement/map/orders.test.ts',
   'packages/kv/test/placement/map/unlisted-map-hosts.test.ts',
-  'packages/kv/test/placement/moves/rebalancer.test.ts',
   'packages/kv/test/placement/moves/restoring-learners.test.ts',
   'packages/kv/test/placement/moves/unreached-learners.test.ts',
   'packages/kv/test/placement/ranges/emptied-shards.test.ts',

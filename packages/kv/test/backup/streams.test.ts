@@ -1,13 +1,14 @@
 // Backups as streams, without hosts: what a restore reads and writes, what a backup asks for where hosts fail, and for
 // how long a shard holds its states.
+import { BackupWriter } from '@quorate/cluster/internal'
 import { ByteWriter, QuorateError, createRandom, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, ErrorCode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
+import { blocksOf } from '../../../cluster/test/support/backup-blocks.ts'
 import { backUp } from '../../src/backup/backup.ts'
 import type { BackupProgress, BackupSource, RestoreOptions } from '../../src/backup/backup.ts'
 import { afterKey, heldPage, holdState, readEntries } from '../../src/backup/captures.ts'
 import { restoreInto } from '../../src/backup/restore.ts'
-import { BackupWriter, readBlocks } from '@quorate/cluster/internal'
 import type { KvOperations } from '../../src/index.ts'
 import { decodeAdmin, encodeAnswerJson } from '../../src/protocol/admin.ts'
 import type { Router } from '../../src/routing/router.ts'
@@ -89,8 +90,7 @@ test('a backup is read from a source that fills one buffer again and again', asy
       yield buffer.subarray(0, whole.copy(buffer, 0, at))
     }
   }
-  const types: string[] = []
-  for await (const { type } of readBlocks(source())) types.push(type)
+  const types = (await blocksOf(source())).map(({ type }) => type)
   expect(types).toEqual(['header', 'begin', 'entries', 'end', 'complete'])
 })
 
@@ -323,8 +323,7 @@ describe('a backup', () => {
       const total = { entries: 1, bytes: 300_001, shards: 1 }
       expect(progress.at(-1)).toEqual(total)
       expect(await new Target().restore(chunks)).toEqual(total)
-      const blocks = []
-      for await (const block of readBlocks(ReadableStream.from(chunks))) blocks.push(block)
+      const blocks = await blocksOf(ReadableStream.from(chunks))
       expect(blocks[0]).toEqual({ type: 'header', header: { version: 1, ...ORIGIN, shards: 1 } })
       expect(blocks.at(-1)).toEqual({ type: 'complete', entries: 1, bytes: 300_001 })
     },

@@ -1,24 +1,18 @@
-// What a store tells about itself: status, events and metrics; and what createKv does with its options.
-import { HostFeatures, Suspicion, notSupported, watchRedundancy } from '@quorate/cluster/internal'
-import type { HostFeaturesContext } from '@quorate/cluster/internal'
+// A store's status, events and metrics, and the options of createKv.
 import { ByteWriter } from '@quorate/core'
-import type { NodeId, Replica } from '@quorate/core'
+import type { Replica } from '@quorate/core'
 import { hashRing } from '@quorate/ring'
-import { prometheusMetrics } from '@quorate/runtime'
-import type { Host } from '@quorate/runtime'
 import { describe, expect, test, vi } from 'vitest'
+import { storeOf } from '../../src/create-kv.ts'
 import type { Kv, KvOptions } from '../../src/index.ts'
 import { writeReply } from '../../src/protocol/wire.ts'
-import type { KvReply } from '../../src/protocol/wire.ts'
-import { storeOf } from '../../src/create-kv.ts'
-import { encodeJson, statusOf } from '../../src/replica/report.ts'
+import { statusOf } from '../../src/replica/report.ts'
 import type { HostReport, ReplicaReport } from '../../src/replica/report.ts'
-import { ok, refusal } from '../support/asked-router.ts'
-import { ManualClock } from '../support/manual-clock.ts'
+import { refusal } from '../support/asked-router.ts'
 import { outcomeOf, pass, settled } from '../support/outcome.ts'
 import { StillHosts } from '../support/still-hosts.ts'
 
-describe('the status of reports', () => {
+describe('statusOf', () => {
   const report = (host: string, n: number, own: Partial<ReplicaReport> = {}): HostReport => {
     const sizes = { epoch: n, keys: 10 * n, bytes: 100 * n, sessions: n, requests: n }
     const log = { appliedIndex: n, commitIndex: n + 1, lastIndex: n + 2, term: 1 }
@@ -42,7 +36,7 @@ describe('the status of reports', () => {
       ...rest,
     })
 
-  test('has the figures of the newest leader, and the replicas in order', () => {
+  test('uses the figures of the newest leader, and sorts replicas', () => {
     const a = { ...report('a', 5, { role: 'leader' }), clockOffsetMs: 0, services: { r: 's' } }
     const b = report('b', 2, { role: 'leader', term: 4 })
     const found = status([b, a, report('d', 1, { requests: undefined })])
@@ -91,192 +85,18 @@ describe('the status of reports', () => {
     })
   })
 
-  test('has those of the furthest replica without a leader, and none without a replica', () => {
+  test('uses the most advanced replica without a leader, and zeros without a replica', () => {
     const [all] = status([report('a', 1), report('b', 3), report('c', 2)]).shards
     expect(all).toMatchObject({ leader: undefined, keys: 30, bytes: 300, underReplicated: false })
     const none = { leader: undefined, term: 0, keys: 0, voters: [], underReplicated: true }
     expect(status([]).shards).toMatchObject([none])
   })
 
-  test('has ranges in hexadecimal digits, and none that was merged', () => {
+  test('encodes ranges in hexadecimal, and omits merged shards', () => {
     const shards = [route, { ...route, shard: 1, range: { start: '\u0001', end: 'ÿ' } }]
     const range = { start: '01', end: 'ff' }
     expect(status([], { shards, ranged: true }).shards).toMatchObject([{ shard: 1, range }])
   })
-})
-
-/** A host a whose peers the test takes away. */
-class Peers {
-  readonly clock = new ManualClock()
-  readonly metrics = prometheusMetrics()
-  readonly id = 'a'
-  readonly #away = new Set<NodeId>()
-  readonly listeners = new Set<(event: object) => void>()
-  readonly host = this as unknown as Host
-
-  reachable(id: NodeId): boolean {
-    return !this.#away.has(id)
-  }
-  on(_: string, listener: (event: object) => void): () => void {
-    this.listeners.add(listener)
-    return () => void this.listeners.delete(listener)
-  }
-  set(peer: NodeId, state: 'reachable' | 'unreachable'): void {
-    if (state === 'reachable') this.#away.delete(peer)
-    else this.#away.add(peer)
-    for (const listener of this.listeners) listener({ peer, state })
-  }
-  /** A gauge under its name and its older name. */
-  gauge(name: string): number[] {
-    const lines = this.metrics
-      .text()
-      .matchAll(new RegExp(`^${name}(?:_count)?\\{store="s"\\} (.*)$`, 'gm'))
-    return [...lines].map((line) => Number(line[1]))
-  }
-}
-
-test.each([undefined, 2_000])(
-  'a host is suspect after suspectAfterMs %s without a break',
-  (given) => {
-    const peers = new Peers()
-    const { clock, host } = peers
-    const afterMs = given ?? 500
-    let all = ['a', 'b']
-    const suspicion = new Suspicion({ host, store: 's', suspectAfterMs: given, hosts: () => all })
-    const after = (ms: number): string => {
-      clock.advance(ms)
-      return [...suspicion.suspects()].join()
-    }
-    peers.set('b', 'unreachable')
-    clock.advance(afterMs - 1)
-    peers.set('b', 'reachable')
-    peers.set('b', 'unreachable')
-    expect([after(afterMs - 1), after(1)]).toEqual(['', 'b'])
-    all = ['a']
-    clock.advance(250)
-    expect(peers.gauge('kv_hosts_suspect')).toEqual([0, 0])
-    all = ['a', 'b']
-    expect(after(0)).toBe('')
-    clock.advance(afterMs + 250)
-    expect(peers.gauge('kv_hosts_suspect')).toEqual([1, 1])
-    suspicion.close()
-    expect([clock.pending, peers.listeners.size]).toEqual([0, 0])
-  },
-)
-
-test('shards with too few voters that answer are counted within half a second', () => {
-  const peers = new Peers()
-  const shard = (role: string, voters: string, active: boolean): Replica => {
-    const membership = { voters: voters.split(''), learners: ['d'] }
-    const consensus = () => ({ role, membership, peers: [{ id: 'b', active }] })
-    return { id: 'a', consensus } as unknown as Replica
-  }
-  const held = [shard('leader', 'abc', true), shard('follower', 'abc', false)]
-  const stop = watchRedundancy({
-    host: peers.host,
-    store: 's',
-    replicas: () => 3,
-    held: () => held,
-  })
-  const after = (ms: number): number[] => {
-    peers.clock.advance(ms)
-    return peers.gauge('kv_shards_under_replicated')
-  }
-  expect(after(500)).toEqual([0, 0])
-  held.push(shard('leader', 'abc', false), shard('follower', 'ab', true))
-  expect(after(500)).toEqual([2, 2])
-  peers.set('c', 'unreachable')
-  expect(after(0)).toEqual([4, 4])
-  stop()
-  expect([peers.clock.pending, peers.listeners.size]).toEqual([0, 0])
-})
-
-describe('the features of hosts', () => {
-  const has = (...features: string[]): KvReply => ok(encodeJson(features as never))
-  const [older, silent] = [refusal('MALFORMED'), refusal('UNAVAILABLE')]
-  const featuresOf = (ask: HostFeaturesContext['ask']): HostFeatures =>
-    new HostFeatures({
-      ask,
-      clock: new ManualClock(),
-      suspicion: { staysSuspect: async () => false },
-    })
-
-  test.each([
-    ['all have it', has('lifetimes'), has('lifetimes'), undefined],
-    ['one has only others', has('lifetimes'), has('histories'), { host: 'b', isSilent: false }],
-    ['one is silent', has('lifetimes'), silent, { host: 'b', isSilent: true }],
-    ['one is silent and a later one is older', silent, older, { host: 'b', isSilent: false }],
-    ['one knows of the silent one', has('lifetimes', 'lifetimes@b'), silent, undefined],
-    [
-      'one knows better of itself',
-      has(),
-      has('lifetimes', 'lifetimes@a'),
-      { host: 'a', isSilent: false },
-    ],
-    [
-      'an answer cannot be read',
-      has('lifetimes'),
-      ok(Uint8Array.of(1)),
-      { host: 'b', isSilent: true },
-    ],
-  ])('where %s', async (_, a, b, without) => {
-    const times: number[] = []
-    const features = featuresOf(async (host, { timeoutMs }) => {
-      times.push(timeoutMs)
-      return host === 'a' ? a : b
-    })
-    expect(await features.without('lifetimes', ['a', 'b'], 600)).toEqual(without)
-    expect([features.allHave('lifetimes', ['a', 'b']), times]).toEqual([!without, [300, 300]])
-  })
-
-  test('are asked for until a host answers, and again once it is back', async () => {
-    const peers = new Peers()
-    const replies = [silent, has('histories'), has('histories', 'lifetimes')]
-    const features = featuresOf(async () => replies.shift() as KvReply)
-    const stop = features.learnEarly({ host: peers.host, hosts: () => ['b'] })
-    await pass(peers.clock, 1_000, 250)
-    peers.set('b', 'unreachable')
-    await pass(peers.clock, 1_000, 250)
-    expect(features.report().filter((one) => one.includes('@'))).toEqual(['histories@b'])
-    peers.set('b', 'reachable')
-    await pass(peers.clock, 250)
-    expect(features.allHave('lifetimes', ['b'])).toBe(true)
-    stop()
-    expect([peers.clock.pending, peers.listeners.size]).toEqual([0, 0])
-  })
-
-  test.each([
-    ['connects in time', 700, 'reachable', true],
-    ['stays away', 750, 'unreachable', false],
-    ['is away when the store is closed', 700, 'closed', true],
-  ] as const)('of a suspect host that %s', async (_, afterMs, state, retryable) => {
-    const peers = new Peers()
-    const { clock, host } = peers
-    const suspicion = new Suspicion({ host, store: 's', hosts: () => ['b'] })
-    peers.set('b', 'unreachable')
-    clock.advance(500)
-    const features = new HostFeatures({ ask: async () => silent, clock, suspicion })
-    const refused = features.refusal('lifetimes', ['b'], 1_000)
-    await settled()
-    await pass(clock, afterMs, 50)
-    if (state === 'closed') suspicion.close()
-    else peers.set('b', state)
-    expect(await refused).toMatchObject({ code: 'NOT_SUPPORTED', retryable })
-    suspicion.close()
-    expect(clock.pending).toBe(0)
-  })
-
-  test.each([
-    [true, false, true],
-    [true, true, false],
-    [false, false, false],
-  ])(
-    'of a host that is silent: %s and away: %s are waited for: %s',
-    (isSilent, isAway, retryable) => {
-      const error = notSupported({ host: 'b', isSilent }, isAway)
-      expect(error).toMatchObject({ code: 'NOT_SUPPORTED', retryable, details: { host: 'b' } })
-    },
-  )
 })
 
 describe('a store', () => {
@@ -345,7 +165,7 @@ describe('a store', () => {
     expect([a.name, a.host, a.replica(1)]).toEqual([name, 'a', undefined])
   })
 
-  test('has a status within a second, or timeoutMs, where a host does not answer; its signal ends it', async () => {
+  test('returns status within a second or timeoutMs despite an unresponsive host, and can be aborted', async () => {
     const hosts = new StillHosts('a', 'b')
     const kv = await hosts.store('a')
     ;(await hosts.host('b')).serve('kv-kv', () => new Promise(() => {}))
@@ -372,7 +192,7 @@ describe('a store', () => {
     ])
   })
 
-  test('counts hosts without a replica, which reach the others unless they partition in another way', async () => {
+  test('lists hosts without replicas, and refuses those with a different partitioner', async () => {
     const hosts = new StillHosts('a', 'b')
     const partitioner = hashRing({ members: ['a', 'b'], shards: 1, replicas: 1 })
     const owner = partitioner.owners(0)[0] as string
@@ -390,12 +210,12 @@ describe('a store', () => {
     await expect(hosts.run(wrong.get('k'))).rejects.toMatchObject({ code: 'INVALID_OPTIONS' })
   })
 
-  test('does not deny a write whose reply from another host cannot be read', async () => {
+  test('does not report a write as failed if the reply is malformed', async () => {
     const hosts = new StillHosts('a', 'b')
     const kv = await hosts.store('a', {
       partitioner: hashRing({ members: ['b'], shards: 1, replicas: 1 }),
     })
-    // It opens a session, then makes no sense, then refuses.
+// The peer opens a session, then sends a malformed reply, then refuses.
     const refused = new ByteWriter()
     writeReply(refused, refusal('NO_SPACE'))
     const replies = [refused.finish(), Uint8Array.of(9), Uint8Array.of(0, 1, 1, 1, 7, 0)]
@@ -409,7 +229,7 @@ describe('a store', () => {
     })
   })
 
-  test('that cannot start all of its replicas leaves none', async () => {
+  test('closes all replicas if one fails to start', async () => {
     const hosts = new StillHosts('a')
     const host = await hosts.host('a')
     const createReplica = host.createReplica.bind(host)
@@ -421,7 +241,7 @@ describe('a store', () => {
     expect(host.replicas()).toEqual([])
   })
 
-  test('is closed with the signal of its caller, and reports a replica that fails to', async () => {
+  test('passes the close signal to replicas, and reports a failed close', async () => {
     const hosts = new StillHosts('a')
     const kv = await hosts.store('a')
     const close = vi
@@ -432,7 +252,7 @@ describe('a store', () => {
     expect([kv.lifecycle, close.mock.calls[0]?.[0]?.signal === signal]).toEqual(['closed', true])
   })
 
-  test('suspects a host after the time of its option', async () => {
+  test('suspects a host after suspectAfterMs', async () => {
     const hosts = new StillHosts('a', 'b')
     const kv = await hosts.store('a', { managed: { suspectAfterMs: 3_000 } })
     const suspects = async (atMs: number): Promise<boolean[]> => {
@@ -459,9 +279,9 @@ describe('a store', () => {
     { bytesMax: 4_194_305, ids: ['a'], saves: true },
     { bytesMax: 4_194_305, ids: ['a', 'b'], saves: false },
   ])(
-    'of the hosts $ids has a history of $bytesMax in snapshots: $saves',
+    'on hosts $ids with a history of $bytesMax includes it in snapshots: $saves',
     async ({ bytesMax, ids, saves }) => {
-      // Host b never says that it can read them.
+// Host b never announces support for histories.
       const hosts = new StillHosts(...ids)
       const kv = await hosts.store('a', {
         rejoin: ids.length > 1,
@@ -469,12 +289,12 @@ describe('a store', () => {
       })
       await pass(hosts.clock, 500, 250)
       const blocks = storeOf(kv).replica(0)?.machine.snapshot() as Iterable<Uint8Array>
-      // One without keys and sessions has a header and an end.
+// An empty snapshot has only a header and a trailer.
       expect([...blocks].length > 2).toBe(saves)
     },
   )
 
-  test('passes its options for snapshots on, and leaves its host open and empty', async () => {
+  test('forwards snapshot options, and leaves its host open and empty after close', async () => {
     const hosts = new StillHosts('a')
     const kv = await hosts.store('a', { snapshots: { everyEntries: 3 } })
     let snapshots = 0
@@ -494,3 +314,4 @@ describe('a store', () => {
     expect([host.status, host.replicas()]).toEqual(['open', []])
   })
 })
+

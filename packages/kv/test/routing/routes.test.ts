@@ -1,5 +1,5 @@
-// What a caller remembers between calls: routes, silent hosts and sessions; and what each refusal does to a call.
-import { KeysMovedError, Silence, fingerprint } from '@quorate/cluster/internal'
+// A client's cached routes and sessions, and how a call handles each kind of refusal.
+import { KeysMovedError, fingerprint } from '@quorate/cluster/internal'
 import { ByteWriter, QuorateError } from '@quorate/core'
 import type { ErrorCode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
@@ -9,10 +9,11 @@ import { decodeMap, encodeMap, routeTable } from '../../src/routing/routes.ts'
 import type { ClusterMap, MappedShard } from '../../src/routing/routes.ts'
 import { floorOf, shardSession } from '../../src/routing/session.ts'
 import type { SessionPlace } from '../../src/routing/session.ts'
-import * as wire from '../../src/protocol/wire.ts'
 import { AskedRouter, command, ok, refusal, result } from '../support/asked-router.ts'
 import { EVERYTHING, bytes, put, touch } from '../support/machine.ts'
 import { outcomeOf, settled } from '../support/outcome.ts'
+
+import * as wire from '../../src/protocol/wire.ts'
 
 const shard = (epoch: number, members: string, rest = {}): MappedShard => ({
   epoch,
@@ -38,21 +39,21 @@ describe('routes', () => {
     ['an older map', 4, 3, 3, 'a'],
     ['an older map with a newer shard', 4, 4, 4, 'x'],
     ['a newer map with an older shard', 6, 2, 3, 'a'],
-  ])('never go back with %s', (_, version, given, epoch, member) => {
+  ])('never regress with %s', (_, version, given, epoch, member) => {
     const routes = routeTable(map(5, shard(3, 'a')))
     routes.install(map(version, shard(given, 'x'), shard(1, 'y')))
     expect(routes.all).toMatchObject([{ epoch, members: [member] }])
     expect(routes.version).toBe(Math.max(5, version))
   })
 
-  test('take a leader from a map only where they have none', () => {
+  test('adopt the leader from a map only if none is known', () => {
     const routes = routeTable(map(1, shard(1, 'ab', { leader: 'a' }), shard(1, 'ab')))
     const led = shard(1, 'ab', { leader: 'b' })
     routes.install(map(2, led, led))
     expect(routes.all.map(({ leader }) => leader)).toEqual(['a', 'b'])
   })
 
-  test('of ranges follow newer maps and replicas, and know no shard for a gap', () => {
+  test('of ranges follow newer maps and replicas, and have no shard for a gap', () => {
     const routes = routeTable(map(2, range(1, 'm'), range(1, '', 'm')))
     const shards = (): unknown[] => ['a', 'm', 's', 't'].map((key) => routes.locate(key)?.shard)
     expect(shards()).toEqual([1, 0, 0, 0])
@@ -67,7 +68,7 @@ describe('routes', () => {
     expect(shards()).toEqual([undefined, 0, 0, 0])
   })
 
-  test('stay in doubt after the answer to a request that began before their last change', () => {
+  test('stay unconfirmed after the response to a request that predates their last change', () => {
     const table = routeTable(map(1, range(1, '')))
     table.learn(0, 2, { start: '', end: 'm' })
     const { changes } = table
@@ -79,7 +80,7 @@ describe('routes', () => {
   })
 
   test.each([map(7, shard(2, 'ab', { leader: 'b' }), shard(1, '')), map(1, range(3, 'a', 'ÿ'))])(
-    'are the same after their way to a client, case %#',
+    'survive encoding and decoding, case %#',
     (sent) => {
       const whole = { ...sent, addresses: new Map([['a', 'ws://a']]) }
       expect(decodeMap(encodeMap(whole))).toEqual(whole)
@@ -87,7 +88,7 @@ describe('routes', () => {
   )
 })
 
-test('partitioners differ by their number of shards, by tags, and by keys that are no text', () => {
+test('partitioner fingerprints differ by shard count, hash tags and binary keys', () => {
   const rules: [number, (key: string | Uint8Array) => boolean][] = [
     [2, () => false],
     [3, () => false],
@@ -115,7 +116,7 @@ describe('on the wire', () => {
     { ...watch, after: undefined },
     { ...watch, after: 0 },
     { kind: 'barrier', shard: 2, epoch: 3 },
-  ])('a request stays the same, case %#', (request) => {
+  ])('a request survives encoding and decoding, case %#', (request) => {
     expect(carried(request)).toEqual({ timeoutMs: 9, ...request })
   })
 
@@ -132,7 +133,7 @@ describe('on the wire', () => {
     expect(carried({ ...watch, after: undefined, exact, before })).toMatchObject({ epoch: 3 })
   })
 
-  test('a time is rounded up', () => {
+  test('a timeout is rounded up', () => {
     const times = [0.2, -1].map((timeoutMs) => carried({ kind: 'map', timeoutMs }).timeoutMs)
     expect(times).toEqual([1, 0])
   })
@@ -153,18 +154,6 @@ describe('on the wire', () => {
   })
 })
 
-test('a host is silent from 2.5 s after its first open request, until it answers or 10 s have passed', () => {
-  const silence = new Silence('own')
-  for (const host of ['own', 'a', 'b']) silence.asked(host, 0)
-  silence.asked('a', 2_000)
-  silence.answered('b')
-  const at = (...times: number[]): boolean[] => times.map((now) => silence.isSilent('a', now))
-  expect(at(2_499, 2_500, 10_000, 10_001)).toEqual([false, true, true, false])
-  expect(['own', 'b'].map((host) => silence.isSilent(host, 3_000))).toEqual([false, false])
-  silence.asked('a', 20_000)
-  expect(at(22_499, 22_500)).toEqual([false, true])
-})
-
 describe('a session', () => {
   const session = () => {
     const opens: ((result: number | QuorateError) => void)[] = []
@@ -180,7 +169,7 @@ describe('a session', () => {
     return { made, opens, places, refusals, acquire }
   }
 
-  test('has 4,096 commands from the oldest one without an answer', () => {
+  test('has a window of 4,096 commands from the oldest unacknowledged command', () => {
     const { made, opens, places, acquire } = session()
     const takeBack = Array.from({ length: 4_099 }, acquire)
     opens[0]?.(7)
@@ -198,7 +187,7 @@ describe('a session', () => {
     ['OUTCOME_UNKNOWN', 2, []],
     ['UNAVAILABLE', 2, []],
     ['NO_SPACE', 1, ['NO_SPACE', 'NO_SPACE']],
-  ])('that is not opened because of %s is tried %i times', (code, tries, refused) => {
+  ])('that fails to open with %s is tried %i times', (code, tries, refused) => {
     const { opens, refusals, acquire } = session()
     acquire()
     acquire()
@@ -206,7 +195,7 @@ describe('a session', () => {
     expect([opens.length, refusals]).toEqual([tries, refused])
   })
 
-  test('is not given up for the expiry of the one before it', () => {
+  test('survives the expiry of the previous session', () => {
     const { made, opens, places, acquire } = session()
     for (const id of [7, 8, 9]) {
       acquire()
@@ -224,7 +213,7 @@ describe('a call', () => {
     'STORAGE_FAILED',
     'STORAGE_CORRUPT',
     'STATE_MACHINE_FAILED',
-  ])('goes to another host after %s, which does not make it unknown', async (code) => {
+  ])('retries on another host after %s, and its outcome stays known', async (code) => {
     const asked = new AskedRouter()
     const { outcome, first } = asked.write()
     first.reply(refusal(code))
@@ -239,7 +228,7 @@ describe('a call', () => {
     ['the same epoch', refusal('EPOCH_MISMATCH', { epoch: 1 })],
     ['an older epoch', refusal('EPOCH_MISMATCH')],
     ['a full session', ok(errorResult('CONFLICT', '', 1))],
-  ])('pauses after %s, and sends the same again', (_, reply) => {
+  ])('backs off after %s, and resends the same request', (_, reply) => {
     const asked = new AskedRouter()
     const { first } = asked.write()
     first.reply(reply)
@@ -249,7 +238,7 @@ describe('a call', () => {
     expect(command(asked.next())).toEqual(command(first))
   })
 
-  test('that may have run stays in a full session while an older one is open', async () => {
+  test('with an unknown outcome stays in a full session while an older call is pending', async () => {
     const asked = new AskedRouter()
     asked.write(60_000)
     const { outcome, first } = asked.write(5_000)
@@ -269,13 +258,13 @@ describe('a call', () => {
     [2_000, 1_000],
     [undefined, 2_500],
     [600_000, 15_000],
-  ])('with %s ms gives an attempt %i', (timeoutMs, attemptMs) => {
+  ])('with a timeout of %s ms has an attempt timeout of %i ms', (timeoutMs, attemptMs) => {
     const asked = new AskedRouter()
     outcomeOf(asked.router.query(0, info, { timeoutMs }, 'get'))
     expect(asked.next().request.timeoutMs).toBe(attemptMs)
   })
 
-  test('gives a later attempt only the time that is left, and ends a pause at its deadline', async () => {
+  test('limits retries and backoff to the remaining time', async () => {
     const asked = new AskedRouter()
     const { outcome, first } = asked.write(300)
     asked.clock.advance(299)
@@ -287,7 +276,7 @@ describe('a call', () => {
     expect(await outcome).toMatchObject({ code: 'TIMEOUT' })
   })
 
-  test('whose attempt was given up may have run, and takes no late refusal of the shard', async () => {
+  test('has an unknown outcome after an abandoned attempt, and ignores a late refusal', async () => {
     const asked = new AskedRouter()
     const { outcome, first } = asked.write(4_000)
     asked.clock.advance(1_500)
@@ -296,7 +285,7 @@ describe('a call', () => {
     expect(await outcome).toMatchObject({ code: 'OUTCOME_UNKNOWN', cause: { code: 'NO_SPACE' } })
   })
 
-  test('is refused with the reason for which no session can be opened, also no new one', async () => {
+  test('fails with the error that prevents opening or reopening a session', async () => {
     const asked = new AskedRouter()
     const { outcome, first } = asked.write()
     first.reply(ok(errorResult('SESSION_EXPIRED', '', 1)))
@@ -310,7 +299,7 @@ describe('a call', () => {
   test.each([
     [put('k', ''), 'MALFORMED'],
     [touch('k', 1), 'NOT_SUPPORTED'],
-  ])('that a host cannot read is refused, case %#', async (op, code) => {
+  ])('fails if the host cannot decode it, case %#', async (op, code) => {
     const asked = new AskedRouter()
     const call = asked.router.transact(0, { ...body, success: [op] }, {}, 'a write')
     asked.next().reply(result(100))
@@ -318,7 +307,7 @@ describe('a call', () => {
     await expect(call).rejects.toMatchObject({ code })
   })
 
-  test('of a session asks for the newest revision that it has read or written', async () => {
+  test('in a session requests the newest revision that the session has seen', async () => {
     const asked = new AskedRouter()
     const seen: unknown[] = []
     for (const revision of [7, 5, 9, 0]) {
@@ -330,7 +319,7 @@ describe('a call', () => {
       await call
     }
     expect(seen).toEqual([0, 7, 7, 9])
-    // The replica that has answered is not taken for the leader, and the map was not outdated.
+// The responding replica is not cached as leader, and the map is not refreshed.
     expect([asked.routes.route(0).leader, asked.refreshes]).toEqual(['a', 0])
   })
 
@@ -355,7 +344,7 @@ describe('a call', () => {
     expect(asked.next().to).toBe('x')
   })
 
-  test('with a step of a range transfer fails where the shard refuses it', async () => {
+  test('for a range transfer step fails if the shard refuses it', async () => {
     const asked = new AskedRouter()
     const step = { type: 'forget', handover: 1, max: 1, epoch: 3 } as const
     const outcome = outcomeOf(asked.router.propose(step, asked.routes.route(0), {}))
@@ -371,7 +360,7 @@ describe('a call', () => {
     expect(asked.next().to).toBe('a')
   })
 
-  test('is one of 65,536 at most, by default', async () => {
+  test('is limited to 65,536 concurrent calls by default', async () => {
     const asked = new AskedRouter()
     const router = asked.routerOf(asked.routes, {})
     const opening = (): Promise<unknown> => router.admin(asked.routes.route(0), NO_BYTES, {}, '')
@@ -420,7 +409,7 @@ describe('a call whose range has changed', () => {
   test.each([
     ['get', { type: 'get', keys: [bytes('k')] }],
     ['page', { type: 'range', ...EVERYTHING }],
-  ] as const)('for a %s pauses until a map has the keys', async (_, query) => {
+  ] as const)('for a %s backs off until a map covers the keys', async (_, query) => {
     const asked = new AskedRouter()
     const first = map(1, range(1, ''))
     const outcome = outcomeOf(asked.routerOf(routeTable(first)).query(0, query, {}, 'a read'))
@@ -434,7 +423,7 @@ describe('a call whose range has changed', () => {
     expect(outcome.error).toBeInstanceOf(KeysMovedError)
   })
 
-  test('asks one host after the other for the map, also after one that cannot be read', async () => {
+  test('requests the map from each host in turn, even after a malformed response', async () => {
     const asked = new AskedRouter()
     const hosts: string[] = []
     for (const reply of [ok(Uint8Array.of(9)), refusal('TIMEOUT'), ok(NO_BYTES), ok(NO_BYTES)]) {
@@ -447,3 +436,4 @@ describe('a call whose range has changed', () => {
     expect(hosts).toEqual(['a', 'b', 'c', 'a'])
   })
 })
+

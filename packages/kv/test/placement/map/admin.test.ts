@@ -1,26 +1,17 @@
-// Administration without hosts: what its calls send and refuse, which requests and changes can be read, and which
-// changes of the map apply.
-import {
-  decodeChangeResult,
-  decodeShardMap,
-  encodeChange,
-  hostTable,
-  planLeaders,
-  planMap,
-  planMoves,
-} from '@quorate/cluster/internal'
+// `kv.admin` without hosts: its requests and their validation, the store's shard map changes, and range planning.
+import { decodeChangeResult, encodeChange, hostTable } from '@quorate/cluster/internal'
 import type { ShardMap, ShardMapResult, ShardPlacement } from '@quorate/cluster/internal'
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, ErrorCode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
 import { kvAdmin } from '../../../src/placement/admin.ts'
-import { decodeAdmin, encodeAdmin, encodeAnswerJson } from '../../../src/protocol/admin.ts'
 import type { AdminContext, KvAdmin } from '../../../src/placement/admin.ts'
-import type { AdminRequest } from '../../../src/protocol/admin.ts'
-import { planRanges } from '../../../src/placement/ranges/range-planner.ts'
-import type { RangeOptions, RangeStats } from '../../../src/placement/ranges/range-planner.ts'
 import { changed, shardMapMachine } from '../../../src/placement/map/shard-map-machine.ts'
 import type { ShardMapMachine } from '../../../src/placement/map/shard-map-machine.ts'
+import { planRanges } from '../../../src/placement/ranges/range-planner.ts'
+import type { RangeOptions, RangeStats } from '../../../src/placement/ranges/range-planner.ts'
+import { decodeAdmin, encodeAdmin, encodeAnswerJson } from '../../../src/protocol/admin.ts'
+import type { AdminRequest } from '../../../src/protocol/admin.ts'
 import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import { inChunks } from '../../support/machine.ts'
 import { thrownBy } from '../../support/turns.ts'
@@ -33,7 +24,7 @@ const placed = (...shards: readonly Partial<ShardPlacement>[]): ShardMap => ({
   paused: false,
   map: { hosts: voters },
 })
-/** Ranges that begin with no key, with "g" and with "p". */
+/** Ranges that start at the empty key, at "g" and at "p". */
 const RANGES = [
   { range: { start: '', end: '67' } },
   { range: { start: '67', end: '70' } },
@@ -44,13 +35,13 @@ let index = 0
 const apply = (machine: ShardMapMachine, payload: Uint8Array): Uint8Array =>
   (machine.apply([{ index: ++index, payload }]) as readonly Uint8Array[])[0] as Uint8Array
 
-/** The administration of a map on which nothing is carried out. */
-class Administered {
+/** An admin client on a shard map without a rebalancer. */
+class AdminFixture {
   readonly machine: ShardMapMachine
   readonly admin: KvAdmin
   readonly sent: { request: AdminRequest; shard: number; options: CallOptions }[] = []
   fails: ErrorCode | undefined
-  /** Called before each request is carried out. */
+/** Called before each request is handled. */
   before: ((request: AdminRequest) => void) | undefined
 
   constructor(placement = placed(...RANGES)) {
@@ -80,9 +71,9 @@ class Administered {
   }
 }
 
-describe('a call of an administration', () => {
+describe('kv.admin', () => {
   type Call = (admin: KvAdmin, options: { readonly operation?: string }) => Promise<unknown>
-  const ORDERS: Readonly<Record<string, Call>> = {
+  const COMMANDS: Readonly<Record<string, Call>> = {
     join: (admin, options) => admin.join('f', options),
     cordon: (admin, options) => admin.cordon('d', options),
     drain: (admin, options) => admin.drain('d', options),
@@ -102,25 +93,25 @@ describe('a call of an administration', () => {
     compareReplicas: (admin, options) => admin.compareReplicas(options as CallOptions),
   }
 
-  test.each(Object.entries({ ...ORDERS, ...OTHERS }))(
-    '%s passes on its options',
+  test.each(Object.entries({ ...COMMANDS, ...OTHERS }))(
+    '%s forwards its options',
     async (name, call) => {
-      const { admin, sent } = new Administered()
+      const { admin, sent } = new AdminFixture()
       const { signal } = new AbortController()
-      const options = { signal, timeoutMs: 7, ...(name in ORDERS && { operation: 'mine' }) }
+      const options = { signal, timeoutMs: 7, ...(name in COMMANDS && { operation: 'mine' }) }
       await call(admin, options)
       for (const one of sent)
         expect([one.options.timeoutMs, one.options.signal === signal]).toEqual([7, true])
       const last = sent.at(-1)?.request as { operation?: string }
-      expect(last.operation).toBe(name in ORDERS ? 'mine' : undefined)
+      expect(last.operation).toBe(name in COMMANDS ? 'mine' : undefined)
     },
   )
 
   test.each(['move', 'split', 'merge'])(
-    '%s with a known key has the outcome of that key',
+    '%s with a known idempotency key returns the recorded result',
     async (name) => {
-      const { admin, machine } = new Administered()
-      const call = ORDERS[name] as Call
+      const { admin, machine } = new AdminFixture()
+      const call = COMMANDS[name] as Call
       await admin.pause({ operation: 'done' })
       await admin.leave('a', { operation: 'refused' }).catch(() => {})
       const before = machine.placement
@@ -131,12 +122,12 @@ describe('a call of an administration', () => {
   )
 
   test.each(['move', 'split', 'merge'])(
-    '%s changes nothing while it is carried out, and refuses others',
+    '%s is idempotent while in flight, and conflicts with other changes',
     async (name) => {
-      const { admin, machine } = new Administered()
-      await ORDERS[name]?.(admin, {})
+      const { admin, machine } = new AdminFixture()
+      await COMMANDS[name]?.(admin, {})
       const before = machine.placement
-      await ORDERS[name]?.(admin, {})
+      await COMMANDS[name]?.(admin, {})
       for (const other of [admin.move(0, 'a', 'e'), admin.move(0, 'b', 'd'), admin.split('d')]) {
         await expect(other).rejects.toMatchObject({ code: 'CONFLICT' })
       }
@@ -144,8 +135,8 @@ describe('a call of an administration', () => {
     },
   )
 
-  test('sets the state of a host, and plans by it without a change', async () => {
-    const { admin, machine } = new Administered()
+  test('sets host states, and plan previews moves without changing the map', async () => {
+    const { admin, machine } = new AdminFixture()
     await admin.cordon('d')
     await admin.drain('c')
     await admin.join('0')
@@ -157,8 +148,8 @@ describe('a call of an administration', () => {
     expect(machine.placement).toBe(before)
   })
 
-  test('splits at the key that it was given, and merges with the next range', async () => {
-    const { admin, machine } = new Administered()
+  test('splits at a copy of the given key, and merges with the next range', async () => {
+    const { admin, machine } = new AdminFixture()
     const key = encodeUtf8('t')
     const split = admin.split(key)
     key.fill(0x61)
@@ -172,14 +163,14 @@ describe('a call of an administration', () => {
   })
 
   test('refuses a split at a boundary that a merge is about to remove', async () => {
-    const { admin } = new Administered()
+    const { admin } = new AdminFixture()
     await admin.merge('a')
     await expect(admin.split('g')).rejects.toMatchObject({ code: 'CONFLICT' })
     await expect(admin.split('p')).resolves.toBeUndefined()
   })
 
-  test('answers a merge that met another one alike when it is repeated after that', async () => {
-    const { admin, machine } = new Administered()
+  test('returns the same result for a retried merge that overlapped another merge', async () => {
+    const { admin, machine } = new AdminFixture()
     const merge = (): Promise<unknown> =>
       admin.merge('a', { operation: 'mine' }).catch((error: QuorateError) => error.code)
     await admin.merge('a')
@@ -194,10 +185,10 @@ describe('a call of an administration', () => {
     expect(machine.placement).toBe(merged)
   })
 
-  test('resolves a repeated merge of the last range whose first attempt ends meanwhile', async () => {
-    const administered = new Administered()
-    const { admin, machine } = administered
-    administered.before = ({ op }) => {
+  test('resolves a retried merge of the last range if the first attempt completes concurrently', async () => {
+    const fixture = new AdminFixture()
+    const { admin, machine } = fixture
+    fixture.before = ({ op }) => {
       if (op !== 'placement') return
       apply(machine, encodeChange({ type: 'merge', shard: 2, epoch: 1 }, 'mine'))
       apply(machine, encodeChange({ type: 'handed', shard: 2, handover: index }))
@@ -207,8 +198,8 @@ describe('a call of an administration', () => {
     await expect(admin.merge('g', { operation: 'other' })).rejects.toThrow('the last range')
   })
 
-  test('knows no ranges in a store of hash slots, and no shard that is not there', async () => {
-    const { admin } = new Administered(placed({}))
+  test('rejects range commands on a hashed store, and moves of unknown shards', async () => {
+    const { admin } = new AdminFixture(placed({}))
     for (const call of [admin.split('a'), admin.merge('a')]) {
       await expect(call).rejects.toMatchObject({ code: 'NOT_SUPPORTED' })
     }
@@ -216,7 +207,7 @@ describe('a call of an administration', () => {
   })
 
   test('compares all shards that have replicas, or one, and restores them by default', async () => {
-    const { admin, sent } = new Administered(placed({}, { voters: [] }, {}))
+    const { admin, sent } = new AdminFixture(placed({}, { voters: [] }, {}))
     expect(await admin.compareReplicas()).toEqual([{ shard: 0 }, { shard: 2 }])
     await admin.compareReplicas({ shard: 0, restore: false })
     expect(sent.map(({ request }) => Object.values(request).join())).toEqual([
@@ -229,10 +220,10 @@ describe('a call of an administration', () => {
   test.each([
     ['MALFORMED', 'NOT_SUPPORTED'],
     ['TIMEOUT', 'TIMEOUT'],
-  ] as const)('that older hosts do not know turns %s into %s', async (fails, code) => {
-    const { admin } = Object.assign(new Administered(), { fails })
+  ] as const)('maps %s to %s for commands that older hosts lack', async (fails, code) => {
+    const { admin } = Object.assign(new AdminFixture(), { fails })
     for (const name of ['users', 'compareReplicas', 'changeUsers']) {
-      const call = { ...ORDERS, ...OTHERS }[name] as Call
+      const call = { ...COMMANDS, ...OTHERS }[name] as Call
       await expect(call(admin, {})).rejects.toMatchObject({ code })
     }
   })
@@ -242,9 +233,9 @@ describe('a call of an administration', () => {
     [{ type: 'grant', name: 'ada', prefix: 'orders/', rights: ['read'] }, undefined, /hexadecimal/],
     [{ type: 'turn-off' }, 'no key', /operation/],
   ] as const)(
-    'blames no host for the change %j with the key %s',
+    'rejects the invalid change %j with key %s before sending it',
     async (change, operation, message) => {
-      const { admin, sent } = new Administered()
+      const { admin, sent } = new AdminFixture()
       await expect(admin.changeUsers(change, { operation })).rejects.toMatchObject({
         code: 'INVALID_ARGUMENT',
         message: expect.stringMatching(message),
@@ -255,7 +246,7 @@ describe('a call of an administration', () => {
 })
 
 describe('a request', () => {
-  test('to prepare a voter has the bytes that released hosts send and read', () => {
+  test('to prepare a voter keeps the wire format of released hosts', () => {
     const request = { op: 'prepare', shard: 0, mayVoteNext: true } as const
     const released = json({ op: 'prepare', shard: 0, isLearner: true })
     expect(encodeAdmin(request)).toEqual(released)
@@ -280,7 +271,7 @@ describe('a request', () => {
     { op: 'users-seen', version: 0 },
     { op: 'session-opened', shard: 0, session: 1, user: 'ada' },
     { op: 'session-owner', shard: 0, session: 1 },
-  ])('%j is read, and refused with any wrong field', (request) => {
+  ])('%j is decoded, and rejected if any field is invalid', (request) => {
     expect(decodeAdmin(json(request))).toEqual(request)
     for (const field of Object.keys(request)) {
       for (const wrong of field === 'capture' ? [null, 0.5] : [null, -1, 0.5]) {
@@ -290,14 +281,12 @@ describe('a request', () => {
     }
   })
 
-  test.each(['', 'null', '7', '{}'])('%j is none, and no placement', (text) => {
-    for (const decode of [decodeAdmin, decodeShardMap]) {
-      expect(thrownBy(() => decode(encodeUtf8(text)))).toMatchObject({ code: 'MALFORMED' })
-    }
+  test.each(['', 'null', '7', '{}'])('%j is rejected as MALFORMED', (text) => {
+expect(thrownBy(() => decodeAdmin(encodeUtf8(text)))).toMatchObject({ code: 'MALFORMED' })
   })
 })
 
-describe('the map', () => {
+describe('the shard map', () => {
   const outcome = (machine: ShardMapMachine, change: object): ShardMapResult =>
     decodeChangeResult(apply(machine, json(change)))
   const UNREADABLE = { ok: false, message: 'a change that cannot be read' }
@@ -313,7 +302,7 @@ describe('the map', () => {
     { type: 'split', shard: 0, epoch: 1, at: '61' },
     { type: 'handed', shard: 0, handover: 1 },
     { type: 'retire', shard: 0, epoch: 1 },
-  ])('reads %j, and answers it with any wrong field', (change) => {
+  ])('accepts %j, and rejects it if any field is invalid', (change) => {
     const machine = shardMapMachine(placed(...RANGES))
     for (const field of Object.keys(change)) {
       for (const wrong of [null, 'not it', [0.5]]) {
@@ -352,11 +341,11 @@ describe('the map', () => {
       placed(first, { ...second, forgetting: 7 }),
     ],
     [/being changed/, { type: 'retire', shard: 0, epoch: 1 }, placed({ receiving: 7 })],
-  ])('refuses with %s the change %j', (why, change, placement) => {
+  ])('returns %s for the change %j', (why, change, placement) => {
     expect(changed(placement, change, 9)).toMatch(why)
   })
 
-  test('has 65,536 numbers for shards', () => {
+  test('allows at most 65,536 shard ids', () => {
     const splitOf = (count: number): unknown => {
       const shards = [
         ...placed(first).shards,
@@ -370,20 +359,7 @@ describe('the map', () => {
     ])
   })
 
-  test('counts each change, and remembers every host that has left a shard', () => {
-    const machine = shardMapMachine(placed({ left: ['e'] }))
-    const to = ['d', 'b', 'a', 'd']
-    const results = [outcome(machine, { type: 'plan', shard: 0, epoch: 1, to, reason: '' })]
-    results.push(outcome(machine, { type: 'complete', shard: 0, move: index }))
-    results.push(outcome(machine, { type: 'host', id: 'f', state: 'active' }))
-    results.push(outcome(machine, { type: 'map-plan', to, reason: '' }))
-    expect(results).toEqual([2, 3, 4, 5].map((version) => ({ ok: true, version })))
-    expect(machine.placement.shards).toEqual([
-      { epoch: 2, voters: ['a', 'b', 'd'], firstVoters: ['a', 'b', 'c'], left: ['c', 'e'] },
-    ])
-  })
-
-  test('shows no users, remembers their last 128 changes, and says when all were removed', async () => {
+  test('hides user records, keeps their last 128 idempotency keys, and records the removal of all users', async () => {
     const machine = shardMapMachine(placed({}))
     const record = { grants: [], tokens: [], password: { id: 'p', hash: 'secret' } }
     for (let base = 0; base < 129; base++) {
@@ -404,44 +380,7 @@ describe('the map', () => {
   })
 })
 
-describe('a plan', () => {
-  const options = { dead: new Set<string>(), replicas: 3, movesPerHostMax: 2 }
-
-  test('repairs onto the least loaded host, with any number of moves from the lost one', () => {
-    const placement = placed({}, {}, {}, {}, { voters: ['a', 'b', 'd'] })
-    const plan = planMoves(placement, { ...options, dead: new Set(['c']) })
-    expect(plan.map(({ to }) => to.join(''))).toEqual(['abe', 'abd', 'abe', 'abd'])
-  })
-
-  test('takes a drained host out of a shard with a replica to spare, and leaves a busy shard alone', () => {
-    const all = ['a', 'b', 'c', 'd', 'e']
-    const placement = placed({ voters: all }, { voters: all, forgetting: 7 })
-    const drained = changed(placement, { type: 'host', id: 'e', state: 'draining' }, 1) as ShardMap
-    expect(planMoves(drained, options)).toMatchObject([{ shard: 0, to: ['a', 'b', 'c', 'd'] }])
-    const busy = placed({ receiving: 7 }, { forgetting: 7 })
-    expect([planMoves(busy, options), planLeaders(busy, ['a', 'a'], () => true)]).toEqual([
-      [],
-      undefined,
-    ])
-  })
-
-  test('balances with at most movesPerHostMax moves away from a host', () => {
-    const placement = placed(...Array.from({ length: 10 }, () => ({ voters: ['a'] })))
-    expect(planMoves(placement, { ...options, replicas: 1 })).toHaveLength(2)
-  })
-
-  test('gives the map to no cordoned host, and replaces a lost one before a drained one', () => {
-    const hosts = hostTable([
-      ['a', 'draining'],
-      ['b', 'active'],
-      ['c', 'active'],
-      ['d', 'cordoned'],
-      ['e', 'active'],
-    ])
-    const plan = planMap({ ...placed(), hosts }, { dead: new Set(['c']) })
-    expect(plan).toMatchObject({ to: ['a', 'b', 'e'], dead: 'c' })
-  })
-
+describe('the range planner', () => {
   const MIB = 1_048_576
   test.each<readonly [RangeOptions, Partial<RangeStats>, string]>([
     [{}, { bytes: 64 * MIB }, ''],
@@ -457,14 +396,14 @@ describe('a plan', () => {
     [{ mergeBytes: 100 }, { bytes: 99 }, 'merge 1 bytes'],
     [{ mergeBytes: 100 }, { bytes: 101 }, ''],
     [{ splitBytes: 1_000, mergeBytes: 900 }, { bytes: 251 }, ''],
-  ])('of ranges with %j, where the first has %j, is "%s"', (given, own, expected) => {
+  ])('with options %j and first range %j plans "%s"', (given, own, expected) => {
     const idle = { bytes: 0, requestsPerSecond: 0, unchangedMs: 3_600_000 }
     const stats = new Map([{ ...idle, ...own }, idle].entries())
     const plan = planRanges(placed(...RANGES), stats, given)
     expect(plan.map(({ type, shard, by }) => `${type} ${shard} ${by}`).join()).toBe(expected)
   })
 
-  test('merges only adjacent ranges that are at rest, each with one other', () => {
+  test('merges only adjacent idle ranges, in pairs', () => {
     const idle = { bytes: 0, requestsPerSecond: 0, unchangedMs: 3_600_000 }
     const stats = new Map([idle, idle, idle].entries())
     const merged = (placement: ShardMap): unknown =>
@@ -473,3 +412,4 @@ describe('a plan', () => {
     expect(merged(placed(RANGES[0], { ...RANGES[1], forgetting: 7 }, RANGES[2]))).toEqual([])
   })
 })
+

@@ -1,70 +1,11 @@
-// The replication factor and the size of the map's group: what is planned, what is refused, and what is reported.
-import { hostTable, planMapShrink, planMoves } from '@quorate/cluster/internal'
+// Changing the replication factor and removing hosts through `kv.admin`, including during an upgrade.
 import { guardLeave } from '@quorate/runtime'
 import { describe, expect, test } from 'vitest'
-import type { ShardMap } from '../../../src/index.ts'
-import { changed } from '../../../src/placement/map/shard-map-machine.ts'
 import { testCluster } from '../../support/cluster.ts'
 import { eventually } from '../../support/eventually.ts'
 
 /** Hosts are letters. */
 const ids = (letters: string): string[] => letters.split('')
-
-function mapOn(hosts: string, draining = ''): ShardMap {
-  return {
-    version: 1,
-    shards: [{ epoch: 1, voters: ids(hosts) }],
-    hosts: hostTable(ids(hosts).map((id) => [id, draining.includes(id) ? 'draining' : 'active'])),
-    paused: false,
-    map: { hosts: ids(hosts) },
-  }
-}
-
-describe('the shard map', () => {
-  test.each([
-    ['abcde', 'a', '', 3, 'bcd'],
-    ['abcde', 'a', 'b', 3, 'cde'],
-    ['abcde', 'a', '', 4, 'bcde'],
-    ['abcde', 'a', '', 5, undefined],
-    ['abcde', 'ab', 'cd', 3, undefined],
-    ['abcde', '', 'a', 3, undefined],
-    ['abc', 'a', '', 3, undefined],
-    ['abc', 'a', 'b', 1, 'c'],
-  ])(
-    'on %s, with %j draining, %j down and %d replicas, shrinks to %s',
-    (hosts, draining, down, replicas, to) => {
-      const options = { dead: new Set<string>(), suspects: new Set(down), replicas }
-      expect(planMapShrink(mapOn(hosts, draining), options)?.to.join('')).toBe(to)
-    },
-  )
-
-  test.each(['', 'abc', 'ax', 'aa'])('on abc refuses to shrink to %j', (to) => {
-    expect(changed(mapOn('abc'), { type: 'map-shrink', to: ids(to), reason: '' }, 1)).toMatch(
-      /must shrink/,
-    )
-  })
-})
-
-describe('a shard with too many replicas', () => {
-  const options = { dead: new Set<string>(), replicas: 3, movesPerHostMax: 2 }
-
-  test('loses those on unreachable and draining hosts', () => {
-    const map = { ...mapOn('abcde', 'a'), replicationFactor: 3 }
-    expect(planMoves(map, { ...options, suspects: new Set('b') })).toMatchObject([
-      { to: ids('cde') },
-    ])
-  })
-
-  test('stays in all of its zones', () => {
-    const zones = new Map(ids('abc').map((id) => [id, ['east']]))
-    const map = { ...mapOn('abcde'), replicationFactor: 3 }
-    expect(planMoves(map, { ...options, zones })).toMatchObject([{ to: ids('ade') }])
-  })
-
-  test('keeps them if only the options of a host ask for fewer', () => {
-    expect(planMoves(mapOn('abcde'), options)).toEqual([])
-  })
-})
 
 describe('kv.admin', () => {
   const options = { shards: 1, kv: { managed: { intervalMs: 20 } } }
@@ -83,7 +24,7 @@ describe('kv.admin', () => {
     expect((await admin.placement()).replicationFactor).toBe(3)
   })
 
-  test('setReplicas and the shrinking of the map wait for the last upgrade', async () => {
+  test('setReplicas and shrinking the shard map wait until all hosts are upgraded', async () => {
     let isOld = true
     await using cluster = await testCluster({
       ...options,
@@ -102,7 +43,7 @@ describe('kv.admin', () => {
     await admin.leave(host)
   })
 
-  test('the map gets no command of sets before the last upgrade', async () => {
+  test('set commands are refused until all hosts are upgraded', async () => {
     let isOld = true
     await using cluster = await testCluster({ ...options, isFirstRelease: () => isOld })
     const layer = cluster.kv('a').cluster!
@@ -134,3 +75,4 @@ describe('kv.admin', () => {
     expect(Object.keys((await admin.placement()).hosts)).toEqual(ids('abc'))
   })
 })
+

@@ -1,10 +1,7 @@
-// Moves keep the replicas of a shard in different zones, also where Raft commits only what several zones have.
-import { hostTable, hostZones, planMap, planMoves, spread } from '@quorate/cluster/internal'
-import type { HostZones, ShardMap } from '@quorate/cluster/internal'
+// Moves of key shards respect zones, including with Raft's `commitZones`.
 import type { Replica } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { rangeTable } from '@quorate/ring'
-import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass } from '../../support/turns.ts'
@@ -12,7 +9,7 @@ import { pass } from '../../support/turns.ts'
 const ids = ['a', 'b', 'c', 'd']
 const first = ['a', 'b', 'c']
 
-test('the only voter of a needed zone is replaced once an operator has removed it', async () => {
+test('the only voter of a required zone is replaced after an operator removes it', async () => {
   const still = new StillHosts(...ids)
   const zones = { a: 'x', b: 'x', c: 'y', d: 'y' }
   const options = {
@@ -42,19 +39,6 @@ test('the only voter of a needed zone is replaced once an operator has removed i
 })
 
 const FIVE = { a: 'x', b: 'x', c: 'y', d: 'x', e: 'y' }
-const withoutZones = rangeTable({ members: ['a'], replicas: 1 })
-const zonesOf = (given: unknown): HostZones => hostZones(withoutZones, given)
-const planning = { dead: new Set<string>(), replicas: 3, movesPerHostMax: 2 }
-
-function placed(hosts: readonly string[], shards: readonly (readonly string[])[]): ShardMap {
-  return {
-    version: 1,
-    shards: shards.map((voters) => ({ epoch: 1, voters })),
-    hosts: hostTable(hosts.map((id) => [id, 'active'] as const)),
-    paused: false,
-  }
-}
-
 test.each(['partitioner', 'option'])('a drain keeps the zones of the %s', async (source) => {
   const hosts = Object.keys(FIVE)
   const still = new StillHosts(...hosts)
@@ -79,75 +63,4 @@ test.each(['partitioner', 'option'])('a drain keeps the zones of the %s', async 
   })
 })
 
-test('a shard and the map grow into the zones that they lack', () => {
-  const zones = zonesOf({ a: 'x', b: 'x', c: 'y', d: 'y', e: 'z' })
-  const placement = { ...placed(Object.keys(FIVE), [['a']]), map: { hosts: ['a'] } }
-  const to = ['a', 'c', 'e']
-  expect(planMoves(placement, { ...planning, zones })).toMatchObject([{ to }])
-  expect(planMap(placement, { dead: planning.dead, asked: 3, zones })).toMatchObject({ to })
-})
 
-test('a cordoned host keeps a replica that shares a zone', () => {
-  const zones = zonesOf({ a: 'x', b: 'x', c: 'y', d: 'z' })
-  const placement = placed(['a', 'b', 'c', 'd'], [first])
-  const plan = (...cordoned: string[]): unknown => {
-    const states = hostTable(cordoned.map((id) => [id, 'cordoned'] as const))
-    const hosts = { ...placement.hosts, ...states }
-    return planMoves({ ...placement, hosts }, { ...planning, zones })
-  }
-  expect(plan('a')).toMatchObject([{ to: ['a', 'c', 'd'] }])
-  expect(plan('a', 'b')).toEqual([])
-})
-
-test('another outer zone counts before inner ones, and a host without a zone shares none', () => {
-  const [east, west] = [['east', '1'] as const, ['west', '1'] as const]
-  const zones = zonesOf({
-    a: east,
-    b: west,
-    c: ['west', '2'],
-    d: ['west', '3'],
-    e: east,
-    f: ['east', '2'],
-  })
-  expect(spread(zones, first, ['d', 'e'], 1)).toEqual(['e'])
-  expect(spread(zones, first, ['d', 'e', 'f'], 1)).toEqual(['f'])
-  expect(spread(zones, first, ['f', 'unnamed'], 1)).toEqual(['unnamed'])
-})
-
-test('balancing never takes a zone from a shard, and ends with all that it can have', () => {
-  const hosts = ['a', 'b', 'c', 'd', 'e', 'f', 'g']
-  const names = fc.array(fc.constantFrom('x', 'y', 'z'), { minLength: 7, maxLength: 7 })
-  const three = fc.subarray(hosts, { minLength: 3, maxLength: 3 })
-  fc.assert(
-    fc.property(names, fc.array(three, { maxLength: 24 }), (zone, begun) => {
-      const zones = zonesOf(Object.fromEntries(hosts.map((id, at) => [id, zone[at]])))
-      const count = (some: readonly string[] = []): number =>
-        new Set(some.map((id) => zones.get(id)?.[0])).size
-      const shards: (readonly string[])[] = [...begun]
-      for (let looks = 0; ; looks++) {
-        expect(looks).toBeLessThan(200)
-        const moves = planMoves(placed(hosts, shards), { ...planning, zones })
-        if (moves.length === 0) break
-        for (const { shard, to } of moves) {
-          expect(count(to)).toBeGreaterThanOrEqual(count(shards[shard]))
-          shards[shard] = to
-        }
-      }
-      for (const voters of shards) expect(count(voters)).toBe(count(hosts))
-    }),
-  )
-})
-
-test.each([
-  ['x'],
-  [null],
-  [['x']],
-  [new Map([['a', 'x']])],
-  [{ a: '' }],
-  [{ a: [] }],
-  [{ a: [1] }],
-  [{ 'no id': 'x' }],
-  [{ a: ['1', '2', '3', '4', '5'] }],
-])('the zones cannot be %j', (given) => {
-  expect(() => zonesOf(given)).toThrow(expect.objectContaining({ code: 'INVALID_OPTIONS' }))
-})

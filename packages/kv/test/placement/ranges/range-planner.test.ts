@@ -1,20 +1,18 @@
-// Splits and merges that plan themselves, and how fast things may be copied: they converge, keep
-// away from each other, and leave alone what was changed a moment ago.
-import { hostTable, planMoves, rateLimiter } from '@quorate/cluster/internal'
+// Automatic splits and merges: they converge, do not overlap, and skip recently changed ranges.
+import { hostTable, planMoves } from '@quorate/cluster/internal'
 import type { ShardMap } from '@quorate/cluster/internal'
 import { createRandom } from '@quorate/core'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { kvLimits } from '../../../src/limits.ts'
 import { rangeChanged } from '../../../src/placement/map/range-changes.ts'
+import { changed } from '../../../src/placement/map/shard-map-machine.ts'
 import { partingKey, planRanges } from '../../../src/placement/ranges/range-planner.ts'
 import type { RangeStats } from '../../../src/placement/ranges/range-planner.ts'
 import { Ranges } from '../../../src/placement/ranges/ranges.ts'
-import { changed } from '../../../src/placement/map/shard-map-machine.ts'
 import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
 import type { Store } from '../../../src/replica/store.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
-import { turn } from '../../support/turns.ts'
 
 const voters = ['a', 'b', 'c']
 const start: ShardMap = {
@@ -30,7 +28,7 @@ function must(next: ShardMap | string): ShardMap {
   return next
 }
 
-/** Applies a change, and carries a range transfer out at once. */
+/** Applies a change, and completes its range transfer immediately. */
 function carriedOut(placement: ShardMap, command: ShardMapChange, index: number): ShardMap {
   let next = must(changed(placement, command, index))
   const shard = next.shards.findIndex(({ handover }) => handover?.id === index)
@@ -40,7 +38,7 @@ function carriedOut(placement: ShardMap, command: ShardMapChange, index: number)
   return next
 }
 
-/** The bytes of each range, where every key of two hexadecimal digits has so many. */
+/** The size of each range, given the size of each one-byte key. */
 function sizes(placement: ShardMap, bytesOf: (key: number) => number): Map<number, RangeStats> {
   const stats = new Map<number, RangeStats>()
   for (const [shard, { range }] of placement.shards.entries()) {
@@ -54,7 +52,7 @@ function sizes(placement: ShardMap, bytesOf: (key: number) => number): Map<numbe
   return stats
 }
 
-/** Where a range is halved. */
+/** The midpoint of a range. */
 function middle(placement: ShardMap, shard: number, bytesOf: (key: number) => number): string {
   const { range } = placement.shards[shard] as { range: { start: string; end?: string } }
   const first = range.start === '' ? 0 : Number.parseInt(range.start, 16)
@@ -69,8 +67,8 @@ function middle(placement: ShardMap, shard: number, bytesOf: (key: number) => nu
     .padStart(2, '0')
 }
 
-describe('ranges that plan themselves', () => {
-  test('are split and merged until nothing is planned, and cover all keys all the time', () => {
+describe('automatic splits and merges', () => {
+  test('converge, and the ranges always cover all keys', () => {
     fc.assert(
       fc.property(fc.array(fc.nat({ max: 60 }), { minLength: 256, maxLength: 256 }), (weights) => {
         let placement = start
@@ -100,7 +98,7 @@ describe('ranges that plan themselves', () => {
     )
   })
 
-  test('do nothing where sizes wander by a fifth', () => {
+  test('are not triggered by size fluctuations of 20 %', () => {
     const random = createRandom(7)
     let placement = start
     let index = 10
@@ -121,7 +119,7 @@ describe('ranges that plan themselves', () => {
     }
   })
 
-  test('are split for their load, and not merged again for being small', () => {
+  test('split a busy range, and do not merge it again for being small', () => {
     const busy = new Map([[0, { bytes: 10, requestsPerSecond: 500, unchangedMs: 0 }]])
     expect(planRanges(start, busy, options)).toMatchObject([{ type: 'split', by: 'requests' }])
     const split = carriedOut(start, { type: 'split', shard: 0, epoch: 1, at: '80' }, 5)
@@ -136,8 +134,8 @@ describe('ranges that plan themselves', () => {
   })
 })
 
-describe('a shard that was merged away', () => {
-  test('goes once no session of it can be remembered, not before', async () => {
+describe('a merged shard', () => {
+  test('is retired only after all of its sessions have expired', async () => {
     const clock = new ManualClock()
     const two = carriedOut(start, { type: 'split', shard: 0, epoch: 1, at: '6d' }, 5)
     const one = carriedOut(two, { type: 'merge', shard: 1, epoch: 2 }, 9)
@@ -152,7 +150,7 @@ describe('a shard that was merged away', () => {
     clock.advance(kvLimits.sessionTtlMs - 1)
     await ranges.look(one)
     expect(changes).toEqual([])
-    // A new leader of the map does not know for how long it has been there.
+// A new shard map leader does not know when the merge happened.
     ranges.reset()
     clock.advance(1)
     await ranges.look(one)
@@ -166,7 +164,7 @@ describe('a shard that was merged away', () => {
 describe('range transfers in the map', () => {
   const split = must(changed(start, { type: 'split', shard: 0, epoch: 1, at: '6d' }, 5))
 
-  test('take each change once, against what it was planned for', () => {
+  test('apply each change once, and only at its planned epoch', () => {
     expect(split.shards).toEqual([
       { epoch: 1, voters, range: { start: '' }, handover: { id: 5, to: 1, start: '6d' } },
       { epoch: 1, voters, founders: voters, receiving: 5 },
@@ -186,7 +184,7 @@ describe('range transfers in the map', () => {
     expect(changed(handed, { type: 'forgotten', shard: 0, handover: 4 }, 7)).toMatch(/nothing/)
   })
 
-  test('leave a merged shard its hosts until it is retired, and its number for ever', () => {
+  test('keep the voters of a merged shard until it is retired, and never reuse its id', () => {
     const two = carriedOut(start, { type: 'split', shard: 0, epoch: 1, at: '6d' }, 5)
     const one = carriedOut(two, { type: 'merge', shard: 1, epoch: 2 }, 9)
     expect(one.shards[0]).toEqual({ epoch: 3, voters, firstVoters: voters, range: { start: '' } })
@@ -202,7 +200,7 @@ describe('range transfers in the map', () => {
     expect(planMoves(retired, plan)).toEqual([])
   })
 
-  test('refuse what is no change of theirs', () => {
+  test('reject invalid changes', () => {
     expect(rangeChanged(start, { type: 'split', shard: 9, epoch: 1, at: '00' }, 5)).toMatch(
       /no shard/,
     )
@@ -210,97 +208,24 @@ describe('range transfers in the map', () => {
   })
 })
 
-describe('a rate limiter', () => {
-  test('is kept to over any time, whatever the sizes', async () => {
-    const random = createRandom(3)
-    const clock = new ManualClock()
-    const limit = rateLimiter(clock, 1_000)
-    const { signal } = new AbortController()
-    let bytes = 0
-    let stop = false
-    const copying = (async () => {
-      while (!stop) {
-        const size = 1 + random.below(3_000)
-        await limit.wait(size, signal)
-        bytes += size
-      }
-    })()
-    for (let step = 1; step <= 100_000; step++) {
-      clock.advance(10)
-      await Promise.resolve()
-      // What has begun may be one piece ahead of the time.
-      expect(bytes).toBeLessThanOrEqual(step * 10 + 4_000)
-    }
-    expect(bytes).toBeGreaterThan(900_000)
-    expect(bytes).toBeLessThan(1_100_000)
-    expect(clock.pending).toBe(1)
-    stop = true
-    clock.advance(10_000)
-    await copying
-  })
-
-  test('does not let anything begin while something is owed', () => {
-    const clock = new ManualClock()
-    const limit = rateLimiter(clock, 10)
-    expect([limit.take(20), limit.take(1)]).toEqual([true, false])
-  })
-
-  test('lets moves begin between the pieces of a range transfer, within the bound', async () => {
-    const clock = new ManualClock()
-    const limit = rateLimiter(clock, 1_000)
-    const stop = new AbortController()
-    const bytes = { pieces: 0, moves: 0 }
-    const copying = (async () => {
-      for (; ; bytes.pieces += 700) await limit.wait(700, stop.signal)
-    })()
-    for (let step = 1; step <= 600; step++) {
-      clock.advance(100)
-      await turn()
-      if (step % 10 === 0 && limit.take(5_000)) bytes.moves += 5_000
-      expect(bytes.pieces + bytes.moves).toBeLessThanOrEqual(step * 100 + 5_700)
-    }
-    expect(bytes.moves).toBeGreaterThan(30_000)
-    expect(bytes.pieces).toBeGreaterThan(5_000)
-    stop.abort()
-    await expect(copying).rejects.toMatchObject({ code: 'ABORTED' })
-  })
-
-  test('counts what could not wait, and ends waits that are no longer needed', async () => {
-    const clock = new ManualClock()
-    const limit = rateLimiter(clock, 10)
-    limit.owe(10_000)
-    const stop = new AbortController()
-    let ended: unknown
-    limit.wait(1, stop.signal).catch((error: unknown) => (ended = error))
-    clock.advance(999_000)
-    expect(limit.take(1)).toBe(false)
-    stop.abort()
-    for (let turn = 0; turn < 10; turn++) await Promise.resolve()
-    expect(ended).toMatchObject({ code: 'ABORTED' })
-    expect(clock.pending).toBe(0)
-    clock.advance(1_000)
-    expect(limit.take(1)).toBe(true)
-  })
-})
-
-describe('where a busy range is split', () => {
+describe('the split key of a busy range', () => {
   const asked = (counts: Readonly<Record<string, number>>): string[] =>
     Object.entries(counts).flatMap(([key, count]) => Array<string>(count).fill(key))
 
-  test('is between the keys that are asked for', () => {
+  test('divides the requested keys', () => {
     const keys = Array.from({ length: 64 }, (_, at) => String.fromCharCode(97 + (at % 16)))
     expect(partingKey(keys)).toBe('i')
     expect(partingKey(asked({ c: 40, d: 24 }))).toBe('d')
     expect(partingKey(asked({ a: 20, hot: 40, z: 20 }))).toBe('hot')
   })
 
-  test('is nowhere while too few requests are known', () => {
+  test('is undefined with too few samples', () => {
     expect(partingKey(asked({ a: 8, b: 7 }))).toBeUndefined()
     expect(partingKey([...asked({ a: 8, b: 7 }), null, null])).toBeUndefined()
     expect(partingKey(asked({ a: 8, b: 8 }))).toBe('b')
   })
 
-  test('is nowhere where nearly all ask for one key, which no split relieves', () => {
+  test('is undefined if nearly all requests are for one key', () => {
     expect(partingKey(asked({ hot: 64 }))).toBeUndefined()
     expect(partingKey(asked({ a: 1, hot: 63 }))).toBeUndefined()
     expect(partingKey(asked({ hot: 60, z: 4 }))).toBeUndefined()
@@ -321,3 +246,4 @@ test('with loadSplitsNeedSpareHost, load splits a range only if an active host l
     ['bytes'],
   ])
 })
+

@@ -1,5 +1,5 @@
-// An operator has made the last replica of a group the whole group. The map still names the lost hosts as its voters.
-import { encodeChange, targetOf } from '@quorate/cluster/internal'
+// Repair of a key shard after recovery from quorum loss, while the shard map still lists the lost hosts as voters.
+import { encodeChange } from '@quorate/cluster/internal'
 import type { Replica } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
@@ -27,7 +27,7 @@ async function started(voters: string[], mapHosts: string[]): Promise<Started> {
   return { still, kv, replica: (host, group) => still.hosts.get(host)?.replica(group) as Replica }
 }
 
-/** Leaves a group with the members that `planQuorumLoss` gives it. */
+/** Gives a group the membership that `planQuorumLoss` would. */
 async function recover(
   { still, replica }: Started,
   group: string,
@@ -43,7 +43,7 @@ async function recover(
   for (const id of lost) still.network.cut(id)
 }
 
-test('a recovered shard gets its replicas back while the lost hosts stay away', async () => {
+test('a recovered shard regains its replicas while the lost hosts stay down', async () => {
   const cluster = await started(first, ['f'])
   const { still, kv, replica } = cluster
   await recover(cluster, 'kv-0', 'a', ['b', 'c'])
@@ -53,20 +53,10 @@ test('a recovered shard gets its replicas back while the lost hosts stay away', 
   expect((await still.run(kv.admin.placement())).shards[0]).toMatchObject({ voters })
 })
 
-test('a recovered map gets its replicas back while the lost hosts stay away', async () => {
-  const cluster = await started(['f'], first)
-  const { still, kv, replica } = cluster
-  await recover(cluster, 'kv-map', 'a', ['b', 'c'])
-  await pass(still.clock, 8_000, 100)
-  const hosts = ['a', 'd', 'e']
-  expect(replica('a', 'kv-map').consensus().membership.voters).toEqual(hosts)
-  expect((await still.run(kv.admin.placement())).map).toEqual({ hosts })
-})
-
 test.each([
   { voters: first, to: ['b', 'c', 'd'], lost: ['b', 'c'] },
   { voters: ['a'], to: ['a', 'd', 'e'], lost: ['a', 'e'] },
-])('the survivor is kept if it is a new host of a move to $to', async ({ voters, to, lost }) => {
+])('the survivor is kept if it is a destination of a move to $to', async ({ voters, to, lost }) => {
   const cluster = await started(voters, ['f'])
   const { still, kv, replica } = cluster
   await still.run(kv.admin.transferLeader(0, to[0] as string))
@@ -82,26 +72,4 @@ test.each([
   expect((await still.run(kv.get('k')))?.text()).toBe('v')
 })
 
-test('the survivor of the map is kept if it is a new host of the map', async () => {
-  const cluster = await started(['f'], ['a'])
-  const { still, kv, replica } = cluster
-  const map = replica('a', 'kv-map')
-  const to = ['a', 'd', 'e']
-  await still.run(map.propose(encodeChange({ type: 'map-plan', to, reason: '' })))
-  for (let turn = 0; turn < 300 && map.consensus().membership.learners.length < 2; turn++) {
-    await pass(still.clock, 10, 10)
-  }
-  await still.run(map.changeMembership({ voters: to }))
-  await recover(cluster, 'kv-map', 'd', ['a', 'e'])
-  expect((await still.run(kv.admin.placement())).map).toMatchObject({ hosts: ['a'], move: { to } })
-  await pass(still.clock, 12_000, 100)
-  expect(replica('d', 'kv-map')).toBeDefined()
-  expect((await still.run(kv.admin.placement())).map).toEqual({ hosts: ['b', 'c', 'd'] })
-})
 
-test('lost hosts stay in a move that would otherwise remove the survivor, or whose new host is lost', () => {
-  const isLost = (id: string): boolean => id !== 'a' && id !== 'd'
-  const recovered = { named: first, voters: ['a'] }
-  expect(targetOf({ ...recovered, to: ['b', 'c', 'd'] }, isLost)).toEqual(['b', 'c', 'd'])
-  expect(targetOf({ ...recovered, to: ['a', 'c', 'e'] }, isLost)).toEqual(['a', 'e'])
-})

@@ -1,20 +1,13 @@
-// A host whose disk is full answers, but its new replicas never catch up: their moves must not keep shards from repair.
-import { THE_MAP, hostTable, planMap, planMoves, withFullDisk } from '@quorate/cluster/internal'
-import type { ShardMap } from '@quorate/cluster/internal'
+// A host with a full disk responds, but its new replicas never catch up. Their moves must not block repairs of key shards.
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'
-import type { Store } from '../../../src/replica/store.ts'
 import { testCluster } from '../../support/cluster.ts'
 import { eventually } from '../../support/eventually.ts'
 import { StillHosts } from '../../support/still-hosts.ts'
 import { pass } from '../../support/turns.ts'
 
-const hosts = hostTable(['a', 'b', 'c', 'd'].map((id) => [id, 'active'] as const))
-const held = { epoch: 1, voters: ['a', 'b', 'c'] }
-const placement: ShardMap = { version: 1, shards: [held, held], hosts, paused: false }
-
-test('a shard is repaired although it was moving to a full disk, which gets its share once it has space', async () => {
+test('a shard moving to a full disk is repaired, and the disk gets replicas once it has space', async () => {
   let isFull = false
   await using cluster = await testCluster({
     spare: ['d', 'e'],
@@ -47,7 +40,7 @@ test('a shard is repaired although it was moving to a full disk, which gets its 
   await eventually(() => countOn('d'))
 })
 
-test('shards are repaired although they were moving to a full quota, which only refuses writes', async () => {
+test('shards are repaired while moving to a disk that refuses writes without reporting low space', async () => {
   const members = ['a', 'b', 'c', 'd']
   const still = new StillHosts(...members, 'e')
   const options = {
@@ -69,33 +62,4 @@ test('shards are repaired although they were moving to a full quota, which only 
   expect(shards.filter(({ voters }) => voters.includes('d'))).toEqual([])
 })
 
-test('balancing takes replicas from full disks, and brings none to them', () => {
-  const options = { dead: new Set<string>(), replicas: 3, movesPerHostMax: 2 }
-  expect(planMoves(placement, { ...options, full: new Set(held.voters) })).toHaveLength(1)
-  expect(planMoves(placement, { ...options, full: new Set(['d']) })).toEqual([])
-})
 
-test('a nearly full disk gets the map only in place of a lost host, and only if no other can', () => {
-  const five = hostTable(['a', 'b', 'c', 'd', 'e'].map((id) => [id, 'active'] as const))
-  const mapped = { ...placement, hosts: five, map: { hosts: held.voters } }
-  const planned = (dead: readonly string[], full: readonly string[]): unknown =>
-    planMap(mapped, { dead: new Set(dead), full: new Set(full), asked: 5 })?.to
-  expect(planned(['c'], ['d', 'e'])).toEqual(['a', 'b', 'd'])
-  expect(planned(['c'], ['d'])).toEqual(['a', 'b', 'e'])
-  expect(planned([], ['d'])).toBeUndefined()
-})
-
-test.each([
-  ['a', []],
-  ['d', [1, THE_MAP]],
-])('with a full disk, only the new replicas of %s count as failed', (id, shards) => {
-  const move = { id: 1, to: ['a', 'b', 'd'], reason: '' }
-  const moving = {
-    ...placement,
-    shards: [held, { ...held, move }],
-    map: { hosts: held.voters, move },
-  }
-  const store = { host: { id, health: () => ({ reasons: [{ code: 'SPACE_LOW' }] }) } }
-  const report = withFullDisk({ shards: [], isUnsound: false }, store as unknown as Store, moving)
-  expect(report).toEqual({ shards, isUnsound: false, isFull: true })
-})

@@ -1,30 +1,29 @@
-// The time that most hosts agree on, while a minority of clocks is wrong, is set, or stops with its
-// machine, and hosts start again.
-import { ClusterTime, medianBounds } from '@quorate/cluster/internal'
-import type { Clock, NodeId, Random } from '@quorate/core'
+// Cluster time stays accurate while a minority of clocks is wrong, jumps or is suspended, and while hosts restart.
 import { ByteReader, QuorateError, createRandom, noMetrics, silentLogger } from '@quorate/core'
+import type { Clock, NodeId, Random } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { shardTime } from '../../src/time/shard-time.ts'
+import { ClusterTime } from '../../src/time/cluster-time.ts'
+import { medianBounds } from '../../src/time/median.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 
-const seed = Number(process.env['KV_SEED'] ?? 1)
+const seed = Number(process.env['SOAK_SEED'] ?? 1)
 const EPOCH = 1_700_000_000_000
 const YEAR = 365 * 24 * 3_600_000
 type Handler = Parameters<Host['serve']>[1]
 
-/** A machine with a clock of its own, on a network where answers take a while. */
+/** A machine with its own clock, on a network with latency. */
 class Machine {
-  /** By how much the date is off. */
+/** The error of the wall clock. */
   wallOffsetMs = 0
-  /** For how long the machine was suspended, and since when it is. */
+/** The total suspended time, and the start of the current suspension. */
   #suspendedMs = 0
   #sinceMs: number | undefined
   time: ClusterTime | undefined
   handler: Handler | undefined
-  /** Whether it runs the first release, which does not tell its time. */
-  isOld = false
+/** Whether it runs a release without the time service. */
+  lacksTimeService = false
   readonly id: NodeId
   readonly #world: World
 
@@ -35,7 +34,7 @@ class Machine {
 
   start(): void {
     this.stop()
-    if (this.isOld) return
+    if (this.lacksTimeService) return
     const world = this.#world
     const { id } = this
     const clock: Clock = {
@@ -72,7 +71,7 @@ class Machine {
     return this.#sinceMs !== undefined
   }
 
-  /** Suspends the machine, with its monotonic clock, or lets it go on. */
+/** Suspends or resumes the machine and its monotonic clock. */
   suspend(isSuspended: boolean): void {
     const now = this.#world.clock.now()
     if (this.#sinceMs !== undefined) this.#suspendedMs += now - this.#sinceMs
@@ -101,11 +100,11 @@ class World {
   async call(from: NodeId, to: NodeId): Promise<Uint8Array> {
     await this.#delay()
     const { handler, isSuspended } = this.machine(to)
-    if (handler === undefined || isSuspended) throw new Error('no answer')
+    if (handler === undefined || isSuspended) throw new Error('no response')
     const { signal } = new AbortController()
-    const answer = await handler(new Uint8Array(0), { from, signal })
+    const response = await handler(new Uint8Array(0), { from, signal })
     await this.#delay()
-    return answer
+    return response
   }
 
   #delay(): Promise<void> {
@@ -119,7 +118,7 @@ class World {
     }
   }
 
-  /** How far the time is off at each host; `undefined` where it is not known. */
+/** The error of cluster time on each host; `undefined` while the time is unknown. */
   errors(): readonly (number | undefined)[] {
     return this.machines.map(({ time }) => {
       const now = time?.now()
@@ -128,33 +127,33 @@ class World {
   }
 }
 
-/** Half a second may pass unnoticed; right clocks differ by 20 ms here, and answers take up to 80 ms. */
+/** A jump of 500 ms may go undetected. Correct clocks differ by 20 ms here, and a round trip takes up to 80 ms. */
 const BOUND_MS = 560
 
-describe('the time of a cluster', () => {
-  test(`is that of the clocks that are right, seed ${seed}`, async () => {
+describe('cluster time', () => {
+test(`follows the majority of correct clocks, seed ${seed}`, async () => {
     for (let number = 0; number < 6; number++) {
       const random = createRandom(seed + number)
       const world = new World(random, ['a', 'b', 'c', 'd', 'e'].slice(0, 3 + 2 * random.below(2)))
       const wrong = world.machines.slice(0, (world.machines.length - 1) / 2)
-      const anything = (): number => (2 * random.fraction() - 1) * 10 ** (3 + random.below(8))
+      const randomOffsetMs = (): number => (2 * random.fraction() - 1) * 10 ** (3 + random.below(8))
       for (const machine of world.machines) machine.wallOffsetMs = random.below(20)
-      for (const machine of wrong) machine.wallOffsetMs = anything()
+      for (const machine of wrong) machine.wallOffsetMs = randomOffsetMs()
       for (const machine of world.machines) {
         machine.start()
         if (random.below(2) === 0) await world.pass(random.below(300))
       }
       await world.pass(1_500)
       for (let step = 0; step < 60; step++) {
-        const one = world.machines[random.below(world.machines.length)] as Machine
+        const target = world.machines[random.below(world.machines.length)] as Machine
         const event = random.below(4)
         if (event === 0) {
-          one.start()
+          target.start()
         } else if (event === 1) {
-          one.suspend(true)
+          target.suspend(true)
           await world.pass(random.below(20_000))
-          one.suspend(false)
-        } else if (event === 2 && wrong.includes(one)) one.wallOffsetMs = anything()
+          target.suspend(false)
+        } else if (event === 2 && wrong.includes(target)) target.wallOffsetMs = randomOffsetMs()
         for (const errorMs of world.errors()) {
           expect(Math.abs(errorMs ?? 0), `seed ${seed + number}`).toBeLessThanOrEqual(BOUND_MS)
         }
@@ -172,7 +171,7 @@ describe('the time of a cluster', () => {
     }
   })
 
-  test('goes on where most hosts are gone, and is taken over by those that start', async () => {
+  test('continues without a majority, and restarted hosts adopt it', async () => {
     const world = new World(createRandom(1), ['a', 'b', 'c'])
     const [a, b, c] = world.machines as [Machine, Machine, Machine]
     c.wallOffsetMs = -YEAR
@@ -188,7 +187,7 @@ describe('the time of a cluster', () => {
     }
   })
 
-  test('is not taken over from a host that started alone and goes by its own clock', async () => {
+  test('is not adopted from a host that started alone on its own clock', async () => {
     const ahead = 3_600_000
     for (const others of [['b'], ['c'], ['b', 'c']]) {
       const world = new World(createRandom(1), ['a', 'b', 'c'])
@@ -197,19 +196,19 @@ describe('the time of a cluster', () => {
       a.start()
       await world.pass(2_000)
       expect(world.errors()[0]).toBe(ahead)
-      // Also one that has joined, and that this host does not count yet, learns of its clock alone.
-      const answer = (await a.handler?.(new Uint8Array(0), {
+// A new host that is not listed yet also gets only the wall clock, and no agreed time.
+      const response = (await a.handler?.(new Uint8Array(0), {
         from: 'joining',
         signal: new AbortController().signal,
       })) as Uint8Array
-      const reader = new ByteReader(answer)
+      const reader = new ByteReader(response)
       expect([reader.uint8(), reader.uint53(), reader.uint53()]).toEqual([
         1,
         EPOCH + world.clock.now() + ahead,
         0,
       ])
       for (const id of others) world.machine(id).start()
-      // It gives its own clock up before it can lead a group with them.
+// The host stops using its own clock before it can become leader.
       await world.pass(50)
       expect(world.errors()).not.toContain(ahead)
       await world.pass(20_000)
@@ -220,12 +219,12 @@ describe('the time of a cluster', () => {
     }
   })
 
-  test('is known at once to a host alone, and within a second beside the first release', async () => {
+  test('is known immediately on a single host, and within a second if peers lack the time service', async () => {
     const alone = new World(createRandom(1), ['a'])
     alone.machines[0]?.start()
     expect(alone.errors()).toEqual([0])
     const mixed = new World(createRandom(1), ['a', 'b', 'c'])
-    for (const machine of mixed.machines.slice(1)) machine.isOld = true
+    for (const machine of mixed.machines.slice(1)) machine.lacksTimeService = true
     for (const machine of mixed.machines) machine.start()
     let isKnown = false
     mixed.machines[0]?.time?.whenKnown(() => (isKnown = true))
@@ -235,7 +234,7 @@ describe('the time of a cluster', () => {
   })
 })
 
-test('a median is between its bounds, whatever the readings are that are missing', () => {
+test('medianBounds contains the median for any missing readings', () => {
   const readings = fc.array(fc.integer({ min: -50, max: 50 }), { minLength: 1, maxLength: 9 })
   fc.assert(
     fc.property(readings, fc.nat(), (all, number) => {
@@ -250,54 +249,7 @@ test('a median is between its bounds, whatever the readings are that are missing
   )
 })
 
-describe('the time of a shard', () => {
-  test('is that of the cluster, and goes on where log time is ahead of it', () => {
-    const clock = new ManualClock()
-    const time = shardTime(clock)
-    time.applied(900, undefined)
-    expect(time.at(1_000)).toBe(1_000)
-    // A host of the first release led, with a clock that is an hour ahead.
-    time.applied(3_601_000, undefined)
-    clock.advance(10_000)
-    expect(time.at(11_000)).toBe(3_610_990)
-    // It is met in the end.
-    clock.advance(3_700_000_000)
-    expect(time.at(3_700_011_000)).toBe(3_700_011_000)
-  })
-
-  test.each([0, 3_600_000])('does not follow a clock that runs fast, %d ms ahead', (aheadMs) => {
-    const clock = new ManualClock()
-    const time = shardTime(clock)
-    time.applied(EPOCH + aheadMs, undefined)
-    time.at(EPOCH)
-    // As a leader with a command every second, and then as an idle follower.
-    for (let second = 1; second <= 1_000; second++) {
-      clock.advance(1_080)
-      const clusterMs = EPOCH + second * 1_000
-      time.applied(time.at(clusterMs), clusterMs)
-    }
-    clock.advance(1_080_000)
-    expect(time.at(EPOCH + 2_000_000) - EPOCH).toBe(2_000_000 + Math.max(0, aheadMs - 2_000))
-  })
-
-  test('goes on while the only clock is set back, and forward again', () => {
-    const clock = new ManualClock()
-    const time = shardTime(clock)
-    time.applied(EPOCH, undefined)
-    clock.advance(1_000)
-    expect(time.at(EPOCH + 1_000 - YEAR)).toBe(EPOCH + 999)
-    clock.advance(1_000)
-    expect(time.at(EPOCH + 2_000)).toBe(EPOCH + 2_000)
-  })
-
-  test('waits for the majority where the last leader was a little ahead', () => {
-    const time = shardTime(new ManualClock())
-    time.applied(EPOCH + 20, undefined)
-    expect([time.at(EPOCH), time.at(EPOCH + 21)]).toEqual([EPOCH + 20, EPOCH + 21])
-  })
-})
-
-test('a host of the first release holds commands back for as long as its refusal takes', async () => {
+test('a peer without the time service delays commands only until it refuses the request', async () => {
   const clock = new ManualClock()
   let onPeer: (event: { peer: NodeId; state: 'reachable' }) => void = () => {}
   const host = {

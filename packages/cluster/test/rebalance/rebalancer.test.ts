@@ -1,30 +1,21 @@
-// The leader of the map, check by check, with groups and hosts that do as a test says: the order of the steps of a move,
-// the effect and default of each option, and when a move is given up.
-import { Rebalancer, THE_MAP, encodeChange, hostTable } from '@quorate/cluster/internal'
-import type {
-  FailedReplicas,
-  RebalancerContext,
-  RebalancerTools,
-  ShardMap,
-} from '@quorate/cluster/internal'
+// The rebalancer against fake groups and hosts: the steps of a move, its cancellation, and the effect of each option.
 import { QuorateError, noMetrics, silentLogger } from '@quorate/core'
 import { describe, expect, onTestFinished, test } from 'vitest'
-import type { MoverOptions } from '../../../src/placement/managed-options.ts'
-import { rebalancerHooks } from '../../../src/placement/rebalancer-hooks.ts'
-import { decodeAdmin, encodeAnswerJson } from '../../../src/protocol/admin.ts'
-import type { AdminRequest } from '../../../src/protocol/admin.ts'
-import { shardMapMachine } from '../../../src/placement/map/shard-map-machine.ts'
-import type { ShardMapMachine } from '../../../src/placement/map/shard-map-machine.ts'
-import type { ShardMapChange } from '../../../src/protocol/map-changes.ts'
-import { okReply } from '../../../src/protocol/wire.ts'
-import type { Store } from '../../../src/replica/store.ts'
-import { ManualClock } from '../../support/manual-clock.ts'
-import { pass, turn } from '../../support/turns.ts'
+import { MapMachine, encodeChange, hostTable } from '../../src/map/map-machine.ts'
+import { THE_MAP, decodeRequest, encodeAnswerJson } from '../../src/protocol/admin.ts'
+import type { FailedReplicas, PlacementRequest } from '../../src/protocol/admin.ts'
+import type { PlacementChange } from '../../src/protocol/map-changes.ts'
+import { okReply } from '../../src/protocol/reply.ts'
+import type { ShardMap } from '../../src/protocol/shard-map.ts'
+import { Rebalancer } from '../../src/rebalance/rebalancer.ts'
+import type { RebalanceOptions, RebalancerContext, RebalancerHooks } from '../../src/rebalance/rebalancer.ts'
+import { ManualClock } from '../support/manual-clock.ts'
+import { pass, settled } from '../support/outcome.ts'
 
 /** Hosts are letters. */
 const ids = (letters: string): string[] => letters.split('')
 
-/** A group as its leader sees it; learners never answer until `behind` has them. */
+/** A group as its leader sees it. A learner has not responded until `behind` lists it. */
 class Group {
   leader: string
   membership: { voters: string[]; learners: string[]; outgoing: string[]; version: number }
@@ -58,28 +49,28 @@ interface Layout {
 /** A store whose map is on a, b and c, and is led by a. */
 class World {
   readonly clock = new ManualClock()
-  readonly machine: ShardMapMachine
+  readonly machine: MapMachine
   readonly groups: readonly Group[]
   readonly map = new Group('abc')
   readonly rebalancer: Rebalancer
-  readonly away = new Set<string>()
+  readonly unreachable = new Set<string>()
   readonly suspects = new Set<string>()
-  /** Hosts that take no leadership. */
+/** Hosts that refuse leadership transfers. */
   readonly refusing = new Set<string>()
   readonly failed: Record<string, FailedReplicas> = {}
   readonly metrics: Record<string, number> = {}
   /** Called before each quorum read of the map. */
   onBarrier: (options: { signal: AbortSignal }) => Promise<void> | void = () => {}
-  statuses = 0
+  planCalls = 0
   readonly #steps: string[] = []
   #index = 0
 
   constructor(
-    options: MoverOptions,
+    options: RebalanceOptions,
     { shards = ['abc'], hosts = 'abcd', mapHostsAsked = 3 }: Layout = {},
   ) {
     this.groups = shards.map((voters) => new Group(voters))
-    this.machine = shardMapMachine({
+    this.machine = new MapMachine({
       version: 1,
       shards: shards.map((voters) => ({ epoch: 1, voters: ids(voters) })),
       hosts: hostTable(ids(hosts).map((id) => [id, 'active'] as const)),
@@ -88,7 +79,7 @@ class World {
     })
     const { machine, metrics } = this
     const reconciler = {
-      ask: async (host: string, request: AdminRequest) => this.#onHost(host, request),
+      ask: async (host: string, request: PlacementRequest) => this.#onHost(host, request),
     }
     const routes = this.groups.map(({ leader }, shard) => ({ shard, leader }))
     const store = {
@@ -103,16 +94,14 @@ class World {
             add: (by: number) => (metrics[name] = (metrics[name] ?? 0) + by),
           }),
         },
-        reachable: (id: string) => !this.away.has(id),
+        reachable: (id: string) => !this.unreachable.has(id),
       },
       ask: async (host: string) => okReply(1, this.#onHost(host, { op: 'failed' })),
       suspects: () => this.suspects,
       replica: () => undefined,
-      keyStatus: async () => (this.statuses++, { shards: [] }),
-      routes: { ranged: true, route: (shard: number) => routes[shard] },
+routes: { route: (shard: number) => routes[shard] },
       router: {
-        admin: async (_: unknown, payload: Uint8Array) => this.#onShard(decodeAdmin(payload)),
-        query: async () => ({ ownership: {} }),
+        admin: async (_: unknown, payload: Uint8Array) => this.#onShard(decodeRequest(payload)),
       },
     }
     const map = { replica: this.#mapReplica(), machine }
@@ -120,8 +109,12 @@ class World {
     this.rebalancer = new Rebalancer({
       ...context,
       options: { balanceLeaders: false, ...options },
-      extend: (tools: RebalancerTools) =>
-        rebalancerHooks(store as unknown as Store, options, tools),
+extend: (): RebalancerHooks => ({
+reset() {}, resume() {}, addObstacles() {},
+plan: async () => void this.planCalls++,
+beforeComplete: async (shard, { epoch }) => void this.#steps.push(`${shard}: fence ${epoch + 1}`),
+idle: async () => {},
+}),
     } as unknown as RebalancerContext)
     onTestFinished(() => this.rebalancer.close())
   }
@@ -134,17 +127,17 @@ class World {
     return this.groups[0] as Group
   }
 
-  /** Changes the map as an operator or another leader does. */
-  order(change: ShardMapChange): this {
+/** Applies a change from an operator or another leader. */
+  submit(change: PlacementChange): this {
     this.#apply(encodeChange(change))
     return this
   }
 
   move(to: string, dead?: string, shard = 0): this {
-    return this.order({ type: 'plan', shard, epoch: 1, to: ids(to), reason: 'a test', dead })
+    return this.submit({ type: 'plan', shard, epoch: 1, to: ids(to), reason: 'a test', dead })
   }
 
-  /** The steps of one check, which comes so long after the last. */
+/** Advances the clock to the next check, and returns the steps that the check took. */
   async check(afterMs = 1_000): Promise<string[]> {
     this.clock.time += Math.max(0, afterMs - 1_000)
     await pass(this.clock, Math.min(afterMs, 1_000))
@@ -193,19 +186,18 @@ class World {
     }
   }
 
-  #onHost(host: string, request: AdminRequest): Uint8Array {
+  #onHost(host: string, request: PlacementRequest): Uint8Array {
     if (request.op === 'prepare') this.#steps.push(`${request.shard}: prepare ${host}`)
     if (request.op === 'prepare-map') this.#steps.push(`map: prepare ${host}`)
     return encodeAnswerJson(this.failed[host] ?? { shards: [], isUnsound: false })
   }
 
-  #onShard(request: AdminRequest): Uint8Array {
+  #onShard(request: PlacementRequest): Uint8Array {
     if (!('shard' in request)) throw new Error(request.op)
     const { shard } = request
     const group = this.groups[shard] as Group
-    if (this.away.has(group.leader)) throw new QuorateError('TIMEOUT', 'no leader')
+    if (this.unreachable.has(group.leader)) throw new QuorateError('TIMEOUT', 'no leader')
     if (request.op === 'transfer') this.#lead(group, request.to, `${shard}`)
-    if (request.op === 'fence') this.#steps.push(`${shard}: fence ${request.epoch}`)
     if (request.op === 'membership') {
       this.#steps.push(
         `${shard}: ${group.change(request.voters, request.learners, request.version)}`,
@@ -225,9 +217,9 @@ describe('a move', () => {
     [undefined, 64],
     [3, 3],
   ])(
-    'with lagEntriesMax %s makes a voter of a learner that lacks %d entries',
+    'with lagEntriesMax %s promotes a learner that lags by %d entries',
     async (lagEntriesMax, lag) => {
-      const world = new World({ lagEntriesMax }).order(PAUSE).move('abd')
+      const world = new World({ lagEntriesMax }).submit(PAUSE).move('abd')
       expect(await world.check()).toEqual(['0: prepare d', '0: members abc+d'])
       expect(await world.check()).toEqual(['0: prepare d'])
       world.group.behind['d'] = lag + 1
@@ -248,8 +240,8 @@ describe('a move', () => {
     },
   )
 
-  test('away from the leader hands leadership to a host that stays and takes it', async () => {
-    const world = new World({}).order(PAUSE).move('bcd')
+  test('away from the leader first transfers leadership to a remaining voter', async () => {
+    const world = new World({}).submit(PAUSE).move('bcd')
     await world.check()
     world.group.behind['d'] = 0
     world.refusing.add('b')
@@ -260,11 +252,11 @@ describe('a move', () => {
 
   test.each([
     ['0', (world: World) => world.move('bcd')],
-    ['map', (world: World) => world.order({ type: 'map-plan', to: ids('bcd'), reason: 'a test' })],
+    ['map', (world: World) => world.submit({ type: 'map-plan', to: ids('bcd'), reason: 'a test' })],
   ])(
-    'of group %s offers leadership once to each host, however rare checks are',
+    'of group %s tries a leadership transfer once per host, even with long check intervals',
     async (name, plan) => {
-      const world = plan(new World({}).order(PAUSE))
+      const world = plan(new World({}).submit(PAUSE))
       await world.check()
       world.group.behind['d'] = world.map.behind['d'] = 0
       world.refusing.add('b').add('c')
@@ -274,47 +266,47 @@ describe('a move', () => {
     },
   )
 
-  test('waits for a joint configuration, and is completed where only the map lacks its end', async () => {
-    const world = new World({}).order(PAUSE).move('abd')
+  test('waits for joint consensus to end, then records its completion', async () => {
+    const world = new World({}).submit(PAUSE).move('abd')
     Object.assign(world.group.membership, { voters: ids('abd'), outgoing: ids('abc') })
     expect(await world.check()).toEqual([])
     world.group.membership.outgoing = []
     expect(await world.check()).toEqual(['0: members abd+', '0: fence 2', '0: complete'])
   })
 
-  test('is not continued by a leader that learns of its end', async () => {
-    const world = new World({}).order(PAUSE).move('abd')
+  test('stops when the leader learns that it was cancelled', async () => {
+    const world = new World({}).submit(PAUSE).move('abd')
     let reads = 0
     world.onBarrier = () => {
-      if (++reads === 2) world.order({ type: 'cancel', shard: 0, move: 2 })
+      if (++reads === 2) world.submit({ type: 'cancel', shard: 0, move: 2 })
     }
     expect(await world.check()).toEqual([])
   })
 
-  test('gives its shard no further version where another leader has completed it', async () => {
-    const world = new World({}).order(PAUSE).move('abd')
+  test('does not fence the shard if another leader has completed it', async () => {
+    const world = new World({}).submit(PAUSE).move('abd')
     await world.check()
     world.group.behind['d'] = 0
     world.group.change = () => {
-      world.order({ type: 'complete', shard: 0, move: 2 })
+      world.submit({ type: 'complete', shard: 0, move: 2 })
       world.group.membership.learners = []
       return 'members'
     }
     expect(await world.check()).toEqual(['0: prepare d', '0: members'])
   })
 
-  test('of a shard without a leader holds up no other', async () => {
+  test('of a leaderless shard does not block other moves', async () => {
     const world = new World({}, { shards: ['cab', 'abc'] })
-      .order(PAUSE)
+      .submit(PAUSE)
       .move('bcd')
       .move('abd', undefined, 1)
-    world.away.add('c')
+    world.unreachable.add('c')
     expect(await world.check()).toEqual(['1: prepare d', '1: members abc+d'])
   })
 
-  test('counts the bytes of each new replica for moveBytesPerSecond', async () => {
+  test('charges each new replica to moveBytesPerSecond', async () => {
     const world = new World({ moveBytesPerSecond: 500 }, { shards: ['a', 'abc'] })
-    world.order(PAUSE).move('abc')
+    world.submit(PAUSE).move('abc')
     await world.check()
     world.move('abd', undefined, 1)
     expect(await world.check(3_999)).not.toContain('1: members abc+d')
@@ -323,14 +315,14 @@ describe('a move', () => {
   })
 
   test.each<readonly [string, (world: World) => void]>([
-    ['the failed host returns', (world) => world.away.delete('c')],
-    ['its new host fails', (world) => world.away.add('d')],
+    ['the failed host returns', (world) => world.unreachable.delete('c')],
+    ['its new host fails', (world) => world.unreachable.add('d')],
     ['its new replica fails', (world) => (world.failed['d'] = { shards: [0], isUnsound: true })],
-  ])('is given up where %s', async (_, happen) => {
-    const world = new World({ replaceAfterMs: 1_000 }).order(PAUSE).move('abd', 'c')
-    world.away.add('c')
+  ])('is cancelled if %s', async (_, inject) => {
+    const world = new World({ replaceAfterMs: 1_000 }).submit(PAUSE).move('abd', 'c')
+    world.unreachable.add('c')
     await world.check()
-    happen(world)
+    inject(world)
     const steps: string[] = []
     for (let checks = 0; checks < 6; checks++) steps.push(...(await world.check()))
     expect(steps.filter((step) => step !== '0: prepare d')).toEqual([
@@ -339,21 +331,21 @@ describe('a move', () => {
     ])
   })
 
-  test('that only removes a voter is given up where too few of the others are left', async () => {
-    const world = new World({ replaceAfterMs: 1_000 }).order(PAUSE)
+  test('that only removes a voter is cancelled if the remaining voters lack a quorum', async () => {
+    const world = new World({ replaceAfterMs: 1_000 }).submit(PAUSE)
     await world.check()
-    world.move('ab').away.add('b')
+    world.move('ab').unreachable.add('b')
     expect(await world.check()).toEqual(['0: members abc+', '0: cancel'])
   })
 
-  test('is completed where the failed host returns after it was replaced', async () => {
-    const world = new World({}).order(PAUSE).move('abd', 'c')
+  test('completes if the failed host returns after its replacement', async () => {
+    const world = new World({}).submit(PAUSE).move('abd', 'c')
     world.group.membership.voters = ids('abd')
     expect(await world.check()).toEqual(['0: members abd+', '0: fence 2', '0: complete'])
   })
 
-  test('leaves no learner in any shard, once its group is settled', async () => {
-    const world = new World({}, { shards: ['abc', 'abc'] }).order(PAUSE)
+  test('has its leftover learners removed once the membership is committed', async () => {
+    const world = new World({}, { shards: ['abc', 'abc'] }).submit(PAUSE)
     for (const { membership } of world.groups) membership.learners = ['d']
     world.group.membership.outgoing = ids('abc')
     expect([await world.check(), await world.check()]).toEqual([[], ['1: members abc+']])
@@ -367,13 +359,13 @@ describe('a check', () => {
     [undefined, 1_000],
     [250, 250],
   ])(
-    'with intervalMs %s comes every %d ms, until the rebalancer is closed',
+    'with intervalMs %s runs every %d ms until the rebalancer closes',
     async (intervalMs, ms) => {
       const world = new World({ intervalMs })
       const seen: number[] = []
       for (const stepMs of [ms - 1, 1, ms - 1, 1]) {
         await pass(world.clock, stepMs)
-        seen.push(world.statuses)
+        seen.push(world.planCalls)
       }
       expect(seen).toEqual([0, 1, 1, 2])
       await world.rebalancer.close()
@@ -381,7 +373,7 @@ describe('a check', () => {
     },
   )
 
-  test('that waits for a quorum ends with the close', async () => {
+  test('that waits for a quorum is aborted by close', async () => {
     const world = new World({})
     world.onBarrier = ({ signal }) =>
       new Promise((_, reject) =>
@@ -390,11 +382,11 @@ describe('a check', () => {
     await world.check()
     let isClosed = false
     void world.rebalancer.close().then(() => (isClosed = true))
-    await turn()
+    await settled()
     expect([isClosed, world.clock.pending]).toEqual([true, 0])
   })
 
-  test('does nothing without a quorum, nor on a host that no longer leads', async () => {
+  test('does nothing without a quorum or after losing leadership', async () => {
     const world = new World({}, { shards: many(4, 'abc') })
     world.onBarrier = () => Promise.reject(new Error('no quorum'))
     expect(await world.check()).toEqual([])
@@ -412,30 +404,24 @@ describe('a check', () => {
     [{}, 'abcdefg', 4],
     [{ movesMax: 1 }, 'abcdefg', 1],
     [{ movesMax: 5 }, 'abcdefg', 5],
-  ])('with %j and the hosts %s keeps to %d moves', async (options, hosts, count) => {
+  ])('with %j and hosts %s starts at most %d moves', async (options, hosts, count) => {
     const world = new World(options, { shards: many(12, 'abc'), hosts })
     await world.check()
     await world.check()
     expect(world.placement.shards.filter(({ move }) => move !== undefined)).toHaveLength(count)
   })
 
-  test('plans nothing while the placement is paused, nor for a suspect host', async () => {
-    const world = new World({ balanceLeaders: true }, { shards: many(4, 'abc') }).order(PAUSE)
-    world.order({ type: 'host', id: 'c', state: 'draining' })
-    expect([await world.check(), world.statuses]).toEqual([[], 0])
-    world.order({ type: 'pause', paused: false })
+  test('plans no moves while paused, and none to a suspect host', async () => {
+    const world = new World({ balanceLeaders: true }, { shards: many(4, 'abc') }).submit(PAUSE)
+    world.submit({ type: 'host', id: 'c', state: 'draining' })
+    expect([await world.check(), world.planCalls]).toEqual([[], 0])
+    world.submit({ type: 'pause', paused: false })
     world.suspects.add('d')
     expect(await world.check()).toEqual(['0: lead b'])
   })
-
-  test('measures no ranges with ranges: false', async () => {
-    const world = new World({ ranges: false })
-    await world.check()
-    expect(world.statuses).toBe(0)
-  })
 })
 
-describe('a host that is not reached', () => {
+describe('an unreachable host', () => {
   test.each([
     [undefined, 300_000],
     [5_000, 5_000],
@@ -446,7 +432,7 @@ describe('a host that is not reached', () => {
     ] as const) {
       const world = new World({ replaceAfterMs })
       await world.check()
-      world.away.add('c')
+      world.unreachable.add('c')
       expect(await world.check(afterMs)).toEqual(steps)
       const { shards, map } = world.placement
       expect([shards[0]?.move?.dead, map?.move?.dead]).toEqual(
@@ -456,11 +442,11 @@ describe('a host that is not reached', () => {
   })
 
   test.each<readonly [string, (world: World) => void, (world: World) => void]>([
-    ['it was reached', (world) => world.away.clear(), (world) => world.away.add('c')],
+['it was reachable', (world) => world.unreachable.clear(), (world) => world.unreachable.add('c')],
     ['another host led', (world) => (world.map.leader = 'b'), (world) => (world.map.leader = 'a')],
-  ])('gets the full time again after %s', async (_, begin, end) => {
+  ])('has its replacement timer reset after %s', async (_, begin, end) => {
     const world = new World({ replaceAfterMs: 5_000 })
-    world.away.add('c')
+    world.unreachable.add('c')
     await world.check()
     begin(world)
     await world.check(4_000)
@@ -471,7 +457,7 @@ describe('a host that is not reached', () => {
 
   test('is replaced while two of five hosts are suspect', async () => {
     const world = new World({ replaceAfterMs: 1_000 }, { hosts: 'abcde' })
-    world.away.add('c')
+    world.unreachable.add('c')
     world.suspects.add('c').add('e')
     expect([await world.check(), await world.check()]).toEqual([
       [],
@@ -484,11 +470,11 @@ describe('a failed replica', () => {
   test.each([
     [0, '0: plan bce'],
     [THE_MAP, 'map: map-plan bce'],
-  ])('of shard %d goes to a sound host after replaceAfterMs', async (shard, step) => {
+  ])('of shard %d moves to a healthy host after replaceAfterMs', async (shard, step) => {
     const world = new World({ replaceAfterMs: 60_000 }, { hosts: 'abcde' })
     world.failed['a'] = { shards: [shard], isUnsound: true }
     world.failed['d'] = { shards: [], isUnsound: true }
-    // Each check asks one host.
+// Each check polls one host.
     for (let checks = 0; checks < 5; checks++) await world.check()
     expect(await world.check(55_000)).toEqual([])
     expect(await world.check()).toEqual([step])
@@ -501,11 +487,11 @@ describe('leadership', () => {
   test.each([
     [undefined, ['0: lead b']],
     [false, []],
-  ])('with balanceLeaders %s is handed on by %j', async (balanceLeaders, steps) => {
+  ])('with balanceLeaders %s makes the transfers %j', async (balanceLeaders, steps) => {
     expect(await new World({ balanceLeaders }, layout).check()).toEqual(steps)
   })
 
-  test('stays during a move, and where the shard has another leader by now', async () => {
+  test('is not transferred during a move, or if the leader has changed', async () => {
     const moving = new World({ balanceLeaders: true }, { ...layout, hosts: 'abcd' })
     expect(await moving.move('abd', undefined, 2).check()).not.toContain('0: lead b')
     const world = new World(
@@ -516,14 +502,14 @@ describe('leadership', () => {
     expect(await world.check()).toEqual([])
   })
 
-  test('is not offered for ten seconds to a host that has not taken it, nor to one that is away', async () => {
+  test('skips unreachable hosts, and for ten seconds a host that refused a transfer', async () => {
     for (const [afterMs, steps] of [
       [9_999, []],
       [10_000, ['0: lead b']],
     ] as const) {
       const world = new World({ balanceLeaders: true }, layout)
       world.refusing.add('b')
-      world.away.add('c')
+      world.unreachable.add('c')
       expect(await world.check()).toEqual(['0: lead b'])
       expect(await world.check(afterMs)).toEqual(steps)
     }
@@ -531,14 +517,14 @@ describe('leadership', () => {
 })
 
 describe('a move of the map', () => {
-  const moving = (to: string, options: MoverOptions = {}, dead?: string): World =>
-    new World(options).order(PAUSE).order({ type: 'map-plan', to: ids(to), reason: 'a test', dead })
+  const moving = (to: string, options: RebalanceOptions = {}, dead?: string): World =>
+    new World(options).submit(PAUSE).submit({ type: 'map-plan', to: ids(to), reason: 'a test', dead })
 
   test.each([
     [undefined, 64],
     [3, 3],
   ])(
-    'with lagEntriesMax %s makes a voter of a learner that lacks %d entries',
+    'with lagEntriesMax %s promotes a learner that lags by %d entries',
     async (lagEntriesMax, lag) => {
       const world = moving('abd', { lagEntriesMax })
       expect(await world.check()).toEqual(['map: prepare d', 'map: members abc+d'])
@@ -554,13 +540,13 @@ describe('a move of the map', () => {
     },
   )
 
-  test('takes no learner that has never answered for one that has caught up', async () => {
+  test('does not promote a learner that has never responded', async () => {
     const world = moving('abd', { lagEntriesMax: 5_000 })
     await world.check()
     expect(await world.check()).toEqual(['map: prepare d'])
   })
 
-  test('away from its leader hands leadership on, and goes on where no host takes it', async () => {
+  test('away from its leader tries a leadership transfer, and continues if all hosts refuse', async () => {
     const world = moving('bcd')
     await world.check()
     world.map.behind['d'] = 0
@@ -574,7 +560,7 @@ describe('a move of the map', () => {
     ])
   })
 
-  test('waits for a joint configuration, and is completed after it whatever host returns', async () => {
+  test('waits for joint consensus to end, then completes even if the failed host returns', async () => {
     const world = moving('abd', {}, 'c')
     Object.assign(world.map.membership, { voters: ids('abd'), outgoing: ids('abc') })
     expect(await world.check()).toEqual([])
@@ -583,17 +569,17 @@ describe('a move of the map', () => {
   })
 
   test.each<readonly [string, (world: World) => void]>([
-    ['the failed host returns', (world) => world.away.delete('c')],
-    ['its new host fails', (world) => world.away.add('d')],
-  ])('is given up where %s', async (_, happen) => {
+    ['the failed host returns', (world) => world.unreachable.delete('c')],
+    ['its new host fails', (world) => world.unreachable.add('d')],
+  ])('is cancelled if %s', async (_, inject) => {
     const world = moving('abd', { replaceAfterMs: 1_000 }, 'c')
-    world.away.add('c')
+    world.unreachable.add('c')
     await world.check()
-    happen(world)
+    inject(world)
     expect(await world.check()).toEqual(['map: members abc+', 'map: map-cancel'])
   })
 
-  test('is given up where its new replica fails', async () => {
+  test('is cancelled if its new replica fails', async () => {
     const world = moving('abd', { replaceAfterMs: 1_000 })
     await world.check()
     world.failed['d'] = { shards: [THE_MAP], isUnsound: true }
@@ -607,7 +593,7 @@ describe('a move of the map', () => {
   test.each([
     [3, []],
     [5, ['map: map-plan abcde']],
-  ])('to %d hosts is planned by %j', async (mapHostsAsked, steps) => {
+  ])('with a target of %d voters plans %j', async (mapHostsAsked, steps) => {
     expect(await new World({}, { hosts: 'abcde', mapHostsAsked }).check()).toEqual(steps)
   })
 })
@@ -619,7 +605,7 @@ describe('kv_moves_stuck', () => {
   }
 
   test('counts a copy after ten minutes, until it has caught up', async () => {
-    const world = new World({}).order(PAUSE).move('abd')
+    const world = new World({}).submit(PAUSE).move('abd')
     await world.check()
     await world.check()
     expect([await stuckAfter(world, 599_000), await stuckAfter(world, 1_000)]).toEqual([0, 1])
@@ -628,7 +614,7 @@ describe('kv_moves_stuck', () => {
   })
 
   test('counts a drain without a destination after a minute, on the leader only', async () => {
-    const world = new World({}, { hosts: 'abc' }).order({
+    const world = new World({}, { hosts: 'abc' }).submit({
       type: 'host',
       id: 'c',
       state: 'draining',
@@ -642,9 +628,9 @@ describe('kv_moves_stuck', () => {
 
 test('a group does not shrink to a host that has just become unreachable', async () => {
   const world = new World({})
-    .order(PAUSE)
+    .submit(PAUSE)
     .move('b')
-    .order({ type: 'map-shrink', to: ['b'], reason: '' })
-  world.away.add('b')
+    .submit({ type: 'map-shrink', to: ['b'], reason: '' })
+  world.unreachable.add('b')
   expect(await world.check()).toEqual(['map: map-cancel', '0: members abc+', '0: cancel'])
 })

@@ -1,10 +1,10 @@
-// A managed store can be reached before it has read the map.
-import { StartingAdministration } from '@quorate/cluster/internal'
+// Requests that reach a store before it has read the shard map.
 import { expect, test } from 'vitest'
+import { StartingAdministration } from '../../src/hosts/administration.ts'
 
-test('a store that is still starting sends requests for the map to other hosts', async () => {
+test('a starting store redirects shard map requests, and handles them once started', async () => {
   const starting = new StartingAdministration('a')
-  const asked: string[] = []
+  const calls: string[] = []
   await expect(starting.answer(Uint8Array.of(1), 100)).rejects.toMatchObject({
     code: 'NOT_LEADER',
     message: 'host a is still starting',
@@ -13,17 +13,17 @@ test('a store that is still starting sends requests for the map to other hosts',
   await starting.beforeMap()
   starting.start({
     answer: (payload, timeoutMs) => {
-      asked.push(`answer ${timeoutMs}`)
+      calls.push(`answer ${timeoutMs}`)
       return Promise.resolve(payload)
     },
-    refresh: () => void asked.push('refresh'),
+    refresh: () => void calls.push('refresh'),
     beforeMap: () => {
-      asked.push('map')
+      calls.push('map')
       return Promise.resolve()
     },
   })
   expect(await starting.answer(Uint8Array.of(2), 200)).toEqual(Uint8Array.of(2))
   starting.refresh()
   await starting.beforeMap()
-  expect(asked).toEqual(['answer 200', 'refresh', 'map'])
+  expect(calls).toEqual(['answer 200', 'refresh', 'map'])
 })

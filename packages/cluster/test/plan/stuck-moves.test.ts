@@ -1,8 +1,8 @@
-// Only so many replicas are moved at a time. A shard that has lost its majority cannot change its members, and must
-// leave room for the repair of those that can.
-import { hostTable, nextMoves } from '@quorate/cluster/internal'
-import type { ShardMap, ShardPlacement } from '@quorate/cluster/internal'
+// A shard without a quorum cannot change its membership, so it must not use the move slots that other repairs need.
 import { expect, test } from 'vitest'
+import { hostTable } from '../../src/map/map-machine.ts'
+import { nextMoves } from '../../src/plan/planner.ts'
+import type { ShardMap, ShardPlacement } from '../../src/protocol/shard-map.ts'
 
 const options = { dead: new Set(['e', 'f']), replicas: 3, movesMax: 1, movesPerHostMax: 1 }
 const stuck = { epoch: 1, voters: ['a', 'e', 'f'] }
@@ -14,33 +14,33 @@ function placed(...shards: ShardPlacement[]): ShardMap {
   return { version: 1, shards, hosts, paused: false }
 }
 
-test('a shard with a majority is repaired before one without', () => {
+test('a shard with a quorum is repaired before a shard without', () => {
   expect(nextMoves(placed(stuck, degraded), options)).toMatchObject([{ shard: 1 }])
 })
 
-test('a move without a majority takes no room, neither in all nor at its hosts', () => {
+test('a move without a quorum counts towards neither movesMax nor movesPerHostMax', () => {
   const placement = placed({ ...stuck, move }, degraded)
   const planned = nextMoves(placement, { ...options, unsound: new Set(['d']) })
   expect(planned).toMatchObject([{ shard: 1, to: ['a', 'b', 'c'] }])
 })
 
-test('a failed replica is no part of a majority', () => {
+test('a failed replica does not count towards the quorum', () => {
   const failed = new Map([[0, new Set(['b'])]])
   const planned = nextMoves(placed(degraded, degraded), { ...options, failed })
   expect(planned).toMatchObject([{ shard: 1 }])
 })
 
-test('a shard without a majority gets the room that is left, as its last replica may be made the whole group', () => {
+test('a shard without a quorum gets a spare move slot, because an operator may recover it', () => {
   expect(nextMoves(placed(stuck, stuck), options)).toMatchObject([{ shard: 0 }])
   expect(nextMoves(placed({ ...stuck, move }, stuck), options)).toEqual([])
 })
 
-test('a move with a majority takes room', () => {
+test('a move with a quorum uses a move slot', () => {
   const moving = { ...degraded, move: { ...move, to: ['a', 'b', 'c'] } }
   expect(nextMoves(placed(moving, degraded, stuck), options)).toEqual([])
 })
 
-test('a voter is removed without a replacement only where a majority of the others is left', () => {
+test('a voter is removed without replacement only if the remaining voters have a quorum', () => {
   const shrunk = (voters: string[]): ShardMap => ({
     ...placed({ epoch: 1, voters }),
     hosts: hostTable(voters.map((id) => [id, id === 'b' ? 'draining' : 'active'] as const)),

@@ -1,10 +1,11 @@
-// The planner as a function: it converges, moves no more than it must, never takes a voter away
-// before another is there, and is silent where nothing is wrong.
+// The planners converge, make no unnecessary moves, and never remove a voter before its replacement exists.
 import fc from 'fast-check'
-import { hostTable, planLeaders, planMap, planMoves } from '@quorate/cluster/internal'
-import type { HostState, ShardMap } from '@quorate/cluster/internal'
 import { describe, expect, test } from 'vitest'
-import { changed } from '../../../src/placement/map/shard-map-machine.ts'
+import { hostTable, placementChanged } from '../../src/map/map-machine.ts'
+import { planMap } from '../../src/plan/map-planner.ts'
+import { planLeaders, planMoves } from '../../src/plan/planner.ts'
+import type { HostState, ShardMap } from '../../src/protocol/shard-map.ts'
+import { mapWith } from '../support/maps.ts'
 
 const options = { dead: new Set<string>(), replicas: 3, movesPerHostMax: 2 }
 
@@ -23,17 +24,17 @@ function placed(shards: number, hosts: readonly string[], replicas = 3): ShardMa
   }
 }
 
-function must(next: ShardMap | string): ShardMap {
+function accepted(next: ShardMap | string): ShardMap {
   if (typeof next === 'string') throw new Error(next)
   return next
 }
 
 function withState(placement: ShardMap, id: string, state: HostState): ShardMap {
-  return must(changed(placement, { type: 'host', id, state }, 1))
+  return accepted(placementChanged(placement, { type: 'host', id, state }, 1))
 }
 
-/** Plans and carries out until nothing is planned; returns the end and how many replicas moved. */
-function settle(start: ShardMap, dead: ReadonlySet<string>): { end: ShardMap; moved: number } {
+/** Plans and completes moves until none remain. Returns the final map and the number of moved replicas. */
+function converge(start: ShardMap, dead: ReadonlySet<string>): { end: ShardMap; moved: number } {
   let placement = start
   let moved = 0
   let index = 10
@@ -45,16 +46,16 @@ function settle(start: ShardMap, dead: ReadonlySet<string>): { end: ShardMap; mo
       expect(to.length).toBeGreaterThanOrEqual(Math.min(before.length, 3))
       expect(before.filter((id) => !to.includes(id)).length).toBeLessThanOrEqual(1)
       const move = ++index
-      placement = must(changed(placement, { type: 'plan', shard, epoch, to, reason }, move))
+      placement = accepted(placementChanged(placement, { type: 'plan', shard, epoch, to, reason }, move))
       moved += to.filter((id) => !before.includes(id)).length
     }
-    // What one look has planned is under way together; here it ends before the next.
+// All moves of one round complete before the next round.
     for (const [shard, { move }] of placement.shards.entries()) {
       if (move !== undefined)
-        placement = must(changed(placement, { type: 'complete', shard, move: move.id }, ++index))
+        placement = accepted(placementChanged(placement, { type: 'complete', shard, move: move.id }, ++index))
     }
   }
-  throw new Error('it never becomes silent')
+throw new Error('the planner does not converge')
 }
 
 function loads(placement: ShardMap): Map<string, number> {
@@ -69,15 +70,15 @@ const shardCount = fc.integer({ min: 1, max: 64 })
 const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `h${at}`)
 
 describe('the planner', () => {
-  test('moves nothing in a placement that is balanced', () => {
+  test('plans no moves for a balanced placement', () => {
     expect(planMoves(placed(16, names(4)), options)).toEqual([])
   })
 
-  test('gives a host that joins its share, and not more', () => {
+  test('moves only a fair share of replicas to a new host', () => {
     fc.assert(
       fc.property(hostCount, shardCount, (hosts, shards) => {
-        const { end: before } = settle(placed(shards, names(hosts)), new Set())
-        const { end, moved } = settle(withState(before, 'new', 'active'), new Set())
+        const { end: before } = converge(placed(shards, names(hosts)), new Set())
+        const { end, moved } = converge(withState(before, 'new', 'active'), new Set())
         const counts = [...loads(end).values()]
         expect(Math.max(...counts) - Math.min(...counts)).toBeLessThanOrEqual(1)
         expect(moved).toBeLessThanOrEqual(Math.ceil((shards * 3) / (hosts + 1)))
@@ -85,12 +86,12 @@ describe('the planner', () => {
     )
   })
 
-  test('empties a host that is drained, and moves nothing else', () => {
+  test('empties a draining host without unnecessary moves', () => {
     fc.assert(
       fc.property(fc.integer({ min: 4, max: 9 }), shardCount, (hosts, shards) => {
-        const { end: before } = settle(placed(shards, names(hosts)), new Set())
+        const { end: before } = converge(placed(shards, names(hosts)), new Set())
         const held = loads(before).get('h0') ?? 0
-        const { end, moved } = settle(withState(before, 'h0', 'draining'), new Set())
+        const { end, moved } = converge(withState(before, 'h0', 'draining'), new Set())
         expect(loads(end).get('h0')).toBe(0)
         expect(end.shards.every(({ voters }) => voters.length === 3)).toBe(true)
         const counts = [...loads(end)].filter(([id]) => id !== 'h0').map(([, count]) => count)
@@ -100,16 +101,16 @@ describe('the planner', () => {
     )
   })
 
-  test('replaces a host that has failed, those most at risk first', () => {
+  test('replaces a failed host, starting with the shards most at risk', () => {
     const placement = placed(12, names(5))
-    const { end } = settle(placement, new Set(['h1']))
+    const { end } = converge(placement, new Set(['h1']))
     expect(end.shards.every(({ voters }) => voters.length === 3 && !voters.includes('h1'))).toBe(
       true,
     )
-    const atRisk = must(
-      changed(
-        must(
-          changed(placement, { type: 'plan', shard: 7, epoch: 1, to: ['h1', 'h2'], reason: '' }, 5),
+    const atRisk = accepted(
+      placementChanged(
+        accepted(
+          placementChanged(placement, { type: 'plan', shard: 7, epoch: 1, to: ['h1', 'h2'], reason: '' }, 5),
         ),
         { type: 'complete', shard: 7, move: 5 },
         6,
@@ -119,7 +120,7 @@ describe('the planner', () => {
     expect(first).toMatchObject({ shard: 7, class: 'repair', dead: 'h1' })
   })
 
-  test('replaces a replica that has failed, and brings none to where one has', () => {
+  test('replaces a failed replica, and places no replicas on an unhealthy host', () => {
     const placement = withState(placed(4, names(4)), 'new', 'active')
     const failed = new Map([[2, new Set(['h3'])]])
     const plan = planMoves(placement, { ...options, failed, unsound: new Set(['h3']) })
@@ -130,7 +131,7 @@ describe('the planner', () => {
     expect(planMoves(placement, { ...options, unsound })).toEqual([])
   })
 
-  test('balances hosts although one that has gone had told of a failed replica', () => {
+  test('ignores failed replicas of a removed host when balancing', () => {
     const placement = withState(placed(16, names(4)), 'new', 'active')
     const failed = new Map([[2, new Set(['gone'])]])
     const plan = planMoves(placement, options)
@@ -144,7 +145,7 @@ describe('the planner', () => {
     expect(new Set(plan.map((move) => move.class))).toEqual(new Set(['repair']))
   })
 
-  test('does not balance while anything is dead, nor drain while it repairs', () => {
+  test('postpones balancing and draining during repairs', () => {
     const unbalanced = withState(placed(12, names(5)), 'new', 'active')
     const plan = planMoves(withState(unbalanced, 'h4', 'draining'), {
       ...options,
@@ -153,23 +154,23 @@ describe('the planner', () => {
     expect(new Set(plan.map((move) => move.class))).toEqual(new Set(['repair']))
   })
 
-  test('keeps to the moves that a host may have at a time', () => {
+  test('respects movesPerHostMax', () => {
     const plan = planMoves(withState(placed(40, names(4)), 'new', 'active'), options)
     expect(plan.filter(({ to }) => to.includes('new'))).toHaveLength(2)
   })
 
-  test('counts moves under way as done', () => {
+  test('treats in-flight moves as completed when computing load', () => {
     const all = { ...options, movesPerHostMax: 100 }
     let placement = withState(placed(40, names(4)), 'new', 'active')
     const plan = planMoves(placement, all)
     expect(plan).toHaveLength(24)
     for (const [at, { shard, epoch, to, reason }] of plan.entries()) {
-      placement = must(changed(placement, { type: 'plan', shard, epoch, to, reason }, at + 2))
+      placement = accepted(placementChanged(placement, { type: 'plan', shard, epoch, to, reason }, at + 2))
     }
     expect(planMoves(placement, all)).toEqual([])
   })
 
-  test('gives a cordoned host nothing and takes nothing from it', () => {
+  test('moves no replicas to or from a cordoned host', () => {
     const cordoned = withState(withState(placed(12, names(4)), 'h0', 'cordoned'), 'new', 'cordoned')
     expect(planMoves(cordoned, options)).toEqual([])
   })
@@ -179,14 +180,14 @@ describe('the planner', () => {
     expect(planMoves(placed(4, names(3)), { ...options, dead: new Set(['h0']) })).toEqual([])
   })
 
-  test('answers alike for the same placement', () => {
+  test('is deterministic', () => {
     const placement = withState(placed(30, names(5)), 'new', 'active')
     expect(planMoves(placement, options)).toEqual(planMoves(structuredClone(placement), options))
   })
 })
 
 describe('leaders', () => {
-  test('are spread until the numbers differ by one at most', () => {
+  test('are balanced until leader counts differ by at most one', () => {
     fc.assert(
       fc.property(
         hostCount,
@@ -212,7 +213,7 @@ describe('leaders', () => {
     )
   })
 
-  test('never go to hosts that are dead, drained or not there', () => {
+  test('are never placed on unavailable or draining hosts', () => {
     const placement = withState(placed(6, names(3)), 'h1', 'draining')
     const leaders = placement.shards.map(() => 'h0')
     expect(planLeaders(placement, leaders, (id) => id !== 'h2')).toBeUndefined()
@@ -222,8 +223,8 @@ describe('leaders', () => {
   })
 })
 
-describe('the number of replicas', () => {
-  /** What a shard on so many of so many hosts is moved to. */
+describe('the replica count', () => {
+/** The planned voters of a shard, given its replica count, the host count and the replication factor. */
   const grown = (has: number, hosts: number, asked: number, suspects: readonly string[] = []) => {
     const placement = placed(1, names(hosts))
     const voters = names(has)
@@ -233,7 +234,7 @@ describe('the number of replicas', () => {
     return move?.to ?? voters
   }
 
-  test('grows to what is asked for, and stays odd on the way', () => {
+  test('grows to the replication factor through odd sizes', () => {
     expect(grown(1, 2, 3)).toHaveLength(1)
     expect(grown(1, 3, 3)).toHaveLength(3)
     expect(grown(1, 2, 2)).toHaveLength(2)
@@ -244,14 +245,14 @@ describe('the number of replicas', () => {
         for (let has = 1; has <= Math.min(hosts, asked); has++) {
           const size = grown(has, hosts, asked).length
           const fits = size === asked || (hosts < asked && (size % 2 === 1 || size === has))
-          if (!fits || size < has) wrong.push(`${has} of ${hosts}, ${asked} asked for: ${size}`)
+if (!fits || size < has) wrong.push(`${has} of ${hosts}, factor ${asked}: ${size}`)
         }
       }
     }
     expect(wrong).toEqual([])
   })
 
-  test('grows onto hosts that can be reached alone', () => {
+  test('grows only onto reachable hosts', () => {
     expect(grown(1, 4, 3, ['h1'])).toEqual(['h0', 'h2', 'h3'])
     expect(grown(1, 3, 3, ['h1'])).toEqual(['h0'])
   })
@@ -273,33 +274,33 @@ describe('the number of replicas', () => {
   })
 })
 
-describe('the map', () => {
-  test('takes each change once, against what it was planned for', () => {
+describe('the shard map', () => {
+  test('applies a change once, and only at its planned epoch', () => {
     const start = placed(2, names(4))
     const plan = { type: 'plan', shard: 0, epoch: 1, to: ['h1', 'h2', 'h3'], reason: 'r' } as const
-    const planned = must(changed(start, plan, 7))
+    const planned = accepted(placementChanged(start, plan, 7))
     expect(planned.shards[0]?.move).toMatchObject({ id: 7, to: ['h1', 'h2', 'h3'] })
-    expect(changed(planned, plan, 8)).toMatch(/being moved/)
-    expect(changed(start, { ...plan, epoch: 2 }, 8)).toMatch(/epoch 1/)
-    expect(changed(start, { ...plan, to: ['h1', 'nobody'] }, 8)).toMatch(/not there/)
-    expect(changed(start, { ...plan, to: ['__proto__'] }, 8)).toMatch(/not there/)
-    expect(changed(start, { ...plan, shard: 9 }, 8)).toMatch(/no shard/)
-    const done = must(changed(planned, { type: 'complete', shard: 0, move: 7 }, 9))
+    expect(placementChanged(planned, plan, 8)).toMatch(/being moved/)
+    expect(placementChanged(start, { ...plan, epoch: 2 }, 8)).toMatch(/epoch 1/)
+    expect(placementChanged(start, { ...plan, to: ['h1', 'nobody'] }, 8)).toMatch(/not there/)
+    expect(placementChanged(start, { ...plan, to: ['__proto__'] }, 8)).toMatch(/not there/)
+    expect(placementChanged(start, { ...plan, shard: 9 }, 8)).toMatch(/no shard/)
+    const done = accepted(placementChanged(planned, { type: 'complete', shard: 0, move: 7 }, 9))
     const voters = ['h1', 'h2', 'h3']
     const firstVoters = ['h0', 'h1', 'h2']
     expect(done.shards[0]).toEqual({ epoch: 2, voters, firstVoters, left: ['h0'] })
-    expect(changed(done, { type: 'complete', shard: 0, move: 7 }, 10)).toMatch(/not under way/)
-    const cancelled = must(changed(planned, { type: 'cancel', shard: 0, move: 7 }, 9))
+    expect(placementChanged(done, { type: 'complete', shard: 0, move: 7 }, 10)).toMatch(/not under way/)
+    const cancelled = accepted(placementChanged(planned, { type: 'cancel', shard: 0, move: 7 }, 9))
     expect(cancelled.shards[0]).toEqual({ epoch: 1, voters: start.shards[0]?.voters })
-    expect(changed(done, { type: 'host', id: 'h1', state: 'gone' }, 11)).toMatch(/still holds/)
+    expect(placementChanged(done, { type: 'host', id: 'h1', state: 'gone' }, 11)).toMatch(/still holds/)
   })
 })
 
-describe('the hosts of the map', () => {
+describe('shard map voters', () => {
   const map = { hosts: ['h0', 'h1', 'h2'] }
   const start: ShardMap = { ...placed(4, names(5)), map }
 
-  test('are replaced where one is dead, or drained, by the least loaded that is left', () => {
+  test('that are dead or draining are replaced by the least loaded host', () => {
     expect(planMap(start, { dead: new Set() })).toBeUndefined()
     expect(planMap(start, { dead: new Set(['h1']) })).toEqual({
       to: ['h0', 'h2', 'h4'],
@@ -321,7 +322,7 @@ describe('the hosts of the map', () => {
     expect(planMap(withState(start, 'h0', 'cordoned'), { dead: new Set() })).toBeUndefined()
   })
 
-  test('become more, by two at least, where fewer than are asked for hold it', () => {
+  test('grow towards the target count by at least two at a time', () => {
     const one: ShardMap = { ...placed(4, names(5)), map: { hosts: ['h0'] } }
     const grown = (placement: ShardMap, asked: number, dead: readonly string[] = []) =>
       planMap(placement, { dead: new Set(dead), asked })
@@ -331,26 +332,91 @@ describe('the hosts of the map', () => {
     expect(grown(one, 5, ['h4'])?.to).toHaveLength(3)
     expect(grown({ ...placed(4, names(2)), map: one.map }, 5)).toBeUndefined()
     const to = grown(one, 5)?.to as readonly string[]
-    const planned = must(changed(one, { type: 'map-plan', to, reason: 'r' }, 7))
+    const planned = accepted(placementChanged(one, { type: 'map-plan', to, reason: 'r' }, 7))
     expect(planned.map?.move?.to).toHaveLength(5)
-    const two = changed(one, { type: 'map-plan', to: ['h0', 'h1'], reason: 'r' }, 7)
+    const two = placementChanged(one, { type: 'map-plan', to: ['h0', 'h1'], reason: 'r' }, 7)
     expect(two).toMatch(/one at a time/)
-    // A failed one is replaced first.
+// A failed voter is replaced first.
     expect(grown(start, 5, ['h1'])).toMatchObject({ dead: 'h1' })
   })
 
-  test('are changed one at a time, each change once', () => {
+  test('change one at a time, and each change applies once', () => {
     const plan = { type: 'map-plan', to: ['h0', 'h2', 'h4'], reason: 'r', dead: 'h1' } as const
-    const planned = must(changed(start, plan, 7))
+    const planned = accepted(placementChanged(start, plan, 7))
     expect(planned.map?.move).toMatchObject({ id: 7, dead: 'h1' })
-    expect(changed(planned, plan, 8)).toMatch(/already/)
+    expect(placementChanged(planned, plan, 8)).toMatch(/already/)
     expect(planMap(planned, { dead: new Set(['h1']) })).toBeUndefined()
-    expect(changed(start, { ...plan, to: ['h0', 'h3', 'h4'] }, 8)).toMatch(/one at a time/)
-    expect(changed(start, { ...plan, to: ['h0', 'h2', 'nobody'] }, 8)).toMatch(/one at a time/)
-    expect(changed(start, { type: 'host', id: 'h0', state: 'gone' }, 8)).toMatch(/holds/)
-    const done = must(changed(planned, { type: 'map-complete', move: 7 }, 9))
+    expect(placementChanged(start, { ...plan, to: ['h0', 'h3', 'h4'] }, 8)).toMatch(/one at a time/)
+    expect(placementChanged(start, { ...plan, to: ['h0', 'h2', 'nobody'] }, 8)).toMatch(/one at a time/)
+    expect(placementChanged(start, { type: 'host', id: 'h0', state: 'gone' }, 8)).toMatch(/holds/)
+    const done = accepted(placementChanged(planned, { type: 'map-complete', move: 7 }, 9))
     expect(done.map).toEqual({ hosts: ['h0', 'h2', 'h4'] })
-    expect(changed(done, { type: 'map-complete', move: 7 }, 10)).toMatch(/not under way/)
-    expect(must(changed(planned, { type: 'map-cancel', move: 7 }, 9)).map).toEqual(map)
+    expect(placementChanged(done, { type: 'map-complete', move: 7 }, 10)).toMatch(/not under way/)
+    expect(accepted(placementChanged(planned, { type: 'map-cancel', move: 7 }, 9)).map).toEqual(map)
   })
 })
+
+const causes: readonly (readonly [string, HostState, readonly string[]])[] = [
+  ['balancing', 'active', []],
+  ['draining', 'draining', []],
+  ['repair', 'active', ['a']],
+]
+
+test.each(causes)('%s counts in-flight moves towards movesPerHostMax across planning rounds', (_cause, state, dead) => {
+  for (const movesPerHostMax of [1, 2, 3]) {
+    let placement: ShardMap = {
+      version: 1,
+      shards: Array.from({ length: 16 }, () => ({ epoch: 1, voters: ['a', 'b', 'c'] })),
+      hosts: hostTable([['a', state], ...['b', 'c', 'd'].map((id) => [id, 'active'] as const)]),
+      paused: false,
+    }
+    const options = { dead: new Set(dead), replicas: 3, movesPerHostMax }
+    let index = 1
+    for (let round = 0; round < 3; round++) {
+      for (const { shard, epoch, to, reason } of planMoves(placement, options)) {
+        const next = placementChanged(placement, { type: 'plan', shard, epoch, to, reason }, ++index)
+        if (typeof next === 'string') throw new Error(next)
+        placement = next
+      }
+      expect(placement.shards.filter(({ move }) => move?.to.includes('d'))).toHaveLength(
+        movesPerHostMax,
+      )
+    }
+  }
+})
+
+  test('a repair picks the least loaded host, without limiting moves off the lost host', () => {
+    const placement = mapWith({}, {}, {}, {}, { voters: ['a', 'b', 'd'] })
+    const plan = planMoves(placement, { ...options, dead: new Set(['c']) })
+    expect(plan.map(({ to }) => to.join(''))).toEqual(['abe', 'abd', 'abe', 'abd'])
+  })
+
+  test('a drain removes a surplus replica, and busy shards are skipped', () => {
+    const all = ['a', 'b', 'c', 'd', 'e']
+    const placement = mapWith({ voters: all }, { voters: all, forgetting: 7 })
+    const drained = placementChanged(placement, { type: 'host', id: 'e', state: 'draining' }, 1) as ShardMap
+    expect(planMoves(drained, options)).toMatchObject([{ shard: 0, to: ['a', 'b', 'c', 'd'] }])
+    const busy = mapWith({ receiving: 7 }, { forgetting: 7 })
+    expect([planMoves(busy, options), planLeaders(busy, ['a', 'a'], () => true)]).toEqual([
+      [],
+      undefined,
+    ])
+  })
+
+  test('balancing starts at most movesPerHostMax moves off a host', () => {
+    const placement = mapWith(...Array.from({ length: 10 }, () => ({ voters: ['a'] })))
+    expect(planMoves(placement, { ...options, replicas: 1 })).toHaveLength(2)
+  })
+
+  test('the shard map avoids cordoned hosts, and replaces a lost voter before a draining voter', () => {
+    const hosts = hostTable([
+      ['a', 'draining'],
+      ['b', 'active'],
+      ['c', 'active'],
+      ['d', 'cordoned'],
+      ['e', 'active'],
+    ])
+    const plan = planMap({ ...mapWith(), hosts }, { dead: new Set(['c']) })
+    expect(plan).toMatchObject({ to: ['a', 'b', 'e'], dead: 'c' })
+  })
+

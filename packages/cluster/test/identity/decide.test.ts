@@ -1,30 +1,19 @@
-// The start decision as a table: every state of a disk against every kind of evidence and option.
-import {
-  adoptsPeer,
-  decideStart,
-  decodeHello,
-  decodeRecord,
-  migratedRecord,
-  withDisks,
-} from '@quorate/cluster/internal'
-import type {
-  Hello,
-  HostRecord,
-  KnownDisk,
-  KvDiskState,
-  Layout,
-  StartFacts,
-} from '@quorate/cluster/internal'
-import { hashRing } from '@quorate/ring'
+// The start decision as a table: every disk state against every kind of peer evidence and option.
+import { crc32c, encodeUtf8 } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { layoutOf } from '../../src/embedded/layout.ts'
+import { adoptsPeer, decideStart } from '../../src/identity/decide.ts'
+import type { StartFacts } from '../../src/identity/decide.ts'
+import type { Layout } from '../../src/identity/layout.ts'
+import { migratedRecord } from '../../src/identity/migrate.ts'
+import { decodeHello, decodeRecord, withDisks } from '../../src/identity/record.ts'
+import type { Hello, HostRecord, KnownDisk, KvDiskState } from '../../src/identity/record.ts'
 
 function layout(members = 'abc', replicas = 3, shards = 4): Layout {
   const ids = members.split('')
-  return layoutOf('raft', hashRing({ members: ids, replicas, shards }), ids)
+return { consensus: 'raft', managed: true, shards, hashing: shards, replicas, members: ids, mapHosts: ids, placement: crc32c(encodeUtf8(`${members}/${replicas}/${shards}`)) }
 }
 
-/** The disk `a1` belongs to host `a`, which is the host that decides. */
+/** Disk `a1` belongs to host `a`, the host under test. */
 function known(disk: string, generation = 0): KnownDisk {
   return { host: disk.charAt(0), disk, generation }
 }
@@ -64,7 +53,7 @@ const elsewhere = { cluster: ['x1'], ...earlier }
 const waited = { hasWaited: true }
 const single = layout('abc', 1)
 
-// Columns: an empty disk by default, with bootstrap disabled, and with rejoin; then the states with data that refuse.
+// Columns: the actions of an empty disk (default, bootstrap disabled, rejoin), then the other states that refuse to start.
 const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
   ['no peer', waited, 'wait wait rejoin'],
   ['all members empty', { peers: [empty('b'), empty('c')] }, 'bootstrap wait rejoin'],
@@ -156,7 +145,7 @@ const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
   ['a call from an unknown host', { claimedBy: { host: 'x', cluster: 'x1' } }, 'wait wait rejoin'],
 ]
 
-test.each(TABLE)('every state and option with %s', (_, facts, ofEmpty, refusing = '') => {
+test.each(TABLE)('decides for every disk state and option, given %s', (_, facts, ofEmpty, refusing = '') => {
   const expected = {
     new: ofEmpty,
     bootstrapping: 'resume resume rejoin',
@@ -256,7 +245,7 @@ test.each<[Partial<Layout>, RegExp, boolean]>([
   [{ replicas: 1 }, /replicas 1, .* replicas 3/, false],
   [{ members: ['a', 'd'] }, /members a,d, .* members a,b,c/, false],
   [{ placement: 7 }, /splits\) 7, .*splits\) \d+/, false],
-])('a restart with %j is refused with both values', (change, reason, alsoIfManaged) => {
+])('a restart with %j is refused, and the error has both values', (change, reason, alsoIfManaged) => {
   const restart = (stored: Layout) =>
     decide(member('a', { layout: stored }, { ...stored, ...change }))
   expect(restart({ ...layout(), managed: false })).toMatchObject({
@@ -286,14 +275,14 @@ test.each([
 test.each([
   [[known('a1'), known('a2')], { ...known('a1'), disk: '' }],
   [[known('a1'), known('a2', 1), known('a3')], known('a2', 1)],
-])('knowledge of disks merges in any order: %j', (seen, merged) => {
+])('known disks merge to the same result in any order: %j', (seen, merged) => {
   const { record } = empty('b', { disks: [] })
   for (const order of [seen, seen.toReversed()])
     expect(withDisks(record, order).disks).toEqual([merged])
 })
 
 test.each(['', 'null', '{}', '{"disk":"a","cluster":[],"disks":[null]}'])(
-  '%j is neither a record nor a hello',
+  '%j is rejected as a host record and as a hello',
   (text) => {
     const bytes = new TextEncoder().encode(text)
     expect(() => decodeRecord(bytes)).toThrow(/unreadable/)

@@ -1,0 +1,30 @@
+// The shard map records the initial voters of each shard. Bootstrapping with other voters would create a second group.
+import { expect, test } from 'vitest'
+import { firstVoters, inNextEpoch } from '../../src/map/first-voters.ts'
+import type { ShardMap, ShardPlacement } from '../../src/protocol/shard-map.ts'
+import { mapWith } from '../support/maps.ts'
+
+const members = ['a', 'b', 'c']
+const mapOf = (replicas: number): ShardMap => ({ ...mapWith({ voters: members.slice(0, replicas) }), replicas })
+const first: ShardPlacement = { epoch: 1, voters: members }
+
+function afterChange(shard: ShardPlacement): readonly string[] {
+  return firstVoters(mapOf(1), { ...mapOf(3), shards: [shard] }, 0)
+}
+
+test('the initial voters are preserved across moves', () => {
+  const moved = { ...inNextEpoch(first), voters: ['a', 'b', 'd'] }
+  expect(afterChange({ ...inNextEpoch(moved), voters: ['a'] })).toEqual(members)
+})
+
+test('the initial voters are unknown if an earlier release moved the shard', () => {
+  const moved = { epoch: 2, voters: ['a', 'b', 'd'] }
+  expect(afterChange(moved)).toEqual([])
+  expect(afterChange(inNextEpoch(moved))).toEqual([])
+})
+
+test('a shard created by a split does not record its initial voters twice', () => {
+  const split = { ...first, founders: members }
+  expect(inNextEpoch(split)).toEqual({ ...split, epoch: 2 })
+})
+

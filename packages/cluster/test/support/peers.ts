@@ -1,0 +1,36 @@
+// A fake host for tests of components that watch peer connections.
+import type { NodeId } from '@quorate/core'
+import { prometheusMetrics } from '@quorate/runtime'
+import type { Host } from '@quorate/runtime'
+import { ManualClock } from './manual-clock.ts'
+
+/** A fake host a, whose peers a test connects and disconnects. */
+export class Peers {
+  readonly clock = new ManualClock()
+  readonly metrics = prometheusMetrics()
+  readonly id = 'a'
+  readonly #unreachable = new Set<NodeId>()
+  readonly listeners = new Set<(event: object) => void>()
+  readonly host = this as unknown as Host
+
+  reachable(id: NodeId): boolean {
+    return !this.#unreachable.has(id)
+  }
+  on(_: string, listener: (event: object) => void): () => void {
+    this.listeners.add(listener)
+    return () => void this.listeners.delete(listener)
+  }
+  set(peer: NodeId, state: 'reachable' | 'unreachable'): void {
+    if (state === 'reachable') this.#unreachable.delete(peer)
+    else this.#unreachable.add(peer)
+    for (const listener of this.listeners) listener({ peer, state })
+  }
+  /** A gauge under its name and its older name. */
+  gauge(name: string): number[] {
+    const lines = this.metrics
+      .text()
+      .matchAll(new RegExp(`^${name}(?:_count)?\\{store="s"\\} (.*)$`, 'gm'))
+    return [...lines].map((line) => Number(line[1]))
+  }
+}
+
