@@ -12,6 +12,7 @@ export interface Sample {
 const pure = 'packages/raft/src/log.ts'
 const portable = 'packages/runtime/src/api/host.ts'
 const test = 'packages/raft/test/log.test.ts'
+const contract = 'packages/cluster/src/internal.ts'
 const header = '// Why this file exists, and what it is there\n// to keep apart from the rest.\n'
 
 function sample(rule: string, path: string, text: string, problems: number): Sample {
@@ -25,6 +26,10 @@ const later = ['TO', 'DO'].join('')
 
 /** The samples, by rule. */
 export const samples: readonly Sample[] = [
+  sample('named-contract', contract, "export * from './a.ts'", 1),
+  sample('named-contract', contract, "export type * from './a.ts'; export * as b from './b.ts'", 2),
+  sample('named-contract', contract, "export { a } from './a.ts'", 0),
+  sample('named-contract', portable, "export * from './a.ts'", 0),
   sample('banned-globals', portable, 'export const now = Date.now()', 1),
   sample('banned-globals', portable, 'export const r = Math.random()', 1),
   sample('banned-globals', portable, 'setTimeout(() => {}, 1)', 1),

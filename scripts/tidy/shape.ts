@@ -110,3 +110,13 @@ export const noSilentSkips: FileRule = syntaxRule(
     return undefined
   },
 )
+
+/** An internal entry point lists its exports, so that each new dependency between packages shows in a diff. */
+export const namedContract: FileRule = syntaxRule(
+  'named-contract',
+  (path) => /^packages\/[^/]+\/src\/internal\.ts$/.test(path),
+  (node) =>
+    ts.isExportDeclaration(node) && (node.exportClause === undefined || ts.isNamespaceExport(node.exportClause))
+      ? 'uses "export *": list the names that other packages need'
+      : undefined,
+)

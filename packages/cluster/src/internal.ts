@@ -1,77 +1,89 @@
-// What the other packages of the same version build on. This is not a public interface: any release may change it.
-export * from './backup/index.ts'
-export * from './compat/reasons.ts'
-export * from './compose/admin.ts'
-export * from './compose/host-cluster.ts'
-export * from './compose/managed.ts'
-export * from './gauges.ts'
-export * from './hosts/administration.ts'
-export * from './hosts/features.ts'
-export * from './hosts/store-groups.ts'
-export * from './hosts/placed-store.ts'
-export * from './hosts/redundancy.ts'
-export * from './hosts/suspicion.ts'
-export * from './identity/decide.ts'
-export * from './identity/exchange.ts'
-export * from './identity/host-identity.ts'
-export * from './compat/host-mark.ts'
-export * from './identity/layout.ts'
-export * from './identity/migrate.ts'
-export * from './identity/offline.ts'
-export * from './identity/record-writer.ts'
-export * from './identity/record.ts'
-export * from './map/first-voters.ts'
-export * from './map/map-group.ts'
-export * from './map/map-machine.ts'
-export * from './map/recovered-sets.ts'
-export * from './map/shards.ts'
-export * from './memoized.ts'
-export * from './plan/map-planner.ts'
-export * from './plan/planner.ts'
-export * from './plan/zones.ts'
-export * from './protocol/admin.ts'
-export * from './protocol/map-changes.ts'
-export * from './protocol/reply.ts'
-export * from './protocol/shard-map.ts'
-export * from './rebalance/failures.ts'
-export * from './rebalance/map-rebalancer.ts'
-export * from './rebalance/move-target.ts'
-export * from './rebalance/rate-limiter.ts'
-export * from './rebalance/rebalancer.ts'
-export * from './rebalance/stuck-moves.ts'
-export * from './rebalance/successors.ts'
-export * from './reconcile/admin-handler.ts'
-export * from './reconcile/context.ts'
-export * from './reconcile/group-leader.ts'
-export * from './reconcile/local-replicas.ts'
-export * from './reconcile/loss.ts'
-export * from './reconcile/map-follower.ts'
-export * from './reconcile/map-reader.ts'
-export * from './reconcile/map-replica.ts'
-export * from './reconcile/reconciler.ts'
-export * from './reconcile/store-replicas.ts'
-export * from './routing/fingerprint.ts'
-export * from './routing/peer-channel.ts'
-export * from './rpc/index.ts'
-export * from './sets/local-sets.ts'
-export * from './sets/status.ts'
+// The contract between the cluster layer and the other packages of the same version. It is not public: any release may
+// change it. List a name only if another package's source needs it and `index.ts` does not export it.
+
+// Client layer: a store supplies its codec and routes, and gets connections, deadlines and retries.
+export { releasedReason } from './compat/reasons.ts'
+export { errorOf, errorReply, okReply, readReply, replyError, writeReply } from './protocol/reply.ts'
+export type { Reply, ReplyError } from './protocol/reply.ts'
+export { fingerprint, isRanged } from './routing/fingerprint.ts'
+export { foreignHost } from './routing/peer-channel.ts'
+export { CLUSTER_RECORD, DEFAULT_TIMEOUT_MS, FrameBuilder, KeysInTransitError, KeysMovedError, LONG_ANSWER_MS, MESSAGE_RECORD, Pool, RoutedCalls, SHORT_ANSWER_MS, WELCOME_RECORD, deadlines, eachRecord, eachReply, mayRetryRead, readReplyRecord, retryOperation } from './rpc/index.ts'
+export type { AdminCallOptions, Attempts, Codec, GroupRoute, HostWelcome, RequestExchange, RequestSpec, TimedRequest } from './rpc/index.ts'
+
+// Streams: pushed subscriptions with flow control.
 export { StreamClient } from './streams/stream-client.ts'
 export { StreamServer } from './streams/stream-server.ts'
 export type { ServerStream, StreamHandler, StreamSender } from './streams/stream-server.ts'
-export * from './time/cluster-time.ts'
-export * from './time/median.ts'
-export { isStoreDefinition, specOf } from './store/spec.ts'
+
+// Startup: the parts from which a store with its own shards assembles a cluster member.
+export { HostMark } from './compat/host-mark.ts'
+export { HostCluster } from './compose/host-cluster.ts'
+export { PLACEMENT_OPTIONS, initialMapHosts, managedPlacement, mapRouteOf, mayLackMap } from './compose/managed.ts'
+export type { ManagedPlacement, PlacementParts } from './compose/managed.ts'
+export { StartingAdministration } from './hosts/administration.ts'
+export type { Administration } from './hosts/administration.ts'
+export type { PlacedStore } from './hosts/placed-store.ts'
+export { createStoreReplica } from './hosts/store-groups.ts'
+export { HostIdentity } from './identity/host-identity.ts'
+export type { Layout } from './identity/layout.ts'
+export { LocalSets } from './sets/local-sets.ts'
+
+// Shard map: its state machine, which a store extends with its own commands, and queries on a map.
+export { inNextEpoch } from './map/first-voters.ts'
+export { withMapHosts } from './map/map-group.ts'
+export { MapMachine, NO_CHANGE, OPERATIONS_MAX, encodeChange, hostTable, placementChanged } from './map/map-machine.ts'
+export { groupOfShard, isBusy, isHolder, liveSets, registrationOf, setShards, shardName } from './map/shards.ts'
+export { decodeChangeResult } from './protocol/map-changes.ts'
+export type { PlacementChange, ShardMapResult } from './protocol/map-changes.ts'
+export { isRangeJson } from './protocol/shard-map.ts'
+
+// Placement: the planner, and a store's hooks into the rebalancer and the reconciler.
+export { planMoves } from './plan/planner.ts'
+export { hostZones } from './plan/zones.ts'
+export type { HostZones } from './plan/zones.ts'
+export { REPLACE_AFTER_MS } from './rebalance/rebalancer.ts'
+export type { RebalancerHooks, RebalancerTools } from './rebalance/rebalancer.ts'
+export { obstacleOf } from './rebalance/stuck-moves.ts'
+export { incomingShards } from './reconcile/admin-handler.ts'
+export type { LocalMap, ReconcilerHooks } from './reconcile/context.ts'
+export { changeGroup, groupView, notLeader } from './reconcile/group-leader.ts'
+export type { ReconcilerTools } from './reconcile/reconciler.ts'
+
+// Administration: the requests of operators, which a store extends with its own.
+export { AdminSender, PlacementAdmin, checkChanged, operationNames } from './compose/admin.ts'
+export type { PlacementAdminContext } from './compose/admin.ts'
+export { decodeRequest, encodeAnswerJson, encodeRequest } from './protocol/admin.ts'
+export type { GroupView, PlacementRequest } from './protocol/admin.ts'
+
+// Hosts: their features, health, clocks and memory limits.
+export { HostFeatures, notSupported } from './hosts/features.ts'
+export { QUOTA_BYTES_MIN, REPLACEMENT_RATIO, WARNING_RATIO, checkQuotaBytes, defaultQuotaBytes, logWindowBytes, mebibytes } from './hosts/memory-limits.ts'
+export { isCutOff, watchRedundancy } from './hosts/redundancy.ts'
+export { Suspicion } from './hosts/suspicion.ts'
+export { ClusterTime } from './time/cluster-time.ts'
+
+// Backup and restore: the file format, and the sections that other stores contribute.
+export { writeBackup } from './backup/backup.ts'
+export { kindsWithData, uncoveredKinds } from './backup/coverage.ts'
+export { Discards, unknownDiscards } from './backup/discards.ts'
+export { BackupWriter } from './backup/format.ts'
+export { BackupJob, RESTORE_OPTIONS } from './backup/job.ts'
+export { firstGroups, localOmittedGroups, omittedGroups, serveOmittedGroups, warnOfOmittedGroups } from './backup/omitted-groups.ts'
+export { remoteSection } from './backup/remote-section.ts'
+export { restoreBackup, selectSections } from './backup/restore.ts'
+export { fromJson, isSectionRequest, toJson } from './backup/section-protocol.ts'
+export type { SectionRequest } from './backup/section-protocol.ts'
+export { SectionServer } from './backup/section-server.ts'
+export { verifyBackup } from './backup/verify.ts'
+export type { BackupContents } from './backup/verify.ts'
+
+// Recovery: rewriting the host record and the shard map of a stopped host after quorum loss.
+export { beginRecovery, finishRecovery, recoveryState } from './identity/offline.ts'
+export { withRecoveredSets } from './map/recovered-sets.ts'
+
+// Custom stores: what the server and the CLI need to host and call them.
 export { connectByName, listStores } from './store/remote/connect-store.ts'
 export { gatewayOf } from './store/remote/gateway.ts'
 export { unknownStore } from './store/remote/protocol.ts'
 export type { StoreDescription } from './store/remote/protocol.ts'
-export {
-  QUOTA_BYTES_MIN,
-  REPLACEMENT_RATIO,
-  WARNING_RATIO,
-  checkQuotaBytes,
-  defaultQuotaBytes,
-  logWindowBytes,
-  mebibytes,
-} from './hosts/memory-limits.ts'
-export { firstGroups, localOmittedGroups } from './backup/omitted-groups.ts'
+export { isStoreDefinition, specOf } from './store/spec.ts'

@@ -1,8 +1,9 @@
 // The shard map and the planner at the limit of 8,192 shards in sets.
 import { defaultLimits } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { MapMachine, encodeChange, hostTable, setOf } from '../src/internal.ts'
-import type { PlacementChange } from '../src/internal.ts'
+import { MapMachine, encodeChange, hostTable } from '../src/map/map-machine.ts'
+import { setOf } from '../src/map/shards.ts'
+import type { PlacementChange } from '../src/protocol/map-changes.ts'
 import { nextSetMoves, placeSet } from '../src/plan/set-planner.ts'
 
 test('a full map fits into a frame, survives a snapshot, and moves shards of several sets to a new host', async () => {

@@ -14,12 +14,7 @@ import {
   checkQuotaBytes,
   defaultQuotaBytes,
 } from '@quorate/cluster/internal'
-import type {
-  Administration,
-  HostZones,
-  KvIdentity,
-  ManagedPlacement,
-} from '@quorate/cluster/internal'
+import type { Administration, HostZones, ManagedPlacement } from '@quorate/cluster/internal'
 import {
   ActiveCalls,
   QuorateError,
@@ -43,7 +38,7 @@ import type {
   ShardId,
   Unsubscribe,
 } from '@quorate/core'
-import type { Cluster } from '@quorate/cluster'
+import type { Cluster, KvIdentity } from '@quorate/cluster'
 import type { Host, SnapshotPolicy } from '@quorate/runtime'
 import { layoutOf } from './embedded/layout.ts'
 import { startManagedPlacement } from './embedded/managed-placement.ts'

@@ -2,7 +2,7 @@
 import { ByteWriter, crc32c, createRandom, isQuorateError } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { deflated, inflated } from '../../src/backup/deflate.ts'
-import { BackupJob, restoreBackup, verifyBackup, writeBackup } from '../../src/backup/index.ts'
+import { BackupJob, restoreBackup, verifyBackup, writeBackup } from '../../src/internal.ts'
 import { pagesOf, recordsOf } from '../../src/backup/records.ts'
 import type { BackupSection } from '../../src/index.ts'
 

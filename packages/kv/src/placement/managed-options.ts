@@ -1,6 +1,6 @@
 // The options of a managed store: those of the cluster, and those of sorted ranges.
+import type { PlacementOptions, RebalanceOptions } from '@quorate/cluster'
 import { PLACEMENT_OPTIONS } from '@quorate/cluster/internal'
-import type { PlacementOptions, RebalanceOptions } from '@quorate/cluster/internal'
 import type { OptionNames } from '@quorate/core'
 import type { RangeOptions } from './ranges/range-planner.ts'
 

@@ -1,4 +1,5 @@
 // Rewrites the shards and the shard map of a stopped host, for recovery from quorum loss.
+import type { KvRecoveryState, ShardMap } from '@quorate/cluster'
 import {
   beginRecovery,
   finishRecovery,
@@ -6,7 +7,6 @@ import {
   recoveryState,
   withRecoveredSets,
 } from '@quorate/cluster/internal'
-import type { KvRecoveryState, ShardMap } from '@quorate/cluster/internal'
 import type { GroupId, NodeId, Partitioner, ShardId } from '@quorate/core'
 import { compareIds } from '@quorate/core'
 import type { OfflineGroups } from '@quorate/runtime'

@@ -1,7 +1,7 @@
 // The first user and changes of hosts at the leader of the map: each is checked against all that precedes it in the
 // log, also a proposal whose time has run out, and one of another leader.
+import type { HostState } from '@quorate/cluster'
 import { encodeChange } from '@quorate/cluster/internal'
-import type { HostState } from '@quorate/cluster/internal'
 import { QuorateError, silentLogger } from '@quorate/core'
 import { expect, test } from 'vitest'
 import { shardMapMachine } from '../../src/placement/map/shard-map-machine.ts'

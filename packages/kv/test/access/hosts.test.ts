@@ -1,7 +1,8 @@
 // Hosts as a way around rights: one of an earlier release, one that was cut off, one that has restarted or that joins,
 // and clients that use the sessions of others.
+import type { ShardMap } from '@quorate/cluster'
 import { encodeChange } from '@quorate/cluster/internal'
-import type { HostMark, ShardMap } from '@quorate/cluster/internal'
+import type { HostMark } from '@quorate/cluster/internal'
 import { QuorateError, crc32c, silentLogger, systemClock } from '@quorate/core'
 import { afterEach, describe, expect, test } from 'vitest'
 import type { KvCaller } from '../../src/index.ts'

@@ -1,6 +1,7 @@
 // Hosts while the users are not known to all of them: after restarts, while the first user is added, and where the map
 // has lost its majority.
-import type { HostMark, ShardMap } from '@quorate/cluster/internal'
+import type { ShardMap } from '@quorate/cluster'
+import type { HostMark } from '@quorate/cluster/internal'
 import { QuorateError, encodeUtf8, silentLogger, systemClock } from '@quorate/core'
 import { hashRing } from '@quorate/ring'
 import { expect, test } from 'vitest'

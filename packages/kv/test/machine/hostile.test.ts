@@ -1,6 +1,6 @@
 // Whatever stands in a log, applying it must not throw: a replica that throws has stopped for good, and
 // so has every other, since all apply the same. What was applied must also be there after a restart.
-import type { ShardMap } from '@quorate/cluster/internal'
+import type { ShardMap } from '@quorate/cluster'
 import { encodeUtf8 } from '@quorate/core'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'

@@ -1,6 +1,6 @@
 // Keys on their way from one shard to another, step by step: every step is made to fail, before and
 // after it was done, and late copies of steps arrive when others have gone on.
-import type { ShardPlacement } from '@quorate/cluster/internal'
+import type { ShardPlacement } from '@quorate/cluster'
 import { createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
 import { describe, expect, test } from 'vitest'

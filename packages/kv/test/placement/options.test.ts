@@ -1,5 +1,5 @@
 // The effect of a managed store's options: shard map voters, the copy rate of splits, row boundaries and the merge delay.
-import type { ShardMap, ShardPlacement } from '@quorate/cluster/internal'
+import type { ShardMap, ShardPlacement } from '@quorate/cluster'
 import { encodeUtf8, noMetrics, silentLogger } from '@quorate/core'
 import type { Metrics } from '@quorate/core'
 import { hashRing, rangeTable } from '@quorate/ring'

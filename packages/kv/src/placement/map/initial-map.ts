@@ -1,6 +1,6 @@
 // The shard map that a store bootstraps with.
+import type { ShardMap } from '@quorate/cluster'
 import { hostTable } from '@quorate/cluster/internal'
-import type { ShardMap } from '@quorate/cluster/internal'
 import { compareIds } from '@quorate/core'
 import type { NodeId, Partitioner } from '@quorate/core'
 import { rangeJson } from '../../machine/key-range.ts'

@@ -1,7 +1,7 @@
 // Splits and merges in the map: keys are planned to go from one shard to another, and from one
 // entry on they are there. A shard's number is never used for another.
+import type { ShardMap, ShardPlacement } from '@quorate/cluster'
 import { inNextEpoch, isBusy, isRangeJson } from '@quorate/cluster/internal'
-import type { ShardMap, ShardPlacement } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'
 import { joined, rangeFromJson, rangeJson, without } from '../../machine/key-range.ts'
 import type { KeyRange, RangeJson } from '../../machine/key-range.ts'

@@ -1,6 +1,7 @@
 // The shard map of a store: the cluster's state machine, extended by ranges and users.
+import type { ShardMap } from '@quorate/cluster'
 import { MapMachine, OPERATIONS_MAX, placementChanged } from '@quorate/cluster/internal'
-import type { ShardMap, ShardMapResult } from '@quorate/cluster/internal'
+import type { ShardMapResult } from '@quorate/cluster/internal'
 import { isId } from '@quorate/core'
 import type { ShardMapChange, UsersCommand } from '../../protocol/map-changes.ts'
 import type { StoredUsers } from '../../users/requests.ts'

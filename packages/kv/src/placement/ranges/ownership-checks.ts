@@ -1,7 +1,7 @@
 // A replica that an operator has made the whole group may have stopped at any step of an earlier split or merge. One rule
 // covers all of them: a shard gets an epoch only with the range of the map, and begins a transfer only as the map describes it.
+import type { ShardMap, ShardPlacement } from '@quorate/cluster'
 import { encodeChange } from '@quorate/cluster/internal'
-import type { ShardMap, ShardPlacement } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, Replica, ShardId } from '@quorate/core'
 import { rangeFromJson, sameRange } from '../../machine/key-range.ts'

@@ -1,7 +1,7 @@
 // Which ranges should be split or merged: a pure function of how large and how busy they are. What
 // was changed a moment ago is left alone, so that nothing is split and merged in turn.
+import type { ShardMap } from '@quorate/cluster'
 import { isBusy } from '@quorate/cluster/internal'
-import type { ShardMap } from '@quorate/cluster/internal'
 import type { ShardId } from '@quorate/core'
 
 /** When ranges of keys are split and merged by themselves. */

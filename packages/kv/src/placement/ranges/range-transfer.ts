@@ -1,7 +1,7 @@
 // Carries out a range transfer: copies keys to the target shard while the source continues to serve
 // them, stops the source for the remaining changes, and lets the target serve them. Each step
 // depends only on the state of both shards, so another leader can continue from any point.
-import type { ShardHandover, ShardPlacement } from '@quorate/cluster/internal'
+import type { ShardHandover, ShardPlacement } from '@quorate/cluster'
 import { QuorateError } from '@quorate/core'
 import type { CallOptions, Clock, ShardId } from '@quorate/core'
 import { rawKey, rawKeyBytes } from '../../key.ts'

@@ -1,7 +1,7 @@
 // Manages the ranges of a store: measures them, splits those that are too large or too busy, merges
 // nearly empty ones, and removes the old shards of merged ranges.
+import type { ShardMap } from '@quorate/cluster'
 import { isBusy } from '@quorate/cluster/internal'
-import type { ShardMap } from '@quorate/cluster/internal'
 import { decodeUtf8 } from '@quorate/core'
 import type { CallOptions, NodeId, ShardId } from '@quorate/core'
 import { rawKey } from '../../key.ts'

@@ -1,5 +1,5 @@
 // Runs the range transfers of splits and merges in the background, a few at a time.
-import type { ShardMap, ShardPlacement } from '@quorate/cluster/internal'
+import type { ShardMap, ShardPlacement } from '@quorate/cluster'
 import { isQuorateError } from '@quorate/core'
 import type { Logger, ShardId } from '@quorate/core'
 import { forgetGiven, hasYielded, transferRange } from './range-transfer.ts'

@@ -1,7 +1,7 @@
 // What a host does while no quorum has confirmed the map since its start: it opens the replicas that it has stored, and
 // takes its routes from them and from other hosts. It creates and removes none (ADR 46).
+import type { ShardMap } from '@quorate/cluster'
 import { LONG_ANSWER_MS } from '@quorate/cluster/internal'
-import type { ShardMap } from '@quorate/cluster/internal'
 import { membersOf } from '@quorate/core'
 import type { NodeId, ShardId } from '@quorate/core'
 import { holds } from '../../machine/key-range.ts'

@@ -1,6 +1,6 @@
 // A replica that an operator has made the whole group may have missed steps that the map has recorded as done. If it has
 // the range of the map, its leader repeats them: it takes the epoch, without which it refuses writes, and deletes given keys.
-import type { ShardMap, ShardPlacement } from '@quorate/cluster/internal'
+import type { ShardMap, ShardPlacement } from '@quorate/cluster'
 import type { ShardId } from '@quorate/core'
 import { encodeCommand } from '../../machine/command.ts'
 import { holds } from '../../machine/key-range.ts'

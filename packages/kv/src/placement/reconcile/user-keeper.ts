@@ -1,5 +1,6 @@
 // The part of a host in keeping users: it follows their records, which the map's group has, and changes them
 // where this host leads that group. The first user comes only once every host has promised to check its clients.
+import type { ShardMap } from '@quorate/cluster'
 import {
   LONG_ANSWER_MS,
   NO_CHANGE,
@@ -8,7 +9,7 @@ import {
   notSupported,
   withMapHosts,
 } from '@quorate/cluster/internal'
-import type { AdminCallOptions, HostMark, ShardMap } from '@quorate/cluster/internal'
+import type { AdminCallOptions, HostMark } from '@quorate/cluster/internal'
 import { QuorateError, decodeUtf8, isQuorateError } from '@quorate/core'
 import type { NodeId, Replica } from '@quorate/core'
 import type {

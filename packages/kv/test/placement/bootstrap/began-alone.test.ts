@@ -1,6 +1,6 @@
 // The host that began a store alone was given no other host. The others may hold all of the store, the map too,
 // when it comes back without its data.
-import type { ShardMap } from '@quorate/cluster/internal'
+import type { ShardMap } from '@quorate/cluster'
 import { expect, test } from 'vitest'
 import { testCluster } from '../../support/cluster.ts'
 import { eventually } from '../../support/eventually.ts'

@@ -1,5 +1,5 @@
 // A merge must preserve the initial voters of a shard. Bootstrapping with other voters would create a second group.
-import type { ShardMap } from '@quorate/cluster/internal'
+import type { ShardMap } from '@quorate/cluster'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'
 import { initialShardMap } from '../../../src/placement/map/initial-map.ts'

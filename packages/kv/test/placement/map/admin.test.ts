@@ -1,6 +1,7 @@
 // `kv.admin` without hosts: its requests and their validation, the store's shard map changes, and range planning.
+import type { ShardMap, ShardPlacement } from '@quorate/cluster'
 import { decodeChangeResult, encodeChange, hostTable } from '@quorate/cluster/internal'
-import type { ShardMap, ShardMapResult, ShardPlacement } from '@quorate/cluster/internal'
+import type { ShardMapResult } from '@quorate/cluster/internal'
 import { QuorateError, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, ErrorCode } from '@quorate/core'
 import { describe, expect, test } from 'vitest'

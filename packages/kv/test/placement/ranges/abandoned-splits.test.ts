@@ -1,5 +1,5 @@
 // A split whose new shard does not answer: the old shard keeps the keys, and no late step gives them away.
-import type { ShardMap, ShardPlacement } from '@quorate/cluster/internal'
+import type { ShardMap, ShardPlacement } from '@quorate/cluster'
 import { describe, expect, test } from 'vitest'
 import { encodeCommand } from '../../../src/machine/command.ts'
 import { hexOf } from '../../../src/machine/key-range.ts'

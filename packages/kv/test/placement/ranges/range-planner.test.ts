@@ -1,6 +1,6 @@
 // Automatic splits and merges: they converge, do not overlap, and skip recently changed ranges.
+import type { ShardMap } from '@quorate/cluster'
 import { hostTable, planMoves } from '@quorate/cluster/internal'
-import type { ShardMap } from '@quorate/cluster/internal'
 import { createRandom } from '@quorate/core'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'

@@ -1,7 +1,7 @@
 // Ranges that are measured and changed by themselves: what is asked of them counts when it is asked, and
 // one that cannot be changed keeps no other from it.
+import type { ShardMap } from '@quorate/cluster'
 import { hostTable } from '@quorate/cluster/internal'
-import type { ShardMap } from '@quorate/cluster/internal'
 import { encodeUtf8 } from '@quorate/core'
 import { beforeEach, describe, expect, test } from 'vitest'
 import type { ShardStatus } from '../../../src/kv.ts'

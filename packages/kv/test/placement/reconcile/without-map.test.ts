@@ -1,5 +1,5 @@
 // Hosts that start while the map has no majority: they serve the replicas that they have stored, and create and remove none.
-import type { ShardPlacement } from '@quorate/cluster/internal'
+import type { ShardPlacement } from '@quorate/cluster'
 import type { QuorateError } from '@quorate/core'
 import { rangeTable } from '@quorate/ring'
 import { expect, test } from 'vitest'

@@ -1,5 +1,5 @@
 // A forced recovery sets a shard back to any entry of its earlier splits and merges.
-import type { ShardMap } from '@quorate/cluster/internal'
+import type { ShardMap } from '@quorate/cluster'
 import { silentLogger } from '@quorate/core'
 import type { Command } from '@quorate/core'
 import { expect, test } from 'vitest'
