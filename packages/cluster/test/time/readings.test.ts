@@ -2,7 +2,6 @@
 import { sleep } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { expect, test } from 'vitest'
-import { errorOf } from '../../src/protocol/reply.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { outcomeOf, pass, settled } from '../support/outcome.ts'
 import { EPOCH, hostWithPeers } from '../support/peer-clocks.ts'

@@ -107,7 +107,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/kv/test/routing/routes.test.ts',
-        name: 'a session has 4,096 commands from the oldest one without an answer',
+        name: 'a session has a window of 4,096 commands',
       },
     ],
   },
@@ -184,8 +184,8 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Repair begins with the shards that have the most replicas left.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/planner.test.ts',
-        name: 'the planner replaces a host that has failed, those most at risk first',
+        file: 'packages/cluster/test/plan/planner.test.ts',
+        name: 'the planner replaces a failed host',
       },
     ],
   },
@@ -210,10 +210,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'known.toSorted()',
     breaks: 'The median of the clocks is taken from readings that are sorted as text.',
     killedBy: [
-      {
-        file: 'packages/kv/test/time/cluster-time.test.ts',
-        name: 'a median is between its bounds, whatever the readings are that are missing',
-      },
+      { file: 'packages/cluster/test/time/cluster-time.test.ts', name: 'medianBounds contains the median for any missing readings' },
     ],
   },
   {

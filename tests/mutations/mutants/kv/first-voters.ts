@@ -2,7 +2,7 @@
 import type { Mutant } from '../../src/mutant.ts'
 
 const file = 'packages/cluster/src/map/first-voters.ts'
-const direct = ['packages/kv/test/placement/bootstrap/first-voters.test.ts']
+const direct = ['packages/cluster/test/map/first-voters.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {
@@ -43,6 +43,6 @@ export const mutants: readonly Mutant[] = [
     find: '...inNextEpoch(taker)',
     replace: '...taker, epoch: taker.epoch + 1',
     breaks: 'A first voter that starts late votes in a shard that has taken the keys of another.',
-    killedBy: direct,
+    killedBy: ['packages/kv/test/placement/bootstrap/first-voters.test.ts'],
   },
 ]

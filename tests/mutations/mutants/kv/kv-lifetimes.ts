@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
     find: 'until - clock.now()',
     replace: '0',
     breaks: 'A host that has just started gets time to connect before a new command is refused.',
-    killedBy: [{ file: 'packages/kv/test/embedded/status.test.ts', name: 'connects in time' }],
+    killedBy: [{ file: 'packages/cluster/test/hosts/features.test.ts', name: 'connects in time' }],
   },
   {
     id: 'kv-lifetimes-known-to-one-host',
@@ -84,7 +84,7 @@ export const mutants: readonly Mutant[] = [
     find: "if (!reply.ok && !isQuorateError(errorOf(reply.error), 'MALFORMED')) return false",
     replace: "if (!reply.ok) return isQuorateError(errorOf(reply.error), 'MALFORMED')",
     breaks: 'No new command is proposed after a host was set back to the first release.',
-    killedBy: ['packages/kv/test/replica/returned-hosts.test.ts'],
+    killedBy: ['packages/cluster/test/hosts/features.test.ts'],
   },
   {
     id: 'kv-lifetimes-history-of-removed',

@@ -2,7 +2,7 @@
 import type { Mutant } from '../../src/mutant.ts'
 
 const file = 'packages/cluster/src/plan/planner.ts'
-const killedBy = ['packages/kv/test/placement/repair/stuck-moves.test.ts']
+const killedBy = ['packages/cluster/test/plan/stuck-moves.test.ts']
 
 export const mutants: readonly Mutant[] = [
   {
@@ -29,7 +29,7 @@ export const mutants: readonly Mutant[] = [
     breaks: 'A move of the map is abandoned if its new replica has failed.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/rebalancer.test.ts',
+        file: 'packages/cluster/test/rebalance/rebalancer.test.ts',
         name: 'its new replica fails',
       },
     ],
@@ -60,7 +60,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A move away from a leader ends, whatever comes of the transfers of its leadership.',
     killedBy: [
-      { file: 'packages/kv/test/placement/moves/rebalancer.test.ts', name: 'once to each host' },
+      { file: 'packages/cluster/test/rebalance/rebalancer.test.ts', name: 'tries a leadership transfer once per host' },
       'packages/kv/test/placement/leadership/leaving-leaders.test.ts',
     ],
   },
@@ -70,7 +70,7 @@ export const mutants: readonly Mutant[] = [
     find: "code === 'MALFORMED' ? NONE : undefined",
     replace: 'NONE',
     breaks: 'A failed replica is replaced although some answers of its host are lost.',
-    killedBy: ['packages/kv/test/placement/repair/failures.test.ts'],
+    killedBy: ['packages/cluster/test/rebalance/failures.test.ts'],
   },
   {
     id: 'kv-moves-full-groups-unreported',
@@ -99,10 +99,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (owed > 0) return false',
     breaks: 'A repair begins although a range transfer uses all of moveBytesPerSecond.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/ranges/range-planner.test.ts',
-        name: 'between the pieces of a range transfer',
-      },
+      { file: 'packages/cluster/test/rebalance/rate-limiter.test.ts', name: 'admits moves between the chunks of a range transfer' },
     ],
   },
   {
@@ -120,7 +117,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A host creates no replica that its map has elsewhere by now.',
     killedBy: [
-      { file: 'packages/kv/test/placement/reconcile/reconciler.test.ts', name: 'has recorded' },
+      { file: 'packages/kv/test/placement/reconcile/reconciler.test.ts', name: 'persists the users marker before creating a replica' },
     ],
   },
   {
@@ -157,10 +154,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'The data of a replica that is not open is dropped also if the first attempt has to wait.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
-        name: 'at the first attempt',
-      },
+      { file: 'packages/cluster/test/reconcile/reconciler.test.ts', name: 'even if the local map lagged at first' },
     ],
   },
   {
@@ -171,10 +165,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A replica that is slow to fail to open does not keep moves of other shards from its host.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
-        name: 'longer than a poll',
-      },
+      { file: 'packages/cluster/test/reconcile/reconciler.test.ts', name: 'prepares a shard while another shard is slow to fail to open' },
     ],
   },
   {
@@ -194,7 +185,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'false',
     breaks: 'A move that only removes a voter does not wait for good for a host that has failed.',
     killedBy: [
-      { file: 'packages/kv/test/placement/moves/rebalancer.test.ts', name: 'only removes a voter' },
+      { file: 'packages/cluster/test/rebalance/rebalancer.test.ts', name: 'only removes a voter' },
     ],
   },
   {
@@ -204,10 +195,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'areEnough',
     breaks: 'A removal that would be abandoned at once is not planned.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/repair/stuck-moves.test.ts',
-        name: 'without a replacement',
-      },
+      { file: 'packages/cluster/test/plan/stuck-moves.test.ts', name: 'a voter is removed without replacement only if the remaining voters have a quorum' },
     ],
   },
   {
@@ -286,7 +274,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A learner of the map that belongs to no move is removed.',
     killedBy: [
-      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'belongs to no move' },
+      { file: 'packages/cluster/test/rebalance/late-cancel.test.ts', name: 'belongs to no move' },
     ],
   },
   {
@@ -306,10 +294,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'to: planned.to',
     breaks: 'A shard that was made of its last replica gets its replicas back.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/recovery/last-replica.test.ts',
-        name: 'a recovered shard',
-      },
+      { file: 'packages/kv/test/placement/recovery/last-replica.test.ts', name: 'a recovered shard' },
     ],
   },
   {
@@ -319,7 +304,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'to: planned.to',
     breaks: 'A map that was made of its last replica gets its replicas back.',
     killedBy: [
-      { file: 'packages/kv/test/placement/recovery/last-replica.test.ts', name: 'a recovered map' },
+      { file: 'packages/cluster/test/rebalance/recovered-map.test.ts', name: 'a recovered shard map regains its replicas while the lost hosts stay down' },
     ],
   },
   {
@@ -331,7 +316,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [
       {
         file: 'packages/kv/test/placement/recovery/last-replica.test.ts',
-        name: 'is kept if it is a new host',
+        name: 'the survivor is kept',
       },
     ],
   },
@@ -342,10 +327,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A move that leaves out lost hosts keeps a voter of the group.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/recovery/last-replica.test.ts',
-        name: 'lost hosts stay in a move',
-      },
+      { file: 'packages/cluster/test/rebalance/recovered-map.test.ts', name: 'a move target keeps lost hosts if it would remove the survivor' },
     ],
   },
   {
@@ -365,10 +347,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'group, isLost, epoch',
     breaks: 'A move ends although the leader of the shard does not reach its new host.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/moves/unreached-learners.test.ts',
-        name: 'a repair goes',
-      },
+      { file: 'packages/kv/test/placement/moves/unreached-learners.test.ts', name: 'a repair picks a third destination if the shard leader cannot reach the first two' },
     ],
   },
   {
@@ -378,10 +357,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'shard !== next &&',
     breaks: 'A host gets replicas again once the leader of the shard reaches it.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/moves/unreached-learners.test.ts',
-        name: 'until the connection',
-      },
+      { file: 'packages/kv/test/placement/moves/unreached-learners.test.ts', name: 'a repair without a reachable destination uses no move slot until the link heals' },
     ],
   },
   {
@@ -631,7 +607,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A move to a disk that refuses writes is abandoned, also if the disk reports space.',
     killedBy: [
-      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'full quota' },
+      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'shards are repaired while moving to a disk that refuses writes without reporting low space' },
     ],
   },
   {
@@ -660,7 +636,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'mayVoteNext',
     breaks: 'A released host can read that its new replica may vote next.',
     killedBy: [
-      { file: 'packages/kv/test/placement/map/admin.test.ts', name: 'released hosts send' },
+      { file: 'packages/kv/test/placement/map/admin.test.ts', name: 'to prepare a voter keeps the wire format of released hosts' },
     ],
   },
   {

@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       '  *snapshot(): Iterable<Uint8Array> {\n    yield* this.chunks()\n  }\n\n  chunks(): Iterable<Uint8Array> {',
     breaks: 'A snapshot of the map has no entries that are applied after its index.',
-    killedBy: ['packages/kv/test/placement/map/map-snapshot.test.ts'],
+    killedBy: ['packages/cluster/test/map/map-machine.test.ts'],
   },
   {
     id: 'kv-placement-version-of-options-wins',
@@ -184,7 +184,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (signal !== undefined && delayMs < 0) onAbort(signal, end)',
     breaks: 'A store closes although a split waits for a bound on copying.',
     killedBy: [
-      { file: 'packages/kv/test/placement/ranges/range-planner.test.ts', name: 'could not wait' },
+      { file: 'packages/cluster/test/rebalance/rate-limiter.test.ts', name: 'charges urgent copies' },
     ],
   },
   {
@@ -237,10 +237,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'dead.size === 0 && isWhole && failed.size === 0',
     breaks: 'A host that is gone for good does not keep the others from being balanced.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/moves/planner.test.ts',
-        name: 'although one that has gone',
-      },
+      { file: 'packages/cluster/test/plan/planner.test.ts', name: 'ignores failed replicas of a removed host when balancing' },
     ],
   },
   {
@@ -273,7 +270,7 @@ export const mutants: readonly Mutant[] = [
     find: '![dead, suspects, unsound].some(',
     replace: '![dead, suspects].some(',
     breaks: 'No replica is brought to a host where one has just failed.',
-    killedBy: ['packages/kv/test/placement/moves/planner.test.ts'],
+    killedBy: ['packages/cluster/test/plan/planner.test.ts'],
   },
   {
     id: 'kv-placement-silent-leader-is-none',
@@ -446,10 +443,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'FETCH_TIMEOUT_MS })',
     breaks: 'A host that cannot drop a replica does not keep the leader of the map busy.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
-        name: 'once in each poll',
-      },
+      { file: 'packages/cluster/test/reconcile/reconciler.test.ts', name: 'retries a drop once per poll while' },
     ],
   },
   {
@@ -458,7 +452,7 @@ export const mutants: readonly Mutant[] = [
     find: "isKnown ? command : { ...command, state: 'gone' }",
     replace: 'command',
     breaks: 'The drain of a host that has left does not add it again.',
-    killedBy: [{ file: 'packages/kv/test/placement/map/orders.test.ts', name: 'adds none' }],
+    killedBy: [{ file: 'packages/kv/test/placement/map/orders.test.ts', name: 'to drain a removed or unknown host does not add the host' }],
   },
   {
     id: 'kv-placement-move-to-full-disk-stays',
@@ -467,7 +461,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'report.shards',
     breaks: 'A move to a full disk is abandoned, so that its shard can be repaired.',
     killedBy: [
-      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'count as failed' },
+      { file: 'packages/cluster/test/plan/full-disks.test.ts', name: 'count as failed' },
     ],
   },
   {
@@ -477,7 +471,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A host whose disk is full gets no new replicas.',
     killedBy: [
-      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'brings none' },
+      { file: 'packages/cluster/test/plan/full-disks.test.ts', name: 'balancing moves replicas off full disks' },
     ],
   },
   {
@@ -487,7 +481,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'undefined',
     breaks: 'A lost host of the map is replaced although all other disks are nearly full.',
     killedBy: [
-      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'gets the map' },
+      { file: 'packages/cluster/test/plan/full-disks.test.ts', name: 'a nearly full disk gets a shard map replica only as the last resort for a lost host' },
     ],
   },
   {
@@ -533,7 +527,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.#cancelled.delete(shard)',
     breaks: 'A move gets no learner while its cancellation waits.',
     killedBy: [
-      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'of a shard' },
+      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'a shard move does not advance while its cancellation is uncommitted' },
     ],
   },
   {
@@ -543,7 +537,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'context.cancelled.delete(THE_MAP)',
     breaks: 'A cancellation that is committed late leaves the members of the map as they were.',
     killedBy: [
-      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'of the map' },
+      { file: 'packages/cluster/test/rebalance/late-cancel.test.ts', name: 'does not advance' },
     ],
   },
   {
@@ -633,10 +627,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'confirmed)) continue',
     breaks: 'A stored replica that moves away during the start of its host is dropped.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
-        name: 'before it is opened',
-      },
+      { file: 'packages/cluster/test/reconcile/reconciler.test.ts', name: 'before it is opened' },
     ],
   },
 ]

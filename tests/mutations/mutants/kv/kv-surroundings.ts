@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (id) continue',
     breaks: 'A host that has stopped is replaced only by the rules for unreachable hosts.',
     killedBy: [
-      { file: 'packages/kv/test/placement/repair/failures.test.ts', name: 'closed store' },
+      { file: 'packages/cluster/test/rebalance/failures.test.ts', name: 'closed store' },
     ],
   },
   {
@@ -59,7 +59,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A running store that refuses a request is not taken for a closed one.',
     killedBy: [
-      { file: 'packages/kv/test/placement/repair/failures.test.ts', name: 'a running store' },
+      { file: 'packages/cluster/test/rebalance/failures.test.ts', name: 'a running store' },
     ],
   },
   {

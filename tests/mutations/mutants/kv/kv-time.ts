@@ -2,7 +2,7 @@
 import type { Mutant } from '../../src/mutant.ts'
 
 const time = 'packages/kv/src/time'
-const unit = 'packages/kv/test/time/cluster-time.test.ts'
+const unit = 'packages/cluster/test/time/cluster-time.test.ts'
 const leaders = 'packages/kv/test/time/changing-leaders.test.ts'
 const expiry = 'packages/kv/test/time/expiry.test.ts'
 const suspensions = 'packages/runtime/test/time/suspensions.test.ts'
@@ -15,7 +15,7 @@ export const mutants: readonly Mutant[] = [
     replace:
       'this.#offset = Math.min(high, Math.max(low, before ?? low)) < 0 ? 0 : this.#readWall()',
     breaks: 'One wrong clock changes no lifetime.',
-    killedBy: [{ file: unit, name: 'clocks that are right' }],
+    killedBy: [{ file: unit, name: 'follows the majority of correct clocks' }],
   },
   {
     id: 'kv-time-wall-clock-followed',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#hasParted(this.#wallOffset) && this.#hasParted(this.#wallOffset)) {',
     replace: 'if (this.#hasParted(this.#wallOffset) && this.#closed) {',
     breaks: 'A machine that was suspended finds the time out anew.',
-    killedBy: [{ file: unit, name: 'clocks that are right' }],
+    killedBy: [{ file: unit, name: 'follows the majority of correct clocks' }],
   },
   {
     id: 'kv-time-log-time-stands-still',
@@ -39,7 +39,7 @@ export const mutants: readonly Mutant[] = [
     find: 'byMs = Math.max(0, expectedMs - clusterMs)',
     replace: 'byMs = 0',
     breaks: 'Keys end in time where log time is ahead of the clocks.',
-    killedBy: [{ file: unit, name: 'goes on where log time is ahead' }],
+    killedBy: [{ file: 'packages/kv/test/time/shard-time.test.ts', name: 'keeps advancing if log time is ahead' }],
   },
   {
     id: 'kv-time-lag-taken-for-drift',
@@ -121,7 +121,7 @@ export const mutants: readonly Mutant[] = [
     find: '!this.#isKnown || (isAgreed && !this.#isAgreed)',
     replace: '!this.#isKnown',
     breaks: 'A host whose slow clock caught up while no other answered ends no key early.',
-    killedBy: [{ file: 'packages/kv/test/time/readings.test.ts', name: 'no longer seems ahead' }],
+    killedBy: [{ file: 'packages/kv/test/time/shard-time.test.ts', name: 'the offset of a shard resets once cluster time is agreed' }],
   },
   {
     id: 'kv-time-correction-unannounced',
@@ -129,7 +129,7 @@ export const mutants: readonly Mutant[] = [
     find: 'const CHANGE_MS = 250',
     replace: 'const CHANGE_MS = 500',
     breaks: 'The timers of expiry are set again at a host whose clock runs a twelfth too slow.',
-    killedBy: [{ file: 'packages/kv/test/time/readings.test.ts', name: 'of a correction by' }],
+    killedBy: [{ file: 'packages/cluster/test/time/readings.test.ts', name: 'a correction of' }],
   },
   {
     id: 'kv-time-commands-before-listeners',
@@ -138,7 +138,7 @@ export const mutants: readonly Mutant[] = [
     replace: '    this.#proceed()',
     breaks: 'A command that waited for the time is stamped with the corrected time of its shard.',
     killedBy: [
-      { file: 'packages/kv/test/time/readings.test.ts', name: 'listeners hear of the time' },
+      { file: 'packages/cluster/test/time/readings.test.ts', name: 'listeners are notified before waiting commands resume' },
     ],
   },
   {
@@ -155,7 +155,7 @@ export const mutants: readonly Mutant[] = [
     find: 'writer.uint53(this.#isAgreed ? timeMs : 0)',
     replace: 'writer.uint53(timeMs)',
     breaks: 'A time that one host goes by alone is taken over by no other.',
-    killedBy: [{ file: unit, name: 'is not taken over from a host that started alone' }],
+    killedBy: [{ file: unit, name: 'is not adopted from a host that started alone on its own clock' }],
   },
   {
     id: 'kv-time-own-clock-beside-others',
@@ -163,7 +163,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (isOther && this.#isKnown && !this.#isAgreed && !this.#readings.has(id)) {',
     replace: 'if (isOther && this.#closed) {',
     breaks: 'A host that started alone stamps nothing by its own clock once another is there.',
-    killedBy: [{ file: unit, name: 'is not taken over from a host that started alone' }],
+    killedBy: [{ file: unit, name: 'is not adopted from a host that started alone on its own clock' }],
   },
   {
     id: 'kv-time-service-of-another-store',
@@ -270,7 +270,7 @@ export const mutants: readonly Mutant[] = [
     find: 'else if (this.#awaitsNew && this.#asking.size === 0) this.#settle(true)',
     replace: '',
     breaks: 'Writes go on at once where a host of the first release connects again.',
-    killedBy: [{ file: unit, name: 'as long as its refusal takes' }],
+    killedBy: [{ file: unit, name: 'a peer without the time service delays commands only until it refuses the request' }],
   },
   {
     id: 'kv-time-absent-before-renewal',

@@ -51,7 +51,7 @@ export const mutants: readonly Mutant[] = [
     find: '    if (!isStored) await this.#hooks.beforeCreate?.()\n',
     replace: '',
     breaks: 'A host that has a replica has recorded that the store has users.',
-    killedBy: [{ file: follower, name: 'has recorded' }],
+    killedBy: [{ file: follower, name: 'persists the users marker before creating a replica' }],
   },
   {
     id: 'kv-without-map-checks-put-off',
@@ -68,7 +68,7 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'Replicas that are newer than the map of a host do not each wait for a quorum in every poll.',
-    killedBy: [{ file: follower, name: 'asks for no removal' }],
+    killedBy: [{ file: 'packages/cluster/test/reconcile/reconciler.test.ts', name: 'does not attempt a drop based on an unconfirmed local map' }],
   },
   {
     id: 'kv-without-map-merged-range-of-options',
@@ -101,10 +101,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A host without the map checks its clients as soon as it has reached a host with users.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
-        name: 'another host asks for it',
-      },
+      { file: 'packages/kv/test/placement/reconcile/reconciler.test.ts', name: 'enables authentication at the request of a peer' },
     ],
   },
   {

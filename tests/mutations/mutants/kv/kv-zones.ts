@@ -18,7 +18,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (this.#keepsZones(held, from, target))',
     replace: 'if (this.#keepsZones(held, from, from))',
     breaks: 'Balancing takes no zone from a shard.',
-    killedBy: [{ file, name: 'balancing never' }],
+    killedBy: [{ file: 'packages/cluster/test/plan/zones.test.ts', name: 'balancing never' }],
   },
   {
     id: 'kv-zones-stay-shared',
@@ -26,7 +26,7 @@ export const mutants: readonly Mutant[] = [
     find: 'zones === undefined || zones.size === 0',
     replace: 'zones === undefined || zones.size >= 0',
     breaks: 'A replica leaves a shared zone once another has a host.',
-    killedBy: [{ file, name: 'balancing never' }],
+    killedBy: [{ file: 'packages/cluster/test/plan/zones.test.ts', name: 'balancing never' }],
   },
   {
     id: 'kv-zones-map-in-any-zone',
@@ -42,6 +42,6 @@ export const mutants: readonly Mutant[] = [
     find: "        if (this.#placement.hosts[from] === 'cordoned') continue\n",
     replace: '',
     breaks: 'A cordoned host keeps a replica that shares a zone.',
-    killedBy: [{ file, name: 'a cordoned host keeps' }],
+    killedBy: [{ file: 'packages/cluster/test/plan/zones.test.ts', name: 'a cordoned host keeps' }],
   },
 ]

@@ -5,11 +5,11 @@ import type { Mutant } from '../../src/mutant.ts'
 const machine = 'packages/kv/src/machine'
 const rangeTransfer = 'packages/kv/test/machine/range-transfer.test.ts'
 const sessions = 'packages/kv/test/machine/sessions.test.ts'
-const planner = 'packages/kv/test/placement/moves/planner.test.ts'
+const planner = 'packages/cluster/test/plan/planner.test.ts'
 const routing = 'packages/kv/test/routing/router.test.ts'
 const healing = 'packages/kv/test/routing/healing.test.ts'
 const placement = 'packages/kv/src/placement'
-const orders = 'packages/kv/test/placement/map/orders.test.ts'
+const mapMachine = 'packages/cluster/test/map/map-machine.test.ts'
 const managed = 'packages/kv/test/placement/managed.test.ts'
 
 export const mutants: readonly Mutant[] = [
@@ -216,7 +216,7 @@ export const mutants: readonly Mutant[] = [
     find: '    owed += bytes\n',
     replace: '    owed = Math.min(bytes, bytesPerSecond)\n',
     breaks: 'Moves copy no more bytes a second than they may.',
-    killedBy: ['packages/kv/test/placement/ranges/range-planner.test.ts'],
+    killedBy: ['packages/cluster/test/rebalance/rate-limiter.test.ts'],
   },
   {
     id: 'kv-merge-too-soon',
@@ -232,7 +232,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (before !== undefined) return before',
     replace: 'if (before !== undefined && index < 0) return before',
     breaks: 'An order whose answer was lost is carried out once.',
-    killedBy: [orders],
+    killedBy: [mapMachine],
   },
   {
     id: 'kv-orders-lost-in-snapshot',
@@ -240,7 +240,7 @@ export const mutants: readonly Mutant[] = [
     find: 'this.#operations = new Map(operationsOf(body))',
     replace: 'this.#operations = new Map(operationsOf(body).slice(0, 0))',
     breaks: 'Orders are remembered in the snapshot of the map.',
-    killedBy: [orders],
+    killedBy: [mapMachine],
   },
   {
     id: 'kv-grows-to-two',

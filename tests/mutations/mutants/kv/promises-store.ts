@@ -125,8 +125,8 @@ export const mutants: readonly Mutant[] = [
     breaks: 'Moves that are under way do not count for `movesPerHostMax`.',
     killedBy: [
       {
-        file: 'packages/kv/test/placement/moves/running-moves.test.ts',
-        name: 'balancing counts running moves for movesPerHostMax',
+        file: 'packages/cluster/test/plan/planner.test.ts',
+        name: 'balancing counts in-flight moves',
       },
     ],
   },
@@ -138,10 +138,7 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'The time since a replica failed begins again at each check, so that it is not replaced after `replaceAfterMs`.',
     killedBy: [
-      {
-        file: 'packages/kv/test/placement/repair/failures.test.ts',
-        name: 'a failure lasts from its first report until one without it',
-      },
+      { file: 'packages/cluster/test/rebalance/failures.test.ts', name: 'a failure is timed from its first report until a report omits it' },
     ],
   },
   {
