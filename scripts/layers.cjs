@@ -101,7 +101,9 @@ function rulesOf(name, rows) {
     return `${claimed.map((other) => `(?!${other})`).join('')}${path}`
   }
   const pattern = (/** @type {{ path: string }} */ { path }) =>
-    path === '*.ts' ? `${src}(?!(${named.join('|')})$)[^/]+$` : `${src}(${path.split('+').map(own).join('|')})(/|$)`
+    path === '*.ts'
+      ? `${src}(?!(${named.join('|')})$)[^/]+$`
+      : `${src}(${path.split('+').map(own).join('|')})(/|$)`
   return [
     ...members.map((member) => ({
       name: `layers-of-${name}`,

@@ -7,7 +7,14 @@ import type { Manifest, PackageFolder } from './tidy/manifest.ts'
 import { isText, noMachinePaths, noRegistryHosts, noTarballs } from './tidy/origin.ts'
 import { noAsync, noBannedGlobals, noNode, noTopLevelAwait } from './tidy/platform.ts'
 import type { FileRule, Problem, SourceFile } from './tidy/rule.ts'
-import { fileName, headerComment, namedContract, noMarkers, noSilentSkips, plainLanguage } from './tidy/shape.ts'
+import {
+  fileName,
+  headerComment,
+  namedContract,
+  noMarkers,
+  noSilentSkips,
+  plainLanguage,
+} from './tidy/shape.ts'
 import { noHiddenFailures, noSleeps } from './tidy/tests.ts'
 import { noEchoes } from './tidy/comments.ts'
 

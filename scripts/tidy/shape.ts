@@ -116,7 +116,8 @@ export const namedContract: FileRule = syntaxRule(
   'named-contract',
   (path) => /^packages\/[^/]+\/src\/internal\.ts$/.test(path),
   (node) =>
-    ts.isExportDeclaration(node) && (node.exportClause === undefined || ts.isNamespaceExport(node.exportClause))
+    ts.isExportDeclaration(node) &&
+    (node.exportClause === undefined || ts.isNamespaceExport(node.exportClause))
       ? 'uses "export *": list the names that other packages need'
       : undefined,
 )

@@ -3,12 +3,46 @@
 
 // Client layer: a store supplies its codec and routes, and gets connections, deadlines and retries.
 export { releasedReason } from './compat/reasons.ts'
-export { errorOf, errorReply, okReply, readReply, replyError, writeReply } from './protocol/reply.ts'
+export {
+  errorOf,
+  errorReply,
+  okReply,
+  readReply,
+  replyError,
+  writeReply,
+} from './protocol/reply.ts'
 export type { Reply, ReplyError } from './protocol/reply.ts'
 export { fingerprint, isRanged } from './routing/fingerprint.ts'
 export { foreignHost } from './routing/peer-channel.ts'
-export { CLUSTER_RECORD, DEFAULT_TIMEOUT_MS, FrameBuilder, KeysInTransitError, KeysMovedError, LONG_ANSWER_MS, MESSAGE_RECORD, Pool, RoutedCalls, SHORT_ANSWER_MS, WELCOME_RECORD, deadlines, eachRecord, eachReply, mayRetryRead, readReplyRecord, retryOperation } from './rpc/index.ts'
-export type { AdminCallOptions, Attempts, Codec, GroupRoute, HostWelcome, RequestExchange, RequestSpec, TimedRequest } from './rpc/index.ts'
+export {
+  CLUSTER_RECORD,
+  DEFAULT_TIMEOUT_MS,
+  FrameBuilder,
+  KeysInTransitError,
+  KeysMovedError,
+  LONG_ANSWER_MS,
+  MESSAGE_RECORD,
+  Pool,
+  RoutedCalls,
+  SHORT_ANSWER_MS,
+  WELCOME_RECORD,
+  deadlines,
+  eachRecord,
+  eachReply,
+  mayRetryRead,
+  readReplyRecord,
+  retryOperation,
+} from './rpc/index.ts'
+export type {
+  AdminCallOptions,
+  Attempts,
+  Codec,
+  GroupRoute,
+  HostWelcome,
+  RequestExchange,
+  RequestSpec,
+  TimedRequest,
+} from './rpc/index.ts'
 
 // Streams: pushed subscriptions with flow control.
 export { StreamClient } from './streams/stream-client.ts'
@@ -18,7 +52,13 @@ export type { ServerStream, StreamHandler, StreamSender } from './streams/stream
 // Startup: the parts from which a store with its own shards assembles a cluster member.
 export { HostMark } from './compat/host-mark.ts'
 export { HostCluster } from './compose/host-cluster.ts'
-export { PLACEMENT_OPTIONS, initialMapHosts, managedPlacement, mapRouteOf, mayLackMap } from './compose/managed.ts'
+export {
+  PLACEMENT_OPTIONS,
+  initialMapHosts,
+  managedPlacement,
+  mapRouteOf,
+  mayLackMap,
+} from './compose/managed.ts'
 export type { ManagedPlacement, PlacementParts } from './compose/managed.ts'
 export { StartingAdministration } from './hosts/administration.ts'
 export type { Administration } from './hosts/administration.ts'
@@ -31,8 +71,23 @@ export { LocalSets } from './sets/local-sets.ts'
 // Shard map: its state machine, which a store extends with its own commands, and queries on a map.
 export { inNextEpoch } from './map/first-voters.ts'
 export { withMapHosts } from './map/map-group.ts'
-export { MapMachine, NO_CHANGE, OPERATIONS_MAX, encodeChange, hostTable, placementChanged } from './map/map-machine.ts'
-export { groupOfShard, isBusy, isHolder, liveSets, registrationOf, setShards, shardName } from './map/shards.ts'
+export {
+  MapMachine,
+  NO_CHANGE,
+  OPERATIONS_MAX,
+  encodeChange,
+  hostTable,
+  placementChanged,
+} from './map/map-machine.ts'
+export {
+  groupOfShard,
+  isBusy,
+  isHolder,
+  liveSets,
+  registrationOf,
+  setShards,
+  shardName,
+} from './map/shards.ts'
 export { decodeChangeResult } from './protocol/map-changes.ts'
 export type { PlacementChange, ShardMapResult } from './protocol/map-changes.ts'
 export { isRangeJson } from './protocol/shard-map.ts'

@@ -84,7 +84,9 @@ export class HostMark {
     return `${name}-${this.#kind}-${checksumOf(host.id + this.#token)}`
   }
 
-  async #withReplica<T>(work: (replica: Replica, machine: MarkerMachine) => Promise<T>): Promise<T> {
+  async #withReplica<T>(
+    work: (replica: Replica, machine: MarkerMachine) => Promise<T>,
+  ): Promise<T> {
     const { host } = this.#store
     const stateMachine = new MarkerMachine()
     const members = { voters: [host.id] }
@@ -113,7 +115,9 @@ class MarkerMachine implements StateMachine {
   #bytes: Uint8Array = encodeUtf8('{}')
 
   get membership(): StoredMembership {
-    const { map = [], hosts = [] } = JSON.parse(decodeUtf8(this.#bytes)) as Partial<StoredMembership>
+    const { map = [], hosts = [] } = JSON.parse(
+      decodeUtf8(this.#bytes),
+    ) as Partial<StoredMembership>
     return { map: map.filter(isId), hosts: hosts.filter(isId) }
   }
 

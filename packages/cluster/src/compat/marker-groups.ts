@@ -10,7 +10,10 @@ export interface MarkedState {
 }
 
 /** Returns `undefined` if the store `name` has no marker groups. */
-export function readMarkerGroups(name: string, groups: readonly GroupId[]): MarkedState | undefined {
+export function readMarkerGroups(
+  name: string,
+  groups: readonly GroupId[],
+): MarkedState | undefined {
   const pattern = new RegExp(`^${name}-(left|lost|bare|whole|w\\d+)-[0-9a-f]{8}$`)
   const marks = groups.flatMap((group) => pattern.exec(group)?.[1] ?? [])
   if (marks.length === 0) return undefined

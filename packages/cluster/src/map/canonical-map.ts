@@ -3,14 +3,27 @@
 import type { ShardMap } from '../protocol/shard-map.ts'
 
 /** The fields of an initial map, in the order that every release writes them. */
-const LEADING_FIELDS: readonly (keyof ShardMap)[] = ['version', 'replicas', 'shards', 'hosts', 'paused', 'map']
+const LEADING_FIELDS: readonly (keyof ShardMap)[] = [
+  'version',
+  'replicas',
+  'shards',
+  'hosts',
+  'paused',
+  'map',
+]
 
 /** A shallow copy for serialisation. The contents of `settings` keep their order, because they are compared as JSON text. */
 export function canonicalMap(map: ShardMap): object {
-  return sortFields({ ...map, sets: map.sets?.map((set) => sortFields({ ...set })) }, LEADING_FIELDS)
+  return sortFields(
+    { ...map, sets: map.sets?.map((set) => sortFields({ ...set })) },
+    LEADING_FIELDS,
+  )
 }
 
-function sortFields(value: Readonly<Record<string, unknown>>, leading: readonly string[] = []): object {
+function sortFields(
+  value: Readonly<Record<string, unknown>>,
+  leading: readonly string[] = [],
+): object {
   const names = new Set([...leading, ...Object.keys(value).sort()])
   return Object.fromEntries([...names].map((name) => [name, value[name]]))
 }

@@ -153,7 +153,9 @@ export class MapMachine implements StateMachine {
   snapshot(): Iterable<Uint8Array> {
     const operations = [...this.#operations]
     const kept = this.saveExtra()
-    const bytes = encodeUtf8(JSON.stringify({ ...canonicalMap(this.#placement), operations, ...kept }))
+    const bytes = encodeUtf8(
+      JSON.stringify({ ...canonicalMap(this.#placement), operations, ...kept }),
+    )
     const format = this.#placement.kinds ? 'sets' : kept ? 'users' : 'first'
     // Not a generator, which would read the state only when its first chunk is asked for.
     return [encodeUtf8(`${checksumOf(bytes, MASKS[format])}\n`), bytes]
@@ -226,7 +228,9 @@ function checksumOf(bytes: Uint8Array, mask: number): string {
 }
 
 /** The bytes of a placement, which hosts poll. */
-const encodeShardMap = memoized((placement: ShardMap) => encodeUtf8(JSON.stringify(canonicalMap(placement))))
+const encodeShardMap = memoized((placement: ShardMap) =>
+  encodeUtf8(JSON.stringify(canonicalMap(placement))),
+)
 
 /**
  * Reads a placement.

@@ -12,8 +12,7 @@ import { pass, settled } from '../support/outcome.ts'
 import { Peers } from '../support/peers.ts'
 
 const HOSTS = ['b', 'c']
-const reporting = (...features: string[]): Reply =>
-  okReply(1, encodeUtf8(JSON.stringify(features)))
+const reporting = (...features: string[]): Reply => okReply(1, encodeUtf8(JSON.stringify(features)))
 
 const failure = (code: ErrorCode): Reply => errorReply(1, new QuorateError(code, code))
 
@@ -28,10 +27,25 @@ describe('host features', () => {
 
   test.each([
     ['all hosts have the feature', reporting('lifetimes'), reporting('lifetimes'), undefined],
-    ['a host has only other features', reporting('lifetimes'), reporting('histories'), { host: 'b', isSilent: false }],
+    [
+      'a host has only other features',
+      reporting('lifetimes'),
+      reporting('histories'),
+      { host: 'b', isSilent: false },
+    ],
     ['a host is unresponsive', reporting('lifetimes'), unresponsive, { host: 'b', isSilent: true }],
-    ['one host is unresponsive and another is outdated', unresponsive, older, { host: 'b', isSilent: false }],
-    ['a peer reports for an unresponsive host', reporting('lifetimes', 'lifetimes@b'), unresponsive, undefined],
+    [
+      'one host is unresponsive and another is outdated',
+      unresponsive,
+      older,
+      { host: 'b', isSilent: false },
+    ],
+    [
+      'a peer reports for an unresponsive host',
+      reporting('lifetimes', 'lifetimes@b'),
+      unresponsive,
+      undefined,
+    ],
     [
       'a host contradicts the report of a peer',
       reporting(),
@@ -74,22 +88,25 @@ describe('host features', () => {
     ['connects in time', 700, 'reachable', true],
     ['stays unreachable', 750, 'unreachable', false],
     ['is unreachable when the store is closed', 700, 'closed', true],
-  ] as const)('decide whether a refusal is retryable for a suspect host that %s', async (_, afterMs, state, retryable) => {
-    const peers = new Peers()
-    const { clock, host } = peers
-    const suspicion = new Suspicion({ host, store: 's', hosts: () => ['b'] })
-    peers.set('b', 'unreachable')
-    clock.advance(500)
-    const features = new HostFeatures({ ask: async () => unresponsive, clock, suspicion })
-    const refused = features.refusal('lifetimes', ['b'], 1_000)
-    await settled()
-    await pass(clock, afterMs, 50)
-    if (state === 'closed') suspicion.close()
-    else peers.set('b', state)
-    expect(await refused).toMatchObject({ code: 'NOT_SUPPORTED', retryable })
-    suspicion.close()
-    expect(clock.pending).toBe(0)
-  })
+  ] as const)(
+    'decide whether a refusal is retryable for a suspect host that %s',
+    async (_, afterMs, state, retryable) => {
+      const peers = new Peers()
+      const { clock, host } = peers
+      const suspicion = new Suspicion({ host, store: 's', hosts: () => ['b'] })
+      peers.set('b', 'unreachable')
+      clock.advance(500)
+      const features = new HostFeatures({ ask: async () => unresponsive, clock, suspicion })
+      const refused = features.refusal('lifetimes', ['b'], 1_000)
+      await settled()
+      await pass(clock, afterMs, 50)
+      if (state === 'closed') suspicion.close()
+      else peers.set('b', state)
+      expect(await refused).toMatchObject({ code: 'NOT_SUPPORTED', retryable })
+      suspicion.close()
+      expect(clock.pending).toBe(0)
+    },
+  )
 
   test.each([
     [true, false, true],
@@ -109,7 +126,7 @@ test.each([
   ['on a connection that replaces its last one', ['reachable']],
 ])('new commands are refused once a host is downgraded: %s', async (_, states) => {
   const clock = new ManualClock()
-// Host b keeps reporting the outdated features of c.
+  // Host b keeps reporting the outdated features of c.
   const replies = new Map([
     ['b', reporting('lifetimes', 'lifetimes@c')],
     ['c', reporting('lifetimes')],

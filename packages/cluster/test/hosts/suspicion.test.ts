@@ -60,4 +60,3 @@ test('under-replicated shards are counted within half a second', () => {
   stop()
   expect([peers.clock.pending, peers.listeners.size]).toEqual([0, 0])
 })
-

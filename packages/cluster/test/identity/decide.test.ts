@@ -10,7 +10,16 @@ import type { Hello, HostRecord, KnownDisk, KvDiskState } from '../../src/identi
 
 function layout(members = 'abc', replicas = 3, shards = 4): Layout {
   const ids = members.split('')
-return { consensus: 'raft', managed: true, shards, hashing: shards, replicas, members: ids, mapHosts: ids, placement: crc32c(encodeUtf8(`${members}/${replicas}/${shards}`)) }
+  return {
+    consensus: 'raft',
+    managed: true,
+    shards,
+    hashing: shards,
+    replicas,
+    members: ids,
+    mapHosts: ids,
+    placement: crc32c(encodeUtf8(`${members}/${replicas}/${shards}`)),
+  }
 }
 
 /** Disk `a1` belongs to host `a`, the host under test. */
@@ -145,25 +154,28 @@ const TABLE: readonly [string, Partial<StartFacts>, string, string?][] = [
   ['a call from an unknown host', { claimedBy: { host: 'x', cluster: 'x1' } }, 'wait wait rejoin'],
 ]
 
-test.each(TABLE)('decides for every disk state and option, given %s', (_, facts, ofEmpty, refusing = '') => {
-  const expected = {
-    new: ofEmpty,
-    bootstrapping: 'resume resume rejoin',
-    joining: 'resume resume rejoin',
-    member: 'resume resume resume',
-    ...Object.fromEntries(
-      `foreign recovering ${refusing}`
-        .trim()
-        .split(' ')
-        .map((state) => [state, 'refuse refuse refuse']),
-    ),
-  }
-  const actual = Object.entries(STATES).map(([state, own]) => {
-    const options = [{}, { mayBootstrap: false }, { rejoin: true }]
-    return [state, options.map((option) => decide(own, { ...facts, ...option }).action).join(' ')]
-  })
-  expect(Object.fromEntries(actual)).toEqual(expected)
-})
+test.each(TABLE)(
+  'decides for every disk state and option, given %s',
+  (_, facts, ofEmpty, refusing = '') => {
+    const expected = {
+      new: ofEmpty,
+      bootstrapping: 'resume resume rejoin',
+      joining: 'resume resume rejoin',
+      member: 'resume resume resume',
+      ...Object.fromEntries(
+        `foreign recovering ${refusing}`
+          .trim()
+          .split(' ')
+          .map((state) => [state, 'refuse refuse refuse']),
+      ),
+    }
+    const actual = Object.entries(STATES).map(([state, own]) => {
+      const options = [{}, { mayBootstrap: false }, { rejoin: true }]
+      return [state, options.map((option) => decide(own, { ...facts, ...option }).action).join(' ')]
+    })
+    expect(Object.fromEntries(actual)).toEqual(expected)
+  },
+)
 
 const alone = layout('a')
 const grown = member('a', { ...met, cluster: ['a1'] }, alone)
@@ -245,14 +257,17 @@ test.each<[Partial<Layout>, RegExp, boolean]>([
   [{ replicas: 1 }, /replicas 1, .* replicas 3/, false],
   [{ members: ['a', 'd'] }, /members a,d, .* members a,b,c/, false],
   [{ placement: 7 }, /splits\) 7, .*splits\) \d+/, false],
-])('a restart with %j is refused, and the error has both values', (change, reason, alsoIfManaged) => {
-  const restart = (stored: Layout) =>
-    decide(member('a', { layout: stored }, { ...stored, ...change }))
-  expect(restart({ ...layout(), managed: false })).toMatchObject({
-    reason: expect.stringMatching(reason),
-  })
-  expect(restart(layout()).action).toBe(alsoIfManaged ? 'refuse' : 'resume')
-})
+])(
+  'a restart with %j is refused, and the error has both values',
+  (change, reason, alsoIfManaged) => {
+    const restart = (stored: Layout) =>
+      decide(member('a', { layout: stored }, { ...stored, ...change }))
+    expect(restart({ ...layout(), managed: false })).toMatchObject({
+      reason: expect.stringMatching(reason),
+    })
+    expect(restart(layout()).action).toBe(alsoIfManaged ? 'refuse' : 'resume')
+  },
+)
 
 test('an unmanaged store can become managed, but not the reverse', () => {
   const fixed = { ...layout(), managed: false }

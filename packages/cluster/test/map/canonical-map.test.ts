@@ -17,12 +17,18 @@ const changes: readonly PlacementChange[] = [
 const log = changes.map((change, at) => ({ index: at + 1, payload: encodeChange(change) }))
 
 function machineAt(index: number): MapMachine {
-  const machine = new MapMachine({ version: 1, shards: [], hosts: hostTable([['a', 'active']]), paused: false })
+  const machine = new MapMachine({
+    version: 1,
+    shards: [],
+    hosts: hostTable([['a', 'active']]),
+    paused: false,
+  })
   machine.apply(log.slice(0, index))
   return machine
 }
 
-const serialised = (machine: MapMachine): string => Buffer.concat([...machine.snapshot(), machine.query()]).toString()
+const serialised = (machine: MapMachine): string =>
+  Buffer.concat([...machine.snapshot(), machine.query()]).toString()
 
 test('a replica restored at any index has the same snapshot as one that applied the whole log', async () => {
   const expected = serialised(machineAt(log.length))

@@ -5,7 +5,10 @@ import type { ShardMap, ShardPlacement } from '../../src/protocol/shard-map.ts'
 import { mapWith } from '../support/maps.ts'
 
 const members = ['a', 'b', 'c']
-const mapOf = (replicas: number): ShardMap => ({ ...mapWith({ voters: members.slice(0, replicas) }), replicas })
+const mapOf = (replicas: number): ShardMap => ({
+  ...mapWith({ voters: members.slice(0, replicas) }),
+  replicas,
+})
 const first: ShardPlacement = { epoch: 1, voters: members }
 
 function afterChange(shard: ShardPlacement): readonly string[] {
@@ -27,4 +30,3 @@ test('a shard created by a split does not record its initial voters twice', () =
   const split = { ...first, founders: members }
   expect(inNextEpoch(split)).toEqual({ ...split, epoch: 2 })
 })
-

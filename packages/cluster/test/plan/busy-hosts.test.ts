@@ -28,4 +28,3 @@ test('a drain waits for the least loaded host, so that balancing need not move t
   const draining: ShardMap = { ...placement, hosts: { ...hosts, d: 'draining' } }
   expect(planMoves(draining, { ...options, dead: new Set() })).toEqual([])
 })
-

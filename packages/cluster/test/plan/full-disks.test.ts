@@ -39,6 +39,10 @@ test.each([
     map: { hosts: held.voters, move },
   }
   const store = { host: { id, health: () => ({ reasons: [{ code: 'SPACE_LOW' }] }) } }
-  const report = withFullDisk({ shards: [], isUnsound: false }, store as unknown as PlacedStore, moving)
+  const report = withFullDisk(
+    { shards: [], isUnsound: false },
+    store as unknown as PlacedStore,
+    moving,
+  )
   expect(report).toEqual({ shards, isUnsound: false, isFull: true })
 })

@@ -46,16 +46,20 @@ function converge(start: ShardMap, dead: ReadonlySet<string>): { end: ShardMap; 
       expect(to.length).toBeGreaterThanOrEqual(Math.min(before.length, 3))
       expect(before.filter((id) => !to.includes(id)).length).toBeLessThanOrEqual(1)
       const move = ++index
-      placement = accepted(placementChanged(placement, { type: 'plan', shard, epoch, to, reason }, move))
+      placement = accepted(
+        placementChanged(placement, { type: 'plan', shard, epoch, to, reason }, move),
+      )
       moved += to.filter((id) => !before.includes(id)).length
     }
-// All moves of one round complete before the next round.
+    // All moves of one round complete before the next round.
     for (const [shard, { move }] of placement.shards.entries()) {
       if (move !== undefined)
-        placement = accepted(placementChanged(placement, { type: 'complete', shard, move: move.id }, ++index))
+        placement = accepted(
+          placementChanged(placement, { type: 'complete', shard, move: move.id }, ++index),
+        )
     }
   }
-throw new Error('the planner does not converge')
+  throw new Error('the planner does not converge')
 }
 
 function loads(placement: ShardMap): Map<string, number> {
@@ -110,7 +114,11 @@ describe('the planner', () => {
     const atRisk = accepted(
       placementChanged(
         accepted(
-          placementChanged(placement, { type: 'plan', shard: 7, epoch: 1, to: ['h1', 'h2'], reason: '' }, 5),
+          placementChanged(
+            placement,
+            { type: 'plan', shard: 7, epoch: 1, to: ['h1', 'h2'], reason: '' },
+            5,
+          ),
         ),
         { type: 'complete', shard: 7, move: 5 },
         6,
@@ -165,7 +173,9 @@ describe('the planner', () => {
     const plan = planMoves(placement, all)
     expect(plan).toHaveLength(24)
     for (const [at, { shard, epoch, to, reason }] of plan.entries()) {
-      placement = accepted(placementChanged(placement, { type: 'plan', shard, epoch, to, reason }, at + 2))
+      placement = accepted(
+        placementChanged(placement, { type: 'plan', shard, epoch, to, reason }, at + 2),
+      )
     }
     expect(planMoves(placement, all)).toEqual([])
   })
@@ -224,7 +234,7 @@ describe('leaders', () => {
 })
 
 describe('the replica count', () => {
-/** The planned voters of a shard, given its replica count, the host count and the replication factor. */
+  /** The planned voters of a shard, given its replica count, the host count and the replication factor. */
   const grown = (has: number, hosts: number, asked: number, suspects: readonly string[] = []) => {
     const placement = placed(1, names(hosts))
     const voters = names(has)
@@ -245,7 +255,7 @@ describe('the replica count', () => {
         for (let has = 1; has <= Math.min(hosts, asked); has++) {
           const size = grown(has, hosts, asked).length
           const fits = size === asked || (hosts < asked && (size % 2 === 1 || size === has))
-if (!fits || size < has) wrong.push(`${has} of ${hosts}, factor ${asked}: ${size}`)
+          if (!fits || size < has) wrong.push(`${has} of ${hosts}, factor ${asked}: ${size}`)
         }
       }
     }
@@ -289,10 +299,14 @@ describe('the shard map', () => {
     const voters = ['h1', 'h2', 'h3']
     const firstVoters = ['h0', 'h1', 'h2']
     expect(done.shards[0]).toEqual({ epoch: 2, voters, firstVoters, left: ['h0'] })
-    expect(placementChanged(done, { type: 'complete', shard: 0, move: 7 }, 10)).toMatch(/not under way/)
+    expect(placementChanged(done, { type: 'complete', shard: 0, move: 7 }, 10)).toMatch(
+      /not under way/,
+    )
     const cancelled = accepted(placementChanged(planned, { type: 'cancel', shard: 0, move: 7 }, 9))
     expect(cancelled.shards[0]).toEqual({ epoch: 1, voters: start.shards[0]?.voters })
-    expect(placementChanged(done, { type: 'host', id: 'h1', state: 'gone' }, 11)).toMatch(/still holds/)
+    expect(placementChanged(done, { type: 'host', id: 'h1', state: 'gone' }, 11)).toMatch(
+      /still holds/,
+    )
   })
 })
 
@@ -336,7 +350,7 @@ describe('shard map voters', () => {
     expect(planned.map?.move?.to).toHaveLength(5)
     const two = placementChanged(one, { type: 'map-plan', to: ['h0', 'h1'], reason: 'r' }, 7)
     expect(two).toMatch(/one at a time/)
-// A failed voter is replaced first.
+    // A failed voter is replaced first.
     expect(grown(start, 5, ['h1'])).toMatchObject({ dead: 'h1' })
   })
 
@@ -347,7 +361,9 @@ describe('shard map voters', () => {
     expect(placementChanged(planned, plan, 8)).toMatch(/already/)
     expect(planMap(planned, { dead: new Set(['h1']) })).toBeUndefined()
     expect(placementChanged(start, { ...plan, to: ['h0', 'h3', 'h4'] }, 8)).toMatch(/one at a time/)
-    expect(placementChanged(start, { ...plan, to: ['h0', 'h2', 'nobody'] }, 8)).toMatch(/one at a time/)
+    expect(placementChanged(start, { ...plan, to: ['h0', 'h2', 'nobody'] }, 8)).toMatch(
+      /one at a time/,
+    )
     expect(placementChanged(start, { type: 'host', id: 'h0', state: 'gone' }, 8)).toMatch(/holds/)
     const done = accepted(placementChanged(planned, { type: 'map-complete', move: 7 }, 9))
     expect(done.map).toEqual({ hosts: ['h0', 'h2', 'h4'] })
@@ -362,61 +378,71 @@ const causes: readonly (readonly [string, HostState, readonly string[]])[] = [
   ['repair', 'active', ['a']],
 ]
 
-test.each(causes)('%s counts in-flight moves towards movesPerHostMax across planning rounds', (_cause, state, dead) => {
-  for (const movesPerHostMax of [1, 2, 3]) {
-    let placement: ShardMap = {
-      version: 1,
-      shards: Array.from({ length: 16 }, () => ({ epoch: 1, voters: ['a', 'b', 'c'] })),
-      hosts: hostTable([['a', state], ...['b', 'c', 'd'].map((id) => [id, 'active'] as const)]),
-      paused: false,
-    }
-    const options = { dead: new Set(dead), replicas: 3, movesPerHostMax }
-    let index = 1
-    for (let round = 0; round < 3; round++) {
-      for (const { shard, epoch, to, reason } of planMoves(placement, options)) {
-        const next = placementChanged(placement, { type: 'plan', shard, epoch, to, reason }, ++index)
-        if (typeof next === 'string') throw new Error(next)
-        placement = next
+test.each(causes)(
+  '%s counts in-flight moves towards movesPerHostMax across planning rounds',
+  (_cause, state, dead) => {
+    for (const movesPerHostMax of [1, 2, 3]) {
+      let placement: ShardMap = {
+        version: 1,
+        shards: Array.from({ length: 16 }, () => ({ epoch: 1, voters: ['a', 'b', 'c'] })),
+        hosts: hostTable([['a', state], ...['b', 'c', 'd'].map((id) => [id, 'active'] as const)]),
+        paused: false,
       }
-      expect(placement.shards.filter(({ move }) => move?.to.includes('d'))).toHaveLength(
-        movesPerHostMax,
-      )
+      const options = { dead: new Set(dead), replicas: 3, movesPerHostMax }
+      let index = 1
+      for (let round = 0; round < 3; round++) {
+        for (const { shard, epoch, to, reason } of planMoves(placement, options)) {
+          const next = placementChanged(
+            placement,
+            { type: 'plan', shard, epoch, to, reason },
+            ++index,
+          )
+          if (typeof next === 'string') throw new Error(next)
+          placement = next
+        }
+        expect(placement.shards.filter(({ move }) => move?.to.includes('d'))).toHaveLength(
+          movesPerHostMax,
+        )
+      }
     }
-  }
+  },
+)
+
+test('a repair picks the least loaded host, without limiting moves off the lost host', () => {
+  const placement = mapWith({}, {}, {}, {}, { voters: ['a', 'b', 'd'] })
+  const plan = planMoves(placement, { ...options, dead: new Set(['c']) })
+  expect(plan.map(({ to }) => to.join(''))).toEqual(['abe', 'abd', 'abe', 'abd'])
 })
 
-  test('a repair picks the least loaded host, without limiting moves off the lost host', () => {
-    const placement = mapWith({}, {}, {}, {}, { voters: ['a', 'b', 'd'] })
-    const plan = planMoves(placement, { ...options, dead: new Set(['c']) })
-    expect(plan.map(({ to }) => to.join(''))).toEqual(['abe', 'abd', 'abe', 'abd'])
-  })
+test('a drain removes a surplus replica, and busy shards are skipped', () => {
+  const all = ['a', 'b', 'c', 'd', 'e']
+  const placement = mapWith({ voters: all }, { voters: all, forgetting: 7 })
+  const drained = placementChanged(
+    placement,
+    { type: 'host', id: 'e', state: 'draining' },
+    1,
+  ) as ShardMap
+  expect(planMoves(drained, options)).toMatchObject([{ shard: 0, to: ['a', 'b', 'c', 'd'] }])
+  const busy = mapWith({ receiving: 7 }, { forgetting: 7 })
+  expect([planMoves(busy, options), planLeaders(busy, ['a', 'a'], () => true)]).toEqual([
+    [],
+    undefined,
+  ])
+})
 
-  test('a drain removes a surplus replica, and busy shards are skipped', () => {
-    const all = ['a', 'b', 'c', 'd', 'e']
-    const placement = mapWith({ voters: all }, { voters: all, forgetting: 7 })
-    const drained = placementChanged(placement, { type: 'host', id: 'e', state: 'draining' }, 1) as ShardMap
-    expect(planMoves(drained, options)).toMatchObject([{ shard: 0, to: ['a', 'b', 'c', 'd'] }])
-    const busy = mapWith({ receiving: 7 }, { forgetting: 7 })
-    expect([planMoves(busy, options), planLeaders(busy, ['a', 'a'], () => true)]).toEqual([
-      [],
-      undefined,
-    ])
-  })
+test('balancing starts at most movesPerHostMax moves off a host', () => {
+  const placement = mapWith(...Array.from({ length: 10 }, () => ({ voters: ['a'] })))
+  expect(planMoves(placement, { ...options, replicas: 1 })).toHaveLength(2)
+})
 
-  test('balancing starts at most movesPerHostMax moves off a host', () => {
-    const placement = mapWith(...Array.from({ length: 10 }, () => ({ voters: ['a'] })))
-    expect(planMoves(placement, { ...options, replicas: 1 })).toHaveLength(2)
-  })
-
-  test('the shard map avoids cordoned hosts, and replaces a lost voter before a draining voter', () => {
-    const hosts = hostTable([
-      ['a', 'draining'],
-      ['b', 'active'],
-      ['c', 'active'],
-      ['d', 'cordoned'],
-      ['e', 'active'],
-    ])
-    const plan = planMap({ ...mapWith(), hosts }, { dead: new Set(['c']) })
-    expect(plan).toMatchObject({ to: ['a', 'b', 'e'], dead: 'c' })
-  })
-
+test('the shard map avoids cordoned hosts, and replaces a lost voter before a draining voter', () => {
+  const hosts = hostTable([
+    ['a', 'draining'],
+    ['b', 'active'],
+    ['c', 'active'],
+    ['d', 'cordoned'],
+    ['e', 'active'],
+  ])
+  const plan = planMap({ ...mapWith(), hosts }, { dead: new Set(['c']) })
+  expect(plan).toMatchObject({ to: ['a', 'b', 'e'], dead: 'c' })
+})

@@ -37,9 +37,9 @@ describe('the shard map', () => {
   )
 
   test.each(['', 'abc', 'ax', 'aa'])('on abc refuses to shrink to %j', (to) => {
-    expect(placementChanged(mapOn('abc'), { type: 'map-shrink', to: ids(to), reason: '' }, 1)).toMatch(
-      /must shrink/,
-    )
+    expect(
+      placementChanged(mapOn('abc'), { type: 'map-shrink', to: ids(to), reason: '' }, 1),
+    ).toMatch(/must shrink/)
   })
 })
 
@@ -63,4 +63,3 @@ describe('a shard with too many replicas', () => {
     expect(planMoves(mapOn('abcde'), options)).toEqual([])
   })
 })
-

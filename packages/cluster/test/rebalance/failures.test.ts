@@ -10,8 +10,7 @@ import { ManualClock } from '../support/manual-clock.ts'
 test('a failure is timed from its first report until a report omits it', async () => {
   const clock = new ManualClock()
   let shards = [3]
-  const ask = async (): Promise<Reply> =>
-    okReply(1, encodeAnswerJson({ shards, isUnsound: true }))
+  const ask = async (): Promise<Reply> => okReply(1, encodeAnswerJson({ shards, isUnsound: true }))
   const failures = new Failures(clock, { ask })
   const lasting: number[][] = []
   for (shards of [[3], [3, 4], [3, 4], [4], [3, 4]]) {
@@ -24,30 +23,26 @@ test('a failure is timed from its first report until a report omits it', async (
 
 test.each([
   ['OUTCOME_UNKNOWN', [3]],
-// The host was downgraded to a release without this request.
+  // The host was downgraded to a release without this request.
   ['MALFORMED', []],
-] as const)(
-  'after a request fails with %s, the failed shards are %j',
-  async (code, lasting) => {
-    const clock = new ManualClock()
-    const report = okReply(1, encodeAnswerJson({ shards: [3], isUnsound: true }))
-    const ask = async (): Promise<Reply> => {
-      if (clock.now() === 1_000) return errorReply(0, new QuorateError(code, 'no report'))
-      return report
-    }
-    const failures = new Failures(clock, { ask })
-    for (let checks = 0; checks < 3; checks++) {
-      await failures.look(['a'])
-      clock.advance(1_000)
-    }
-    expect([...failures.lasting(3_000).keys()]).toEqual(lasting)
-  },
-)
+] as const)('after a request fails with %s, the failed shards are %j', async (code, lasting) => {
+  const clock = new ManualClock()
+  const report = okReply(1, encodeAnswerJson({ shards: [3], isUnsound: true }))
+  const ask = async (): Promise<Reply> => {
+    if (clock.now() === 1_000) return errorReply(0, new QuorateError(code, 'no report'))
+    return report
+  }
+  const failures = new Failures(clock, { ask })
+  for (let checks = 0; checks < 3; checks++) {
+    await failures.look(['a'])
+    clock.advance(1_000)
+  }
+  expect([...failures.lasting(3_000).keys()]).toEqual(lasting)
+})
 
 test('replicas of a closed store count as failed only while its host is reachable', async () => {
   const clock = new ManualClock()
-  const ask = async (): Promise<Reply> =>
-    errorReply(0, new QuorateError('UNAVAILABLE', 'no store'))
+  const ask = async (): Promise<Reply> => errorReply(0, new QuorateError('UNAVAILABLE', 'no store'))
   const failures = new Failures(clock, { ask })
   await failures.look(['a'], [0, 1])
   expect([...failures.lasting(0).keys()]).toEqual([THE_MAP, 0, 1])
@@ -78,4 +73,3 @@ test('hosts are polled round-robin for failed replicas, and a restarted host is 
   failures.reset()
   expect([failures.unsound.size, failures.lasting(0).size]).toEqual([0, 0])
 })
-

@@ -11,9 +11,9 @@ let admin: ClusterAdmin
 let map: Replica
 
 beforeEach(async () => {
-cluster = new ManualCluster('a', 'b', 'c')
-admin = await cluster.start('a', { mapHosts: ['a'], intervalMs: 500, replaceAfterMs: 500 })
-map = cluster.map('a')
+  cluster = new ManualCluster('a', 'b', 'c')
+  admin = await cluster.start('a', { mapHosts: ['a'], intervalMs: 500, replaceAfterMs: 500 })
+  map = cluster.map('a')
   await cluster.run(admin.pause())
   cluster.network.cut('c')
 })

@@ -23,7 +23,7 @@ describe('a rate limiter', () => {
     for (let step = 1; step <= 100_000; step++) {
       clock.advance(10)
       await Promise.resolve()
-// The budget may be overdrawn by one chunk.
+      // The budget may be overdrawn by one chunk.
       expect(bytes).toBeLessThanOrEqual(step * 10 + 4_000)
     }
     expect(bytes).toBeGreaterThan(900_000)
@@ -86,4 +86,3 @@ test('a rate limiter accumulates no credit while idle', () => {
   clock.advance(999)
   expect(limiter.take(1)).toBe(false)
 })
-

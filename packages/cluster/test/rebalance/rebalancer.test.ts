@@ -8,7 +8,11 @@ import type { PlacementChange } from '../../src/protocol/map-changes.ts'
 import { okReply } from '../../src/protocol/reply.ts'
 import type { ShardMap } from '../../src/protocol/shard-map.ts'
 import { Rebalancer } from '../../src/rebalance/rebalancer.ts'
-import type { RebalanceOptions, RebalancerContext, RebalancerHooks } from '../../src/rebalance/rebalancer.ts'
+import type {
+  RebalanceOptions,
+  RebalancerContext,
+  RebalancerHooks,
+} from '../../src/rebalance/rebalancer.ts'
 import { ManualClock } from '../support/manual-clock.ts'
 import { pass, settled } from '../support/outcome.ts'
 
@@ -55,7 +59,7 @@ class World {
   readonly rebalancer: Rebalancer
   readonly unreachable = new Set<string>()
   readonly suspects = new Set<string>()
-/** Hosts that refuse leadership transfers. */
+  /** Hosts that refuse leadership transfers. */
   readonly refusing = new Set<string>()
   readonly failed: Record<string, FailedReplicas> = {}
   readonly metrics: Record<string, number> = {}
@@ -99,7 +103,7 @@ class World {
       ask: async (host: string) => okReply(1, this.#onHost(host, { op: 'failed' })),
       suspects: () => this.suspects,
       replica: () => undefined,
-routes: { route: (shard: number) => routes[shard] },
+      routes: { route: (shard: number) => routes[shard] },
       router: {
         admin: async (_: unknown, payload: Uint8Array) => this.#onShard(decodeRequest(payload)),
       },
@@ -109,12 +113,15 @@ routes: { route: (shard: number) => routes[shard] },
     this.rebalancer = new Rebalancer({
       ...context,
       options: { balanceLeaders: false, ...options },
-extend: (): RebalancerHooks => ({
-reset() {}, resume() {}, addObstacles() {},
-plan: async () => void this.planCalls++,
-beforeComplete: async (shard, { epoch }) => void this.#steps.push(`${shard}: fence ${epoch + 1}`),
-idle: async () => {},
-}),
+      extend: (): RebalancerHooks => ({
+        reset() {},
+        resume() {},
+        addObstacles() {},
+        plan: async () => void this.planCalls++,
+        beforeComplete: async (shard, { epoch }) =>
+          void this.#steps.push(`${shard}: fence ${epoch + 1}`),
+        idle: async () => {},
+      }),
     } as unknown as RebalancerContext)
     onTestFinished(() => this.rebalancer.close())
   }
@@ -127,7 +134,7 @@ idle: async () => {},
     return this.groups[0] as Group
   }
 
-/** Applies a change from an operator or another leader. */
+  /** Applies a change from an operator or another leader. */
   submit(change: PlacementChange): this {
     this.#apply(encodeChange(change))
     return this
@@ -137,7 +144,7 @@ idle: async () => {},
     return this.submit({ type: 'plan', shard, epoch: 1, to: ids(to), reason: 'a test', dead })
   }
 
-/** Advances the clock to the next check, and returns the steps that the check took. */
+  /** Advances the clock to the next check, and returns the steps that the check took. */
   async check(afterMs = 1_000): Promise<string[]> {
     this.clock.time += Math.max(0, afterMs - 1_000)
     await pass(this.clock, Math.min(afterMs, 1_000))
@@ -358,20 +365,17 @@ describe('a check', () => {
   test.each([
     [undefined, 1_000],
     [250, 250],
-  ])(
-    'with intervalMs %s runs every %d ms until the rebalancer closes',
-    async (intervalMs, ms) => {
-      const world = new World({ intervalMs })
-      const seen: number[] = []
-      for (const stepMs of [ms - 1, 1, ms - 1, 1]) {
-        await pass(world.clock, stepMs)
-        seen.push(world.planCalls)
-      }
-      expect(seen).toEqual([0, 1, 1, 2])
-      await world.rebalancer.close()
-      expect(world.clock.pending).toBe(0)
-    },
-  )
+  ])('with intervalMs %s runs every %d ms until the rebalancer closes', async (intervalMs, ms) => {
+    const world = new World({ intervalMs })
+    const seen: number[] = []
+    for (const stepMs of [ms - 1, 1, ms - 1, 1]) {
+      await pass(world.clock, stepMs)
+      seen.push(world.planCalls)
+    }
+    expect(seen).toEqual([0, 1, 1, 2])
+    await world.rebalancer.close()
+    expect(world.clock.pending).toBe(0)
+  })
 
   test('that waits for a quorum is aborted by close', async () => {
     const world = new World({})
@@ -442,7 +446,11 @@ describe('an unreachable host', () => {
   })
 
   test.each<readonly [string, (world: World) => void, (world: World) => void]>([
-['it was reachable', (world) => world.unreachable.clear(), (world) => world.unreachable.add('c')],
+    [
+      'it was reachable',
+      (world) => world.unreachable.clear(),
+      (world) => world.unreachable.add('c'),
+    ],
     ['another host led', (world) => (world.map.leader = 'b'), (world) => (world.map.leader = 'a')],
   ])('has its replacement timer reset after %s', async (_, begin, end) => {
     const world = new World({ replaceAfterMs: 5_000 })
@@ -474,7 +482,7 @@ describe('a failed replica', () => {
     const world = new World({ replaceAfterMs: 60_000 }, { hosts: 'abcde' })
     world.failed['a'] = { shards: [shard], isUnsound: true }
     world.failed['d'] = { shards: [], isUnsound: true }
-// Each check polls one host.
+    // Each check polls one host.
     for (let checks = 0; checks < 5; checks++) await world.check()
     expect(await world.check(55_000)).toEqual([])
     expect(await world.check()).toEqual([step])
@@ -518,7 +526,9 @@ describe('leadership', () => {
 
 describe('a move of the map', () => {
   const moving = (to: string, options: RebalanceOptions = {}, dead?: string): World =>
-    new World(options).submit(PAUSE).submit({ type: 'map-plan', to: ids(to), reason: 'a test', dead })
+    new World(options)
+      .submit(PAUSE)
+      .submit({ type: 'map-plan', to: ids(to), reason: 'a test', dead })
 
   test.each([
     [undefined, 64],

@@ -10,7 +10,11 @@ const first = ['a', 'b', 'c']
 const options = { intervalMs: 200, replaceAfterMs: 600, balanceLeaders: false }
 
 /** Gives a group the membership that `planQuorumLoss` would. */
-async function recover(cluster: ManualCluster, survivor: string, lost: readonly string[]): Promise<void> {
+async function recover(
+  cluster: ManualCluster,
+  survivor: string,
+  lost: readonly string[],
+): Promise<void> {
   const last = cluster.map(survivor)
   await cluster.run(last.readBarrier('quorum'))
   const { leader = survivor } = last.consensus()
@@ -22,7 +26,7 @@ async function recover(cluster: ManualCluster, survivor: string, lost: readonly 
 
 test('a recovered shard map regains its replicas while the lost hosts stay down', async () => {
   const cluster = new ManualCluster(...ids)
-const admin = await cluster.start('f', { ...options, mapHosts: first })
+  const admin = await cluster.start('f', { ...options, mapHosts: first })
   await recover(cluster, 'a', ['b', 'c'])
   await pass(cluster.clock, 8_000, 100)
   const hosts = ['a', 'd', 'e']
@@ -32,7 +36,7 @@ const admin = await cluster.start('f', { ...options, mapHosts: first })
 
 test('the surviving shard map replica is kept if it is the destination of a move', async () => {
   const cluster = new ManualCluster(...ids)
-const admin = await cluster.start('f', { ...options, mapHosts: ['a'] })
+  const admin = await cluster.start('f', { ...options, mapHosts: ['a'] })
   const map = cluster.map('a')
   const to = ['a', 'd', 'e']
   await cluster.run(map.propose(encodeChange({ type: 'map-plan', to, reason: '' })))

@@ -13,8 +13,8 @@ const idle = { epoch: 1, voters }
 test.each([
   ['has no connection', [['b'], ['b'], ['b']], true],
   ['has a connection, however long the copy takes', [['d'], ['d'], ['d']], false],
-['was connected in between', [['b'], ['d'], ['b']], false],
-['runs a release that reports no connections', [undefined, undefined, undefined], false],
+  ['was connected in between', [['b'], ['d'], ['b']], false],
+  ['runs a release that reports no connections', [undefined, undefined, undefined], false],
 ])('decides whether to cancel a move whose shard leader %s', (_, reports, isAbandoned) => {
   const clock = new ManualClock()
   const unreached = new UnreachedHosts(clock, 1_000)
@@ -37,4 +37,3 @@ test.each([
   const moves = planMoves(map, { dead: new Set(), replicas, movesPerHostMax: 2, isUnreached })
   expect(moves).toMatchObject([{ shard: 1 }])
 })
-

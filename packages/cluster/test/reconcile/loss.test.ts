@@ -22,7 +22,7 @@ describe('a host that may have lost replicas', () => {
     const store = { host, group: Number, routes: { ranged: true } } as unknown as PlacedStore
     return { record, loss: new Loss(store, { record, complete }) }
   }
-/** Shard 2 has only this host as a voter, and shard 3 comes from a split. */
+  /** Shard 2 has only this host as a voter, and shard 3 comes from a split. */
   const map = placed({}, {}, { voters: ['a'] }, { founders: ['a', 'b'] })
 
   test.each([
@@ -30,14 +30,17 @@ describe('a host that may have lost replicas', () => {
     ['lost', false, [0, 1, 2, 3]],
     ['whole', false, [1, 2]],
     ['', true, [1, 3]],
-  ])('with record "%s" and repaired: %s must not bootstrap shards %j', (records, isRepaired, shards) => {
-    const { loss } = lossOf(records, [0], isRepaired)
-    const grown = { ...map, shards: [...map.shards, ...placed({ founders: ['a', 'b'] }).shards] }
-// Shards added after the first confirmed map are new.
-    loss.confirmed(map)
-    loss.confirmed(grown)
-    expect([0, 1, 2, 3, 4].filter((shard) => loss.mayHaveHeld(shard, grown))).toEqual(shards)
-  })
+  ])(
+    'with record "%s" and repaired: %s must not bootstrap shards %j',
+    (records, isRepaired, shards) => {
+      const { loss } = lossOf(records, [0], isRepaired)
+      const grown = { ...map, shards: [...map.shards, ...placed({ founders: ['a', 'b'] }).shards] }
+      // Shards added after the first confirmed map are new.
+      loss.confirmed(map)
+      loss.confirmed(grown)
+      expect([0, 1, 2, 3, 4].filter((shard) => loss.mayHaveHeld(shard, grown))).toEqual(shards)
+    },
+  )
 
   test('stays in the joining state until it has all of its shards', async () => {
     const { loss, record } = lossOf('lost', [0])

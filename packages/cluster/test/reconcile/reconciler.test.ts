@@ -14,7 +14,7 @@ describe('the reconciler', () => {
     host.confirmed = undefined
     host.applyMove()
     expect(await host.poll(3)).toEqual([])
-// The quorum has not seen the move complete.
+    // The quorum has not seen the move complete.
     host.confirmed = mapOf(2)
     expect(await host.poll(3)).toEqual([])
     host.confirmed = mapOf(4, MOVED)
@@ -144,20 +144,19 @@ describe('the reconciler', () => {
     expect(await host.answer({ op: 'prepare', shard: 0 })).toBe(true)
   })
 
-  test.each<PlacementRequest>([
-    { op: 'placement' },
-    { op: 'outcome', operation: 'o' },
-  ])('serves %j only with a quorum, and redirects without a map replica', async (request) => {
-    const cutOff = Object.assign(new Follower('a'), { hasQuorum: false })
-    await expect(cutOff.answer(request)).rejects.toMatchObject({ code: 'NO_QUORUM' })
-    const refusal = { code: 'NOT_LEADER', details: { leader: 'b' } }
-    await expect(new Follower('d').answer(request)).rejects.toMatchObject(refusal)
-  })
+  test.each<PlacementRequest>([{ op: 'placement' }, { op: 'outcome', operation: 'o' }])(
+    'serves %j only with a quorum, and redirects without a map replica',
+    async (request) => {
+      const cutOff = Object.assign(new Follower('a'), { hasQuorum: false })
+      await expect(cutOff.answer(request)).rejects.toMatchObject({ code: 'NO_QUORUM' })
+      const refusal = { code: 'NOT_LEADER', details: { leader: 'b' } }
+      await expect(new Follower('d').answer(request)).rejects.toMatchObject(refusal)
+    },
+  )
 
   test('refuses prepare-map until the host has a map replica', async () => {
     const prepared = new Follower('d').answer({ op: 'prepare-map' })
     await expect(prepared).rejects.toMatchObject({ code: 'UNAVAILABLE' })
     expect(await new Follower('a').answer({ op: 'prepare-map' })).toBe(true)
   })
-
 })

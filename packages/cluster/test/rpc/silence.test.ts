@@ -13,4 +13,3 @@ test('a host counts as unresponsive 2.5 s after its first pending request, until
   silence.asked('a', 20_000)
   expect(at(22_499, 22_500)).toEqual([false, true])
 })
-

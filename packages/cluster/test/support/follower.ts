@@ -28,9 +28,9 @@ export const parsed = (bytes: Uint8Array): unknown => JSON.parse(decodeUtf8(byte
 
 /** Replaces parts of the reconciler's context. A store can supply its own state machine and hooks. */
 export interface FollowerOptions extends Partial<ReconcilerContext> {
-readonly isStored?: boolean
-readonly machine?: MapMachine
-readonly hooks?: (tools: ReconcilerTools) => ReconcilerHooks
+  readonly isStored?: boolean
+  readonly machine?: MapMachine
+  readonly hooks?: (tools: ReconcilerTools) => ReconcilerHooks
 }
 
 const noHooks = (): ReconcilerHooks => ({ installed() {}, propose: noShard, answer: noShard })
@@ -38,10 +38,10 @@ const noHooks = (): ReconcilerHooks => ({ installed() {}, propose: noShard, answ
 /** Host a, an initial member of the shard map and its only shard, or host d, which has no replicas. */
 export class Follower {
   readonly clock = new ManualClock()
-readonly machine: MapMachine
+  readonly machine: MapMachine
   readonly reconciler: Reconciler
   readonly events: string[] = []
-/** The map that a quorum read returns; `undefined` without a quorum. */
+  /** The map that a quorum read returns; `undefined` without a quorum. */
   confirmed: ShardMap | undefined = mapOf(1)
   fetches = 0
   leader: string | undefined = 'b'
@@ -51,8 +51,8 @@ readonly machine: MapMachine
   hasQuorum = true
   #index = 0
 
-constructor(id: 'a' | 'd', own: FollowerOptions = {}) {
-this.machine = own.machine ?? new MapMachine(mapOf(1))
+  constructor(id: 'a' | 'd', own: FollowerOptions = {}) {
+    this.machine = own.machine ?? new MapMachine(mapOf(1))
     const { clock, machine } = this
     this.isStored = own.isStored === true
     const store = {
@@ -70,7 +70,7 @@ this.machine = own.machine ?? new MapMachine(mapOf(1))
       callers: [],
       router: {
         admin: async () => {
-// The limit breaks a busy loop.
+          // The limit breaks a busy loop.
           if (++this.fetches > 200 || this.confirmed === undefined)
             throw new QuorateError('TIMEOUT', 'no quorum')
           return encodeAnswerJson(this.confirmed)
@@ -123,7 +123,7 @@ this.machine = own.machine ?? new MapMachine(mapOf(1))
         },
         ...own,
       } as unknown as ReconcilerContext,
-own.hooks ?? noHooks,
+      own.hooks ?? noHooks,
     )
     onTestFinished(() => this.reconciler.close())
   }
@@ -134,7 +134,7 @@ own.hooks ?? noHooks,
     return this
   }
 
-/** Applies the move of the shard from a to d to the local map replica. */
+  /** Applies the move of the shard from a to d to the local map replica. */
   applyMove(): void {
     const changes: readonly PlacementChange[] = [
       { type: 'plan', shard: 0, epoch: 1, to: MOVED.voters, reason: '' },
@@ -145,7 +145,7 @@ own.hooks ?? noHooks,
     )
   }
 
-/** Advances by `times` poll intervals, and returns the replica events since the last call. */
+  /** Advances by `times` poll intervals, and returns the replica events since the last call. */
   async poll(times = 1): Promise<readonly string[]> {
     await pass(this.clock, times * 100, 100)
     return this.events.splice(0)

@@ -9,19 +9,21 @@ import { ManualHosts } from './manual-hosts.ts'
 
 /** Manual hosts that are all initial members of one cluster. */
 export class ManualCluster extends ManualHosts {
-/** Starts all hosts, and returns the admin client of host `via`. */
-async start(via: string, options: PlacementOptions): Promise<ClusterAdmin> {
-const consensus = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25 })
-const open = async (id: string): Promise<Cluster> =>
-this.run(createCluster({ host: await this.host(id), consensus, members: this.ids, ...options }))
-const { admin } = await open(via)
-for (const id of this.ids) if (id !== via) await open(id)
-await this.run(admin.placement())
-return admin
-}
+  /** Starts all hosts, and returns the admin client of host `via`. */
+  async start(via: string, options: PlacementOptions): Promise<ClusterAdmin> {
+    const consensus = raft({ electionTimeoutMs: 150, heartbeatIntervalMs: 25 })
+    const open = async (id: string): Promise<Cluster> =>
+      this.run(
+        createCluster({ host: await this.host(id), consensus, members: this.ids, ...options }),
+      )
+    const { admin } = await open(via)
+    for (const id of this.ids) if (id !== via) await open(id)
+    await this.run(admin.placement())
+    return admin
+  }
 
-/** The shard map replica of a host. */
-map(id: string): Replica {
-return this.hosts.get(id)?.replica('cluster-map') as Replica
-}
+  /** The shard map replica of a host. */
+  map(id: string): Replica {
+    return this.hosts.get(id)?.replica('cluster-map') as Replica
+  }
 }

@@ -80,5 +80,4 @@ export class ManualHosts {
     }
     return transport
   }
-
 }

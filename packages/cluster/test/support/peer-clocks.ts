@@ -55,4 +55,3 @@ export function hostWithPeers(ahead: Record<NodeId, number | undefined>, ownMs =
   const errorOf = (time: ClusterTime): number => (time.now() as number) - EPOCH - clock.time
   return { clock, metrics, lines, polled, latency, handlers, start, errorOf }
 }
-

@@ -33,4 +33,3 @@ export class Peers {
     return [...lines].map((line) => Number(line[1]))
   }
 }
-

@@ -15,14 +15,14 @@ type Handler = Parameters<Host['serve']>[1]
 
 /** A machine with its own clock, on a network with latency. */
 class Machine {
-/** The error of the wall clock. */
+  /** The error of the wall clock. */
   wallOffsetMs = 0
-/** The total suspended time, and the start of the current suspension. */
+  /** The total suspended time, and the start of the current suspension. */
   #suspendedMs = 0
   #sinceMs: number | undefined
   time: ClusterTime | undefined
   handler: Handler | undefined
-/** Whether it runs a release without the time service. */
+  /** Whether it runs a release without the time service. */
   lacksTimeService = false
   readonly id: NodeId
   readonly #world: World
@@ -71,7 +71,7 @@ class Machine {
     return this.#sinceMs !== undefined
   }
 
-/** Suspends or resumes the machine and its monotonic clock. */
+  /** Suspends or resumes the machine and its monotonic clock. */
   suspend(isSuspended: boolean): void {
     const now = this.#world.clock.now()
     if (this.#sinceMs !== undefined) this.#suspendedMs += now - this.#sinceMs
@@ -118,7 +118,7 @@ class World {
     }
   }
 
-/** The error of cluster time on each host; `undefined` while the time is unknown. */
+  /** The error of cluster time on each host; `undefined` while the time is unknown. */
   errors(): readonly (number | undefined)[] {
     return this.machines.map(({ time }) => {
       const now = time?.now()
@@ -131,7 +131,7 @@ class World {
 const BOUND_MS = 560
 
 describe('cluster time', () => {
-test(`follows the majority of correct clocks, seed ${seed}`, async () => {
+  test(`follows the majority of correct clocks, seed ${seed}`, async () => {
     for (let number = 0; number < 6; number++) {
       const random = createRandom(seed + number)
       const world = new World(random, ['a', 'b', 'c', 'd', 'e'].slice(0, 3 + 2 * random.below(2)))
@@ -196,7 +196,7 @@ test(`follows the majority of correct clocks, seed ${seed}`, async () => {
       a.start()
       await world.pass(2_000)
       expect(world.errors()[0]).toBe(ahead)
-// A new host that is not listed yet also gets only the wall clock, and no agreed time.
+      // A new host that is not listed yet also gets only the wall clock, and no agreed time.
       const response = (await a.handler?.(new Uint8Array(0), {
         from: 'joining',
         signal: new AbortController().signal,
@@ -208,7 +208,7 @@ test(`follows the majority of correct clocks, seed ${seed}`, async () => {
         0,
       ])
       for (const id of others) world.machine(id).start()
-// The host stops using its own clock before it can become leader.
+      // The host stops using its own clock before it can become leader.
       await world.pass(50)
       expect(world.errors()).not.toContain(ahead)
       await world.pass(20_000)

@@ -10,23 +10,20 @@ test.each([
   [1_000, []],
   [1_001, ['warn', 'info']],
   [-2_500, ['warn', 'info']],
-])(
-  'a clock offset of %i ms is exported as a metric, and logged as %j',
-  async (ownMs, expected) => {
-    const { clock, metrics, lines, start } = hostWithPeers({ b: 0, c: 0 }, ownMs)
-    const time = start()
-    expect(time.deviationMs).toBeUndefined()
-    await pass(clock, 0)
-    await pass(clock, 0)
-    await pass(clock, 25_000, 5_000)
-    expect(metrics.text()).toContain(`kv_clock_offset_seconds{store="s"} ${ownMs / 1_000}\n`)
-    clock.suspendedMs = EPOCH
-    time.now()
-    await pass(clock, 0)
-    await pass(clock, 0)
-    expect([time.deviationMs, lines]).toEqual([0, expected])
-  },
-)
+])('a clock offset of %i ms is exported as a metric, and logged as %j', async (ownMs, expected) => {
+  const { clock, metrics, lines, start } = hostWithPeers({ b: 0, c: 0 }, ownMs)
+  const time = start()
+  expect(time.deviationMs).toBeUndefined()
+  await pass(clock, 0)
+  await pass(clock, 0)
+  await pass(clock, 25_000, 5_000)
+  expect(metrics.text()).toContain(`kv_clock_offset_seconds{store="s"} ${ownMs / 1_000}\n`)
+  clock.suspendedMs = EPOCH
+  time.now()
+  await pass(clock, 0)
+  await pass(clock, 0)
+  expect([time.deviationMs, lines]).toEqual([0, expected])
+})
 
 test('clocks are read every five seconds, and listeners are notified when a majority jumps', async () => {
   const ahead = { b: 0, c: 0 }

@@ -42,7 +42,9 @@ export function checkMigrationSpace(database: CheckedDatabase, roots: readonly s
 function copyBytes(database: CheckedDatabase, rootKey: string): number {
   try {
     const root = database.get(rootKey)
-    return root?.[0] === PAGES_FORMAT ? readRootHeader(new ByteReader(root.subarray(1))).copyBytes : 0
+    return root?.[0] === PAGES_FORMAT
+      ? readRootHeader(new ByteReader(root.subarray(1))).copyBytes
+      : 0
   } catch (error) {
     // A damaged root fails only its own shard, when that is opened.
     if (isQuorateError(error)) return 0
@@ -50,7 +52,11 @@ function copyBytes(database: CheckedDatabase, rootKey: string): number {
   }
 }
 
-function readRootHeader(root: ByteReader): { index: LogIndex; rootPage: number; copyBytes: number } {
+function readRootHeader(root: ByteReader): {
+  index: LogIndex
+  rootPage: number
+  copyBytes: number
+} {
   const skip = (fields: number): void => {
     for (let left = fields; left > 0; left--) root.varint()
   }

@@ -215,7 +215,7 @@ describe('a store', () => {
     const kv = await hosts.store('a', {
       partitioner: hashRing({ members: ['b'], shards: 1, replicas: 1 }),
     })
-// The peer opens a session, then sends a malformed reply, then refuses.
+    // The peer opens a session, then sends a malformed reply, then refuses.
     const refused = new ByteWriter()
     writeReply(refused, refusal('NO_SPACE'))
     const replies = [refused.finish(), Uint8Array.of(9), Uint8Array.of(0, 1, 1, 1, 7, 0)]
@@ -281,7 +281,7 @@ describe('a store', () => {
   ])(
     'on hosts $ids with a history of $bytesMax includes it in snapshots: $saves',
     async ({ bytesMax, ids, saves }) => {
-// Host b never announces support for histories.
+      // Host b never announces support for histories.
       const hosts = new StillHosts(...ids)
       const kv = await hosts.store('a', {
         rejoin: ids.length > 1,
@@ -289,7 +289,7 @@ describe('a store', () => {
       })
       await pass(hosts.clock, 500, 250)
       const blocks = storeOf(kv).replica(0)?.machine.snapshot() as Iterable<Uint8Array>
-// An empty snapshot has only a header and a trailer.
+      // An empty snapshot has only a header and a trailer.
       expect([...blocks].length > 2).toBe(saves)
     },
   )
@@ -314,4 +314,3 @@ describe('a store', () => {
     expect([host.status, host.replicas()]).toEqual(['open', []])
   })
 })
-

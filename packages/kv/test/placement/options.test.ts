@@ -82,7 +82,7 @@ test('a split reports copied bytes, respects moveBytesPerSecond, and serves its 
   const managed = { intervalMs: 5, ranges: false, moveBytesPerSecond: 1 } as const
   await using cluster = await testCluster({ hosts: ['a'], metrics, kv: { partitioner, managed } })
   const kv = cluster.kv('a')
-// Each key fills one chunk.
+  // Each key fills one chunk.
   for (const key of ['x', 'y']) await kv.put(key, new Uint8Array(199_999))
   await kv.admin.split('m')
   await eventually(copied)
@@ -157,5 +157,3 @@ describe('ranges', () => {
     expect(changes).toEqual([])
   })
 })
-
-

@@ -319,7 +319,7 @@ describe('a call', () => {
       await call
     }
     expect(seen).toEqual([0, 7, 7, 9])
-// The responding replica is not cached as leader, and the map is not refreshed.
+    // The responding replica is not cached as leader, and the map is not refreshed.
     expect([asked.routes.route(0).leader, asked.refreshes]).toEqual(['a', 0])
   })
 
@@ -436,4 +436,3 @@ describe('a call whose range has changed', () => {
     expect(hosts).toEqual(['a', 'b', 'c', 'a'])
   })
 })
-

@@ -14,11 +14,11 @@ describe('shard time', () => {
     const time = shardTime(clock)
     time.applied(900, undefined)
     expect(time.at(1_000)).toBe(1_000)
-// A leader without cluster time had a clock that was an hour ahead.
+    // A leader without cluster time had a clock that was an hour ahead.
     time.applied(3_601_000, undefined)
     clock.advance(10_000)
     expect(time.at(11_000)).toBe(3_610_990)
-// Cluster time eventually catches up.
+    // Cluster time eventually catches up.
     clock.advance(3_700_000_000)
     expect(time.at(3_700_011_000)).toBe(3_700_011_000)
   })
@@ -67,7 +67,7 @@ test('the offset of a shard resets once cluster time is agreed, however small th
   expect(time.isAgreed).toBe(false)
   expect(offsetMs()).toBeGreaterThan(9_000)
 
-// The local clock ran fast and caught up. The peers respond without reconnecting.
+  // The local clock ran fast and caught up. The peers respond without reconnecting.
   ahead['b'] = ahead['c'] = -10_000
   await pass(clock, 6_000, 100)
   expect([time.isAgreed, offsetMs()]).toEqual([true, 0])
@@ -84,4 +84,3 @@ test.each([
   clock.advance(500)
   expect(Math.abs(time.at(EPOCH + 500) - EPOCH - expected)).toBeLessThanOrEqual(1)
 })
-

@@ -95,7 +95,9 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
 
   async change(topic: number, retention: RetentionChange): Promise<Topic> {
     const { peers } = this.#context
-    await this.#requireSupport(this.hosts(), (to) => peers.ask(to, 'changeTopic', { topic, retention }))
+    await this.#requireSupport(this.hosts(), (to) =>
+      peers.ask(to, 'changeTopic', { topic, retention }),
+    )
     return this.#propose({ op: 'changeTopic', topic, retention })
   }
 
@@ -125,7 +127,10 @@ export class FixedPlacement extends FixedReplicas implements Placement, TopicLis
   }
 
   /** Probes all other hosts, because a replica of release 0.1.0 stops at an unknown command. */
-  async #requireSupport(hosts: readonly NodeId[], probe: (to: NodeId) => Promise<unknown>): Promise<void> {
+  async #requireSupport(
+    hosts: readonly NodeId[],
+    probe: (to: NodeId) => Promise<unknown>,
+  ): Promise<void> {
     const check = (to: NodeId): Promise<unknown> =>
       probe(to).catch((cause: unknown) => {
         if (isQuorateError(cause, 'NOT_SUPPORTED'))

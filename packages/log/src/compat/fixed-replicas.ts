@@ -96,7 +96,9 @@ export class FixedReplicas {
       )
       for (const topic of catalog.topics.values()) {
         const bootstraps = topic.id >= bootstrapFromId
-        await Promise.all(topic.hosts.map((_, partition) => this.#ensureReplica(topic, partition, bootstraps)))
+        await Promise.all(
+          topic.hosts.map((_, partition) => this.#ensureReplica(topic, partition, bootstraps)),
+        )
       }
       await this.#adjustGroups()
       if (catalog.changes === changes)

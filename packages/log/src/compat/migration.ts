@@ -73,7 +73,9 @@ export class Migration {
     const catalogHosts = hosts.filter((_, at) => replies[at] === true)
     if (catalogHosts.length > 0) {
       if (!members.includes(host.id))
-        throw blockedError(`until all hosts are upgraded, only ${catalogHosts.join(', ')} serve them`)
+        throw blockedError(
+          `until all hosts are upgraded, only ${catalogHosts.join(', ')} serve them`,
+        )
       this.fixed = await FixedPlacement.open(this.#context, members, rejoin())
       return
     }

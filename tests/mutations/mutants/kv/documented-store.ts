@@ -210,7 +210,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'known.toSorted()',
     breaks: 'The median of the clocks is taken from readings that are sorted as text.',
     killedBy: [
-      { file: 'packages/cluster/test/time/cluster-time.test.ts', name: 'medianBounds contains the median for any missing readings' },
+      {
+        file: 'packages/cluster/test/time/cluster-time.test.ts',
+        name: 'medianBounds contains the median for any missing readings',
+      },
     ],
   },
   {

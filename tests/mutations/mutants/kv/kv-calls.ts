@@ -92,7 +92,12 @@ export const mutants: readonly Mutant[] = [
     find: '    if (this.#noticeStep()) return\n',
     replace: '',
     breaks: 'A host that reads one clock after a suspension goes on with the time from before it.',
-    killedBy: [{ file: 'packages/cluster/test/time/readings.test.ts', name: 'a suspension is detected if a peer reconnects before the time is read' }],
+    killedBy: [
+      {
+        file: 'packages/cluster/test/time/readings.test.ts',
+        name: 'a suspension is detected if a peer reconnects before the time is read',
+      },
+    ],
   },
   {
     id: 'kv-calls-scan-repeats-time-limit',

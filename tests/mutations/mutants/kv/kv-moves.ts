@@ -60,7 +60,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A move away from a leader ends, whatever comes of the transfers of its leadership.',
     killedBy: [
-      { file: 'packages/cluster/test/rebalance/rebalancer.test.ts', name: 'tries a leadership transfer once per host' },
+      {
+        file: 'packages/cluster/test/rebalance/rebalancer.test.ts',
+        name: 'tries a leadership transfer once per host',
+      },
       'packages/kv/test/placement/leadership/leaving-leaders.test.ts',
     ],
   },
@@ -99,7 +102,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (owed > 0) return false',
     breaks: 'A repair begins although a range transfer uses all of moveBytesPerSecond.',
     killedBy: [
-      { file: 'packages/cluster/test/rebalance/rate-limiter.test.ts', name: 'admits moves between the chunks of a range transfer' },
+      {
+        file: 'packages/cluster/test/rebalance/rate-limiter.test.ts',
+        name: 'admits moves between the chunks of a range transfer',
+      },
     ],
   },
   {
@@ -117,7 +123,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A host creates no replica that its map has elsewhere by now.',
     killedBy: [
-      { file: 'packages/kv/test/placement/reconcile/reconciler.test.ts', name: 'persists the users marker before creating a replica' },
+      {
+        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
+        name: 'persists the users marker before creating a replica',
+      },
     ],
   },
   {
@@ -154,7 +163,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'The data of a replica that is not open is dropped also if the first attempt has to wait.',
     killedBy: [
-      { file: 'packages/cluster/test/reconcile/reconciler.test.ts', name: 'even if the local map lagged at first' },
+      {
+        file: 'packages/cluster/test/reconcile/reconciler.test.ts',
+        name: 'even if the local map lagged at first',
+      },
     ],
   },
   {
@@ -165,7 +177,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A replica that is slow to fail to open does not keep moves of other shards from its host.',
     killedBy: [
-      { file: 'packages/cluster/test/reconcile/reconciler.test.ts', name: 'prepares a shard while another shard is slow to fail to open' },
+      {
+        file: 'packages/cluster/test/reconcile/reconciler.test.ts',
+        name: 'prepares a shard while another shard is slow to fail to open',
+      },
     ],
   },
   {
@@ -195,7 +210,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'areEnough',
     breaks: 'A removal that would be abandoned at once is not planned.',
     killedBy: [
-      { file: 'packages/cluster/test/plan/stuck-moves.test.ts', name: 'a voter is removed without replacement only if the remaining voters have a quorum' },
+      {
+        file: 'packages/cluster/test/plan/stuck-moves.test.ts',
+        name: 'a voter is removed without replacement only if the remaining voters have a quorum',
+      },
     ],
   },
   {
@@ -294,7 +312,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'to: planned.to',
     breaks: 'A shard that was made of its last replica gets its replicas back.',
     killedBy: [
-      { file: 'packages/kv/test/placement/recovery/last-replica.test.ts', name: 'a recovered shard' },
+      {
+        file: 'packages/kv/test/placement/recovery/last-replica.test.ts',
+        name: 'a recovered shard',
+      },
     ],
   },
   {
@@ -304,7 +325,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'to: planned.to',
     breaks: 'A map that was made of its last replica gets its replicas back.',
     killedBy: [
-      { file: 'packages/cluster/test/rebalance/recovered-map.test.ts', name: 'a recovered shard map regains its replicas while the lost hosts stay down' },
+      {
+        file: 'packages/cluster/test/rebalance/recovered-map.test.ts',
+        name: 'a recovered shard map regains its replicas while the lost hosts stay down',
+      },
     ],
   },
   {
@@ -327,7 +351,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A move that leaves out lost hosts keeps a voter of the group.',
     killedBy: [
-      { file: 'packages/cluster/test/rebalance/recovered-map.test.ts', name: 'a move target keeps lost hosts if it would remove the survivor' },
+      {
+        file: 'packages/cluster/test/rebalance/recovered-map.test.ts',
+        name: 'a move target keeps lost hosts if it would remove the survivor',
+      },
     ],
   },
   {
@@ -347,7 +374,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'group, isLost, epoch',
     breaks: 'A move ends although the leader of the shard does not reach its new host.',
     killedBy: [
-      { file: 'packages/kv/test/placement/moves/unreached-learners.test.ts', name: 'a repair picks a third destination if the shard leader cannot reach the first two' },
+      {
+        file: 'packages/kv/test/placement/moves/unreached-learners.test.ts',
+        name: 'a repair picks a third destination if the shard leader cannot reach the first two',
+      },
     ],
   },
   {
@@ -357,7 +387,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'shard !== next &&',
     breaks: 'A host gets replicas again once the leader of the shard reaches it.',
     killedBy: [
-      { file: 'packages/kv/test/placement/moves/unreached-learners.test.ts', name: 'a repair without a reachable destination uses no move slot until the link heals' },
+      {
+        file: 'packages/kv/test/placement/moves/unreached-learners.test.ts',
+        name: 'a repair without a reachable destination uses no move slot until the link heals',
+      },
     ],
   },
   {
@@ -607,7 +640,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A move to a disk that refuses writes is abandoned, also if the disk reports space.',
     killedBy: [
-      { file: 'packages/kv/test/placement/repair/full-disks.test.ts', name: 'shards are repaired while moving to a disk that refuses writes without reporting low space' },
+      {
+        file: 'packages/kv/test/placement/repair/full-disks.test.ts',
+        name: 'shards are repaired while moving to a disk that refuses writes without reporting low space',
+      },
     ],
   },
   {
@@ -636,7 +672,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'mayVoteNext',
     breaks: 'A released host can read that its new replica may vote next.',
     killedBy: [
-      { file: 'packages/kv/test/placement/map/admin.test.ts', name: 'to prepare a voter keeps the wire format of released hosts' },
+      {
+        file: 'packages/kv/test/placement/map/admin.test.ts',
+        name: 'to prepare a voter keeps the wire format of released hosts',
+      },
     ],
   },
   {

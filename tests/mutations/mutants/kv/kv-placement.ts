@@ -184,7 +184,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'if (signal !== undefined && delayMs < 0) onAbort(signal, end)',
     breaks: 'A store closes although a split waits for a bound on copying.',
     killedBy: [
-      { file: 'packages/cluster/test/rebalance/rate-limiter.test.ts', name: 'charges urgent copies' },
+      {
+        file: 'packages/cluster/test/rebalance/rate-limiter.test.ts',
+        name: 'charges urgent copies',
+      },
     ],
   },
   {
@@ -237,7 +240,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'dead.size === 0 && isWhole && failed.size === 0',
     breaks: 'A host that is gone for good does not keep the others from being balanced.',
     killedBy: [
-      { file: 'packages/cluster/test/plan/planner.test.ts', name: 'ignores failed replicas of a removed host when balancing' },
+      {
+        file: 'packages/cluster/test/plan/planner.test.ts',
+        name: 'ignores failed replicas of a removed host when balancing',
+      },
     ],
   },
   {
@@ -443,7 +449,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'FETCH_TIMEOUT_MS })',
     breaks: 'A host that cannot drop a replica does not keep the leader of the map busy.',
     killedBy: [
-      { file: 'packages/cluster/test/reconcile/reconciler.test.ts', name: 'retries a drop once per poll while' },
+      {
+        file: 'packages/cluster/test/reconcile/reconciler.test.ts',
+        name: 'retries a drop once per poll while',
+      },
     ],
   },
   {
@@ -452,7 +461,12 @@ export const mutants: readonly Mutant[] = [
     find: "isKnown ? command : { ...command, state: 'gone' }",
     replace: 'command',
     breaks: 'The drain of a host that has left does not add it again.',
-    killedBy: [{ file: 'packages/kv/test/placement/map/orders.test.ts', name: 'to drain a removed or unknown host does not add the host' }],
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/map/orders.test.ts',
+        name: 'to drain a removed or unknown host does not add the host',
+      },
+    ],
   },
   {
     id: 'kv-placement-move-to-full-disk-stays',
@@ -460,9 +474,7 @@ export const mutants: readonly Mutant[] = [
     find: '[...report.shards, ...coming]',
     replace: 'report.shards',
     breaks: 'A move to a full disk is abandoned, so that its shard can be repaired.',
-    killedBy: [
-      { file: 'packages/cluster/test/plan/full-disks.test.ts', name: 'count as failed' },
-    ],
+    killedBy: [{ file: 'packages/cluster/test/plan/full-disks.test.ts', name: 'count as failed' }],
   },
   {
     id: 'kv-placement-balances-onto-full-disk',
@@ -471,7 +483,10 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks: 'A host whose disk is full gets no new replicas.',
     killedBy: [
-      { file: 'packages/cluster/test/plan/full-disks.test.ts', name: 'balancing moves replicas off full disks' },
+      {
+        file: 'packages/cluster/test/plan/full-disks.test.ts',
+        name: 'balancing moves replicas off full disks',
+      },
     ],
   },
   {
@@ -481,7 +496,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'undefined',
     breaks: 'A lost host of the map is replaced although all other disks are nearly full.',
     killedBy: [
-      { file: 'packages/cluster/test/plan/full-disks.test.ts', name: 'a nearly full disk gets a shard map replica only as the last resort for a lost host' },
+      {
+        file: 'packages/cluster/test/plan/full-disks.test.ts',
+        name: 'a nearly full disk gets a shard map replica only as the last resort for a lost host',
+      },
     ],
   },
   {
@@ -527,7 +545,10 @@ export const mutants: readonly Mutant[] = [
     replace: 'this.#cancelled.delete(shard)',
     breaks: 'A move gets no learner while its cancellation waits.',
     killedBy: [
-      { file: 'packages/kv/test/placement/moves/late-cancel.test.ts', name: 'a shard move does not advance while its cancellation is uncommitted' },
+      {
+        file: 'packages/kv/test/placement/moves/late-cancel.test.ts',
+        name: 'a shard move does not advance while its cancellation is uncommitted',
+      },
     ],
   },
   {

@@ -79,7 +79,12 @@ export const mutants: readonly Mutant[] = [
     find: 'options?.operation === undefined && now.shards',
     replace: 'now.shards',
     breaks: 'A merge that is repeated with its key does not merge a further range.',
-    killedBy: [{ file: 'packages/kv/test/placement/map/admin.test.ts', name: 'returns the same result for a retried merge that overlapped another merge' }],
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/map/admin.test.ts',
+        name: 'returns the same result for a retried merge that overlapped another merge',
+      },
+    ],
   },
   {
     id: 'kv-ranges-merge-outcome-before-map',
@@ -88,7 +93,12 @@ export const mutants: readonly Mutant[] = [
     replace:
       '    if (await this.#wasDone(options)) return\n    const now = await this.placement(options)\n    const { shard: before',
     breaks: 'A repeated merge does not fail because its first attempt has made the last range.',
-    killedBy: [{ file: 'packages/kv/test/placement/map/admin.test.ts', name: 'resolves a retried merge of the last range if the first attempt completes concurrently' }],
+    killedBy: [
+      {
+        file: 'packages/kv/test/placement/map/admin.test.ts',
+        name: 'resolves a retried merge of the last range if the first attempt completes concurrently',
+      },
+    ],
   },
   {
     id: 'kv-ranges-scan-past-the-next-route',
@@ -218,7 +228,12 @@ export const mutants: readonly Mutant[] = [
     find: 'change !== undefined && change <= changes',
     replace: 'change !== undefined && changes >= 0',
     breaks: 'A route stays in doubt after an answer to a request from before its last change.',
-    killedBy: [{ file: 'packages/kv/test/routing/routes.test.ts', name: 'stay unconfirmed after the response to a request that predates their last change' }],
+    killedBy: [
+      {
+        file: 'packages/kv/test/routing/routes.test.ts',
+        name: 'stay unconfirmed after the response to a request that predates their last change',
+      },
+    ],
   },
   {
     id: 'kv-ranges-right-clocks-shift-lifetimes',

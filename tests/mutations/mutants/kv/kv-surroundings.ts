@@ -40,9 +40,7 @@ export const mutants: readonly Mutant[] = [
     find: 'if (hosts.includes(id)) continue',
     replace: 'if (id) continue',
     breaks: 'A host that has stopped is replaced only by the rules for unreachable hosts.',
-    killedBy: [
-      { file: 'packages/cluster/test/rebalance/failures.test.ts', name: 'closed store' },
-    ],
+    killedBy: [{ file: 'packages/cluster/test/rebalance/failures.test.ts', name: 'closed store' }],
   },
   {
     id: 'kv-surroundings-leaders-back-and-forth',

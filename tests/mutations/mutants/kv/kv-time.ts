@@ -39,7 +39,12 @@ export const mutants: readonly Mutant[] = [
     find: 'byMs = Math.max(0, expectedMs - clusterMs)',
     replace: 'byMs = 0',
     breaks: 'Keys end in time where log time is ahead of the clocks.',
-    killedBy: [{ file: 'packages/kv/test/time/shard-time.test.ts', name: 'keeps advancing if log time is ahead' }],
+    killedBy: [
+      {
+        file: 'packages/kv/test/time/shard-time.test.ts',
+        name: 'keeps advancing if log time is ahead',
+      },
+    ],
   },
   {
     id: 'kv-time-lag-taken-for-drift',
@@ -121,7 +126,12 @@ export const mutants: readonly Mutant[] = [
     find: '!this.#isKnown || (isAgreed && !this.#isAgreed)',
     replace: '!this.#isKnown',
     breaks: 'A host whose slow clock caught up while no other answered ends no key early.',
-    killedBy: [{ file: 'packages/kv/test/time/shard-time.test.ts', name: 'the offset of a shard resets once cluster time is agreed' }],
+    killedBy: [
+      {
+        file: 'packages/kv/test/time/shard-time.test.ts',
+        name: 'the offset of a shard resets once cluster time is agreed',
+      },
+    ],
   },
   {
     id: 'kv-time-correction-unannounced',
@@ -138,7 +148,10 @@ export const mutants: readonly Mutant[] = [
     replace: '    this.#proceed()',
     breaks: 'A command that waited for the time is stamped with the corrected time of its shard.',
     killedBy: [
-      { file: 'packages/cluster/test/time/readings.test.ts', name: 'listeners are notified before waiting commands resume' },
+      {
+        file: 'packages/cluster/test/time/readings.test.ts',
+        name: 'listeners are notified before waiting commands resume',
+      },
     ],
   },
   {
@@ -155,7 +168,9 @@ export const mutants: readonly Mutant[] = [
     find: 'writer.uint53(this.#isAgreed ? timeMs : 0)',
     replace: 'writer.uint53(timeMs)',
     breaks: 'A time that one host goes by alone is taken over by no other.',
-    killedBy: [{ file: unit, name: 'is not adopted from a host that started alone on its own clock' }],
+    killedBy: [
+      { file: unit, name: 'is not adopted from a host that started alone on its own clock' },
+    ],
   },
   {
     id: 'kv-time-own-clock-beside-others',
@@ -163,7 +178,9 @@ export const mutants: readonly Mutant[] = [
     find: 'if (isOther && this.#isKnown && !this.#isAgreed && !this.#readings.has(id)) {',
     replace: 'if (isOther && this.#closed) {',
     breaks: 'A host that started alone stamps nothing by its own clock once another is there.',
-    killedBy: [{ file: unit, name: 'is not adopted from a host that started alone on its own clock' }],
+    killedBy: [
+      { file: unit, name: 'is not adopted from a host that started alone on its own clock' },
+    ],
   },
   {
     id: 'kv-time-service-of-another-store',
@@ -270,7 +287,12 @@ export const mutants: readonly Mutant[] = [
     find: 'else if (this.#awaitsNew && this.#asking.size === 0) this.#settle(true)',
     replace: '',
     breaks: 'Writes go on at once where a host of the first release connects again.',
-    killedBy: [{ file: unit, name: 'a peer without the time service delays commands only until it refuses the request' }],
+    killedBy: [
+      {
+        file: unit,
+        name: 'a peer without the time service delays commands only until it refuses the request',
+      },
+    ],
   },
   {
     id: 'kv-time-absent-before-renewal',

@@ -68,7 +68,12 @@ export const mutants: readonly Mutant[] = [
     replace: '',
     breaks:
       'Replicas that are newer than the map of a host do not each wait for a quorum in every poll.',
-    killedBy: [{ file: 'packages/cluster/test/reconcile/reconciler.test.ts', name: 'does not attempt a drop based on an unconfirmed local map' }],
+    killedBy: [
+      {
+        file: 'packages/cluster/test/reconcile/reconciler.test.ts',
+        name: 'does not attempt a drop based on an unconfirmed local map',
+      },
+    ],
   },
   {
     id: 'kv-without-map-merged-range-of-options',
@@ -101,7 +106,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'A host without the map checks its clients as soon as it has reached a host with users.',
     killedBy: [
-      { file: 'packages/kv/test/placement/reconcile/reconciler.test.ts', name: 'enables authentication at the request of a peer' },
+      {
+        file: 'packages/kv/test/placement/reconcile/reconciler.test.ts',
+        name: 'enables authentication at the request of a peer',
+      },
     ],
   },
   {

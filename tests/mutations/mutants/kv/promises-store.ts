@@ -138,7 +138,10 @@ export const mutants: readonly Mutant[] = [
     breaks:
       'The time since a replica failed begins again at each check, so that it is not replaced after `replaceAfterMs`.',
     killedBy: [
-      { file: 'packages/cluster/test/rebalance/failures.test.ts', name: 'a failure is timed from its first report until a report omits it' },
+      {
+        file: 'packages/cluster/test/rebalance/failures.test.ts',
+        name: 'a failure is timed from its first report until a report omits it',
+      },
     ],
   },
   {

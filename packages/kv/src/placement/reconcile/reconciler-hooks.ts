@@ -1,7 +1,12 @@
 // What a store adds to the cluster's reconciler: routes, users, the quota, and requests about keys.
 import type { ShardMap } from '@quorate/cluster'
 import { incomingShards } from '@quorate/cluster/internal'
-import type { HostMark, LocalMap, ReconcilerHooks, ReconcilerTools } from '@quorate/cluster/internal'
+import type {
+  HostMark,
+  LocalMap,
+  ReconcilerHooks,
+  ReconcilerTools,
+} from '@quorate/cluster/internal'
 import { QuorateError, finishesWithin } from '@quorate/core'
 import type { ShardId } from '@quorate/core'
 import { rangeFromJson } from '../../machine/key-range.ts'

@@ -12,4 +12,3 @@ test('an initial shard keeps its initial voters when it receives a merge', () =>
   const { shards } = changed(planned, { type: 'handed', shard: 1, handover: 5 }, 6) as ShardMap
   expect(shards[0]).toMatchObject({ epoch: 2, firstVoters: members })
 })
-

@@ -42,7 +42,7 @@ class AdminFixture {
   readonly admin: KvAdmin
   readonly sent: { request: AdminRequest; shard: number; options: CallOptions }[] = []
   fails: ErrorCode | undefined
-/** Called before each request is handled. */
+  /** Called before each request is handled. */
   before: ((request: AdminRequest) => void) | undefined
 
   constructor(placement = placed(...RANGES)) {
@@ -283,7 +283,7 @@ describe('a request', () => {
   })
 
   test.each(['', 'null', '7', '{}'])('%j is rejected as MALFORMED', (text) => {
-expect(thrownBy(() => decodeAdmin(encodeUtf8(text)))).toMatchObject({ code: 'MALFORMED' })
+    expect(thrownBy(() => decodeAdmin(encodeUtf8(text)))).toMatchObject({ code: 'MALFORMED' })
   })
 })
 
@@ -413,4 +413,3 @@ describe('the range planner', () => {
     expect(merged(placed(RANGES[0], { ...RANGES[1], forgetting: 7 }, RANGES[2]))).toEqual([])
   })
 })
-

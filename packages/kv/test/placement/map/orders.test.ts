@@ -9,10 +9,10 @@ import { eventually } from '../../support/eventually.ts'
 
 describe('an admin command', () => {
   let cluster: TestCluster
-/** How many responses remain to be dropped, and how many were dropped. */
+  /** How many responses remain to be dropped, and how many were dropped. */
   let toLose = 0
   let lost = 0
-/** The host that sends the commands. */
+  /** The host that sends the commands. */
   let sender = ''
 
   afterEach(async () => {
@@ -22,7 +22,7 @@ describe('an admin command', () => {
   const leads = (id: string): boolean =>
     cluster.hosts.get(id)?.host.replica('kv-map')?.consensus().role === 'leader'
 
-/** Starts a cluster that can partition the leader between a command and its response. */
+  /** Starts a cluster that can partition the leader between a command and its response. */
   const open = async (ranged = false): Promise<Kv> => {
     toLose = 0
     lost = 0
@@ -40,7 +40,7 @@ describe('an admin command', () => {
         toLose--
         lost++
         cluster.network.cut(host)
-// Callers abandon the attempt once they detect the partition.
+        // Callers abandon the attempt once they detect the partition.
         const others = [...cluster.hosts.values()].filter((other) => other.host.id !== host)
         void eventually(() => others.every((other) => !other.host.reachable(host))).then(() =>
           cluster.network.heal(host),
@@ -50,13 +50,13 @@ describe('an admin command', () => {
     await cluster.start('d')
     await cluster.kv('a').admin.pause()
     await cluster.kv('a').admin.join('d')
-// A follower sends its commands over the network.
+    // A follower sends its commands over the network.
     sender = ['a', 'b', 'c'].find((id) => !leads(id)) as string
     return cluster.kv(sender)
   }
-/** Sends a command, and drops its first response. */
+  /** Sends a command, and drops its first response. */
   const withLostResponse = async (command: () => Promise<void>): Promise<void> => {
-// On a busy machine the sender may have become leader, and a local response cannot be dropped.
+    // On a busy machine the sender may have become leader, and a local response cannot be dropped.
     await eventually(async () => {
       if (!leads(sender)) return true
       await cluster.hosts
@@ -85,13 +85,13 @@ describe('an admin command', () => {
   test('to move a replica succeeds on retry, during and after the move', async () => {
     const kv = await open()
     await withLostResponse(() => kv.admin.move(0, 'a', 'd'))
-// A retry with a new idempotency key.
+    // A retry with a new idempotency key.
     await kv.admin.move(0, 'a', 'd')
     const { shards } = await until(kv, isIdle)
     expect(shards[0]).toMatchObject({ epoch: 2, voters: ['b', 'c', 'd'] })
     await kv.admin.move(0, 'a', 'd')
     expect((await kv.admin.placement()).shards).toEqual(shards)
-// The placement already satisfies this move.
+    // The placement already satisfies this move.
     await expect(kv.admin.move(0, 'a', 'c')).resolves.toBeUndefined()
     await expect(kv.admin.move(0, 'e', 'd')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
     await expect(kv.admin.move(0, 'b', 'c')).rejects.toMatchObject({ code: 'INVALID_ARGUMENT' })
@@ -114,7 +114,9 @@ describe('an admin command', () => {
     await withLostResponse(() => kv.admin.leave('d'))
     await kv.admin.leave('d')
     expect(Object.keys((await kv.admin.placement()).hosts)).toEqual(['a', 'b', 'c'])
-    await expect(withLostResponse(() => kv.admin.leave('a'))).rejects.toMatchObject({ code: 'CONFLICT' })
+    await expect(withLostResponse(() => kv.admin.leave('a'))).rejects.toMatchObject({
+      code: 'CONFLICT',
+    })
   })
 
   test('to drain a removed or unknown host does not add the host', async () => {
@@ -135,7 +137,7 @@ describe('an admin command', () => {
     const map = cluster.hosts.get(leader)?.host.replica('kv-map') as Replica
     const propose = map.propose.bind(map)
     let left: Promise<unknown> | undefined
-// The drain has passed its check. Give the leave time to overtake it.
+    // The drain has passed its check. Give the leave time to overtake it.
     map.propose = async (...call) => {
       if (left === undefined && Buffer.from(call[0]).includes('draining')) {
         left = admin.leave('d')
@@ -156,7 +158,7 @@ describe('an admin command', () => {
     await kv.admin.join('d', named('two'))
     await kv.admin.drain('d', named('one'))
     expect((await kv.admin.placement()).hosts['d']).toBe('active')
-// Refusals are recorded too, and both results survive a restart of all hosts.
+    // Refusals are recorded too, and both results survive a restart of all hosts.
     const refused = kv.admin.leave('a', named('three'))
     await expect(refused).rejects.toMatchObject({ code: 'CONFLICT' })
     for (const id of ['a', 'b', 'c']) {
@@ -181,7 +183,7 @@ describe('an admin command', () => {
     await kv.admin.split('f')
     await withLostResponse(() => kv.admin.merge('f'))
     expect(starts(await until(kv, isIdle))).toEqual(['', '66'])
-// Only the idempotency key distinguishes a retried merge from a new merge.
+    // Only the idempotency key distinguishes a retried merge from a new merge.
     const merge = (admin: KvAdmin): Promise<void> => admin.merge('a', { operation: 'm' })
     await merge(kv.admin)
     await merge(kv.admin)
@@ -199,5 +201,3 @@ describe('an admin command', () => {
     expect(await cluster.leader(0)).toBe(to)
   })
 })
-
-

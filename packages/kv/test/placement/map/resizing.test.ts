@@ -75,4 +75,3 @@ describe('kv.admin', () => {
     expect(Object.keys((await admin.placement()).hosts)).toEqual(ids('abc'))
   })
 })
-

@@ -57,7 +57,7 @@ test('a move completes if another leader changed the voters after a lost cancell
   map.propose = () => Promise.reject(new Error(`${++lost} are lost`))
   while (lost === 0) await wait(500)
   still.network.heal()
-// Simulates the other leader.
+  // Simulates the other leader.
   const shard = replicaOf('b', 'kv-0')
   const consensus = map.consensus.bind(map)
   map.consensus = () => ({ ...consensus(), role: 'follower' })
@@ -69,5 +69,3 @@ test('a move completes if another leader changed the voters after a lost cancell
   await wait(5_000)
   expect((await still.run(kv.admin.placement())).shards[0]).toMatchObject({ voters: ['c'] })
 })
-
-

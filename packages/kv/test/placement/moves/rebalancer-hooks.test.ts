@@ -10,27 +10,33 @@ import type { Store } from '../../../src/replica/store.ts'
 import { ManualClock } from '../../support/manual-clock.ts'
 
 function hooksWith(options: MoverOptions): { hooks: RebalancerHooks; calls: unknown[] } {
-const calls: unknown[] = []
-const store = {
-host: { clock: new ManualClock(), logger: silentLogger },
-keyStatus: async () => (calls.push('status'), { shards: [] }),
-routes: { ranged: true, route: (shard: number) => ({ shard }) },
-router: {
-admin: async (_: unknown, payload: Uint8Array) => calls.push(decodeAdmin(payload)),
-query: async () => ({ ownership: {} }),
-},
-}
-return { hooks: rebalancerHooks(store as unknown as Store, options, {} as RebalancerTools), calls }
+  const calls: unknown[] = []
+  const store = {
+    host: { clock: new ManualClock(), logger: silentLogger },
+    keyStatus: async () => (calls.push('status'), { shards: [] }),
+    routes: { ranged: true, route: (shard: number) => ({ shard }) },
+    router: {
+      admin: async (_: unknown, payload: Uint8Array) => calls.push(decodeAdmin(payload)),
+      query: async () => ({ ownership: {} }),
+    },
+  }
+  return {
+    hooks: rebalancerHooks(store as unknown as Store, options, {} as RebalancerTools),
+    calls,
+  }
 }
 
-test.each([[undefined, ['status']], [false, []]] as const)('planning with ranges: %s makes the calls %j', async (ranges, expected) => {
-const { hooks, calls } = hooksWith({ ranges })
-await hooks.plan(mapWith({}))
-expect(calls).toEqual(expected)
+test.each([
+  [undefined, ['status']],
+  [false, []],
+] as const)('planning with ranges: %s makes the calls %j', async (ranges, expected) => {
+  const { hooks, calls } = hooksWith({ ranges })
+  await hooks.plan(mapWith({}))
+  expect(calls).toEqual(expected)
 })
 
 test('a shard is fenced at its next epoch before a move completes', async () => {
-const { hooks, calls } = hooksWith({})
-await hooks.beforeComplete(0, { epoch: 1, voters: ['a'] })
-expect(calls).toEqual([{ op: 'fence', shard: 0, epoch: 2 }])
+  const { hooks, calls } = hooksWith({})
+  await hooks.beforeComplete(0, { epoch: 1, voters: ['a'] })
+  expect(calls).toEqual([{ op: 'fence', shard: 0, epoch: 2 }])
 })

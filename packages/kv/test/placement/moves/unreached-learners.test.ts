@@ -61,4 +61,3 @@ test('a null replaceAfterMs, as from JSON, uses the default', async () => {
   const { shards } = await still.run(kv.admin.placement())
   expect(shards[0]?.move).toMatchObject({ to: ['a', 'b', 'd'] })
 }, 20_000)
-

@@ -62,5 +62,3 @@ test.each(['partitioner', 'option'])('a drain keeps the zones of the %s', async 
     map: { hosts: voters },
   })
 })
-
-

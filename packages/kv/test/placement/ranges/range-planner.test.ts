@@ -150,7 +150,7 @@ describe('a merged shard', () => {
     clock.advance(kvLimits.sessionTtlMs - 1)
     await ranges.look(one)
     expect(changes).toEqual([])
-// A new shard map leader does not know when the merge happened.
+    // A new shard map leader does not know when the merge happened.
     ranges.reset()
     clock.advance(1)
     await ranges.look(one)
@@ -246,4 +246,3 @@ test('with loadSplitsNeedSpareHost, load splits a range only if an active host l
     ['bytes'],
   ])
 })
-

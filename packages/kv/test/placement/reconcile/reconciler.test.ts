@@ -3,7 +3,13 @@ import { encodeChange } from '@quorate/cluster/internal'
 import type { HostMark, ReconcilerHooks, ReconcilerTools } from '@quorate/cluster/internal'
 import { QuorateError, silentLogger } from '@quorate/core'
 import { describe, expect, test } from 'vitest'
-import { Follower, MOVED, mapOf, parsed, voters } from '../../../../cluster/test/support/follower.ts'
+import {
+  Follower,
+  MOVED,
+  mapOf,
+  parsed,
+  voters,
+} from '../../../../cluster/test/support/follower.ts'
 import { Access } from '../../../src/access/access.ts'
 import { shardMapMachine } from '../../../src/placement/map/shard-map-machine.ts'
 import { answerForGroup } from '../../../src/placement/reconcile/group-requests.ts'
@@ -22,19 +28,24 @@ import { tracked, turn } from '../../support/turns.ts'
 import { ROOT, consensus } from '../../support/users.ts'
 
 /** A follower with the state machine and hooks of a key-value store. */
-function storeFollower(id: 'a' | 'd', usersMark = { exists: false } as HostMark): Follower & { installed: ClusterMap[] } {
-const installed: ClusterMap[] = []
-const hooks = (tools: ReconcilerTools): ReconcilerHooks => {
-const { clock } = tools.context.store.host
-const store = Object.assign(tools.context.store, {
-quota: { bytes: Infinity, roomFor: () => ({ refused: [], isFull: false }) },
-access: new Access({ clock, logger: silentLogger, timeMs: () => 0 }),
-owners: { learn() {} },
-install: (map: ClusterMap) => installed.push(map),
-})
-return reconcilerHooks({ store, usersMark } as unknown as HookedStore, tools)
-}
-return Object.assign(new Follower(id, { machine: shardMapMachine(mapOf(1)), hooks }), { installed })
+function storeFollower(
+  id: 'a' | 'd',
+  usersMark = { exists: false } as HostMark,
+): Follower & { installed: ClusterMap[] } {
+  const installed: ClusterMap[] = []
+  const hooks = (tools: ReconcilerTools): ReconcilerHooks => {
+    const { clock } = tools.context.store.host
+    const store = Object.assign(tools.context.store, {
+      quota: { bytes: Infinity, roomFor: () => ({ refused: [], isFull: false }) },
+      access: new Access({ clock, logger: silentLogger, timeMs: () => 0 }),
+      owners: { learn() {} },
+      install: (map: ClusterMap) => installed.push(map),
+    })
+    return reconcilerHooks({ store, usersMark } as unknown as HookedStore, tools)
+  }
+  return Object.assign(new Follower(id, { machine: shardMapMachine(mapOf(1)), hooks }), {
+    installed,
+  })
 }
 
 describe('the reconciler', () => {
@@ -69,15 +80,15 @@ describe('the reconciler', () => {
     expect(await host.answer({ op: 'where' })).toEqual(all)
   })
 
-  test.each<AdminRequest>([
-    { op: 'user-list' },
-    { op: 'user-records' },
-  ])('serves %j only with a quorum, and redirects without a map replica', async (request) => {
-    const cutOff = Object.assign(storeFollower('a'), { hasQuorum: false })
-    await expect(cutOff.answer(request)).rejects.toMatchObject({ code: 'NO_QUORUM' })
-    const refusal = { code: 'NOT_LEADER', details: { leader: 'b' } }
-    await expect(storeFollower('d').answer(request)).rejects.toMatchObject(refusal)
-  })
+  test.each<AdminRequest>([{ op: 'user-list' }, { op: 'user-records' }])(
+    'serves %j only with a quorum, and redirects without a map replica',
+    async (request) => {
+      const cutOff = Object.assign(storeFollower('a'), { hasQuorum: false })
+      await expect(cutOff.answer(request)).rejects.toMatchObject({ code: 'NO_QUORUM' })
+      const refusal = { code: 'NOT_LEADER', details: { leader: 'b' } }
+      await expect(storeFollower('d').answer(request)).rejects.toMatchObject(refusal)
+    },
+  )
 
   test('rejects user records in a placement change', async () => {
     const command = { type: 'users', base: 0, records: [], order: 'o' } as const
@@ -169,7 +180,7 @@ describe('the leader of a shard', () => {
 })
 
 describe('UserKeeper', () => {
-/** The keeper on the shard map leader. Host c is unreachable, and d does not confirm changes. */
+  /** The keeper on the shard map leader. Host c is unreachable, and d does not confirm changes. */
   function keeperOf() {
     const clock = new ManualClock()
     const machine = shardMapMachine(mapOf(1))
@@ -229,19 +240,22 @@ describe('UserKeeper', () => {
   test.each([
     [15, { value: {} }],
     [16, { error: { code: 'UNAVAILABLE' } }],
-  ])('recomputes a change after each of %d concurrent changes, up to the retry limit', async (others, outcome) => {
-    const { change, machine, hooks, apply } = keeperOf()
-    await change(ROOT, 'o1')
-    hooks.beforePropose = () => {
-      const { version: base } = machine.users
-      if (base <= others)
-        apply(encodeChange({ type: 'users', base, records: [], order: `x${base}` }))
-    }
-    const added = tracked(change({ type: 'add', name: 'ada' }, 'o2'))
-    await turn()
-    expect(added).toMatchObject(outcome)
-    expect(machine.users.users).toHaveLength('value' in outcome ? 2 : 1)
-  })
+  ])(
+    'recomputes a change after each of %d concurrent changes, up to the retry limit',
+    async (others, outcome) => {
+      const { change, machine, hooks, apply } = keeperOf()
+      await change(ROOT, 'o1')
+      hooks.beforePropose = () => {
+        const { version: base } = machine.users
+        if (base <= others)
+          apply(encodeChange({ type: 'users', base, records: [], order: `x${base}` }))
+      }
+      const added = tracked(change({ type: 'add', name: 'ada' }, 'o2'))
+      await turn()
+      expect(added).toMatchObject(outcome)
+      expect(machine.users.users).toHaveLength('value' in outcome ? 2 : 1)
+    },
+  )
 
   test('does not apply a change that timed out in the queue', async () => {
     const { change, machine, hooks, clock } = keeperOf()
@@ -266,8 +280,8 @@ describe('UserKeeper', () => {
   })
 
   test.each([
-['immediately if no quorum has responded since the start', undefined, false, true],
-['not yet if a quorum reported no users', undefined, true, false],
+    ['immediately if no quorum has responded since the start', undefined, false, true],
+    ['not yet if a quorum reported no users', undefined, true, false],
     ['not yet for a first user, whose call it would abort', 0, false, false],
   ])('enables authentication at the request of a peer: %s', async (_, after, isConfirmed, isOn) => {
     const { keeper, access, answer } = keeperOf()
@@ -286,4 +300,3 @@ describe('UserKeeper', () => {
     await expect(seen).rejects.toMatchObject({ code: 'UNAVAILABLE' })
   })
 })
-

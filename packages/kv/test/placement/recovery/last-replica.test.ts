@@ -71,5 +71,3 @@ test.each([
   expect(replica('d', 'kv-0')).toBeDefined()
   expect((await still.run(kv.get('k')))?.text()).toBe('v')
 })
-
-

@@ -24,11 +24,10 @@ test('repairs proceed while a destination disk hangs, and the blocked shards fol
   const during = (await still.run(admin.placement())).shards
   expect(during.filter(({ move }) => move?.to.includes('e'))).toHaveLength(2)
   expect(during.filter(({ voters, move }) => voters.includes('d') && !move)).toEqual([])
-// Adds a destination for the remaining repairs.
+  // Adds a destination for the remaining repairs.
   await still.run(admin.join('f'))
   still.network.cut('e')
   await pass(still.clock, 30_000, 100)
   const after = (await still.run(admin.placement())).shards
   expect(after.filter(({ voters }) => voters.includes('d'))).toEqual([])
 })
-

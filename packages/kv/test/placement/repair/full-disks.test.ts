@@ -61,5 +61,3 @@ test('shards are repaired while moving to a disk that refuses writes without rep
   const { shards } = await still.run(admin.placement())
   expect(shards.filter(({ voters }) => voters.includes('d'))).toEqual([])
 })
-
-
