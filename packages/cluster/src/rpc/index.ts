@@ -9,7 +9,6 @@ export type {
 export { KeysInTransitError, KeysMovedError } from './call-spec.ts'
 export type { Codec, HostWelcome, TimedRequest } from './codec.ts'
 export { deadlines } from './deadlines.ts'
-export type { Deadlines, Expiring } from './deadlines.ts'
 export {
   MESSAGE_RECORD,
   FrameBuilder,
@@ -23,5 +22,4 @@ export { Pool, mayRetryRead } from './pool.ts'
 export { retryOperation } from './retry-operation.ts'
 export { DEFAULT_TIMEOUT_MS } from './routed-call.ts'
 export { RoutedCalls } from './routed-calls.ts'
-export { SILENT_AFTER_MS, Silence } from './silence.ts'
 export { LONG_ANSWER_MS, SHORT_ANSWER_MS } from './slow-line.ts'

@@ -44,8 +44,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'topics-change-beside-old-hosts',
     file: 'packages/log/src/compat/fixed-placement.ts',
-    find: 'this.#askAll(this.hosts(),',
-    replace: 'this.#askAll([],',
+    find: 'this.#requireSupport(this.hosts(),',
+    replace: 'this.#requireSupport([],',
     breaks: 'No command reaches a host that would stop at it.',
     killedBy: [
       {

@@ -35,9 +35,9 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-client-scan-trusts-shown-key',
-    file: 'packages/kv/src/operations/scan.ts',
-    find: 'return { ...range, end: new Uint8Array(key) }',
-    replace: 'return { ...range, end: key }',
+    file: 'packages/kv/src/operations/bounds.ts',
+    find: '? { ...range, end: new Uint8Array(key) }',
+    replace: '? { ...range, end: key }',
     breaks: 'A descending scan goes on where it was, whatever its caller did with the last key.',
     killedBy: [owned],
   },

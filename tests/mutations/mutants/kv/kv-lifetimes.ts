@@ -25,7 +25,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-touch-same-version',
     file: keyspace,
-    find: 'staged.set(key, touched(stored, revision, expiryOf',
+    find: 'staged.set(key, touched(stored, version, expiryOf',
     replace: 'staged.set(key, touched(stored, stored.version, expiryOf',
     breaks: 'A touch has a version, by which a shard that receives the key notices it.',
     killedBy: [{ file: model, name: 'does what a map does' }],

@@ -72,8 +72,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-locks-lease-adopts-same-value',
     file: lease,
-    find: 'if (isUncertain(error)) for',
-    replace: 'for',
+    find: 'if (isUncertain(error) && !isSilent) for',
+    replace: 'if (!isSilent) for',
     breaks: 'A lease does not remove a key that another owner has written with the same value.',
     killedBy: [{ file: leases, name: 'another owner of the same value' }],
   },

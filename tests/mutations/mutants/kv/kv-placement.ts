@@ -17,6 +17,14 @@ const splits = 'packages/kv/test/placement/ranges/writes-during-splits.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'kv-placement-map-in-insertion-order',
+    file: 'packages/cluster/src/map/canonical-map.ts',
+    find: 'Object.keys(value).sort()',
+    replace: 'Object.keys(value)',
+    breaks: 'Replicas with equal shard maps write equal snapshots.',
+    killedBy: ['packages/cluster/test/map/canonical-map.test.ts'],
+  },
+  {
     id: 'kv-placement-replayed-on-own-range',
     file: 'packages/runtime/src/snapshot/retention.ts',
     find: 'initial ? 1 : 0',
@@ -568,7 +576,7 @@ export const mutants: readonly Mutant[] = [
     replace: '(isOpen || !isBlocked) && this.#cancelled',
     also: [
       {
-        file: `${placement}/rebalance/rebalancer.ts`,
+        file: 'packages/cluster/src/rebalance/rebalancer.ts',
         find: '!hasPromoted(moving) && ',
         replace: '',
       },

@@ -156,7 +156,7 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-users-http-as-the-host',
     file: 'packages/quorate/src/server/http/http.ts',
-    find: 'const store = this.#store.forCaller(caller && signIn.onConnection(caller), memory.reads)',
+    find: 'const store = this.#store.forCaller(user, memory.reads)',
     replace: 'const store = kv',
     breaks: 'Requests over HTTP are made with the rights of their user.',
     killedBy: [{ file: http, name: 'GET /v1/kv/{key} needs its rights' }],

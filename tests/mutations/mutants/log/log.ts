@@ -69,8 +69,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'log-founded-again',
     file: 'packages/log/src/compat/fixed-replicas.ts',
-    find: 'topic.id >= foundsFrom',
-    replace: 'foundsFrom >= 0',
+    find: 'topic.id >= bootstrapFromId',
+    replace: 'bootstrapFromId >= 0',
     breaks: 'A replaced disk does not count as the lost one.',
     killedBy: [{ file: 'packages/log/test/crashes.test.ts', name: 'does not vote' }],
   },

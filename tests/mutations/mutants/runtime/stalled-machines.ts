@@ -74,8 +74,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'stalled-machines-takes-over',
     file: `${src}/replica/replica.ts`,
-    find: "    if (this.#driver.stalls.isStalled) return 'avoids'\n",
-    replace: '',
+    find: 'this.#driver.stalls.isStalled || this.#pendingRefills',
+    replace: 'this.#pendingRefills',
     breaks: 'A transfer to a replica whose state machine has stalled is refused.',
     killedBy: tests('another voter leads'),
   },
