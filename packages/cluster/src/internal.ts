@@ -112,7 +112,15 @@ export type { GroupView, PlacementRequest } from './protocol/admin.ts'
 
 // Hosts: their features, health, clocks and memory limits.
 export { HostFeatures, notSupported } from './hosts/features.ts'
-export { QUOTA_BYTES_MIN, REPLACEMENT_RATIO, WARNING_RATIO, checkQuotaBytes, defaultQuotaBytes, logWindowBytes, mebibytes } from './hosts/memory-limits.ts'
+export {
+  QUOTA_BYTES_MIN,
+  REPLACEMENT_RATIO,
+  WARNING_RATIO,
+  checkQuotaBytes,
+  defaultQuotaBytes,
+  logWindowBytes,
+  mebibytes,
+} from './hosts/memory-limits.ts'
 export { isCutOff, watchRedundancy } from './hosts/redundancy.ts'
 export { Suspicion } from './hosts/suspicion.ts'
 export { ClusterTime } from './time/cluster-time.ts'
@@ -123,7 +131,13 @@ export { kindsWithData, uncoveredKinds } from './backup/coverage.ts'
 export { Discards, unknownDiscards } from './backup/discards.ts'
 export { BackupWriter } from './backup/format.ts'
 export { BackupJob, RESTORE_OPTIONS } from './backup/job.ts'
-export { firstGroups, localOmittedGroups, omittedGroups, serveOmittedGroups, warnOfOmittedGroups } from './backup/omitted-groups.ts'
+export {
+  firstGroups,
+  localOmittedGroups,
+  omittedGroups,
+  serveOmittedGroups,
+  warnOfOmittedGroups,
+} from './backup/omitted-groups.ts'
 export { remoteSection } from './backup/remote-section.ts'
 export { restoreBackup, selectSections } from './backup/restore.ts'
 export { fromJson, isSectionRequest, toJson } from './backup/section-protocol.ts'
