@@ -6,6 +6,11 @@ import type { Clock, FairPool, PoolShare } from '@quorate/core'
 /** Connections that may sign in above the limit, since their user may be entitled to a slot. */
 const CANDIDATES_MAX = 64
 
+const SHARED_BYTES_MIN = 16_384
+
+/** The writes that wait with a large value, which many connections may have read together. The first is charged. */
+const holders = new WeakMap<Uint8Array, Set<{ readonly share: PoolShare }>>()
+
 export const TOO_MANY_CLIENTS = 'ERR max number of clients reached'
 
 /** The pools of a server. */
@@ -64,13 +69,34 @@ export class ClientShares {
   write(parts: readonly Uint8Array[]): void {
     const [socket, unread] = [this.#socket, this.#unread]
     let bytes = 0
-    const written = (): void => unread.set(unread.amount - bytes)
+    const releases: (() => void)[] = []
+    const written = (): void => {
+      unread.set(unread.amount - bytes)
+      for (const release of releases) release()
+    }
     socket.cork()
     parts.forEach((part, at) => socket.write(part, at === parts.length - 1 ? written : undefined))
     socket.uncork()
     if (socket.writableLength === 0) return
     // Replies to reads of one key share their value.
-    for (const { length } of new Set(parts)) bytes += length
+    for (const part of new Set(parts)) {
+      if (part.length < SHARED_BYTES_MIN) bytes += part.length
+      else releases.push(chargeOnce(part, unread))
+    }
     unread.set(unread.amount + bytes)
+  }
+}
+
+/** Returns the function that ends this hold, and passes the charge to the next holder. */
+function chargeOnce(value: Uint8Array, share: PoolShare): () => void {
+  const [all, own] = [holders.get(value) ?? new Set<{ readonly share: PoolShare }>(), { share }]
+  holders.set(value, all.add(own))
+  if (all.size === 1) share.set(share.amount + value.length)
+  return () => {
+    const [first, next] = all
+    all.delete(own)
+    if (first !== own) return
+    share.set(share.amount - value.length)
+    next?.share.set(next.share.amount + value.length)
   }
 }

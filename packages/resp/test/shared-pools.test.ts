@@ -1,8 +1,10 @@
 // The response budget of a host, and the pools that the users of a Redis server share.
 import { once } from 'node:events'
-import { createRandom, fairPool } from '@quorate/core'
+import { Writable } from 'node:stream'
+import { createRandom, fairPool, systemClock } from '@quorate/core'
 import { serviceAccess } from '@quorate/kv'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { ClientShares, clientPools } from '../src/client-shares.ts'
 import { cursors } from '../src/commands/cursors.ts'
 import { serveRedis } from '../src/index.ts'
 import type { RedisOptions } from '../src/index.ts'
@@ -64,6 +66,24 @@ test('MGET above the budget is refused, while a pipeline of the same reads gets 
     keys.map((key) => ['GET', key]),
   )
   expect(replies.map((reply) => String(reply).slice(1).trim())).toEqual(keys)
+})
+
+test('MGET across shards can use more than half of the budget', async () => {
+  const { connect, fill } = await serve(6_000_000)
+  const keys = await fill(45, 100_000)
+  expect(await (await connect('ann')).send('MGET', ...keys)).toHaveLength(45)
+})
+
+test('a value that several connections wait for is charged once, until the last has read it', () => {
+  const [budget, value] = [fairPool(150_000, performance), new Uint8Array(100_000)]
+  const pools = clientPools(systemClock(), budget)
+  const reads: (() => void)[] = []
+  for (const _ of [1, 2, 3]) {
+    const socket = new Writable({ write: (_chunk, _encoding, read) => void reads.push(read) })
+    new ClientShares(pools, socket as never).write([value])
+  }
+  const used = reads.map((read) => (read(), budget.used))
+  expect(used).toEqual([100_000, 100_000, 0])
 })
 
 test('a client that does not read is dropped when another user needs the memory', async () => {

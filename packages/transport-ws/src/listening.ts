@@ -220,10 +220,7 @@ export class Listening {
     const address = socket.remoteAddress ?? ''
     const slot = this.#slots.take(address, undefined, () => socket.destroy())
     const isFull = typeof slot === 'string'
-    if (
-      isFull &&
-      (this.#gate.authenticate === undefined || this.#candidates.size >= CANDIDATES_MAX)
-    ) {
+    if (isFull && this.#gate.authenticate === undefined) {
       this.#context.onRejected(slot, address)
       return undefined
     }
@@ -234,6 +231,12 @@ export class Listening {
     })
     const counted: Counted = { socket, deadline, slot: isFull ? undefined : slot }
     if (isFull) this.#candidates.add(counted)
+    // Otherwise silent sockets could keep every other user from authenticating.
+    const [oldest] = this.#candidates
+    if (oldest !== undefined && this.#candidates.size > CANDIDATES_MAX) {
+      this.#candidates.delete(oldest)
+      oldest.socket.destroy()
+    }
     this.#sockets.add(counted)
     socket.once('close', () => {
       settle(counted)

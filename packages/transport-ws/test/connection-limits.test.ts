@@ -98,3 +98,16 @@ test.each(['connectionsMax', 'connectionsPerAddressMax'])(
     }
   },
 )
+
+test('above the connection limit, the oldest silent socket gives way to a new one', async () => {
+  const listener = webSocketListener({ port: 0, connectionsMax: 1, authenticate: () => undefined })
+  await listener.start(context('a', { clock: new ManualClock() }), () => new Caller())
+  try {
+    const clients: Awaited<ReturnType<typeof raw>>[] = []
+    while (clients.length < 66) clients.push(await raw(listener.port!))
+    await clients[1]?.closed
+    expect(clients.at(-1)?.socket.destroyed).toBe(false)
+  } finally {
+    await listener.close({ signal: AbortSignal.abort() })
+  }
+})

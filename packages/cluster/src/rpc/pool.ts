@@ -235,7 +235,11 @@ export class Pool<
   /** A host's refusal of this client, unless another host has accepted it. */
   #refusal(): QuorateError | undefined {
     if (this.open.length > 0) return undefined
-    return [...this.#byAddress.values()].find((link) => link.refusal !== undefined)?.refusal
+    // A discovered address that has never accepted this client may lead to another cluster.
+    return [...this.#byAddress.values()].find(
+      ({ refusal, host, address }) =>
+        refusal && (host !== undefined || this.#options.addresses.includes(address)),
+    )?.refusal
   }
 
   /** An open link to a host, which may advertise another address; otherwise the link to dial. */

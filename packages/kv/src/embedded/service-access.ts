@@ -20,6 +20,8 @@ const SCAN_ENTRIES = 16_384
 /** Pages that one user has in flight. A page of an unavailable shard stops counting after `PAGE_SLOT_MS`. */
 const PAGES_MAX = 128
 const PAGE_SLOT_MS = 250
+/** Larger pages of a watch are charged. Its consumer refunds them event by event. */
+const SMALL_PAGE_BYTES = 32_768
 
 /** What a service on a host gets of its store. Reads are charged to `share`, or fail with `LIMIT_EXCEEDED`. */
 export interface ServiceAccess {
@@ -96,9 +98,15 @@ function chargingRouter(router: ClusterRouter, share: PoolShare, queue: FairQueu
     }
     return result
   }
+  const watch: Router['watch'] = async (...asked) => {
+    const page = await router.watch(...asked)
+    if (page.length > SMALL_PAGE_BYTES) share.set(share.amount + page.length)
+    return page
+  }
   return new Proxy(router, {
     get(target, name): unknown {
       if (name === 'query') return query
+      if (name === 'watch') return watch
       const member: unknown = Reflect.get(target, name)
       return typeof member === 'function' ? member.bind(target) : member
     },

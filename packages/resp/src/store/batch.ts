@@ -5,7 +5,7 @@ import type { KvTransaction, KvView } from '@quorate/kv'
 import { noList } from '../protocol/replies.ts'
 import type { Reply } from '../protocol/replies.ts'
 import { replyOf } from './failures.ts'
-import { View } from './view.ts'
+import { View, keyName } from './view.ts'
 import type { Source } from './view.ts'
 import { kindOf, shardOfRun } from './work.ts'
 import type { DataCall, Outcome, Run, Unit, WorkContext } from './work.ts'
@@ -74,13 +74,13 @@ export class Batch {
       (run) => view.reads > 1 || shardOfRun(this.#context, run) === undefined,
     )
     if (spread.length === 0) return outcomes
-    const again = await this.#load(spread.flat())
+    const again = await this.#versionsOf(spread.flat())
     const isStable = ({ calls, watched }: Unit): boolean =>
       calls.every(({ keys }) =>
         keys.every((key) => {
           const version = view.versionOf(key)
           // An absent key may have existed in between. Ruling that out writes to the logs, which only `MULTI` pays for.
-          return version === again.versionOf(key) && (version !== 0 || watched === undefined)
+          return version === again.get(keyName(key)) && (version !== 0 || watched === undefined)
         }),
       )
     const unstable = spread.filter((run) => !run.every(isStable)).flat()
@@ -89,6 +89,22 @@ export class Batch {
       (await this.#transact(unstable)).map((outcome, at) => [unstable[at], outcome]),
     )
     return outcomes.map((outcome, at) => repeated.get(this.#units[at]) ?? outcome)
+  }
+
+  /** Reads the keys again. After a large first read it does so in parts, so that their values are not held twice. */
+  async #versionsOf(units: readonly Unit[]): Promise<ReadonlyMap<string, number | undefined>> {
+    const keys = units.flatMap(({ calls }) => calls.flatMap((call) => call.keys))
+    const versions = new Map<string, number | undefined>()
+    const { amount } = this.#memory
+    const parts = 1 + Math.floor((8 * amount) / this.#context.responses.capacity)
+    const step = Math.ceil(keys.length / parts)
+    for (let from = 0; from < keys.length; from += step) {
+      const [view, part] = [this.#view(), keys.slice(from, from + step)]
+      await view.load(part, [])
+      for (const key of part) versions.set(keyName(key), view.versionOf(key))
+      this.#memory.set(amount)
+    }
+    return versions
   }
 
   async #put(): Promise<readonly Outcome[]> {

@@ -55,7 +55,7 @@ export class PasswordChecks {
    * Whether a password is the one of a hash. Without a hash it takes as long, so that the time does not show which
    * users there are.
    *
-   * @param user - the name that the client has given, whose share of the limits the check takes
+   * @param user - the name that the client has given, whose share of its address's limit the check takes
    * @throws QuorateError `UNAVAILABLE` where too many wait already
    */
   async check(
@@ -68,7 +68,7 @@ export class PasswordChecks {
     const ofAddress =
       this.#perAddress.get(address) ?? fairPool(WAITING_PER_ADDRESS_MAX, performance)
     this.#perAddress.set(address, ofAddress)
-    const shares = [ofAddress.open(user), this.#all.open(user)]
+    const shares = [ofAddress.open(user), this.#all.open(address)]
     try {
       if (!shares.every((share) => share.request(1)))
         throw new QuorateError('UNAVAILABLE', 'too many passwords are being checked: try again')

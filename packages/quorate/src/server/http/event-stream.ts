@@ -7,8 +7,8 @@ import type { Call } from './call.ts'
 
 /** Between two signs of life, for proxies that end silent connections. */
 export const SIGN_MS = 15_000
-/** What a watch can buffer for a client that does not read, charged once it has been blocked for a moment. */
-const BUFFERED_BYTES = 2_621_440
+/** The small pages that a watch of 16 shards can buffer, charged once it has been blocked for a moment. */
+const BUFFERED_BYTES = 524_288
 const BLOCKED_MS = 250
 
 export const EVENT_HEADERS: Readonly<Record<string, string>> = {

@@ -1,6 +1,6 @@
 // Changes as server-sent events: each has its position as id, from which a client that lost the connection
 // goes on by itself.
-import { QuorateError } from '@quorate/core'
+import { QuorateError, chargeResponse } from '@quorate/core'
 import type { KvEvent } from '@quorate/kv'
 import { bytesAsJson } from '../../json/bytes-json.ts'
 import { describe } from './answer.ts'
@@ -9,6 +9,8 @@ import { EVENT_HEADERS, SIGN_MS, drained, event, takeSlot } from './event-stream
 
 /** Combines the progress of all shards into one event. */
 const PROGRESS_MS = 250
+/** At least what an event takes in its page besides its key and value. */
+const EVENT_BYTES = 64
 
 /** `GET /v1/watch`: the changes of keys, until the client goes or its sign-in ends. */
 export async function watchKeys(call: Call): Promise<void> {
@@ -26,6 +28,7 @@ export async function watchKeys(call: Call): Promise<void> {
   const signs = setInterval(() => {
     if (response.headersSent && !response.writableNeedDrain) response.write(':\n\n')
   }, SIGN_MS)
+  let hasStarted = false
   let expiry: NodeJS.Timeout | undefined
   let progress: { token: string; readonly timer: NodeJS.Timeout } | undefined
   const sendProgress = (): void => {
@@ -51,6 +54,7 @@ export async function watchKeys(call: Call): Promise<void> {
       onStart(token) {
         // The scan for initial values has ended.
         memory.reads.set(0)
+        hasStarted = true
         begin()
         // Node sends the headers of an answer without a body only at its end.
         if (request.method === 'HEAD') response.end()
@@ -63,6 +67,8 @@ export async function watchKeys(call: Call): Promise<void> {
       progress = undefined
       begin()
       if (response.writableEnded || gone.signal.aborted) break
+      const bytes = EVENT_BYTES + change.key.length + (change.value?.length ?? 0)
+      if (hasStarted) chargeResponse(memory.reads, -bytes)
       if (!response.write(event(change.type, change.token, changeAsJson(change)))) {
         await drained(call, gone.signal)
       }

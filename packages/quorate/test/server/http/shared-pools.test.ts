@@ -94,12 +94,22 @@ test.each([
 
 test('an unread watch is dropped when another user needs the memory', async () => {
   await begin(head('bob', 'GET /v1/watch?prefix=doc/&initial=true'))
-  await vi.waitUntil(() => budget.used > 3_500_000, WAIT)
+  await vi.waitUntil(() => budget.used > 1_400_000, WAIT)
   const release = occupy('bob', 0)
   expect((await ask('ann', 'GET', '/v1/kv/doc/1')).status).toBe(200)
   await once(sockets[0]!.resume(), 'close')
   release()
   expect(budget.used).toBe(0)
+})
+
+test('a blocked watch is charged for the pages that it holds, until it has read them', async () => {
+  await begin(head('bob', 'GET /v1/watch?prefix=big/'))
+  for (let at = 0; budget.used < 1_000_000; at++) {
+    expect(at).toBeLessThan(300)
+    await rig.store.kv.put(`big/${at}`, noise(at).repeat(3))
+  }
+  sockets[0]?.resume()
+  await vi.waitFor(() => expect(budget.used).toBe(0), WAIT)
 })
 
 test('pipelined responses are charged until their connection ends', async () => {
