@@ -11,6 +11,7 @@
 export { defineStore } from '@quorate/cluster'
 export { connectStore } from './client/connect-store.ts'
 export type { ConnectStoreOptions } from './client/connect-with.ts'
+export type { CommandContext, StoreClient, StoreDefinition } from '@quorate/cluster'
 export { openStore } from './host/open-store.ts'
 export type { OpenedStore, Store } from './host/open-store.ts'
 export type { StoreHttpOptions, StoreOptions } from './host/options.ts'
