@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { connectStore, defineStore, hostStore, serveStores } from '../../src/index.ts'
 import type { HostedStore, RemoteStore } from '../../src/index.ts'
-import { simulated } from '../support/world.ts'
+import { listenerOf, simulated } from '../support/world.ts'
 import type { World } from '../support/world.ts'
 
 interface State {
@@ -30,10 +30,10 @@ interface Served extends World<HostedStore<typeof commands, typeof queries>> {
 function served(scenario: (world: Served) => Promise<void>, algorithm?: string): Promise<void> {
   const releases: Served['releases'] = new Map()
   return simulated(
-    async (cluster, { listener }) => {
+    async (cluster) => {
       const { id } = cluster.host
       const store = hostStore(cluster, releases.get(id) ?? release())
-      await serveStores({ cluster, stores: [store], listener, advertise: id })
+      await serveStores({ cluster, stores: [store], listener: listenerOf(cluster), advertise: id })
       return store
     },
     async (world) => {

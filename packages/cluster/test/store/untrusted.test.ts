@@ -5,7 +5,7 @@ import { defineStore, hostStore, serveStores } from '../../src/index.ts'
 import { storeCodec } from '../../src/store/remote/protocol.ts'
 import type { StoreRequest } from '../../src/store/remote/protocol.ts'
 import { checkedCommands, checkedQuery } from '../../src/store/remote/untrusted.ts'
-import { simulated } from '../support/world.ts'
+import { listenerOf, simulated } from '../support/world.ts'
 
 const CALL = {
   type: 'call',
@@ -69,9 +69,9 @@ test('mutated frames get typed errors, and the store keeps working', () => {
     return frame
   }
   return simulated(
-    async (cluster, { listener }) => {
+    async (cluster) => {
       const store = hostStore(cluster, counter)
-      await serveStores({ cluster, stores: [store], listener })
+      await serveStores({ cluster, stores: [store], listener: listenerOf(cluster) })
       return store
     },
     async ({ sim, on, pass }) => {

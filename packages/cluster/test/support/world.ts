@@ -10,6 +10,11 @@ import type { CustomStore } from '../../src/store/hosted-store.ts'
 
 const seed = Number(process.env.SOAK_SEED ?? 1)
 
+const listeners = new WeakMap<Cluster, HostStart['listener']>()
+
+/** Accepts a host's simulated clients. */
+export const listenerOf = (cluster: Cluster): HostStart['listener'] => listeners.get(cluster)!
+
 /** The state machine of a host's replica. */
 export function machineOf(store: object, shard = 0): ProgramMachine {
   const { handle } = store as CustomStore
@@ -40,7 +45,7 @@ export interface World<Part> {
 
 /** Starts a, b and c of the hosts a to f. */
 export async function simulated<Part>(
-  open: (cluster: StandaloneCluster, start: HostStart) => Part | Promise<Part>,
+  open: (cluster: StandaloneCluster) => Part | Promise<Part>,
   scenario: (world: World<Part>) => Promise<void>,
   algorithm = 'raft',
   quotas: Readonly<Record<string, number>> = {},
@@ -65,7 +70,8 @@ export async function simulated<Part>(
         intervalMs: 300,
         replaceAfterMs: 5_000,
       })
-      running.set(host.id, { cluster, part: await open(cluster, given) })
+      listeners.set(cluster, given.listener)
+      running.set(host.id, { cluster, part: await open(cluster) })
     },
   })
   const on: World<Part>['on'] = (id) => {

@@ -1,6 +1,7 @@
 // A client in a page: bundled as an application would bundle it, run by a real browser, against a
 // store that a host serves.
 import { spawn } from 'node:child_process'
+import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:http'
@@ -18,7 +19,6 @@ import { memoryNetwork } from '@quorate/transport-memory'
 import { webSocketListener } from '@quorate/transport-ws'
 import { defineStore, openStore } from 'quorate'
 import { expect, it } from 'vitest'
-import { newToken } from '../../../../packages/quorate/src/server/auth/tokens.ts'
 import { hasChromium } from '../support/chromium.ts'
 
 const PAGE = `
@@ -165,7 +165,9 @@ it.skipIf(!present && !required)('a page signs in, calls and watches a custom st
     stores: [door],
     storeOrigins: [page.origin],
   })
-  const { text, token } = newToken(3_600_000)
+  const [id, secret] = ['i'.repeat(12), 's'.repeat(43)]
+  const hash = createHash('sha256').update(secret).digest('base64url')
+  const token = { id, hash, createdMs: Date.now(), expiresMs: Date.now() + 3_600_000 }
   await store.kv.admin.changeUsers({
     type: 'add',
     name: 'ada',
@@ -173,7 +175,9 @@ it.skipIf(!present && !required)('a page signs in, calls and watches a custom st
     password: { id: 'p', hash: 'x' },
   })
   await store.kv.admin.changeUsers({ type: 'add-token', name: 'ada', token })
-  const close = await openPage(`${page.origin}/?store=${store.clientAddress}&token=${text}`)
+  const close = await openPage(
+    `${page.origin}/?store=${store.clientAddress}&token=qt.${id}.${secret}`,
+  )
   try {
     expect(await page.told).toBe('UNAUTHORIZED,nobody,ada')
   } finally {

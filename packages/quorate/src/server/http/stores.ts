@@ -34,7 +34,7 @@ export async function callStore(call: Call): Promise<void> {
   query.allow('key', 'shard', 'all', 'timeoutMs', ...(isPost ? [] : ['args', 'watch']))
   const [, store = '', name = ''] = /^([^/]*)\/?(.*)$/s.exec(textOf(call.key) ?? '') ?? []
   if (!stores.has(store)) {
-    await permit(call, { operation: 'describe', store: '' })
+    await permit(call, { operation: isPost ? 'command' : 'query', store })
     const { message } = unknownStore('this host', store, [...stores.keys()])
     return sendJson(response, 404, { error: { code: 'NOT_FOUND', message } })
   }

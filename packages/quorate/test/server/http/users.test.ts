@@ -53,7 +53,9 @@ beforeAll(async () => {
   await admin.changeUsers({ type: 'add', name: 'root', admin: true, password })
   for (const [name, rights] of Object.entries(RIGHTS)) {
     await admin.changeUsers({ type: 'add', name })
-    for (const prefix of ['k/', 'quorate.blob/b/'].map((text) => Buffer.from(text).toString('hex')))
+    for (const prefix of ['k/', 'quorate.blob/b/', 'quorate.store/s/'].map((text) =>
+      Buffer.from(text).toString('hex'),
+    ))
       if (rights.length > 0) await admin.changeUsers({ type: 'grant', name, prefix, rights })
   }
   for (const name of [...Object.keys(RIGHTS), 'root']) {
@@ -86,6 +88,9 @@ const CASES: Readonly<Record<string, readonly [path: string, may: string, sent?:
   'PUT /v1/blobs/{name}': ['/v1/blobs/b/1', WRITE, { body: 'v' }],
   'DELETE /v1/blobs/{name}': ['/v1/blobs/b/1', WRITE],
   'POST /v1/blob-gc/resume': ['/v1/blob-gc/resume', 'root'],
+  'GET /v1/stores': ['/v1/stores', ALL],
+  'GET /v1/stores/{store}/{function}': ['/v1/stores/s/f', READ],
+  'POST /v1/stores/{store}/{function}': ['/v1/stores/s/f', WRITE, { headers: json, body: '[]' }],
   'GET /': ['/', ALL],
   'GET /metrics': ['/metrics', ALL],
   'GET /api/cluster': ['/api/cluster', ALL],
