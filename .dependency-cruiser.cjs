@@ -244,7 +244,7 @@ module.exports = {
   options: {
     doNotFollow: { path: ['node_modules', '/dist/'] },
     exclude: {
-      path: ['/dist/', '/testdata/', '^packages/create-quorate/template/', '/\\.[^/]+\\.ts$'],
+      path: ['/dist/', '/testdata/', '^packages/create-quorate/templates/', '/\\.[^/]+\\.ts$'],
     },
     tsPreCompilationDeps: true,
     tsConfig: { fileName: 'tsconfig.base.json' },

@@ -44,8 +44,9 @@ const filesOf = {
   quorate: ['dist/index.js', 'bin/quorate.mjs'],
   'create-quorate': [
     'bin/create-quorate.mjs',
-    'template/gitignore',
-    'template/test/service.test.js',
+    'templates/store/tsconfig.json',
+    'templates/notes/gitignore',
+    'templates/notes/test/service.test.js',
   ],
 }
 
@@ -99,7 +100,7 @@ await main(() => {
           failures.push(`${name}: no ${file} in the tarball`)
       }
       const [stray] =
-        /^package\/(?!template\/).*(?:\.log|\.tsbuildinfo|\.test\..*)$/m.exec(contents) ?? []
+        /^package\/(?!templates\/).*(?:\.log|\.tsbuildinfo|\.test\..*)$/m.exec(contents) ?? []
       if (stray !== undefined) failures.push(`${name}: ${stray} is in the tarball`)
       const manifest = spawnSync('tar', ['-xzOf', tarball, 'package/package.json'], {
         encoding: 'utf8',

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path'
 import ts from 'typescript'
 import { main, root } from './setup.mjs'
 
-const IGNORED = ['**/node_modules', '**/dist', '**/testdata', '**/template']
+const IGNORED = ['**/node_modules', '**/dist', '**/testdata', '**/templates']
 
 /**
  * The files to check, grouped by their compiler options, with one configuration that has these options.

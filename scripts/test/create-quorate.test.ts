@@ -1,6 +1,6 @@
 // `npm create quorate` without a registry. `npm run newcomer` installs and runs the project that it creates.
 import { spawnSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, readdirSync, rmSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, symlinkSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
@@ -31,3 +31,21 @@ it('creates a project that depends on this version, and refuses to overwrite it'
   expect(again.status).toBe(1)
   expect(again.stderr).toContain('is not empty')
 })
+
+it('creates a TypeScript project with a custom store, which compiles and passes its tests', () => {
+  const cwd = mkdtempSync(join(tmpdir(), 'quorate-create-'))
+  onTestFinished(() => rmSync(cwd, { recursive: true }))
+  const node = (...args: string[]) => spawnSync(process.execPath, args, { cwd, encoding: 'utf8' })
+  const create = [join(root, 'packages/create-quorate/bin/create-quorate.mjs'), '.', '--template']
+
+  expect(node(...create, '../bin').stderr).toContain('must be notes or store')
+  expect(node(...create, 'store').status).toBe(0)
+  mkdirSync(join(cwd, 'node_modules'))
+  symlinkSync(join(root, 'packages/quorate'), join(cwd, 'node_modules/quorate'))
+  symlinkSync(join(root, 'node_modules/@types'), join(cwd, 'node_modules/@types'))
+  expect(node(join(root, 'node_modules/typescript/bin/tsc'))).toMatchObject({
+    status: 0,
+    stdout: '',
+  })
+  expect(node('dist/test/seats.test.js').stdout).toContain('pass 2')
+}, 120_000)

@@ -1,28 +1,32 @@
 #!/usr/bin/env node
-// `npm create quorate NAME`: copies the template to a new directory. It installs nothing, so that any
+// `npm create quorate NAME`: copies a template to a new directory. It installs nothing, so that any
 // package manager can.
 import { cpSync, existsSync, readFileSync, readdirSync, renameSync, writeFileSync } from 'node:fs'
 import { basename, join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 
-const usage = `usage: npm create quorate DIRECTORY
+const TEMPLATES = ['notes', 'store']
+const usage = `usage: npm create quorate DIRECTORY [-- OPTIONS]
 
+  --template <name>    notes: a JavaScript service on keys (default); store: a custom store in TypeScript
   --quorate <package>  what to install as quorate, such as a packed file (default: this version)`
 
 /**
  * Makes the project; returns what is wrong, or nothing.
  * @param {string} directory
- * @param {string | undefined} quorate
+ * @param {{ quorate?: string | undefined, template?: string | undefined }} options
  */
-function create(directory, quorate) {
+function create(directory, { quorate, template = 'notes' }) {
+  if (!TEMPLATES.includes(template))
+    return `--template must be ${TEMPLATES.join(' or ')}, got ${JSON.stringify(template)}`
   const target = resolve(directory)
   const name = basename(target).toLowerCase()
   if (!/^[a-z0-9][a-z0-9._-]*$/.test(name))
     return `${name} cannot be the name of a package: use letters, digits, ".", "_" and "-"`
   if (existsSync(target) && readdirSync(target).length > 0) return `${target} is not empty`
   const own = fileURLToPath(new URL('..', import.meta.url))
-  cpSync(join(own, 'template'), target, { recursive: true })
+  cpSync(join(own, 'templates', template), target, { recursive: true })
   // npm publishes no file with the real name.
   renameSync(join(target, 'gitignore'), join(target, '.gitignore'))
   const { version } = JSON.parse(readFileSync(join(own, 'package.json'), 'utf8'))
@@ -41,7 +45,11 @@ function main() {
   try {
     const { values, positionals } = parseArgs({
       allowPositionals: true,
-      options: { quorate: { type: 'string' }, help: { type: 'boolean', short: 'h' } },
+      options: {
+        template: { type: 'string' },
+        quorate: { type: 'string' },
+        help: { type: 'boolean', short: 'h' },
+      },
     })
     if (values.help) {
       console.log(usage)
@@ -49,7 +57,7 @@ function main() {
     }
     const [directory, ...others] = positionals
     if (directory === undefined || others.length > 0) return usage
-    return create(directory, values.quorate)
+    return create(directory, values)
   } catch (error) {
     return error instanceof Error ? error.message : String(error)
   }

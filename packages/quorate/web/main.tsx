@@ -8,6 +8,7 @@ import { useCluster } from './data/use-cluster.ts'
 import { usePage } from './data/use-route.ts'
 import { DemoBar } from './demo/demo-bar.tsx'
 import { HostButtons } from './demo/host-buttons.tsx'
+import { Seats } from './demo/seats.tsx'
 import type { Demo } from './demo/use-demo.ts'
 import { useDemo } from './demo/use-demo.ts'
 import { Blobs } from './pages/blobs.tsx'
@@ -33,10 +34,12 @@ const PAGES = [
   ['blobs', 'Blobs', Blobs],
   ['locks', 'Locks', Locks],
 ] as const
+const DEMO_PAGES = [...PAGES, ['seats', 'Seats', Seats]] as const
 
 function Console(): JSX.Element {
   const [name, visit] = usePage()
-  const [current, title, Page] = PAGES.find(([id]) => id === name) ?? PAGES[0]
+  const pages = server.isDemo ? DEMO_PAGES : PAGES
+  const [current, title, Page] = pages.find(([id]) => id === name) ?? PAGES[0]
   const { data: cluster, error, refresh } = useCluster()
   const [revision, setRevision] = useState(0)
   const onChange = (): void => {
@@ -58,7 +61,7 @@ function Console(): JSX.Element {
           Quorate
         </a>
         <nav aria-label="Pages">
-          {PAGES.map(([id, text]) => (
+          {pages.map(([id, text]) => (
             <a key={id} href={`#/${id}`} aria-current={id === current && 'page'}>
               <Icon name={id} />
               {text}

@@ -21,6 +21,7 @@ export interface ClusterOptions extends OutputOptions {
   readonly moves: number
   readonly moveRate?: number
   readonly leaderBalance: boolean
+  readonly stores?: readonly string[]
   readonly onDamage?: 'halt' | 'repair'
 }
 
@@ -50,7 +51,6 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly storeOrigins?: readonly string[]
   readonly tokenFile?: string
   readonly signInTtl?: number
-  readonly stores?: readonly string[]
   readonly topics?: boolean
   readonly topicHosts?: readonly string[]
 }

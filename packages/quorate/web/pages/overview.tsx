@@ -38,7 +38,8 @@ export function Overview({ cluster: { view, points, events }, demo }: PageProps)
             <Card title="Your cluster is running">
               <p class="findings soft">
                 Load the sample data and start traffic. Then kill a host, or swap the consensus
-                algorithm, and check that your keys are still there.
+                algorithm, and check that your keys are still there.{' '}
+                <a href="#/seats">Book a seat</a> to try a custom store.
               </p>
             </Card>
           )}

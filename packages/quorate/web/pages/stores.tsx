@@ -9,14 +9,16 @@ import type { PageProps } from './page.ts'
 
 const PAGE_SHARDS = 16
 
-export function Stores({ cluster: { view } }: PageProps): JSX.Element {
+export function Stores({ cluster: { view }, demo }: PageProps): JSX.Element {
   if (view.stores.length === 0)
     return (
       <section class="card">
         <Empty
           title="No custom stores yet"
           hint="Write one with `defineStore`, and start the hosts with `--stores ./seats.js`. It appears after its first call."
-        />
+        >
+          {demo && <a href="#/seats">Try the sample store</a>}
+        </Empty>
       </section>
     )
   return (

@@ -10,6 +10,7 @@ const PATHS = {
   topics: 'M4 6h16M4 12h16M4 18h9',
   blobs: 'M6 3h8l5 5v13H6zM13 3v6h6',
   locks: 'M5 11h14v10H5zM8 11V7a4 4 0 0 1 8 0v4',
+  seats: 'M7 12V4h10v8M4 10v7h16v-7M4 13h16M7 17v4M17 17v4',
   lab: 'M8 3h8M10 3v7L4 21h16l-6-11V3M7 16h10',
 }
 

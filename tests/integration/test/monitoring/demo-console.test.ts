@@ -100,6 +100,8 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(sample.length).toBeGreaterThan(300)
     await visit(page, 'Topics')
     expect(await act('Enable topics and blobs')).toBeUndefined()
+    await visit(page, 'Seats')
+    for (const seat of ['A1, free', 'A1, held', 'A2, free']) expect(await act(seat)).toBeUndefined()
     expect(await act('Start traffic')).toBeUndefined()
     const pages = {
       Hosts: 'Highest lag',
@@ -108,6 +110,8 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
       Topics: /lag \d{3}/,
       Blobs: 'sample/countries.json',
       Locks: 'sample-report',
+      Seats: '✓',
+      Stores: '1 on a, b, c',
       Overview: 'Fault tolerance',
     }
     for (const [name, text] of Object.entries(pages)) {
@@ -202,6 +206,7 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
   })
 
   it('swaps disk for memory, and keeps the data when a swap fails', async () => {
+    await visit(page, 'Seats')
     await click('Memory')
     expect(await act('Swap')).toBeUndefined()
     await click('Done')
@@ -216,6 +221,14 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await rm(obstacle, { recursive: true })
     await see('playground · Paxos · Memory')
     expect(await entries('sample/c')).toEqual(sample)
+  })
+
+  it('has kept the booking and expired the hold of the custom store through all swaps', async () => {
+    await page.getByLabel('A2, free').waitFor()
+    expect(await act('A1, booked')).toBeUndefined()
+    await page.getByLabel('A1, free').waitFor()
+    expect(await violationsOf(page)).toEqual([])
+    await visit(page, 'Hosts')
   })
 
   it('drains a host once another has been added', async () => {

@@ -7,6 +7,7 @@ import { choose, consensusChoices, storageChoices } from '../../host/choices.ts'
 import type { ClusterFile } from '../options/cluster-file.ts'
 import { DEFAULT_DATA, readClusterFile, writeClusterFile } from '../options/cluster-file.ts'
 import type { ClusterOptions } from '../../config/host-options.ts'
+import { parseFiles } from '../../config/settings.ts'
 import type { DashboardProxy } from '../../dev/demo/dashboard-proxy.ts'
 import { dashboardProxy } from '../../dev/demo/dashboard-proxy.ts'
 import { DemoActions } from '../../dev/demo/demo-actions.ts'
@@ -34,6 +35,7 @@ export function addDemo(program: Command): void {
     program.command('demo').description('run a cluster of several processes on this machine'),
   )
     .option('--nodes <count>', 'hosts', integer(1, HOSTS_MAX), 3)
+    .option('--stores <files>', 'modules that export your own custom stores', parseFiles)
     .option(
       '--port <port>',
       'the first client port; the console is 99 above, and peer ports are 100 above',

@@ -1,6 +1,7 @@
 // Translates the flags of `serve` and `node` into the options of the start path. It decides nothing about the start.
 import { checkId } from '@quorate/core'
 import type { NodeOptions } from '../../config/host-options.ts'
+import { sampleSeats } from '../../dev/demo/sample-seats.ts'
 import type { StartOptions } from '../../host/start-options.ts'
 import { FLAG_WORDING } from '../../host/wording.ts'
 import type { JoinAnswer, JoinRequest } from '../../membership/host-directory.ts'
@@ -11,7 +12,7 @@ import { checkPort, freePort } from '../../net/ports.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { readCredentials } from '../../tls/credentials.ts'
 import { authorizationOf } from '../options/authorization.ts'
-import { clientAddresses } from '../options/cluster-file.ts'
+import { clientAddresses, readClusterFile } from '../options/cluster-file.ts'
 import { loadStores } from './load-stores.ts'
 
 const NEVER_MS = Number.MAX_SAFE_INTEGER
@@ -38,7 +39,10 @@ export async function translateFlags(
     data,
     state: flags.state,
     blobs: flags.blobs,
-    stores: await loadStores(flags.stores ?? []),
+    stores: [
+      ...(await loadStores(flags.stores ?? [])),
+      ...((await isOfDemo(flags)) ? [sampleSeats] : []),
+    ],
     rejoin,
     ports,
     peers: { [id]: ownAddress(flags, ports.peerPort), ...flags.peers },
@@ -55,6 +59,13 @@ export async function translateFlags(
     quotaBytes: flags.quotaBytes === 0 ? Infinity : flags.quotaBytes,
     kv: kvOptions(flags),
   }
+}
+
+/** A host that joins from the directory of a demo must be able to take over all of its shards. */
+async function isOfDemo({ demoGate, join, data }: NodeOptions): Promise<boolean> {
+  if (demoGate !== undefined) return true
+  // A host that has joined before starts even if the file is damaged.
+  return join !== undefined && (await readClusterFile(data).catch(() => undefined)) !== undefined
 }
 
 function kvOptions(flags: NodeOptions): StartOptions['kv'] {

@@ -7,12 +7,14 @@ import { connect } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import { connectLog } from '@quorate/log'
 import { webSocketDialer } from '@quorate/transport-ws'
+import { connectStore } from '../../client/connect-store.ts'
 import { choose, consensusChoices, storageChoices } from '../../host/choices.ts'
 import { TOPICS_PATH } from '../../server/topics/names.ts'
 import type { HostAction, HostReady } from '../supervisor/local-cluster.ts'
 import type { DemoCluster } from './demo-cluster.ts'
 import type { DemoAction, DemoView, Parts, SwapResult } from './demo-view.ts'
 import { loadSampleBlobs, loadSampleKeys, loadSampleTopic } from './sample-data.ts'
+import { sampleSeats } from './sample-seats.ts'
 import { startTraffic } from './sample-traffic.ts'
 
 const ATTEMPTS = 5
@@ -184,7 +186,10 @@ export class DemoActions {
     const log = this.#cluster.file.hasServices
       ? await this.#connectLog(user).catch(() => undefined)
       : undefined
-    this.#traffic = startTraffic(kv, log)
+    const addresses = this.#cluster.running.map(({ clientAddress }) => clientAddress)
+    const dialer = webSocketDialer({ headers: user })
+    const seats = await connectStore(sampleSeats, addresses, { dialer }).catch(() => undefined)
+    this.#traffic = startTraffic(kv, log, seats)
     if (this.#isClosed) await this.#stopTraffic()
   }
 

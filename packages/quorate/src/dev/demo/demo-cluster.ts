@@ -196,6 +196,7 @@ export class DemoCluster {
       await Promise.all(all.map(({ id }) => rm(hostFilePath(data, id), { force: true })))
     const flags = (): string[] => [
       `--demo-gate=${this.#isGateOpen ? 'open' : 'closed'}`,
+      ...(options.stores ?? []).map((path) => `--stores=${path}`),
       ...(this.file.hasServices && !isVolatile ? SERVICES.map((name) => `--${name}`) : []),
     ]
     const state = isVolatile && file.generation > 0 ? { state: 'memory' as const } : {}

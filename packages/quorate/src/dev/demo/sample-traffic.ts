@@ -1,18 +1,26 @@
 // A light, steady workload for the demo, so that charts, locks and consumer lag have something to show.
 import { setMaxListeners } from 'node:events'
 import { setTimeout as sleep } from 'node:timers/promises'
+import type { RemoteStore } from '@quorate/cluster'
 import type { Closeable } from '@quorate/core'
 import { createRandom } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
 import type { Log } from '@quorate/log'
 import { SAMPLE_TOPIC } from './sample-data.ts'
+import type { SeatCommands } from './sample-seats.ts'
+import { SEATS } from './seat-plan.ts'
 
 const PAGES = 64
 const VISIT_MS = 100
+const SEAT_MS = 1_500
 const HOLD_MS = 4_000
 
 /** Runs until it is closed, and then closes the clients. */
-export function startTraffic(kv: KvClient, log: Log | undefined): Pick<Closeable, 'close'> {
+export function startTraffic(
+  kv: KvClient,
+  log: Log | undefined,
+  seats: RemoteStore<SeatCommands, unknown> | undefined,
+): Pick<Closeable, 'close'> {
   const stop = new AbortController()
   const { signal } = stop
   setMaxListeners(0, signal)
@@ -45,13 +53,20 @@ export function startTraffic(kv: KvClient, log: Log | undefined): Pick<Closeable
     )
     loops.push(log.consume(SAMPLE_TOPIC, 'analytics', () => {}).done.catch(() => {}))
   }
+  if (seats !== undefined)
+    loops.push(
+      repeat(SEAT_MS, () => {
+        const seat = SEATS[random.below(SEATS.length)] as string
+        return seats.key(seat, { signal }).hold(seat, 'visitor')
+      }),
+    )
   return {
     async close() {
       stop.abort()
       // Without a quorum, locks cannot be released; they expire instead.
       const how = { signal: AbortSignal.timeout(1_000) }
       await Promise.race([
-        Promise.allSettled([...loops, log?.close(how)]),
+        Promise.allSettled([...loops, log?.close(how), seats?.close(how)]),
         sleep(1_000, undefined, { ref: false }),
       ])
       await kv.close(how).catch(() => {})
