@@ -3,6 +3,8 @@ import { raft } from '@quorate/raft'
 import { replicate } from '@quorate/runtime'
 import { expect, test } from 'vitest'
 import { defineStore, hostStore } from '../../src/index.ts'
+import type { PlacedSet, SetStatus } from '../../src/index.ts'
+import { withStoreStatus } from '../../src/sets/store-status.ts'
 import { simulated } from '../support/world.ts'
 
 const release = (changes: object = {}) =>
@@ -61,4 +63,30 @@ test('the status shows code and state versions, a failed migration and a shard t
       expect((await on('a').cluster.status()).omittedGroups).toEqual(['loose'])
     },
   )
+})
+
+test('a cluster with users hides the error of a migration, and a host of 0.2.0 counts as version 1', () => {
+  const [kind, name] = ['store-board', 'board']
+  const set: PlacedSet = {
+    id: 1,
+    kind,
+    name,
+    group: 'g',
+    shards: [{ epoch: 1, voters: ['a', 'b'] }],
+  }
+  const failure = { shards: [0], cause: 'secret' }
+  const store = {
+    name,
+    version: 2,
+    commands: 0,
+    queries: 0,
+    errors: 0,
+    replicas: [[0, 1, 9]],
+    failure,
+  } as const
+  const released = { kinds: [kind], leads: new Map() }
+  const reports = new Map(Object.entries({ a: { ...released, stores: [store] }, b: released }))
+  const status = withStoreStatus({ unavailable: [] } as unknown as SetStatus, set, reports, true)
+  expect(status.store?.problems).toEqual([expect.stringContaining("see the host's log")])
+  expect(JSON.stringify(status)).not.toContain('secret')
 })

@@ -88,12 +88,11 @@ function SeatMap(): JSX.Element {
             <button
               key={seat}
               class={tone}
-              aria-label={`${seat}, ${state}`}
+              aria-label={`${seat}${left ? ` ${left}` : ''}, ${state}`}
               disabled={!isLive}
               onClick={() => call(command, seat)}
             >
-              {seat}
-              {claim && <small>{left ?? '✓'}</small>}
+              {seat} {claim && <small>{left ?? '✓'}</small>}
             </button>
           )
         })}

@@ -56,12 +56,12 @@ async function entries(prefix: string): Promise<string[][]> {
   return found.entries.map(({ key, value }) => [key, value])
 }
 
-const click = (name: string): Promise<void> =>
+const click = (name: string | RegExp): Promise<void> =>
   page.getByRole('button', { name, exact: true }).click()
 const see = (text: string | RegExp): Promise<void> => page.getByText(text).first().waitFor()
 
 /** Clicks a demo button, and resolves with the error of its action. */
-async function act(name: string): Promise<string | undefined> {
+async function act(name: string | RegExp): Promise<string | undefined> {
   const [response] = await Promise.all([
     page.waitForResponse((one) => one.request().method() === 'POST'),
     click(name),
@@ -101,7 +101,8 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await visit(page, 'Topics')
     expect(await act('Enable topics and blobs')).toBeUndefined()
     await visit(page, 'Seats')
-    for (const seat of ['A1, free', 'A1, held', 'A2, free']) expect(await act(seat)).toBeUndefined()
+    for (const seat of ['A1, free', /^A1 .*held/, 'A2, free'])
+      expect(await act(seat)).toBeUndefined()
     expect(await act('Start traffic')).toBeUndefined()
     const pages = {
       Hosts: 'Highest lag',
