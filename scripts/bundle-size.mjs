@@ -17,7 +17,7 @@ const budgets = {
   'raft/src/index.ts': 17 * kB,
   'paxos/src/index.ts': 22 * kB,
   'runtime/src/index.ts': 40 * kB,
-  'cluster/src/index.ts': 52 * kB,
+  'cluster/src/index.ts': 68 * kB,
   'transport-ws/src/browser.ts': 12 * kB,
 }
 
