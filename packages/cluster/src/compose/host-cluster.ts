@@ -118,7 +118,9 @@ export class HostCluster implements Cluster {
   }
 
   hasCaughtUp(): boolean {
-    return this.#parts.sets.hasCaughtUp(this.host.id)
+    const { sets } = this.#parts
+    // Without the map, this host does not know which replicas it lacks.
+    return (sets.isConfirmed || sets.kinds.size === 0) && sets.hasCaughtUp(this.host.id)
   }
 
   supportsSets(): boolean {

@@ -22,6 +22,8 @@ export interface ClusterOptions extends OutputOptions {
   readonly moveRate?: number
   readonly leaderBalance: boolean
   readonly stores?: readonly string[]
+  /** The origins of pages that may call custom stores. */
+  readonly storeOrigins?: readonly string[]
   readonly onDamage?: 'halt' | 'repair'
 }
 
@@ -47,8 +49,6 @@ export interface NodeOptions extends ClusterOptions, CredentialFiles {
   readonly redisSlots?: boolean
   readonly redisPasswordFile?: string
   readonly httpNames?: readonly string[]
-  /** The origins of pages that may call custom stores. */
-  readonly storeOrigins?: readonly string[]
   readonly tokenFile?: string
   readonly signInTtl?: number
   readonly topics?: boolean

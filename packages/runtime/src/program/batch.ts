@@ -23,7 +23,7 @@ export interface Outcome {
 }
 
 export class Batch {
-  /** The length of the effects, in characters. */
+  /** The length of the effects and repeated responses, in characters. */
   length = 0
   readonly outcomes: Outcome[] = []
   readonly #context: Pick<ProgramContext, 'machine' | 'checkGrowth'>
@@ -83,6 +83,7 @@ export class Batch {
     if (!sessions.accepts(session, seq)) return EXPIRED
     const id = `${seq}/${session}`
     const earlier = sessions.responseTo(session, seq) ?? this.#responses.get(id)
+    this.length += earlier?.length ?? 0
     if (earlier !== undefined) return earlier
     const response = this.#invoke('command', call)
     this.#responses.set(id, response)

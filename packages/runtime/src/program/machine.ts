@@ -218,7 +218,7 @@ export class ProgramMachine implements StateMachine {
         this.sessions.open(step[1])
         return
       case 'respond':
-        this.sessions.once(step[1], step[2], step[3], () => step[4])
+        this.sessions.record(step[1], step[2], step[3], step[4])
         return
       case 'version': {
         const initial = copyOf(step[2] as Container, 'initial')

@@ -2,7 +2,7 @@
 //
 // The host claims the state, which pauses commands; runs the migrations on a copy; and proposes the difference as one
 // batch. The claim is not needed for safety. Without it, a busy group would change before any large migration is uploaded.
-import { QuorateError, backoffMs, membersOf } from '@quorate/core'
+import { QuorateError, backoffMs } from '@quorate/core'
 import type { LogIndex } from '@quorate/core'
 import { Exclusive } from '../time/exclusive.ts'
 import type { ProgramContext } from './context.ts'
@@ -18,6 +18,8 @@ const CLAIM_MS = { unreachable: 4_000, reachable: 60_000 }
 /** A failed migration is tried again after this long, since commands may have corrected the data. */
 const RETRY_MS = 60_000
 const COMMIT_MS = 60_000
+/** About ten seconds, after which a voter that is down no longer holds up a rolling restart. */
+const SILENT_SURVEYS_MAX = 20
 
 /** A host migrates one state at a time, because each needs a copy. */
 const queues = new WeakMap<object, Exclusive>()
@@ -32,6 +34,7 @@ export class Migrator {
   #hasCaughtUp = false
   /** Whether this host was in a minority with its version. */
   #isEarly = false
+  #silentSurveys = 0
   /** The revisions of the claims that this host has seen expire. */
   readonly #expired = new Set<LogIndex>()
   /** The ledger when progress was last seen, and the time. */
@@ -51,7 +54,7 @@ export class Migrator {
 
   /** Whether a rolling restart must wait at this host, because the next host may be the last that can serve the state. */
   get isAwaited(): boolean {
-    return this.hasWork && !this.#isEarly
+    return this.hasWork && !this.#isEarly && this.#silentSurveys < SILENT_SURVEYS_MAX
   }
 
   /** Whether a host is migrating the state. */
@@ -97,16 +100,15 @@ export class Migrator {
   }
 
   async #isDue(): Promise<boolean> {
-    const { machine, host, replica } = this.#context
+    const { machine, host } = this.#context
     const { version } = machine.program
     const isWanted = (): boolean => machine.version < version && !this.isClaimed
     if (host.clock.now() < this.#retryAtMs || !isWanted()) return false
     const survey = await surveyMembers(this.#context)
     const majority = majorityVersion(this.#context, survey)
-    const isComplete = membersOf(replica.consensus().membership).every(
-      (id) => survey.has(id) || !host.reachable(id),
-    )
-    this.#isEarly ||= isComplete && majority > 0 && majority < version
+    this.#isEarly ||= majorityVersion(this.#context, survey, version) < version
+    // A silent voter may be upgraded, and about to connect.
+    this.#silentSurveys = majority < version ? this.#silentSurveys + 1 : 0
     return majority >= version && isWanted()
   }
 

@@ -61,9 +61,15 @@ export async function surveyMembers(context: ProgramContext): Promise<Survey> {
   return new Map((await Promise.all(reports)).flat())
 }
 
-/** The highest version that a majority of the voters has reached; 0 if no majority has responded. */
-export function majorityVersion({ replica }: ProgramContext, survey: Survey): number {
-  const versions = replica.consensus().membership.voters.map((id) => survey.get(id)?.version ?? 0)
+/** The highest version that a majority of the voters has reached, if those that have not responded run `assumed`. */
+export function majorityVersion(
+  { replica }: ProgramContext,
+  survey: Survey,
+  assumed: number = 0,
+): number {
+  const versions = replica
+    .consensus()
+    .membership.voters.map((id) => survey.get(id)?.version ?? assumed)
   return versions.sort((a, b) => b - a)[versions.length >> 1] ?? 0
 }
 
@@ -74,7 +80,9 @@ export function noHostError(
   version: number,
 ): QuorateError {
   const reports = [...survey.values()]
-  const failure = reports.find((report) => report.failure !== undefined)?.failure
+  const [failed] = [...survey].find(([, report]) => report.failure !== undefined) ?? []
+  // The cause may quote the state, which the caller may not be allowed to read.
+  const failure = failed && `its migration has failed, and the log of host ${failed} has the cause`
   const isRollback = reports.every((report) => report.version < version)
   const running = [...survey].map(([id, report]) => `${id} runs ${report.version}`).join(', ')
   const remedy = isRollback

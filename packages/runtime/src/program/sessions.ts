@@ -4,6 +4,8 @@
 const SESSIONS_MAX = 4_096
 /** The total length of the stored responses. */
 const LENGTH_MAX = 67_108_864
+/** Their number. Release 0.2.0 had no such limit, so it does not apply to replayed commands. */
+const RESPONSES_MAX = 262_144
 
 interface Session {
   floor: number
@@ -22,12 +24,14 @@ export class Sessions {
   /** Least recently used first. */
   readonly #sessions = new Map<string, Session>()
   #length = 0
+  #count = 0
 
   constructor({ opened, list }: SavedSessions = { opened: 0, list: [] }) {
     this.opened = opened
     for (const [id, floor, responses] of list) {
       this.#sessions.set(id, { floor, responses: new Map(responses) })
       for (const [, response] of responses) this.#length += response.length
+      this.#count += responses.length
     }
   }
 
@@ -62,9 +66,18 @@ export class Sessions {
       response = run()
       session.responses.set(seq, response)
       this.#length += response.length
+      this.#count++
       this.#evict()
     }
     return response
+  }
+
+  /** Stores the response to a call that another replica may have run. */
+  record(id: string, seq: number, floor: number, response: string): void {
+    this.once(id, seq, floor, () => response)
+    // A client that never acknowledges responses loses its own session first.
+    if ((this.#sessions.get(id)?.responses.size ?? 0) > RESPONSES_MAX / 2) this.#end(id)
+    while (this.#count > RESPONSES_MAX) this.#end()
   }
 
   save(): SavedSessions {
@@ -82,14 +95,16 @@ export class Sessions {
       if (seq >= below) return
       responses.delete(seq)
       this.#length -= response.length
+      this.#count--
     }
   }
 
   #evict(): void {
-    while (this.#sessions.size > SESSIONS_MAX || this.#length > LENGTH_MAX) {
-      const [id, session] = this.#sessions.entries().next().value as [string, Session]
-      this.#forget(session, Infinity)
-      this.#sessions.delete(id)
-    }
+    while (this.#sessions.size > SESSIONS_MAX || this.#length > LENGTH_MAX) this.#end()
+  }
+
+  #end(id: string = this.#sessions.keys().next().value as string): void {
+    this.#forget(this.#sessions.get(id) as Session, Infinity)
+    this.#sessions.delete(id)
   }
 }

@@ -166,3 +166,10 @@ test('a stale batch runs again on the new state, with the original arguments', a
   const request = JSON.stringify({ ...call(2, 'ada', 'take'), args: [[10]] })
   expect(await executor.run([request], 0, 60_000)).toEqual(['{"value":11}'])
 })
+
+test('a client that never acknowledges responses loses its session, and others keep theirs', async () => {
+  const { sessions } = await opened()
+  const id = sessions.open(0)
+  for (let seq = 1; seq < 140_000; seq++) sessions.record(id, seq, 1, '{}')
+  expect(sessions.save().list).toEqual([['1-7@ada', 0, []]])
+})

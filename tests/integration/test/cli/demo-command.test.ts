@@ -5,8 +5,9 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { networkInterfaces, tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
-import { freePort, runCommand, startCommand, startWithNpx } from '../support/processes.ts'
+import { CLI, freePort, runCommand, startCommand, startWithNpx } from '../support/processes.ts'
 import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
 
 let data: string
@@ -101,6 +102,33 @@ describe('the demo', () => {
     await demo.until(/host b is back/)
     expect(await runCommand('put', 'x', 'y', '--data', data)).toMatchObject({ code: 0 })
     expect(await demo.stop()).toBe(0)
+  })
+
+  it('stops a rolling restart at a failed migration, while the last old host serves', async () => {
+    const [module, own] = [join(data, 'tally.mjs'), ['--data', join(data, 'stores')]]
+    const library = new URL('index.js', pathToFileURL(CLI)).href
+    const write = (more: string): Promise<void> =>
+      writeFile(
+        module,
+        `import { defineStore } from '${library}'
+        export default defineStore({ name: 'tally', initial: { n: 0 }, commands: { add: (s) => ++s.n }, ${more} })`,
+      )
+    const add = async (): Promise<string> =>
+      (await runCommand('stores', 'call', 'tally', 'add', ...own)).out.trim()
+    await write('')
+    await startDemo(
+      ...own,
+      '--storage',
+      'fs',
+      '--stores',
+      module,
+      '--store-origins',
+      'http://localhost:5173',
+    )
+    expect(await add()).toBe('1')
+    await write('version: 2, migrations: { 2: (s) => s.no.such.field }')
+    expect((await runCommand('restart', 'a', 'b', 'c', ...own)).err).toContain('host b runs, but')
+    expect(await add()).toBe('2')
   })
 
   it('keeps its dashboard at one address, whichever host is paused or killed', async () => {

@@ -157,7 +157,7 @@ it.skipIf(!present && !required)('a page signs in, calls and watches a custom st
     },
     queries: { last: (state) => state.last },
   })
-  const page = await servePage(await bundle(STORE_PAGE, []))
+  const page = await servePage(await bundle(STORE_PAGE, ['module']))
   const store = await openStore({
     storage: memoryStorage(),
     shards: 1,

@@ -1,6 +1,6 @@
 // Sends the queries of remote callers and subscriptions to a shard, one page at a time. A page shares a read barrier, and
 // its size bounds the responses that are in flight.
-import { QuorateError, encodeUtf8 } from '@quorate/core'
+import { QuorateError, backoffMs, encodeUtf8 } from '@quorate/core'
 import type { CallOptions, Clock, Timer } from '@quorate/core'
 import { linesOf } from '@quorate/runtime/internal'
 import { TAGS, tagged } from '../tags.ts'
@@ -8,7 +8,9 @@ import { TAGS, tagged } from '../tags.ts'
 const PAGE_QUERIES_MAX = 512
 /** In characters, unless the first query is longer. */
 const PAGE_LENGTH_MAX = 65_536
-const PAGE: CallOptions = { timeoutMs: 4_000 }
+/** The timeout of a page doubles after each failure, since its queries may merely be slow. */
+const PAGE_MS_MIN = 4_000
+const PAGE_MS_MAX = 64_000
 
 interface Queued {
   readonly query: string
@@ -25,6 +27,7 @@ export class QueryQueue {
   readonly #send: Send
   readonly #queued = new Set<Queued>()
   #isSending = false
+  #failures = 0
 
   constructor(clock: Clock, send: Send) {
     this.#clock = clock
@@ -66,7 +69,10 @@ export class QueryQueue {
       page.push(queued)
     }
     const request = tagged(TAGS.queries, encodeUtf8(page.map(({ query }) => query).join('\n')))
-    const responses = linesOf(await this.#send(request, PAGE))
+    const timeoutMs = backoffMs(this.#failures++, PAGE_MS_MIN, PAGE_MS_MAX)
+    const beganMs = this.#clock.now()
+    const responses = linesOf(await this.#send(request, { timeoutMs }))
+    this.#failures = this.#clock.now() - beganMs < PAGE_MS_MIN / 4 ? 0 : this.#failures - 1
     for (const [at, response] of responses.entries())
       this.#take(page[at] as Queued).resolve(response)
   }

@@ -7,6 +7,7 @@ import { choose, consensusChoices, storageChoices } from '../../host/choices.ts'
 import type { ClusterFile } from '../options/cluster-file.ts'
 import { DEFAULT_DATA, readClusterFile, writeClusterFile } from '../options/cluster-file.ts'
 import type { ClusterOptions } from '../../config/host-options.ts'
+import { parseOrigins } from './node.ts'
 import { parseFiles } from '../../config/settings.ts'
 import type { DashboardProxy } from '../../dev/demo/dashboard-proxy.ts'
 import { dashboardProxy } from '../../dev/demo/dashboard-proxy.ts'
@@ -36,6 +37,11 @@ export function addDemo(program: Command): void {
   )
     .option('--nodes <count>', 'hosts', integer(1, HOSTS_MAX), 3)
     .option('--stores <files>', 'modules that export your own custom stores', parseFiles)
+    .option(
+      '--store-origins <origins>',
+      'origins of pages that may call custom stores',
+      parseOrigins,
+    )
     .option(
       '--port <port>',
       'the first client port; the console is 99 above, and peer ports are 100 above',

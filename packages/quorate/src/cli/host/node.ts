@@ -283,7 +283,7 @@ function parseHttpNames(text: string): readonly string[] {
   return names.map((name) => name.replace(/^https?:\/\//, '').replace(/(:\d+)?\/?$/, ''))
 }
 
-function parseOrigins(text: string): readonly string[] {
+export function parseOrigins(text: string): readonly string[] {
   const origins = text.match(/[^\s,]+/g) ?? []
   if (origins.every(isOrigin)) return origins
   throw new InvalidArgumentError(

@@ -197,6 +197,7 @@ export class DemoCluster {
     const flags = (): string[] => [
       `--demo-gate=${this.#isGateOpen ? 'open' : 'closed'}`,
       ...(options.stores ?? []).map((path) => `--stores=${path}`),
+      ...(options.storeOrigins ? [`--store-origins=${options.storeOrigins.join(',')}`] : []),
       ...(this.file.hasServices && !isVolatile ? SERVICES.map((name) => `--${name}`) : []),
     ]
     const state = isVolatile && file.generation > 0 ? { state: 'memory' as const } : {}

@@ -10,6 +10,7 @@ import { CommandEnd, exitOfCode } from '../../process/exit-codes.ts'
 import { isWildcard, urlHost } from '../../net/address.ts'
 import type { HostOrder } from './host-orders.ts'
 import { sendOrder } from './host-orders.ts'
+import { awaitMigrations } from './migrations.ts'
 
 /** One host to be. */
 export interface PlannedHost {
@@ -170,7 +171,13 @@ export async function startLocalCluster(
       const own = hosts.map((one) => one.id).join(', ')
       throw new QuorateError('INVALID_ARGUMENT', `the demo has not started host ${id}, but ${own}`)
     }
-    if (action === 'restart') return restartNow(host)
+    if (action === 'restart') {
+      await restartNow(host)
+      const isWhole = hosts.every((one) => states.get(one.id) === 'running')
+      const own = ready.find((one) => one.id === id)
+      if (options.stores !== undefined && isWhole && own !== undefined) await awaitMigrations(own)
+      return
+    }
     if (hasEnded(child)) {
       const next = restarting.has(id) ? ': restart it first' : ', and is started again in a moment'
       throw new QuorateError('CONFLICT', `host ${id} has ended${next}`)
