@@ -30,14 +30,6 @@ export class Draft {
     get: (target, key) => this.#get(target, key as string),
     set: (target, key, value) => this.#set(target, key, value),
     deleteProperty: (target, key) => this.#set(target, key, undefined),
-    has: (target, key) => target[key as string] !== undefined,
-    ownKeys: (target) => this.#keysOf(target),
-    getOwnPropertyDescriptor: (target, key: string) => {
-      const descriptor = Reflect.getOwnPropertyDescriptor(target, key)
-      if (descriptor?.value === undefined) return undefined
-      if (!isContainer(descriptor.value)) return descriptor
-      return { configurable: true, enumerable: true, get: () => this.#get(target, key) }
-    },
     defineProperty: () => false,
     preventExtensions: () => false,
     setPrototypeOf: () => false,
@@ -51,6 +43,7 @@ export class Draft {
     this.#stripped = stripsAssigned ? [] : undefined
     this.#added = added
     this.#isWritable = added !== undefined
+    if (added !== undefined && added.size > 0) this.#hideDeleted()
     this.root = this.#visit(root, undefined, '').proxy
   }
 
@@ -127,10 +120,22 @@ export class Draft {
     const previous = new Map<string, unknown>()
     if (Array.isArray(target)) previous.set('length', target.length)
     else this.#added?.set(target, added)
+    this.#hideDeleted()
     const visited = this.#visited.get(target) as Visited
     const written = { visited, previous, created: [], added, addedBefore: added.length }
     this.#written.set(target, written)
     return written
+  }
+
+  /** These traps make enumeration several times slower, so they are set only once something was written. */
+  #hideDeleted(): void {
+    const traps = this.#traps
+    traps.has ??= (target, key) => target[key as string] !== undefined
+    traps.ownKeys ??= (target) => this.#keysOf(target)
+    traps.getOwnPropertyDescriptor ??= (target, key) =>
+      target[key as string] === undefined
+        ? undefined
+        : Reflect.getOwnPropertyDescriptor(target, key)
   }
 
   #keysOf(target: Container): (string | symbol)[] {

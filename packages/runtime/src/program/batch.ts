@@ -7,11 +7,11 @@ import type { ProgramContext } from './context.ts'
 import { lineOf } from './entries.ts'
 import type { Step } from './entries.ts'
 import { EXPIRED, errorResponse, isErrorResponse, valueResponse } from './messages.ts'
-import type { CallRequest, Invocation, OpenRequest, Request } from './messages.ts'
+import type { CallRequest, Invocation, OpenRequest, Request, Response } from './messages.ts'
 import { invoke } from './program.ts'
 import type { StoredTimer, StoredTimers } from './timers.ts'
 
-/** A timer whose command this host lacks waits this long for a host that has it. */
+/** A timer has no caller who could retry. It waits this long for free space, or for a host that has its command. */
 const POSTPONE_MS = 5_000
 
 /** A command or timer that has run. */
@@ -59,16 +59,25 @@ export class Batch {
     const { tree, program } = this.#context.machine
     const timer = (tree.root['timers'] as StoredTimers)[id]
     if (timer === undefined || timer.at > this.#now()) return
-    const isKnown = Object.hasOwn(program.commands, timer.name)
-    const draft = new Draft(tree.root, this.#added)
-    timersOf(draft)[id] = isKnown ? undefined : { ...timer, at: this.#now() + POSTPONE_MS }
-    this.#keep(draft, draft.finish().changes)
+    const freed = -this.#setTimer(id, undefined)
     // The command may change its arguments, which are part of the applied state.
-    this.#invoke('timer', JSON.parse(JSON.stringify(timer)) as StoredTimer)
+    const response = this.#invoke('timer', JSON.parse(JSON.stringify(timer)) as StoredTimer, freed)
+    const isFull = (JSON.parse(response) as Response).error?.code === 'NO_SPACE'
+    if (isFull || !Object.hasOwn(program.commands, timer.name))
+      this.#setTimer(id, { ...timer, at: this.#now() + POSTPONE_MS })
   }
 
   undo(): void {
     for (const draft of this.#drafts.splice(0).reverse()) draft.undo()
+  }
+
+  /** Returns the growth of the state. */
+  #setTimer(id: string, timer: StoredTimer | undefined): number {
+    const draft = new Draft(this.#context.machine.tree.root, this.#added)
+    timersOf(draft)[id] = timer
+    const { changes, growth } = draft.finish()
+    this.#keep(draft, changes)
+    return growth
   }
 
   #open({ nonce, user }: OpenRequest): string {
@@ -91,7 +100,8 @@ export class Batch {
     return response
   }
 
-  #invoke(kind: Outcome['kind'], call: Invocation): string {
+  /** @param freed - the bytes that the command may use even on a full host */
+  #invoke(kind: Outcome['kind'], call: Invocation, freed: number = 0): string {
     const { tree, program } = this.#context.machine
     const draft = new Draft(tree.root, this.#added, program.hasContext)
     const self = program.hasContext ? this.#thisOf(draft, call.user) : program.commands
@@ -100,9 +110,8 @@ export class Batch {
       response = invoke(program, kind, call, draft.root['state'], self)
       if (this.#timeError !== undefined) throw this.#timeError
       const { changes, growth } = draft.finish()
-      // A timer has no caller who could try again.
-      if (growth > 0 && kind === 'command') this.#context.checkGrowth?.(this.#growth + growth)
-      this.#growth += growth
+      if (growth > freed) this.#context.checkGrowth?.(this.#growth + growth)
+      this.#growth += growth - freed
       this.#keep(draft, changes)
     } catch (error) {
       draft.undo()

@@ -18,6 +18,7 @@ const initial = { count: 0 }
 const commands = {
   add: (state: typeof initial) => ++state.count,
   take: (state: typeof initial, list: number[]) => (state.count += list.pop() ?? 0),
+  grow: (state: object) => void Object.assign(state, { text: 'x'.repeat(10_000) }),
   stamp(this: { now(): number }, state: typeof initial) {
     state.count++
     try {
@@ -172,4 +173,23 @@ test('a client that never acknowledges responses loses its session, and others k
   const id = sessions.open(0)
   for (let seq = 1; seq < 140_000; seq++) sessions.record(id, seq, 1, '{}')
   expect(sessions.save().list).toEqual([['1-7@ada', 0, []]])
+})
+
+test('a timer is postponed if its command is unknown, or needs space on a full host', async () => {
+  const machine = await opened()
+  const names = ['add', 'grow', 'unknown']
+  for (const name of names) machine.tree.apply(['set', ['timers'], name, { at: 1, name, args: [] }])
+  const checkGrowth = (): never => {
+    throw new QuorateError('NO_SPACE', 'full')
+  }
+  const batch = new Batch({ machine, checkGrowth }, 1)
+  for (const name of names) batch.fire(name)
+  batch.undo()
+  await apply(
+    machine,
+    { type: 'page', base: machine.ledger!.revision },
+    [...batch.lines()].join(''),
+  )
+  expect([machine.state, machine.timers.nextAt]).toEqual([{ count: 1 }, 5_001])
+  expect(Object.keys(machine.tree.root['timers'] as object)).toEqual(['grow', 'unknown'])
 })
