@@ -27,6 +27,10 @@ export interface ArgumentSchema {
   readonly '~standard': Readonly<Record<'validate', (value: unknown) => unknown>>
 }
 
+/** Changes a state in place. Its type is an earlier version's, which the definition does not know: annotate it to have it checked. */
+// oxlint-disable-next-line typescript/no-explicit-any -- any other type would refuse a renamed field
+export type Migration = (state: any) => void
+
 /**
  * Options of {@link defineStore}.
  *
@@ -48,9 +52,7 @@ export interface DefineStoreOptions<State, Commands, Queries> {
    * For each version from 2 to `version`, a function that changes the previous version's state in place, or `null` if the
    * state stays as it is. It takes effect once per shard, when a majority of the shard's voters runs the new version.
    */
-  readonly migrations?:
-    | Readonly<Record<number, ((state: NoInfer<State>) => void) | null>>
-    | undefined
+  readonly migrations?: Readonly<Record<number, Migration | null>> | undefined
   /**
    * Synchronous functions that change the state in place. They may use clocks and random values. One host runs a command,
    * possibly more than once, and the changes of one run are replicated. If a command throws, it changes nothing.

@@ -184,7 +184,7 @@ test('a skipped version leaves no shared objects, and a migrated field gets no e
   deployed(release(), async ({ shard, deploy }) => {
     await shard('a').add(1)
     const migrations = {
-      2: (state: State) => void (state['x'] = state['y'] = { n: 0 }),
+      2: (state: State) => (state['x'] = state['y'] = { n: 0 }),
       3: (state: State) => void (state['x'] as { n: number }).n++,
     }
     await deploy(release({ version: 3, migrations, initial: { score: 0, x: { seed: 1 } } }), 'ab')

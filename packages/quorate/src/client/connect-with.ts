@@ -48,6 +48,9 @@ export async function connectWith<Commands, Queries>(
   const addresses = [given]
     .flat()
     .map((one) => (typeof one === 'string' ? storesAddress(one) : one))
+  const other = addresses.find((one) => typeof one === 'string' && !/^wss?:\/\//.test(one))
+  if (dialer === undefined && other !== undefined)
+    throw invalid(`an address must begin with ws:// or wss://, got ${JSON.stringify(other)}`)
   const parts = { dialer: dialer ?? dialerOf(authorization), logger, signal, timeoutMs }
   return connectStore(definition, addresses, parts).catch((cause: unknown) => {
     if (!isQuorateError(cause, 'UNAUTHORIZED')) throw cause

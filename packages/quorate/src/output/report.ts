@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { isQuorateError } from '@quorate/core'
 import { bytesAsJson } from '../json/bytes-json.ts'
-import { CommandEnd, exitOf } from '../process/exit-codes.ts'
+import { ApplicationError, CommandEnd, exitOf } from '../process/exit-codes.ts'
 
 export { bytesAsJson } from '../json/bytes-json.ts'
 
@@ -69,13 +69,15 @@ export function printPrompt(question: string): void {
 /** Prints an error: what happened, and its code. */
 export function printError(options: OutputOptions, error: unknown): void {
   if (error instanceof CommandEnd && error.message === '') return
-  const code = isQuorateError(error) ? error.code : undefined
+  const cause = error instanceof ApplicationError ? error.cause : undefined
+  const own = cause === undefined ? undefined : 'APPLICATION_ERROR'
+  const code = isQuorateError(error) ? error.code : own
   const exit = exitOf(error)
   const message = printable(error instanceof Error ? error.message : String(error))
   const line =
     options.json === true
-      ? JSON.stringify({
-          error: { code: code ?? exit.replace(/[A-Z]/g, '_$&').toUpperCase(), message },
+      ? jsonLine({
+          error: { code: code ?? exit.replace(/[A-Z]/g, '_$&').toUpperCase(), message, cause },
         })
       : `error${code === undefined ? '' : `[${code}]`}: ${message}`
   printNote(line)

@@ -60,6 +60,13 @@ export class CommandEnd extends Error {
   }
 }
 
+/** What a function of a custom store has thrown. */
+export class ApplicationError extends Error {
+  constructor({ name, code, message }: NodeJS.ErrnoException) {
+    super(message, { cause: { name, code } })
+  }
+}
+
 /** What another process of this command ended with. */
 export function exitOfCode(code: number | null): Exit {
   const found = Object.entries(exitCodes).find(([, [known]]) => known === code)

@@ -115,6 +115,7 @@ it('connectStore refuses invalid options, other paths, unlisted origins and host
   )
   store = await openStore({ storage: memoryStorage(), shards: 1, clients: 0 })
   await expect(connect()).rejects.toThrow(/runs no custom stores: .* --stores/)
+  await expect(connectStore(seats, 'http://127.0.0.1:1')).rejects.toThrow('must begin with ws://')
 })
 
 it('commands need write, queries and subscriptions need read, and functions know their caller', async () => {
@@ -235,4 +236,10 @@ it('the CLI lists, calls and watches a store without its definition', async () =
     await cli('call seats hold 1A --key 1A'),
     await cli('watch seats hold --shard 0'),
   ]).toEqual([1, 2])
+  const args = `stores call seats hold 1A --key 1A --json --connect ${store.clientAddress}`.split(
+    ' ',
+  )
+  await expect(promisify(execFile)(process.execPath, [bin, ...args])).rejects.toThrow(
+    /APPLICATION_ERROR.*"cause":\{"name":"Error"/,
+  )
 })

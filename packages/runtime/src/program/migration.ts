@@ -61,7 +61,12 @@ function addMissing(root: Container, fields: readonly Field[]): void {
 function migrate(state: unknown, migration: (state: never) => unknown): void {
   const result = migration(state as never)
   if (isPromise(result)) result.then(ignore, ignore)
-  if (isContainer(result) && result !== state)
+  // An arrow function may return the field that it has assigned.
+  if (
+    isContainer(result) &&
+    result !== state &&
+    !Object.values(state as Container).includes(result)
+  )
     throw new TypeError(
       'a migration must change the state in place, synchronously, and return nothing',
     )

@@ -563,7 +563,7 @@ it('a typed state machine passes on its index and the options of calls', async (
   } as Replica)
   const options = [{ forward: true }, { mode: 'lease' }] as const
   const results = [await typed.propose(1, options[0]), await typed.query(2, options[1])]
-  expect([machine.appliedIndex, results, seen]).toEqual([7, [null, [2]], options])
+  expect([machine.appliedIndex, results, seen]).toEqual([7, [undefined, [2]], options])
   const writer = new ByteWriter()
   writer.bytes(encodeUtf8('{'))
   expect(() => machine.query(writer.finish())).toThrow(

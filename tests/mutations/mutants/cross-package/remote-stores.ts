@@ -3,7 +3,7 @@ import type { Mutant } from '../../src/mutant.ts'
 
 export const mutants: readonly Mutant[] = [
   {
-    id: 'remote-store-no-failover',
+    id: 'remote-stores-no-failover',
     file: 'packages/cluster/src/store/remote/remote-hosts.ts',
     find: 'this.#failedAtMs.set(link, clock.now())',
     replace: '',
@@ -13,7 +13,7 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'remote-store-stale-first-result',
+    id: 'remote-stores-stale-first-result',
     file: 'packages/cluster/src/store/queries/shard-subscriptions.ts',
     find: 'joining.add(subscriber)',
     replace: "if (shared.response !== '') subscriber.onResponse(shared.response)",
@@ -23,7 +23,7 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'remote-store-session-of-another-user',
+    id: 'remote-stores-session-of-another-user',
     file: 'packages/cluster/src/store/remote/untrusted.ts',
     find: '\\d{1,16}$/',
     replace: '\\d{1,16}/',
@@ -31,7 +31,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/cluster/test/store/untrusted.test.ts', name: 'another shape' }],
   },
   {
-    id: 'remote-store-reader-writes',
+    id: 'remote-stores-reader-writes',
     file: 'packages/quorate/src/server/stores/store-needs.ts',
     find: "? 'write' :",
     replace: "? 'read' :",
@@ -41,7 +41,7 @@ export const mutants: readonly Mutant[] = [
     ],
   },
   {
-    id: 'remote-store-result-after-revocation',
+    id: 'remote-stores-result-after-revocation',
     file: 'packages/cluster/src/store/remote/served-connection.ts',
     find: "this.#authorize('watch')",
     replace: "this.#authorize('describe')",
@@ -49,7 +49,7 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: 'packages/quorate/test/server/stores.test.ts', name: 'user revoke' }],
   },
   {
-    id: 'remote-store-command-by-get',
+    id: 'remote-stores-command-by-get',
     file: 'packages/quorate/src/server/http/stores.ts',
     find: "isPost ? undefined : 'GET'",
     replace: 'undefined',

@@ -1,10 +1,12 @@
 // stores: lists, calls and watches custom stores, without their definitions.
 import type { Command } from 'commander'
 import { connectByName, listStores } from '@quorate/cluster/internal'
+import { isQuorateError } from '@quorate/core'
 import { storesAddress } from '../../client/addresses.ts'
 import { callNamed, checkCall, selectShard, watchNamed } from '../../client/untyped-calls.ts'
 import type { NamedCall } from '../../client/untyped-calls.ts'
 import { jsonLine, printResult, table, writeLine } from '../../output/report.ts'
+import { ApplicationError } from '../../process/exit-codes.ts'
 import { untilInterrupted } from '../../process/until-stopped.ts'
 import { connected, integer, refuseUnknown, withClient } from '../options/options.ts'
 import type { ClientOptions } from '../options/options.ts'
@@ -72,7 +74,11 @@ async function list(options: ClientOptions): Promise<void> {
 }
 
 const call: Job = async (client, named, flags) => {
-  const value = await callNamed(client, named, { timeoutMs: flags.timeout })
+  const value = await callNamed(client, named, { timeoutMs: flags.timeout }).catch(
+    (error: Error) => {
+      throw isQuorateError(error) ? error : new ApplicationError(error)
+    },
+  )
   printResult(flags, { value }, () => (value === undefined ? '' : jsonLine(value)))
 }
 

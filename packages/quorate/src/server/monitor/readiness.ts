@@ -58,7 +58,8 @@ export function readinessOf(
     reasons.push({
       code: 'JOINING',
       group: 'sets',
-      message: 'not all replicas of topics and custom stores on this host are in service',
+      message:
+        'not all replicas of topics and custom stores on this host are in service and migrated: see "quorate status"',
     })
   if (blobs?.isCaughtUp === false)
     reasons.push({
