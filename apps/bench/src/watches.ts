@@ -1,7 +1,7 @@
-// The cost of many prefix watches on three processes, beside etcd: idle CPU, and the put rate without watches, with
-// watches of other keys, and with one matching watch per put. Needs Linux.
+// The cost of many prefix watches on three processes, beside etcd: idle CPU, and the put rate with watches of other keys
+// and with one matching watch per put. Slices alternate with a second cluster that has no watches. Needs Linux.
 //
-//   bench watches [--watches 10000] [--seconds 3] [--idle 8] [--warm-up 8] [--port 17700] [--dir DIRECTORY]
+//   bench watches [--watches 10000] [--seconds 0.8] [--idle 8] [--warm-up 8] [--port 17700] [--dir DIRECTORY]
 import { readFileSync } from 'node:fs'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { loadavg, tmpdir } from 'node:os'
@@ -13,13 +13,13 @@ import type { MeasuredStore } from './durable-puts/etcd.ts'
 import { closedLoop } from './durable-puts/load.ts'
 import type { Put } from './durable-puts/load.ts'
 import { startQuorate } from './durable-puts/quorate.ts'
-import { record, round } from './record.ts'
+import { median, record, round } from './record.ts'
 import { etcdWatches } from './watches/etcd.ts'
 
 const { values } = parseArgs({
   options: {
     watches: { type: 'string', default: '10000' },
-    seconds: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '0.8' },
     idle: { type: 'string', default: '8' },
     'warm-up': { type: 'string', default: '8' },
     port: { type: 'string', default: '17700' },
@@ -38,8 +38,8 @@ interface WatchedStore extends MeasuredStore {
   watch(onEvent: () => void): Promise<unknown>
 }
 
-async function quorate(directory: string): Promise<WatchedStore> {
-  const store = await startQuorate(directory, PORT, { consensus: 'raft', shards: 16 })
+async function quorate(directory: string, port: number): Promise<WatchedStore> {
+  const store = await startQuorate(directory, port, { consensus: 'raft', shards: 16 })
   const follow = (prefix: string, onEvent: () => void): Promise<void> => {
     const watch = store.client.watch({ prefix })
     const read = async (): Promise<void> => {
@@ -55,8 +55,8 @@ async function quorate(directory: string): Promise<WatchedStore> {
   }
 }
 
-async function etcd(directory: string): Promise<WatchedStore> {
-  const store = await startEtcd(directory, PORT + 50)
+async function etcd(directory: string, port: number): Promise<WatchedStore> {
+  const store = await startEtcd(directory, port)
   return { ...store, watch: (onEvent) => etcdWatches(store.session, prefixes, onEvent) }
 }
 
@@ -81,19 +81,26 @@ async function rate(put: Put, seconds = Number(values.seconds)): Promise<number>
   )
 }
 
-async function measure(store: WatchedStore, warmUpSeconds: number): Promise<object> {
+async function measure(
+  store: WatchedStore,
+  plain: MeasuredStore,
+  warmUpSeconds: number,
+): Promise<object> {
   let [written, events] = [0, 0]
   await rate(store.put, warmUpSeconds)
-  const putsWithoutWatches = await rate(store.put)
+  await rate(plain.put, warmUpSeconds)
   const beganMs = performance.now()
   await store.watch(() => events++)
   const startMs = round(performance.now() - beganMs)
   // Node recompiles the request path once it has seen the requests of watches.
   await rate(store.put, warmUpSeconds / 2)
-  const putsNotMatching = await rate(store.put)
-  const putsMatching = await rate((_, value) =>
-    store.put(`${prefixes[written++ % prefixes.length]}k`, value),
-  )
+  const matching: Put = (_, value) => store.put(`${prefixes[written++ % prefixes.length]}k`, value)
+  const rounds: [number, number, number][] = []
+  while (rounds.length < 7)
+    rounds.push([await rate(plain.put), await rate(store.put), await rate(matching)])
+  const putsWithoutWatches = median(rounds.map(([base]) => base))
+  const notMatchingRatio = round(median(rounds.map(([base, other]) => other / base)))
+  const matchingRatio = round(median(rounds.map(([base, , own]) => own / base)))
   await sleep(SETTLE_MS)
   const [idleClientPercent, ...idleHostPercent] = await idlePercent([process.pid, ...store.pids])
   // Shows that every watch was alive during the idle time.
@@ -111,8 +118,8 @@ async function measure(store: WatchedStore, warmUpSeconds: number): Promise<obje
         idleClientPercent,
         idleHostPercent,
         putsWithoutWatches,
-        putsNotMatching,
-        putsMatching,
+        notMatchingRatio,
+        matchingRatio,
       }
     await sleep(100)
   }
@@ -121,14 +128,13 @@ async function measure(store: WatchedStore, warmUpSeconds: number): Promise<obje
 
 async function run(start: typeof etcd, warmUpSeconds: number): Promise<object> {
   const directory = await mkdtemp(join(values.dir, 'quorate-bench-'))
+  const stores: WatchedStore[] = []
   try {
-    const store = await start(directory)
-    try {
-      return await measure(store, warmUpSeconds)
-    } finally {
-      await store.stop()
-    }
+    for (const port of [PORT, PORT + 50])
+      stores.push(await start(await mkdtemp(join(directory, 'store-')), port))
+    return await measure(stores[0]!, stores[1]!, warmUpSeconds)
   } finally {
+    for (const store of stores) await store.stop()
     await rm(directory, { recursive: true, force: true })
   }
 }

@@ -20,6 +20,7 @@ export type Result = string | Error
 interface Job {
   /** Parsed for each run, because a command may change its arguments. */
   readonly requests: readonly string[]
+  readonly user: string | undefined
   readonly bytes: number
   readonly untilMs: number
   /** The results of the first requests, which are final. */
@@ -43,12 +44,25 @@ export class Executor {
   /** Resolves with a result for each request. No request starts after `timeoutMs`. */
   run(requests: readonly string[], bytes: number, timeoutMs: number): Promise<readonly Result[]> {
     const { clock, limits } = this.#context.host
-    if (this.#requests >= limits.pendingCallsMax || this.#bytes >= limits.uncommittedBytesMax)
+    const { user } = JSON.parse(requests[0] ?? '{}') as Partial<Request>
+    const load = Math.max(
+      this.#requests / limits.pendingCallsMax,
+      this.#bytes / limits.uncommittedBytesMax,
+    )
+    // A full queue still admits one job of each other user.
+    if (load >= 2 || (load >= 1 && this.#jobs.some((job) => job.user === user)))
       throw new QuorateError('LIMIT_EXCEEDED', 'too many commands are pending', { retryable: true })
     this.#requests += requests.length
     this.#bytes += bytes
     return new Promise((resolve) => {
-      this.#jobs.push({ requests, bytes, untilMs: clock.now() + timeoutMs, results: [], resolve })
+      this.#jobs.push({
+        requests,
+        user,
+        bytes,
+        untilMs: clock.now() + timeoutMs,
+        results: [],
+        resolve,
+      })
       if (!this.#isRunning) this.#runAll().catch(ignore)
     })
   }
@@ -97,6 +111,7 @@ export class Executor {
         for (const result of results) job.results.push(outcome === true ? result : outcome)
       this.#finishWhere((job) => pending.has(job) && job.results.length === job.requests.length)
     }
+    this.#endTurnOf(pending.keys().next().value?.user)
     if (outcome === true) this.#report(batch)
     else if (outcome !== false) throw outcome
     // A follower gets the result before it has applied the entry.
@@ -146,6 +161,11 @@ export class Executor {
     const cause = JSON.parse(first.failure) as object
     const fields = { ...logFields, command: first.name, count: failed.length, ...cause }
     host.logger.error(fields, 'the command of a timer has failed')
+  }
+
+  /** Users take turns at the front of a batch, so that one user's slow commands do not make the others' expire. */
+  #endTurnOf(user: string | undefined): void {
+    this.#jobs.sort((a, b) => Number(a.user === user) - Number(b.user === user))
   }
 
   #finishWhere(isOver: (job: Job) => boolean): void {

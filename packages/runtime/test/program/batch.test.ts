@@ -193,3 +193,21 @@ test('a timer is postponed if its command is unknown, or needs space on a full h
   expect([machine.state, machine.timers.nextAt]).toEqual([{ count: 1 }, 5_001])
   expect(Object.keys(machine.tree.root['timers'] as object)).toEqual(['grow', 'unknown'])
 })
+
+test('a user who fills the queue with slow commands neither keeps out nor outlasts another', async () => {
+  const machine = await opened()
+  const propose = async (payload: Uint8Array) =>
+    (await machine.apply([{ index: ++index, payload }]))[0]
+  let nowMs = 0
+  const host = {
+    clock: { now: () => (nowMs += 30) },
+    limits: { ...defaultLimits, pendingCallsMax: 50 },
+  }
+  const executor = new Executor({ machine, replica: { propose }, host } as never, () => {})
+  const flood = Array.from({ length: 50 }, (_, at) => JSON.stringify(call(at + 1)))
+  const flooding = executor.run(flood, 0, 60_000)
+  expect(() => executor.run(flood, 0, 60_000)).toThrow('too many commands')
+  const open = JSON.stringify({ type: 'open', nonce: 0, user: 'bob' })
+  expect(await executor.run([open], 0, 500)).toEqual(['{"value":"2-0"}'])
+  expect((await flooding).at(-1)).toBe('{"value":50}')
+})

@@ -14,6 +14,7 @@ const PAGE_MS_MAX = 64_000
 
 interface Queued {
   readonly query: string
+  readonly user: string
   readonly timer: Timer | undefined
   resolve(response: string): void
   reject(error: unknown): void
@@ -25,7 +26,8 @@ type Send = (request: Uint8Array, options: CallOptions) => Promise<Uint8Array>
 export class QueryQueue {
   readonly #clock: Clock
   readonly #send: Send
-  readonly #queued = new Set<Queued>()
+  /** By user. Users take turns at the front of a page, which ends early if its queries are slow. */
+  readonly #queued = new Map<string, Set<Queued>>()
   #isSending = false
   #failures = 0
 
@@ -35,13 +37,13 @@ export class QueryQueue {
   }
 
   /** Runs a linearizable query. Both it and its response are one line of JSON. */
-  run(query: string, timeoutMs?: number): Promise<string> {
+  run(user: string, query: string, timeoutMs?: number): Promise<string> {
     return new Promise((resolve, reject) => {
       const expire = (): void =>
         this.#take(queued).reject(new QuorateError('TIMEOUT', 'the shard did not respond in time'))
       const timer = timeoutMs === undefined ? undefined : this.#clock.setTimer(timeoutMs, expire)
-      const queued: Queued = { query, timer, resolve, reject }
-      this.#queued.add(queued)
+      const queued: Queued = { query, user, timer, resolve, reject }
+      this.#queued.set(user, (this.#queued.get(user) ?? new Set<Queued>()).add(queued))
       if (!this.#isSending) this.#sendSoon()
     })
   }
@@ -53,7 +55,7 @@ export class QueryQueue {
       this.#sendPage().then(
         () => this.#sendSoon(),
         (error: unknown) => {
-          for (const queued of this.#queued) this.#take(queued).reject(error)
+          for (const queued of this.#all()) this.#take(queued).reject(error)
           this.#isSending = false
         },
       )
@@ -63,7 +65,7 @@ export class QueryQueue {
   async #sendPage(): Promise<void> {
     const page: Queued[] = []
     let length = 0
-    for (const queued of this.#queued) {
+    for (const queued of this.#all()) {
       length += queued.query.length
       if (page.length === PAGE_QUERIES_MAX || (page.length > 0 && length > PAGE_LENGTH_MAX)) break
       page.push(queued)
@@ -75,11 +77,19 @@ export class QueryQueue {
     this.#failures = this.#clock.now() - beganMs < PAGE_MS_MIN / 4 ? 0 : this.#failures - 1
     for (const [at, response] of responses.entries())
       this.#take(page[at] as Queued).resolve(response)
+    const user = page[0]?.user ?? ''
+    const rest = this.#queued.get(user)
+    if (rest !== undefined && this.#queued.delete(user)) this.#queued.set(user, rest)
+  }
+
+  *#all(): Generator<Queued> {
+    for (const ofUser of this.#queued.values()) yield* ofUser
   }
 
   #take(queued: Queued): Queued {
     queued.timer?.cancel()
-    this.#queued.delete(queued)
+    const ofUser = this.#queued.get(queued.user)
+    if (ofUser?.delete(queued) === true && ofUser.size === 0) this.#queued.delete(queued.user)
     return queued
   }
 }

@@ -122,7 +122,7 @@ export class ShardSubscriptions {
     while (shared.subscribers.size > 0) {
       const joined = [...shared.joining]
       try {
-        return this.#publish(shared, await queue.run(shared.query), joined)
+        return this.#publish(shared, await queue.run(shared.share.user, shared.query), joined)
       } catch (error) {
         if (isPermanent(error)) return this.#fail(shared, error as Error)
         if (clock.now() - beganMs >= STALLED_AFTER_MS)

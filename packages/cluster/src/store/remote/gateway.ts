@@ -71,7 +71,7 @@ export class StoreGateway {
     { timeoutMs }: CallOptions,
   ): Promise<Uint8Array> {
     const checked = this.#checkedQuery(user, shard, decodeUtf8(query))
-    return encodeUtf8(await this.#readersOf(shard).queue.run(checked, timeoutMs))
+    return encodeUtf8(await this.#readersOf(shard).queue.run(user ?? '', checked, timeoutMs))
   }
 
   subscribe(user: User, shard: ShardId, query: string, subscriber: Subscriber): Unsubscribe {
