@@ -129,7 +129,9 @@ function* leaves(
 /** Whether the first choice, in every environment, is the source. */
 function startsAtSource(target: ExportTarget): boolean {
   if (typeof target === 'string') return false
+  // Conditions after the source are never reached with it.
   const nested = Object.entries(target)
+    .slice(0, Object.keys(target).indexOf('@quorate/source'))
     .filter(([condition, value]) => condition !== 'types' && typeof value !== 'string')
     .map(([, value]) => value)
   const [first] = Object.entries(target).filter(([, value]) => typeof value === 'string')

@@ -53,6 +53,8 @@ export class StoreQuota {
   readonly #peerLimits = new Map<NodeId, StoreLimits>()
   /** The growth of the batch that each shard has in flight. */
   readonly #reserved = new Map<ShardId, number>()
+  /** The shards whose size a local replica reports. */
+  readonly #measured = new Set<ShardId>()
   #reservedBytes = 0
   #hosts: ShardMap['hosts'] = {}
   #polling: Promise<unknown> | undefined
@@ -91,7 +93,14 @@ export class StoreQuota {
   resized(shard: ShardId, bytes: number): void {
     this.#reserve(shard, 0)
     // A replica that is moving here may still be empty.
-    if (this.#isLocal(shard)) this.#unpolledBytes += Math.abs(this.#sizes.set(shard, bytes))
+    if (!this.#isLocal(shard)) return this.closed(shard)
+    this.#measured.add(shard)
+    this.#unpolledBytes += Math.abs(this.#sizes.set(shard, bytes))
+  }
+
+  /** From now on, the size of a shard comes from its leader. */
+  closed(shard: ShardId): void {
+    this.#measured.delete(shard)
   }
 
   /**
@@ -212,7 +221,8 @@ export class StoreQuota {
       )
       this.#peerLimits.set(id, report.limits ?? {})
       for (const [shard, bytes] of report.leads)
-        if (!this.#isLocal(shard) && this.#sizes.set(shard, bytes) !== 0) this.#unpolledBytes ||= 1
+        if (!this.#measured.has(shard) && this.#sizes.set(shard, bytes) !== 0)
+          this.#unpolledBytes ||= 1
     })
     this.#polling = Promise.allSettled(polls).finally(() => (this.#polling = undefined))
   }

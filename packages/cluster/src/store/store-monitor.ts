@@ -75,6 +75,7 @@ export class StoreMonitor {
     return () => {
       stop()
       this.#resized(watched)
+      this.#sets.quota.closed(watched.number)
       this.#watched.delete(watched)
     }
   }

@@ -19,7 +19,7 @@ const alarms = defineStore({
     },
     ring(state, id: string, dueMs: number) {
       state.rung.push(this.now() < dueMs ? 'early' : id)
-      if (id === 'broken') throw new Error(id)
+      if (id === 'broken') throw Object.assign(new Error(id), { code: 'NO_SPACE' })
     },
   },
   queries: { rung: (state) => state.rung },

@@ -43,7 +43,7 @@ export class Draft {
     this.#stripped = stripsAssigned ? [] : undefined
     this.#added = added
     this.#isWritable = added !== undefined
-    if (added !== undefined && added.size > 0) this.#hideDeleted()
+    if (this.#isWritable) this.#trapEnumeration()
     this.root = this.#visit(root, undefined, '').proxy
   }
 
@@ -120,22 +120,23 @@ export class Draft {
     const previous = new Map<string, unknown>()
     if (Array.isArray(target)) previous.set('length', target.length)
     else this.#added?.set(target, added)
-    this.#hideDeleted()
     const visited = this.#visited.get(target) as Visited
     const written = { visited, previous, created: [], added, addedBefore: added.length }
     this.#written.set(target, written)
     return written
   }
 
-  /** These traps make enumeration several times slower, so they are set only once something was written. */
-  #hideDeleted(): void {
+  /** Hides deleted keys, and keeps descriptors from exposing the state. Queries enumerate twice as fast without this. */
+  #trapEnumeration(): void {
     const traps = this.#traps
-    traps.has ??= (target, key) => target[key as string] !== undefined
-    traps.ownKeys ??= (target) => this.#keysOf(target)
-    traps.getOwnPropertyDescriptor ??= (target, key) =>
-      target[key as string] === undefined
-        ? undefined
-        : Reflect.getOwnPropertyDescriptor(target, key)
+    traps.has = (target, key) => target[key as string] !== undefined
+    traps.ownKeys = (target) => this.#keysOf(target)
+    traps.getOwnPropertyDescriptor = (target, key: string) => {
+      const descriptor = Reflect.getOwnPropertyDescriptor(target, key)
+      if (descriptor?.value === undefined) return undefined
+      if (!isContainer(descriptor.value)) return descriptor
+      return { configurable: true, enumerable: true, get: () => this.#get(target, key) }
+    }
   }
 
   #keysOf(target: Container): (string | symbol)[] {

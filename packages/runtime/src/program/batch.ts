@@ -7,7 +7,7 @@ import type { ProgramContext } from './context.ts'
 import { lineOf } from './entries.ts'
 import type { Step } from './entries.ts'
 import { EXPIRED, errorResponse, isErrorResponse, valueResponse } from './messages.ts'
-import type { CallRequest, Invocation, OpenRequest, Request, Response } from './messages.ts'
+import type { CallRequest, Invocation, OpenRequest, Request } from './messages.ts'
 import { invoke } from './program.ts'
 import type { StoredTimer, StoredTimers } from './timers.ts'
 
@@ -35,6 +35,8 @@ export class Batch {
   readonly #responses = new Map<string, string>()
   #opened = 0
   #growth = 0
+  /** How many functions were refused for lack of space. */
+  #refusals = 0
   /** Set if the current command has asked for the time while it is unknown. */
   #timeError: QuorateError | undefined
 
@@ -60,10 +62,10 @@ export class Batch {
     const timer = (tree.root['timers'] as StoredTimers)[id]
     if (timer === undefined || timer.at > this.#now()) return
     const freed = -this.#setTimer(id, undefined)
+    const refusals = this.#refusals
     // The command may change its arguments, which are part of the applied state.
-    const response = this.#invoke('timer', JSON.parse(JSON.stringify(timer)) as StoredTimer, freed)
-    const isFull = (JSON.parse(response) as Response).error?.code === 'NO_SPACE'
-    if (isFull || !Object.hasOwn(program.commands, timer.name))
+    this.#invoke('timer', JSON.parse(JSON.stringify(timer)) as StoredTimer, freed)
+    if (this.#refusals > refusals || !Object.hasOwn(program.commands, timer.name))
       this.#setTimer(id, { ...timer, at: this.#now() + POSTPONE_MS })
   }
 
@@ -110,7 +112,7 @@ export class Batch {
       response = invoke(program, kind, call, draft.root['state'], self)
       if (this.#timeError !== undefined) throw this.#timeError
       const { changes, growth } = draft.finish()
-      if (growth > freed) this.#context.checkGrowth?.(this.#growth + growth)
+      if (growth > freed) this.#reserve(growth)
       this.#growth += growth - freed
       this.#keep(draft, changes)
     } catch (error) {
@@ -123,6 +125,15 @@ export class Batch {
     const failure = isErrorResponse(response) ? response : undefined
     this.outcomes.push({ kind, name: call.name, failure })
     return response
+  }
+
+  #reserve(bytes: number): void {
+    try {
+      this.#context.checkGrowth?.(this.#growth + bytes)
+    } catch (error) {
+      this.#refusals++
+      throw error
+    }
   }
 
   #thisOf(draft: Draft, user: string | undefined): object {

@@ -59,14 +59,13 @@ function addMissing(root: Container, fields: readonly Field[]): void {
 }
 
 function migrate(state: unknown, migration: (state: never) => unknown): void {
+  const before = Object.values(state as Container)
   const result = migration(state as never)
   if (isPromise(result)) result.then(ignore, ignore)
   // An arrow function may return the field that it has assigned.
-  if (
-    isContainer(result) &&
-    result !== state &&
-    !Object.values(state as Container).includes(result)
-  )
+  const isNewField = (): boolean =>
+    Object.values(state as Container).includes(result) && !before.includes(result)
+  if (isContainer(result) && result !== state && !isNewField())
     throw new TypeError(
       'a migration must change the state in place, synchronously, and return nothing',
     )

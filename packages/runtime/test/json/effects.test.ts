@@ -153,3 +153,12 @@ test('an assigned object has no prototype until the undo', () => {
   draft.undo()
   expect(counts['constructor']).toBe(Object)
 })
+
+test('a write through a copy of property descriptors is logged', () => {
+  const draft = new Draft(treeOf({ list: [] }).root, new Map())
+  const copy = Object.create(null, Object.getOwnPropertyDescriptors(stateOf(draft))) as {
+    list: number[]
+  }
+  copy.list.push(1)
+  expect(draft.finish().changes).toEqual(['["set",["state","list"],0,1]'])
+})

@@ -8,7 +8,7 @@ import { TAGS, tagged } from '../tags.ts'
 const PAGE_QUERIES_MAX = 512
 /** In characters, unless the first query is longer. */
 const PAGE_LENGTH_MAX = 65_536
-/** The timeout of a page doubles after each failure, since its queries may merely be slow. */
+/** The timeout of a page doubles after each recent failure, since its queries may merely be slow. */
 const PAGE_MS_MIN = 4_000
 const PAGE_MS_MAX = 64_000
 
@@ -30,6 +30,7 @@ export class QueryQueue {
   readonly #queued = new Map<string, Set<Queued>>()
   #isSending = false
   #failures = 0
+  #failedAtMs = 0
 
   constructor(clock: Clock, send: Send) {
     this.#clock = clock
@@ -57,6 +58,8 @@ export class QueryQueue {
         (error: unknown) => {
           for (const queued of this.#all()) this.#take(queued).reject(error)
           this.#isSending = false
+          this.#failures++
+          this.#failedAtMs = this.#clock.now()
         },
       )
     })
@@ -71,10 +74,9 @@ export class QueryQueue {
       page.push(queued)
     }
     const request = tagged(TAGS.queries, encodeUtf8(page.map(({ query }) => query).join('\n')))
-    const timeoutMs = backoffMs(this.#failures++, PAGE_MS_MIN, PAGE_MS_MAX)
-    const beganMs = this.#clock.now()
+    if (this.#clock.now() - this.#failedAtMs > PAGE_MS_MAX) this.#failures = 0
+    const timeoutMs = backoffMs(this.#failures, PAGE_MS_MIN, PAGE_MS_MAX)
     const responses = linesOf(await this.#send(request, { timeoutMs }))
-    this.#failures = this.#clock.now() - beganMs < PAGE_MS_MIN / 4 ? 0 : this.#failures - 1
     for (const [at, response] of responses.entries())
       this.#take(page[at] as Queued).resolve(response)
     const user = page[0]?.user ?? ''
