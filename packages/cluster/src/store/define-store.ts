@@ -36,7 +36,7 @@ const OPTIONS: OptionNames<AnyOptions> = {
  *
  * @example
  * ```ts
- * export const seats = defineStore({
+ * const seats = defineStore({
  *   name: 'seats',
  *   shards: 8,
  *   initial: { holders: {} as Record<string, string> },

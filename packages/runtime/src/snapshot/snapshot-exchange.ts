@@ -323,7 +323,8 @@ export function createSnapshotFetcher(context: SnapshotFetcherContext): Snapshot
         // Another snapshot is fetched only after this request has ended. So it ends if the host that
         // offered this one has a newer one now, or is unreachable while the group has no leader.
         else if (gone || (await holdsUpGroup(meta, signal))) return false
-        await sleep(clock, backoffMs(round, 200, 6_400, random), signal)
+        const firstMs = 100 + random.below(100)
+        await sleep(clock, backoffMs(round, firstMs, 32 * firstMs), signal)
       }
       return false
     } finally {

@@ -33,7 +33,7 @@ it('restores keys, users, topics with offsets, blobs and a custom store from one
   await old.topics.createTopic('orders', { partitions: 1 })
   await old.topics.append('orders', [{ value: 'tea' }, { value: 'milk' }])
   await old.blobs.put('video', content)
-  await (await openCounters(old.kv.cluster)).key('visits').add('visits', 7)
+  await openCounters(old.kv.cluster).key('visits').add('visits', 7)
   expect(await quorate(old, ...readNext)).toBe('tea')
   await quorate(old, 'user', 'add', 'root', '--admin', '--new-password-file', password)
   const [headline, ...listing] = (await quorate(old, 'backup', file, ...asRoot)).split('\n')
@@ -55,7 +55,7 @@ it('restores keys, users, topics with offsets, blobs and a custom store from one
   const url = `${fresh.httpAddress}/v1/kv/colour`
   await expect(quorate(fresh, 'restore', file)).rejects.toThrow('contains store-counters,')
   expect((await fetch(url)).status).toBe(404)
-  const counters = await openCounters(fresh.kv.cluster)
+  const counters = openCounters(fresh.kv.cluster)
   expect((await quorate(fresh, 'restore', file)).split('\n')).toEqual([
     '1 key, 0.0 MB restored',
     ...listing,

@@ -50,7 +50,7 @@ it('restore lists every kind of loss, and deletes newer topic records only with 
   const records = async () => (await store.topics.offsets('orders'))[0]?.next
   await store.topics.createTopic('orders', { partitions: 1 })
   for (const name of ['logo', 'same']) await store.blobs.put(name, 'old')
-  await (await openCounters(store.kv.cluster)).key('visits').add('visits', 7)
+  await openCounters(store.kv.cluster).key('visits').add('visits', 7)
   await quorate('backup', file)
   await store.kv.put('config/mode', 'new')
   await store.topics.append('orders', [{ value: 'tea' }])

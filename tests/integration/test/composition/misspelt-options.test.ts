@@ -29,7 +29,7 @@ it.each(['tls', 'checkIntervalMs'])('a page is told that its dialer has no %s', 
   expect(() => browserDialer(options)).toThrow(
     expect.objectContaining({
       code: 'INVALID_OPTIONS',
-      message: `unknown option "${option}" of webSocketDialer; known are frameBytesMax, queueBytesMax, timeoutMs, clock`,
+      message: `unknown option "${option}" of webSocketDialer; known are frameBytesMax, queueBytesMax, timeoutMs, protocols, clock`,
     }),
   )
 })

@@ -29,7 +29,7 @@ const store = await openStore({
   http: true,
 }).catch(exit)
 store.kv.identity?.refused.then(exit, exit)
-const counters = await openCounters(store.kv.cluster)
+const counters = openCounters(store.kv.cluster)
 const services = servicesOf(store.topics, store.blobs, counters)
 process.on('message', ([id, name, args]: [number, keyof Services, unknown[]]) => {
   invoke(services, name, args).then(

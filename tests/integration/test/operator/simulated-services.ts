@@ -34,5 +34,5 @@ export async function openServices(
     cluster,
     directory: '/topics',
   })
-  return servicesOf(log, blobs, await openCounters(cluster))
+  return servicesOf(log, blobs, openCounters(cluster))
 }

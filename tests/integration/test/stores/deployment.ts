@@ -2,7 +2,7 @@
 import type { Verification } from '@quorate/cluster'
 import { createRandom } from '@quorate/core'
 import type { Random } from '@quorate/core'
-import { expect } from 'vitest'
+import { assert } from 'vitest'
 import { SHARDS } from './releases.ts'
 import type { Award, Dump } from './releases.ts'
 
@@ -48,9 +48,9 @@ export class Deployment {
       this.#isLoading = false
       await Promise.all(load)
     }
-    expect(this.#failures).toEqual([])
+    assert.deepEqual(this.#failures, [])
     for (let shard = 0; shard < SHARDS; shard++) await this.#check(shard)
-    expect(await this.#driver.verify('a')).toEqual([
+    assert.deepEqual(await this.#driver.verify('a'), [
       { name: 'store-awards', checked: SHARDS, problems: [] },
     ])
   }
@@ -113,13 +113,17 @@ export class Deployment {
       dump = await this.#driver.sleep(300).then(read)
     const { awards, order, settled, versions } = dump
     const known = this.#calls.filter((call) => call.shard === shard && call.outcome !== 'unknown')
-    expect(known.length).toBeGreaterThan(1)
-    expect(known.map(({ id }) => awards[id] ?? 'refused')).toEqual(
+    assert.isAbove(known.length, 1)
+    assert.deepEqual(
+      known.map(({ id }) => awards[id] ?? 'refused'),
       known.map(({ outcome }) => outcome),
     )
-    expect(order.map((id) => awards[id]?.[0])).toEqual([...order.keys()])
-    expect(settled).toEqual(Object.fromEntries(order.map((id) => [id, 1])))
-    expect(versions).toEqual([1, 2, 3])
+    assert.deepEqual(
+      order.map((id) => awards[id]?.[0]),
+      [...order.keys()],
+    )
+    assert.deepEqual(settled, Object.fromEntries(order.map((id) => [id, 1])))
+    assert.deepEqual(versions, [1, 2, 3])
   }
 }
 

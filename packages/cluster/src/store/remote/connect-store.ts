@@ -124,7 +124,7 @@ export async function connectByName(
 }
 
 /** A {@link RemoteStore} without types. */
-export class RemoteCalls extends ShardCalls {
+class RemoteCalls extends ShardCalls {
   readonly #hosts: RemoteHosts
 
   constructor(spec: ClientSpec, hosts: RemoteHosts, { commandBytesMax }: StoreWelcome) {
