@@ -164,7 +164,7 @@ export class RegisteredKind<Open extends OpenShard> implements KindHandle<Open> 
     const writer = new ByteWriter(request.length + 8)
     writer.varint(number)
     writer.raw(request)
-    const payload = writer.finish()
+    const payload = writer.view()
     const { host, timeoutMs = DEFAULT_TIMEOUT_MS } = options
     if (host === undefined)
       return channel.admin(

@@ -54,7 +54,7 @@ export class PeerChannel implements LeaderRouter {
     this.#stopServing = host.serve(service, async (bytes, { from }) => {
       const writer = new ByteWriter(64)
       writeReply(writer, await this.#serve(bytes, from))
-      return writer.finish()
+      return writer.view()
     })
     this.#calls = new RoutedCalls({
       clock: host.clock,
@@ -87,7 +87,7 @@ export class PeerChannel implements LeaderRouter {
     writer.raw(payload)
     try {
       if (rejects(to)) throw foreignHost(to)
-      return readReply(await host.call(to, service, writer.finish(), { timeoutMs, signal }))
+      return readReply(await host.call(to, service, writer.view(), { timeoutMs, signal }))
     } catch (error) {
       return errorReply(0, error)
     }

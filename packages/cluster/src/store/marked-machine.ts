@@ -20,11 +20,18 @@ export class MarkedMachine implements StateMachine {
     this.restoresAtomically = inner.restoresAtomically
   }
 
-  async apply(commands: readonly Command[]): Promise<readonly Uint8Array[]> {
+  apply(commands: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
+    if (!commands.every(({ payload }) => payload[0] === TAGS.command))
+      return this.#applyEach(commands)
+    return this.#inner.apply(
+      commands.map(({ index, payload }) => ({ index, payload: payload.subarray(1) })),
+    )
+  }
+
+  async #applyEach(commands: readonly Command[]): Promise<readonly Uint8Array[]> {
     const results: Uint8Array[] = []
     for (const { index, payload } of commands) {
-      if (payload[0] === TAGS.command)
-        results.push(...(await this.#inner.apply([{ index, payload: payload.subarray(1) }])))
+      if (payload[0] === TAGS.command) results.push(...(await this.apply([{ index, payload }])))
       else if (payload[0] === TAGS.mark) results.push(this.#mark(index))
       else
         throw new QuorateError(

@@ -40,7 +40,14 @@ export class RestorableMachine implements StateMachine {
     this.#inner = inner
   }
 
-  async apply(commands: readonly Command[]): Promise<readonly Uint8Array[]> {
+  apply(commands: readonly Command[]): MaybePromise<readonly Uint8Array[]> {
+    if (!commands.every(({ payload }) => payload[0] === TAGS.command))
+      return this.#applyEach(commands)
+    this.hasData ||= commands.length > 0
+    return this.#inner.apply(commands)
+  }
+
+  async #applyEach(commands: readonly Command[]): Promise<readonly Uint8Array[]> {
     const results: Uint8Array[] = []
     for (const command of commands) {
       const { payload } = command

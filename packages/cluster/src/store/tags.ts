@@ -1,4 +1,7 @@
 // The first byte of each request and log entry of a custom store says what it is.
+import { BytePool } from '@quorate/core'
+
+const pool = new BytePool()
 
 /** The first byte of a request. The entries of a program have `command` too, and `commands` has several requests. */
 export const TAGS = {
@@ -16,7 +19,7 @@ export const TAGS = {
 
 /** A request or log entry. */
 export function tagged(tag: number, body: Uint8Array = new Uint8Array(0)): Uint8Array {
-  const bytes = new Uint8Array(body.length + 1)
+  const bytes = pool.allocate(body.length + 1)
   bytes[0] = tag
   bytes.set(body, 1)
   return bytes

@@ -249,6 +249,7 @@ class ClientConnection implements ConnectionHandlers {
   #flushing = false
   #isLeaving = false
   #inFlightBytes = 0
+  #heldBytes = 0
   /** Polls of watches among the requests in flight. */
   #polls = 0
   inFlight = 0
@@ -471,18 +472,20 @@ class ClientConnection implements ConnectionHandlers {
     if (this.#closed || this.#out.length === 0) return
     const frame = this.#out.take()
     this.#held.push(frame)
-    this.#count(frame.length + FRAME_COST)
+    this.#heldBytes += frame.length + FRAME_COST
     this.#sendHeld()
   }
 
   #sendHeld(): void {
     for (let frame = this.#held[0]; frame !== undefined; frame = this.#held[0]) {
-      if (this.#connection.mustWait?.(frame.length, this.#onRoom) === true) return
+      if (this.#connection.mustWait?.(frame.length, this.#onRoom) === true) break
       this.#held.shift()
-      this.#count(-frame.length - FRAME_COST)
+      this.#heldBytes -= frame.length + FRAME_COST
       // If the connection cannot tell when it has room, nothing ends the wait for a client that does not read.
       if (this.#connection.send(frame) === 'dropped') this.drop(TOO_SLOW)
     }
+    // Most frames leave at once, and are never charged.
+    this.#unread.set(this.#heldBytes)
   }
 
   readonly #onRoom = (): void => {
@@ -494,9 +497,5 @@ class ClientConnection implements ConnectionHandlers {
   #hasRoom(expectedBytes: number): boolean {
     const bytesMax = this.#server.responses.isTight ? FRAME_TARGET_BYTES : READ_AHEAD_BYTES
     return this.#unread.amount + expectedBytes < bytesMax
-  }
-
-  #count(bytes: number): void {
-    this.#unread.set(this.#unread.amount + bytes)
   }
 }

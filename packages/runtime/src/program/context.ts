@@ -29,4 +29,5 @@ export interface ProgramContext extends ProgramEnvironment {
   readonly machine: ProgramMachine
   readonly replica: Replica
   readonly random: Random
+  isLeader(): boolean
 }

@@ -1,8 +1,9 @@
 // The log entries of a group that replicates effects (ADR 76): a header of JSON and, after a newline, a page of text.
 // The pages of a batch join to lines, and each line is a JSON array of steps.
-import { decodeUtf8, encodeUtf8 } from '@quorate/core'
+import { decodeUtf8 } from '@quorate/core'
 import type { LogIndex, NodeId } from '@quorate/core'
 import type { Change } from '../json/changes.ts'
+import { bytesOf } from './messages.ts'
 import type { Request } from './messages.ts'
 
 /** Room in an entry for its header. */
@@ -50,11 +51,15 @@ export const APPLIED: Uint8Array = Uint8Array.of(1)
 export const STALE: Uint8Array = Uint8Array.of(0)
 
 export function encodeEntry(header: Header, text?: string): Uint8Array {
-  return encodeUtf8(JSON.stringify(header) + (text === undefined ? '' : `\n${text}`))
+  return bytesOf(JSON.stringify(header) + (text === undefined ? '' : `\n${text}`))
 }
 
 export function decodeEntry(entry: Uint8Array): readonly [Header | Request, text: string] {
   const text = decodeUtf8(entry)
+  // Nearly every entry is a batch of one page.
+  const single = /^\{"type":"page","base":(\d+)\}\n/.exec(text)
+  if (single !== null)
+    return [{ type: 'page', base: Number(single[1]) }, text.slice(single[0].length)]
   const end = text.indexOf('\n')
   if (end < 0) return [JSON.parse(text) as Header | Request, '']
   return [JSON.parse(text.slice(0, end)) as Header, text.slice(end + 1)]

@@ -44,7 +44,8 @@ export class Executor {
   /** Resolves with a result for each request. No request starts after `timeoutMs`. */
   run(requests: readonly string[], bytes: number, timeoutMs: number): Promise<readonly Result[]> {
     const { clock, limits } = this.#context.host
-    const { user } = JSON.parse(requests[0] ?? '{}') as Partial<Request>
+    const [first = ''] = requests
+    const user = first.includes('"user"') ? (JSON.parse(first) as Request).user : undefined
     const load = Math.max(
       this.#requests / limits.pendingCallsMax,
       this.#bytes / limits.uncommittedBytesMax,
@@ -121,7 +122,7 @@ export class Executor {
   /** Runs due timers and the first requests. Timers get at most half of the batch, so that requests never starve. */
   #execute(beganMs: number): { batch: Batch; pending: Map<Job, Result[]> } {
     const { machine, host, timeMs } = this.#context
-    const nowMs = timeMs?.()
+    const nowMs = machine.program.hasContext ? timeMs?.() : undefined
     const batch = new Batch(this.#context, nowMs)
     const pending = new Map<Job, Result[]>()
     const lengthMax = pageLength(host.limits.commandBytesMax) * 0.75
@@ -165,7 +166,8 @@ export class Executor {
 
   /** Users take turns at the front of a batch, so that one user's slow commands do not make the others' expire. */
   #endTurnOf(user: string | undefined): void {
-    this.#jobs.sort((a, b) => Number(a.user === user) - Number(b.user === user))
+    if (this.#jobs.length > 1)
+      this.#jobs.sort((a, b) => Number(a.user === user) - Number(b.user === user))
   }
 
   #finishWhere(isOver: (job: Job) => boolean): void {

@@ -206,10 +206,10 @@ export class ProgramMachine implements StateMachine {
 
   /** Returns the text after the last whole line. */
   #applyLines(text: string): string {
-    const lines = text.split('\n')
-    const rest = lines.pop() as string
-    for (const line of lines) for (const step of JSON.parse(line) as Step[]) this.#applyStep(step)
-    return rest
+    let from = 0
+    for (let end; (end = text.indexOf('\n', from)) >= 0; from = end + 1)
+      for (const step of JSON.parse(text.slice(from, end)) as Step[]) this.#applyStep(step)
+    return text.slice(from)
   }
 
   #applyStep(step: Step): void {

@@ -1,10 +1,11 @@
 // What a command client and a group exchange, as JSON. Release 0.2.0 stored the requests in the log.
-import { QuorateError, decodeUtf8 } from '@quorate/core'
+import { BytePool, QuorateError, decodeUtf8, exactJson } from '@quorate/core'
 import { copyOf, isContainer } from '../json/values.ts'
 import type { Container } from '../json/values.ts'
 import { ignore, isPromise } from '../time/waiting.ts'
 
 const RESPONSE_LENGTH_MAX = 1_048_576
+const [pool, encoder] = [new BytePool(), new TextEncoder()]
 
 /** A call of a command or query. The arguments are an object, because JSON has no `undefined` in arrays. */
 export interface Invocation {
@@ -43,6 +44,12 @@ export interface Response {
 /** The response to a call whose session has ended. */
 export const EXPIRED = '{"expired":true}'
 
+/** The UTF-8 of a message. Short ones share buffers, because allocating one costs more than encoding. */
+export function bytesOf(text: string): Uint8Array {
+  const bytes = pool.allocate(text.length)
+  return encoder.encodeInto(text, bytes).read === text.length ? bytes : encoder.encode(text)
+}
+
 export function parse<T>(bytes: Uint8Array): T {
   return JSON.parse(decodeUtf8(bytes)) as T
 }
@@ -53,7 +60,8 @@ export function valueResponse(value: unknown): string {
     value.then(ignore, ignore)
     throw new TypeError('a command or read must be synchronous, but returned a promise')
   }
-  return JSON.stringify({ value: value === undefined ? value : copyOf(value, 'the result') })
+  if (isContainer(value)) return JSON.stringify({ value: copyOf(value, 'the result') })
+  return value === undefined ? '{}' : `{"value":${exactJson(value, 'the result')}}`
 }
 
 /** The response for what the function `name` has returned. */

@@ -39,7 +39,13 @@ export class ProgramReplica {
   constructor(environment: ProgramEnvironment, machine: ProgramMachine, replica: Replica) {
     const { host, name } = environment
     const random = host.random.fork(`program/${replica.group}`)
-    const context = { ...environment, machine, replica, random }
+    const context = {
+      ...environment,
+      machine,
+      replica,
+      random,
+      isLeader: () => this.#leader === host.id,
+    }
     this.machine = machine
     this.#context = context
     this.#migrator = new Migrator(context)
@@ -272,7 +278,7 @@ export class ProgramReplica {
 
   #timerDueInMs(): number {
     const { nextAt } = this.machine.timers
-    if (nextAt === Infinity) return nextAt
+    if (nextAt === Infinity || !this.machine.program.hasContext) return Infinity
     const nowMs = this.#context.timeMs?.()
     if (nowMs === undefined) return POLL_MS
     return nextAt - nowMs + (this.#leader === this.#context.host.id ? 0 : OVERDUE_MS)

@@ -7,13 +7,13 @@ import { retry } from './retry.ts'
 
 /** Proposes once, and resolves with whether the entry took effect. */
 export async function propose(
-  { replica, wrap }: ProgramContext,
+  { replica, wrap, isLeader }: ProgramContext,
   header: Header,
   text: string | undefined,
   options: CallOptions,
 ): Promise<boolean> {
   const entry = encodeEntry(header, text)
-  const result = await replica.propose(wrap?.(entry) ?? entry, { ...options, forward: true })
+  const result = await replica.propose(wrap?.(entry) ?? entry, { ...options, forward: !isLeader() })
   return result[0] === APPLIED[0]
 }
 

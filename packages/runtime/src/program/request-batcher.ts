@@ -2,7 +2,7 @@
 import { QuorateError, decodeUtf8, encodeUtf8, isQuorateError } from '@quorate/core'
 import type { CallOptions } from '@quorate/core'
 import type { Result } from './executor.ts'
-import { EXPIRED } from './messages.ts'
+import { EXPIRED, bytesOf } from './messages.ts'
 
 const REQUESTS_MAX = 256
 /** In characters, unless the first response is longer. */
@@ -37,7 +37,7 @@ export function requestBatcher(
   const flush = async ({ requests, options }: Message): Promise<readonly string[]> => {
     if (open?.requests === requests) open = undefined
     try {
-      return linesOf(await send(encodeUtf8(requests.join('\n')), requests.length, options))
+      return linesOf(await send(bytesOf(requests.join('\n')), requests.length, options))
     } catch (error) {
       // Release 0.2.0 takes only single requests.
       if (requests.length === 1 || !isQuorateError(error, 'NOT_SUPPORTED')) throw error

@@ -107,8 +107,10 @@ export class SessionClient {
 
 /** The JSON members of an invocation. Made once, since the caller may change the arguments before a retry. */
 export function invocationOf(name: string, args: readonly unknown[]): string {
-  const text = exactJson(Object.assign({ length: args.length }, args), 'arguments')
-  return `"name":${JSON.stringify(name)},"args":${text}`
+  let members = ''
+  for (const [at, value] of args.entries())
+    if (value !== undefined) members += `"${at}":${exactJson(value, `arguments.${at}`)},`
+  return `"name":${JSON.stringify(name)},"args":{${members}"length":${args.length}}`
 }
 
 /** The value of a response. Throws its error. */

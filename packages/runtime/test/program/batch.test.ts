@@ -163,7 +163,7 @@ test('a stale batch runs again on the new state, with the original arguments', a
     },
   }
   const host = { clock: systemClock(), limits: defaultLimits }
-  const executor = new Executor({ machine, replica, host } as never, () => {})
+  const executor = new Executor({ machine, replica, host, isLeader: () => true } as never, () => {})
   const request = JSON.stringify({ ...call(2, 'ada', 'take'), args: [[10]] })
   expect(await executor.run([request], 0, 60_000)).toEqual(['{"value":11}'])
 })
@@ -203,7 +203,10 @@ test('a user who fills the queue with slow commands neither keeps out nor outlas
     clock: { now: () => (nowMs += 30) },
     limits: { ...defaultLimits, pendingCallsMax: 50 },
   }
-  const executor = new Executor({ machine, replica: { propose }, host } as never, () => {})
+  const executor = new Executor(
+    { machine, replica: { propose }, host, isLeader: () => true } as never,
+    () => {},
+  )
   const flood = Array.from({ length: 50 }, (_, at) => JSON.stringify(call(at + 1)))
   const flooding = executor.run(flood, 0, 60_000)
   expect(() => executor.run(flood, 0, 60_000)).toThrow('too many commands')
