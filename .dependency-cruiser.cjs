@@ -13,6 +13,8 @@ const allowed = {
   paxos: { packages: CORE, npm: [] },
   'storage-memory': { packages: CORE, npm: [] },
   'storage-fs': { packages: CORE, npm: [] },
+  'storage-adapter': { packages: CORE, npm: [] },
+  'storage-sqlite': { packages: ['core', 'storage-adapter'], npm: ['better-sqlite3'] },
   'transport-memory': { packages: CORE, npm: [] },
   'transport-ws': { packages: CORE, npm: ['ws', '@types/ws'] },
   runtime: { packages: CORE, npm: [] },
@@ -38,7 +40,9 @@ const allowed = {
 }
 /** Packages whose sources reach the operating system. Every other one runs in a browser. */
 const usesNode = [
+  'storage-adapter',
   'storage-fs',
+  'storage-sqlite',
   'transport-ws',
   'kv-etcd',
   'log',
@@ -153,9 +157,10 @@ module.exports = {
     },
     {
       name: 'browser-entry-without-node',
-      comment: 'What a browser loads of transport-ws reaches neither Node nor ws.',
+      comment:
+        'What a browser loads of transport-ws and storage-adapter reaches neither Node nor ws.',
       severity: 'error',
-      from: { path: '^packages/transport-ws/src/browser\\.ts$' },
+      from: { path: '^packages/(transport-ws/src/browser|storage-adapter/src/index)\\.ts$' },
       to: {
         reachable: true,
         path: [
@@ -177,6 +182,7 @@ module.exports = {
           '^packages/$1/',
           ...entryPoints,
           '^packages/kv/test/support/cluster\\.ts$',
+          '^packages/storage-sqlite/test/support/driver\\.ts$',
           // Stores test their hooks on the fixtures of the cluster layer.
           '^packages/cluster/test/support/',
           '^packages/runtime/test/support/manual-clock\\.ts$',
@@ -196,6 +202,7 @@ module.exports = {
           '^packages/kv/test/contract/',
           '^packages/kv/test/support/(?:cluster|eventually|still-hosts|turns)\\.ts$',
           '^packages/runtime/test/support/(?:manual-clock|wires|list-machine)\\.ts$',
+          '^packages/storage-sqlite/test/support/driver\\.ts$',
           // All tests of a worker take their ports from one range.
           '^packages/quorate/test/free-port\\.ts$',
           // The replay of the specifications compares stored votes and promises.

@@ -13,11 +13,12 @@ const packageSections = {
     'paxos',
     'ring',
     'storage-fs',
+    'storage-sqlite',
     'storage-memory',
     'transport-ws',
     'transport-memory',
   ],
-  'Extension points': ['runtime', 'cluster', 'core'],
+  'Extension points': ['runtime', 'cluster', 'storage-adapter', 'core'],
   Testing: ['conformance', 'sim', 'linearizability'],
 }
 

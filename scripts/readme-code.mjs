@@ -233,8 +233,8 @@ async function run(entry, expected) {
     target: 'node20',
     conditions: ['@quorate/source'],
     alias,
-    // It finds its native part by its own folder.
-    external: ['classic-level'],
+    // They find their native parts by their own folders.
+    external: ['better-sqlite3', 'classic-level'],
     banner: {
       js: "import { createRequire } from 'node:module'; const require = createRequire(import.meta.url);",
     },

@@ -178,6 +178,7 @@ export const longTests = [
   'packages/storage-fs/test/space/fallback.test.ts',
   'packages/storage-fs/test/space/reserve.test.ts',
   'packages/storage-fs/test/space/space.test.ts',
+  'packages/storage-sqlite/test/conformance.test.ts',
   'packages/transport-ws/test/conformance.test.ts',
   'packages/transport-ws/test/fuzz.test.ts',
   'packages/transport-ws/test/identity.test.ts',

@@ -23,7 +23,7 @@ import { workerPipe } from './pipe/worker-pipe.ts'
  * Storage of one host in a directory, which is made where it is missing.
  *
  * @param directory - used by one process at a time
- * @throws QuorateError `NOT_SUPPORTED` in Deno
+ * @throws QuorateError `NOT_SUPPORTED` in Deno, `INVALID_OPTIONS` for a directory of `sqliteStorage`
  */
 export function fsStorage(directory: string, options: FsStorageOptions = {}): FsStorage {
   if ('deno' in process.versions) {
@@ -32,11 +32,21 @@ export function fsStorage(directory: string, options: FsStorageOptions = {}): Fs
       'storage on disk does not work in Deno, whose worker threads do not share file descriptors; use Node or memoryStorage()',
     )
   }
+  if (holdsSqlite(directory)) {
+    throw new QuorateError(
+      'INVALID_OPTIONS',
+      `${resolve(directory)} holds the data of sqliteStorage: open it with that storage, run "quorate backup", and restore into an empty directory`,
+    )
+  }
   return createFsStorage(resolve(directory), options, {
     fs: nodeFs,
     pipe: workerPipe,
     newStore: () => new Uint8Array(randomBytes(16)),
   })
+}
+
+function holdsSqlite(directory: string): boolean {
+  return existsSync(join(directory, 'log.sqlite')) && !existsSync(join(directory, LOG_DIRECTORY))
 }
 
 /** How the functions for unused stores exclude other processes. */
@@ -140,6 +150,12 @@ async function locked<T>(path: string, lock: boolean, body: (path: string) => T)
   if (!existsSync(path)) throw new QuorateError('INVALID_ARGUMENT', `${path} does not exist`)
   if (!statSync(path).isDirectory())
     throw new QuorateError('INVALID_ARGUMENT', `${path} is no directory`)
+  if (holdsSqlite(path)) {
+    throw new QuorateError(
+      'INVALID_ARGUMENT',
+      `${path} holds a SQLite storage, and this tool reads only storage-fs. A SQLite host verifies its log at every start; if it is damaged, move its data away and start it with --rejoin`,
+    )
+  }
   // A directory that was never used by a storage is left unchanged.
   const isUsed = readdirSync(path).some((name) => name.startsWith(LOG_DIRECTORY))
   if (!lock || !isUsed) return body(path)

@@ -7,6 +7,7 @@ import { raft } from '@quorate/raft'
 import { fsStorage } from '@quorate/storage-fs'
 import { fsStorageOn } from '@quorate/storage-fs/platform'
 import { memoryStorage } from '@quorate/storage-memory'
+import { sqliteStorage } from '@quorate/storage-sqlite'
 import type { StorageChoice } from './start-options.ts'
 
 /** What an algorithm is made from. */
@@ -59,6 +60,7 @@ export const simulatedConsensus: Readonly<Record<string, Simulated>> = {
 
 export const storageChoices: Readonly<Record<string, (choice: StorageChoice) => HostStorage>> = {
   fs: ({ directory, ...options }) => fsStorage(directory, options),
+  sqlite: ({ directory }) => sqliteStorage(directory),
   memory: () => memoryStorage(),
 }
 

@@ -8,7 +8,9 @@ import { jsonLine, printLines, printNote, printResult, shownText } from '../../o
 import { integer, withOutput } from '../options/options.ts'
 
 export function addStore(program: Command): void {
-  const store = program.command('store').description('check or repair the data of a stopped host')
+  const store = program
+    .command('store')
+    .description('check or repair the data of a stopped host that uses --storage fs')
   withLock(
     store.command('verify').description('check every byte; exit code 9 if anything is damaged'),
   )

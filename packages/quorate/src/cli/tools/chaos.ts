@@ -6,6 +6,7 @@ import type { Command } from 'commander'
 import { InvalidArgumentError, Option } from 'commander'
 import { randomSeed } from '@quorate/core'
 import { kv, renderHtml, writeNdjson } from '@quorate/linearizability'
+import { sqliteDriver } from '@quorate/storage-sqlite'
 import type { Finding } from '../../dev/chaos/checks.ts'
 import { checkHistory, linearizablePart } from '../../dev/chaos/checks.ts'
 import { reportPage } from '../../dev/chaos/page.ts'
@@ -30,6 +31,7 @@ const POSSIBLE = faultKinds.filter((kind) => kind !== 'pause' || process.platfor
 const REPEATED = [
   'seed',
   'consensus',
+  'storage',
   'seconds',
   'nodes',
   'shards',
@@ -58,6 +60,9 @@ export function addChaos(program: Command): void {
       new Option('--consensus <name>', 'the algorithm')
         .choices(Object.keys(consensusChoices))
         .default('raft'),
+    )
+    .addOption(
+      new Option('--storage <name>', 'the storage').choices(['fs', 'sqlite']).default('fs'),
     )
     .option('--seconds <count>', 'how long faults are injected', integer(1, 86_400), 60)
     .addOption(
@@ -117,6 +122,8 @@ async function chaos(options: ChaosOptions): Promise<void> {
   if (options.replicas > options.nodes) {
     throw new CommandEnd('usage', 'each replica needs a host: lower --replicas or raise --nodes')
   }
+  // Reports a missing driver here, and not in the log of each host.
+  if (options.storage === 'sqlite') sqliteDriver()
   const planned = planHosts(options.nodes + 1, options.port)
   await checkPorts(planned, LOOPBACK)
   await makeEmptyDirectory(options.out)

@@ -19,6 +19,7 @@ export interface HostsOptions {
   /** The founding hosts, and a last one whose ports are free for a host that joins. */
   readonly planned: readonly PlannedHost[]
   readonly consensus: string
+  readonly storage: string
   readonly shards: number | 'auto'
   readonly replicas: number
 }
@@ -112,7 +113,7 @@ export class ChaosHosts implements AsyncDisposable {
   }
 
   #arguments(host: PlannedHost): string[] {
-    const { out, consensus, shards, replicas } = this.#options
+    const { out, consensus, storage, shards, replicas } = this.#options
     const peers = this.#founders
       .filter((other) => other !== host)
       .map(({ id, peerPort }) => `${id}=ws://${LOOPBACK}:${peerPort}`)
@@ -120,6 +121,7 @@ export class ChaosHosts implements AsyncDisposable {
       id: host.id,
       cluster: 'chaos',
       data: join(out, 'data'),
+      storage,
       log: 'info',
       'peer-port': host.peerPort,
       'client-port': host.clientPort,

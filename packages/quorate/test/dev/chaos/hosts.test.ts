@@ -18,7 +18,15 @@ test('no write commits while the proxy cuts all links', async () => {
   const out = await mkdtemp(join(tmpdir(), 'quorate-chaos-'))
   onTestFinished(() => rm(out, { recursive: true, force: true }))
   const planned = planHosts(4, await freePort([1, 2, 3, 100, 101, 102, 103]))
-  const options = { cli: CLI, out, planned, consensus: 'raft', shards: 1, replicas: 3 }
+  const options = {
+    cli: CLI,
+    out,
+    planned,
+    consensus: 'raft',
+    storage: 'fs',
+    shards: 1,
+    replicas: 3,
+  }
   await using proxy = await startProxy((id): number | undefined => hosts.peerPort(id))
   await using hosts: ChaosHosts = new ChaosHosts(options, proxy.address)
   await Promise.all([...hosts.members].map((id) => hosts.start(id)))
