@@ -113,6 +113,7 @@ export const longTests = [
   'packages/quorate/test/dev/chaos/hosts.test.ts',
   'packages/quorate/test/host/store-heap.test.ts',
   'packages/quorate/test/host/close.test.ts',
+  'packages/quorate/test/host/custom-storage.test.ts',
   'packages/quorate/test/host/development-servers.test.ts',
   'packages/quorate/test/host/new-store.test.ts',
   'packages/quorate/test/host/open-store-grow.test.ts',

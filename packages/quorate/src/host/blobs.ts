@@ -20,7 +20,7 @@ export function planBlobs(options: StartOptions): Omit<BlobsOptions, 'host' | 'k
   const directory = given.directory ?? (data && join(data, idOf(options), 'blobs'))
   if (directory !== undefined) return { ...given, directory }
   throw invalid(
-    "blobs need a directory: pass data instead of storage, or blobs: { directory: './blocks' }",
+    "blobs need a directory: pass data beside storage, or blobs: { directory: './blocks' }",
   )
 }
 

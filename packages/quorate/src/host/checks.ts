@@ -46,11 +46,14 @@ export function checkStoreOptions(options: StoreOptions): void {
   )
     throw invalid(`shards must be a number or 'auto', got ${shown(options.shards)}`)
   exclude(options, 'transport', ['secret'])
-  exclude(options, 'storage', ['data'])
   const { data, storage, secret, rejoin, clients } = options
-  if (storage === undefined && (typeof data !== 'string' || data === ''))
+  if ((storage === undefined || data !== undefined) && (typeof data !== 'string' || data === ''))
     throw invalid(
       `openStore needs a data directory or a storage: data: './data', or storage: memoryStorage() of quorate/storage-memory; got ${shown(data)}`,
+    )
+  if (data !== undefined && storage?.supports?.durable === false)
+    throw invalid(
+      'a storage beside data must be durable, or data would outlive its log: remove data',
     )
   if (secret !== undefined && typeof secret !== 'string' && !(secret instanceof Uint8Array))
     throw invalid(`secret must be a string or bytes, got ${typeof secret}`)
@@ -157,9 +160,9 @@ function checkPeers(options: StoreOptions): void {
       'join needs a transport that supports dynamicPeers: with fixed peers, back up the existing store, empty its data directories, start all hosts with the same peers, and restore',
     )
   // Its next start would find groups and no address, and found a second store.
-  if (options.storage !== undefined && 'directory' in options.storage)
+  if (options.data === undefined && 'directory' in (options.storage ?? {}))
     throw invalid(
-      'a host that joins needs data, which keeps the addresses of the others too: pass data instead of storage',
+      'a host that joins needs data, which keeps the addresses of the others too: pass data beside storage',
     )
 }
 
@@ -198,7 +201,6 @@ function exclude(
   if (given === undefined) return
   const remedy: Partial<Record<keyof StoreOptions, string>> = {
     join: 'a store with a partitioner of its own grows by host.setPeer and kv.admin.join',
-    data: 'data is the directory of the default storage',
   }
   throw invalid(
     `openStore takes ${part} or ${given}, not both: ${remedy[given] ?? `set it on the ${part}`}`,

@@ -3,6 +3,7 @@ import type { ClientAuth } from '../server/auth/access.ts'
 import { accessRule, clientTls } from '../server/auth/access.ts'
 import type { SignIn } from '../server/auth/sign-in.ts'
 import { openConsole } from '../server/console/console.ts'
+import type { Recorder } from '../server/console/recorder.ts'
 import { createHttp } from '../server/http/http.ts'
 import type { HostMetrics } from '../server/monitor/metrics.ts'
 import { readinessOf } from '../server/monitor/readiness.ts'
@@ -24,9 +25,9 @@ interface HttpSettings {
 export function hostHttp(
   { host, kv, blobs, consensus, layout, directory, topics, stores, open }: HostParts,
   { signIn, measured, names, storage, tls, clientAuth = 'none' }: HttpSettings,
-): ReturnType<typeof createHttp> {
+): ReturnType<typeof createHttp> & { readonly recorder: Recorder } {
   const choice = { consensus: layout?.plan.consensus ?? consensus.name, storage }
-  const { close, ...forConsole } = openConsole({
+  const { close, recorder, ...forConsole } = openConsole({
     host,
     kv,
     topics,
@@ -48,5 +49,5 @@ export function hostHttp(
       metrics: () => measured.text(host, kv, directory),
     },
   }
-  return createHttp(context, tls && clientTls(tls, clientAuth))
+  return Object.assign(createHttp(context, tls && clientTls(tls, clientAuth)), { recorder })
 }

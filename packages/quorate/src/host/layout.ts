@@ -1,6 +1,5 @@
 // The layout of the store and the addresses of its hosts: from the options, from the address table (ID.hosts.json), or
 // from the cluster that the host joins. Whether the host is new, returning or wiped is decided later, by `createKv`.
-import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { compareIds, QuorateError } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
@@ -22,6 +21,7 @@ import { checkPort } from '../net/ports.ts'
 import { CommandEnd, exitOf } from '../process/exit-codes.ts'
 import { idOf, invalid } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
+import { isUsed, needsPairing } from './storage-pairing.ts'
 import { PROGRAM_WORDING } from './wording.ts'
 
 /** A store's fixed values, and its hosts. */
@@ -55,7 +55,7 @@ export async function layoutOf(options: StartOptions): Promise<Layout> {
   const id = idOf(options)
   const { data, isVolatile = false, isInitialMember = false } = options
   const table = await readTable(options)
-  const isEmpty = isVolatile || data === undefined || !existsSync(join(data, id, 'log'))
+  const isEmpty = isVolatile || data === undefined || !isUsed(join(data, id))
   if (!isEmpty) checkNotRemoved(options, table)
   const canAsk = options.join !== undefined || options.askToJoin !== undefined
   const found =
@@ -99,6 +99,7 @@ function fromTable(options: StartOptions, table: HostFile): Found {
   throw new QuorateError(
     wording.mismatchCodes[name] ?? 'INVALID_OPTIONS',
     `the store was created with ${wording.option(name, plan[name] ?? false)}, got ${wording.option(name, given[name])}; ${remedies[name] ?? 'omit the option, or use another directory'}`,
+    { details: { mismatch: name } },
   )
 }
 
@@ -228,7 +229,7 @@ function checkNotRemoved(options: StartOptions, table: Pick<HostFile, 'hosts'> |
 function checkRecoverable(options: StartOptions, { hosts, exists }: Found, isEmpty: boolean): void {
   const { wording = PROGRAM_WORDING } = options
   if (presentHosts(hosts).length > 1) return
-  const ofCluster = `if this host belongs to a cluster, add ${wording.option('join')} with the client address of another host`
+  const ofCluster = joinAdvice(options)
   // The last host of a cluster that has shrunk may still have the option in its command.
   if (options.rejoin === true && (isEmpty || hosts.length === 1))
     throw invalid(
@@ -239,10 +240,31 @@ function checkRecoverable(options: StartOptions, { hosts, exists }: Found, isEmp
     throw refusal(
       `host ${idOf(options)} has no data, knows no peer, and bootstrap is disabled: ${ofCluster}`,
     )
-  if (isEmpty && exists)
-    throw refusal(
-      `the data of host ${idOf(options)} is missing: to begin with an empty store, remove ${tablePath(options)}; ${ofCluster}`,
-    )
+  if (isEmpty && exists && !needsPairing(options)) throw dataMissing(options)
+}
+
+/**
+ * Refuses a single host that has lost a paired storage, which only the open storage can show.
+ *
+ * @throws QuorateError `INVALID_OPTIONS`
+ */
+export function checkNotEmptied(
+  storage: HostStorage,
+  options: StartOptions,
+  { hosts, exists }: Layout,
+): void {
+  if (!needsPairing(options) || storage.groups().length > 0) return
+  if (exists && presentHosts(hosts).length <= 1) throw dataMissing(options)
+}
+
+function dataMissing(options: StartOptions): QuorateError {
+  return refusal(
+    `the data of host ${idOf(options)} is missing: to begin with an empty store, remove ${tablePath(options)}; ${joinAdvice(options)}`,
+  )
+}
+
+function joinAdvice({ wording = PROGRAM_WORDING }: StartOptions): string {
+  return `if this host belongs to a cluster, add ${wording.option('join')} with the client address of another host`
 }
 
 async function readTable(options: StartOptions): Promise<HostFile | undefined> {

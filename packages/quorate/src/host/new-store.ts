@@ -8,6 +8,7 @@ import { idOf, invalid } from './checks.ts'
 import type { Layout } from './layout.ts'
 import { isOpenInProcess } from './shared-stores.ts'
 import type { StartOptions } from './start-options.ts'
+import { isPaired } from './storage-pairing.ts'
 import { PROGRAM_WORDING } from './wording.ts'
 
 /**
@@ -33,7 +34,7 @@ export async function checkDirectory(
     if (host === undefined) return
     throw refusal(
       `${directory} holds the data of host ${host} in a subdirectory`,
-      `pass data: ${JSON.stringify(directory)} and id: "${host}" instead of storage`,
+      `pass data: ${JSON.stringify(directory)} and id: "${host}" ${isPaired(join(directory, host)) ? 'beside its original' : 'instead of'} storage`,
     )
   }
   if (options.isVolatile === true) {
@@ -122,6 +123,7 @@ function namesIn(directory: string): readonly string[] {
 }
 
 function hasLog(directory: string): boolean {
+  if (isPaired(directory)) return true
   return ['log', 'meta', 'snapshots'].every((name) => existsSync(join(directory, name)))
 }
 

@@ -14,12 +14,14 @@ import { fanOutMetrics, hostMetrics } from '../server/monitor/metrics.ts'
 import { checkStoreOptions } from './checks.ts'
 import type { ClientPort } from './clients.ts'
 import { servePort } from './clients.ts'
+import { needsConversion, withConversionCode } from './conversion.ts'
 import { finishCalls } from './finish-calls.ts'
 import { hostHttp } from './http-server.ts'
 import type { StoreOptions } from './options.ts'
 import { openShared } from './shared-stores.ts'
 import type { HostParts } from './start-host.ts'
 import { startHost } from './start-host.ts'
+import { chosenStorage } from './storage-pairing.ts'
 
 const HTTP_PORT = 7_401
 
@@ -86,7 +88,9 @@ export function openStore<
 export function openStore(options: StoreOptions): Promise<Store>
 export async function openStore(options: StoreOptions): Promise<Store> {
   checkStoreOptions(options)
-  return openShared(options, () => startStore(options))
+  return openShared(options, () => startStore(options)).catch(async (error: unknown) => {
+    throw needsConversion(error) ? await withConversionCode(error, options) : error
+  })
 }
 
 async function startStore(options: StoreOptions): Promise<Store> {
@@ -150,7 +154,7 @@ async function serveClients(
   const http = typeof options.http === 'object' ? options.http : {}
   const name = own?.host ?? http.bind ?? '127.0.0.1'
   const { bind = name, names = [] } = http
-  const storage = data === undefined ? 'custom' : 'fs'
+  const storage = chosenStorage(options)
   const httpOf: ClientPort['httpOf'] =
     measured &&
     ((signIn) => hostHttp(parts, { signIn, measured, names: [...names, name], storage }))

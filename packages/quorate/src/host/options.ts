@@ -23,7 +23,10 @@ export interface StoreHttpOptions {
 
 /** Options of `openStore`. */
 export interface StoreOptions {
-  /** The directory for the data; each host has its own below it. Not together with `storage`. */
+  /**
+   * The directory for the data; each host has its own below it. Beside `storage`, it holds everything but the logs:
+   * peer addresses, on-disk state, topics and blobs.
+   */
   readonly data?: string | undefined
   /**
    * Where this host keeps keys and values; both choices are durable. `'disk'` holds more data than memory, and needs
@@ -103,7 +106,7 @@ export interface StoreOptions {
   readonly quotaBytes?: number | undefined
   /** The algorithm, the same on every host. Default `raft()`. */
   readonly consensus?: ConsensusFactory | undefined
-  /** The storage of logs. Default `fsStorage`, below `data`. */
+  /** The storage of logs. Once used with `data`, it opens only with that directory. Default `fsStorage`, below `data`. */
   readonly storage?: HostStorage | undefined
   /**
    * How hosts reach each other. A cluster also needs `peers`, whose addresses may then have any scheme.

@@ -1,5 +1,6 @@
 // The one way in which a host starts, for `openStore` and for the commands: layout, host, store, address table and
 // client ports, opened in this order and closed in reverse, also if a later one fails to open.
+import { join } from 'node:path'
 import type { HostedBlobs } from '@quorate/blobs'
 import { startBlobs } from '@quorate/blobs'
 import type { AbortOptions, Closeable, ConsensusFactory } from '@quorate/core'
@@ -19,11 +20,12 @@ import type { StartStep } from './after-decision.ts'
 import { afterDecision } from './after-decision.ts'
 import { metadataStore, planBlobs } from './blobs.ts'
 import type { Layout } from './layout.ts'
-import { checkAutoShards, checkStored, layoutOf, tablePath } from './layout.ts'
+import { checkAutoShards, checkNotEmptied, checkStored, layoutOf, tablePath } from './layout.ts'
 import { checkDirectory, checkNewStore } from './new-store.ts'
 import { planStore } from './plan.ts'
 import type { StartOptions } from './start-options.ts'
 import { stateOf } from './state.ts'
+import { checkPairing, checkStorageChoice, pairStorage } from './storage-pairing.ts'
 import type { HostStores } from './stores.ts'
 import { planStores } from './stores.ts'
 import { planTopics } from './topics.ts'
@@ -71,6 +73,7 @@ export async function startHost<Served extends object>(
   const blobOptions = planBlobs(options)
   const openTopics = planTopics(options)
   const stores = await planStores(options)
+  await checkStorageChoice(options)
   const state = await stateOf(options)
   const layout = options.partitioner === undefined ? await layoutOf(options) : undefined
   await checkDirectory(options, layout)
@@ -85,12 +88,16 @@ export async function startHost<Served extends object>(
       // The store recovers from a full volume by itself.
       if (error.code === 'STORAGE_FAILED' && error.details['database'] !== 'full') fail(error)
     })
+    if (options.isVolatile !== true)
+      await checkPairing(plan.host.storage, options.data && join(options.data, host.id))
     checkNewStore(plan.host.storage, options, layout, host.logger)
     if (layout !== undefined) {
+      checkNotEmptied(plan.host.storage, options, layout)
       checkStored(host, options, layout)
       await checkAutoShards(plan.host.storage, options, layout)
       setPeers(host, options, layout)
     }
+    await pairStorage(plan.host.storage, options, host.logger)
     const kv = await state.createKv({ host, ...plan.kv })
     open.push(kv)
     const onRefused = (error: unknown): void => fail(error)

@@ -32,6 +32,8 @@ export interface StartOptions extends StoreOptions {
   readonly expected?: ExpectedPlan | undefined
   /** Replaces the default parts. */
   readonly parts?: PartFactories | undefined
+  /** The name of the storage that `parts` makes. Default `fs`. */
+  readonly storageName?: string | undefined
   /** Whether the storage ends with the process although `data` is set. */
   readonly isVolatile?: boolean | undefined
   /** Sends the request to join. Default: over HTTP to the addresses in `join`, if that is set. */

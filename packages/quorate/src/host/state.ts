@@ -1,5 +1,4 @@
 // Decides where a host keeps its keys: the option `state`, or else where they are already.
-import { existsSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { QuorateError, isQuorateError } from '@quorate/core'
 import type { HostedKv, KvOptions } from '@quorate/kv'
@@ -9,6 +8,7 @@ import { checkConversionSpace } from '../state/conversion-space.ts'
 import { StateDatabase, hasStateDatabase, removeRemains } from '../state/state-database.ts'
 import { idOf, invalid } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
+import { isUsed } from './storage-pairing.ts'
 import { PROGRAM_WORDING } from './wording.ts'
 
 /** Where a host keeps its keys. */
@@ -42,13 +42,13 @@ export async function stateOf(options: StartOptions): Promise<HostState> {
         close: () => Promise.resolve(),
       }
     throw invalid(
-      `${wording.option('state', 'disk')} needs the log in a data directory: set ${wording.option('data')} and remove ${wording.option('storage')}`,
+      `${wording.option('state', 'disk')} needs a data directory and a durable storage: ${data === undefined ? 'pass data beside storage' : `remove ${wording.option('storage', 'memory')}`}`,
     )
   }
   const directory = join(data, idOf(options), 'state')
   const previous = hasStateDatabase(directory) ? 'disk' : 'memory'
   const isSwitch = state !== undefined && state !== previous
-  const hasLog = existsSync(join(dirname(directory), 'log'))
+  const hasLog = isUsed(dirname(directory))
   if (isSwitch) checkConversionSpace(dirname(directory), state)
   const isOnDisk = state === 'disk' || previous === 'disk'
   const database = isOnDisk ? new StateDatabase(directory, await loadLevel()) : undefined
@@ -64,7 +64,7 @@ export async function stateOf(options: StartOptions): Promise<HostState> {
             ? ' If the host has used kv.database, pass that option again.'
             : ''
         throw invalid(
-          `host ${idOf(options)} has its keys in a database, but ${directory} is missing or empty: put it back. If it is lost, delete ${join(data, idOf(options))} and restart the host: it recovers from its peers. A store without other replicas needs a backup.${own}`,
+          `host ${idOf(options)} has its keys in a database, but ${directory} is missing or empty: put it back. If it is lost, delete ${join(data, idOf(options))}${options.storage ? ', empty the storage' : ''} and restart the host: it recovers from its peers. A store without other replicas needs a backup.${own}`,
         )
       })
       if (leaveDatabase) {

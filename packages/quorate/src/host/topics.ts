@@ -38,7 +38,7 @@ export function planTopics(options: StartOptions): OpenTopics | undefined {
   const directory = given.directory ?? (data && join(data, `${idOf(options)}.topics`))
   if (directory === undefined)
     throw invalid(
-      "topics need a directory: pass data instead of storage, or topics: { directory: './topics' }",
+      "topics need a directory: pass data beside storage, or topics: { directory: './topics' }",
     )
   return (host, kv, consensus, layout) =>
     createLog({

@@ -66,7 +66,7 @@ export function printPrompt(question: string): void {
   process.stderr.write(`${printable(question)} `)
 }
 
-/** Prints an error: what happened, and its code. */
+/** Prints an error: what happened, its code, and the `commands` that it recommends. */
 export function printError(options: OutputOptions, error: unknown): void {
   if (error instanceof CommandEnd && error.message === '') return
   const cause = error instanceof ApplicationError ? error.cause : undefined
@@ -74,13 +74,21 @@ export function printError(options: OutputOptions, error: unknown): void {
   const code = isQuorateError(error) ? error.code : own
   const exit = exitOf(error)
   const message = printable(error instanceof Error ? error.message : String(error))
+  const { commands } = (error ?? {}) as { commands?: readonly string[] }
   const line =
     options.json === true
       ? jsonLine({
-          error: { code: code ?? exit.replace(/[A-Z]/g, '_$&').toUpperCase(), message, cause },
+          error: {
+            code: code ?? exit.replace(/[A-Z]/g, '_$&').toUpperCase(),
+            message,
+            cause,
+            commands,
+          },
         })
       : `error${code === undefined ? '' : `[${code}]`}: ${message}`
   printNote(line)
+  if (options.json !== true && Array.isArray(commands))
+    printNote(commands.map((command) => `  ${command}`))
   if (options.debug !== true || !(error instanceof Error)) return
   printNote((error.stack?.replace(error.message, () => message) ?? '').split('\n'))
 }

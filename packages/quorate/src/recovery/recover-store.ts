@@ -16,7 +16,7 @@ import type { Survivor, SurvivorOptions } from './survivor.ts'
 import { withSurvivors } from './survivor.ts'
 
 const PROBE_TIMEOUT_MS = 2_000
-const SURVIVOR_OPTIONS = ['data', 'lost', 'name', 'consensus']
+const SURVIVOR_OPTIONS = ['data', 'lost', 'name', 'consensus', 'storage']
 const FLAGS = ['dryRun', 'allowEmpty', 'probe'] as const
 
 /** Options of {@link recoverStore}. */
@@ -161,6 +161,11 @@ function checkOptions(options: RecoverOptions, names: readonly string[], caller:
     if (!holds) throw new QuorateError('INVALID_OPTIONS', `${caller}: ${name} must be ${kind}`)
   }
   demand('data', typeof options.data === 'string' && options.data !== '', 'a path')
+  demand(
+    'storage',
+    ['undefined', 'function'].includes(typeof options.storage),
+    'a function that makes the storage of a host',
+  )
   for (const name of ['lost', 'reports'] as const) {
     const list = options[name] ?? []
     demand(

@@ -1,8 +1,15 @@
 // Opens the data of stopped hosts, reports their replicas and applies a recovery plan to them.
 import { readdir } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { ConsensusFactory, GroupId, NodeId } from '@quorate/core'
-import { isQuorateError, noMetrics, QuorateError, silentLogger, systemClock } from '@quorate/core'
+import type { ConsensusFactory, GroupId, HostStorage, NodeId } from '@quorate/core'
+import {
+  isQuorateError,
+  noMetrics,
+  QuorateError,
+  requirePart,
+  silentLogger,
+  systemClock,
+} from '@quorate/core'
 import type { HeldRange, OfflineKv } from '@quorate/kv'
 import { offlineKv } from '@quorate/kv'
 import type { OfflineLog } from '@quorate/log'
@@ -10,8 +17,9 @@ import { offlineLog } from '@quorate/log'
 import type { OfflineGroups, SurvivingReplica } from '@quorate/runtime'
 import { offlineGroups } from '@quorate/runtime'
 import { fsStorage } from '@quorate/storage-fs'
-import { choose, consensusChoices } from '../host/choices.ts'
+import { choose, consensusChoices, storageChoices } from '../host/choices.ts'
 import { ringOf } from '../host/plan.ts'
+import { checkPairing, storedStorage } from '../host/storage-pairing.ts'
 import type { HostEntry } from '../membership/host-table.ts'
 import { hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
 import { LOG_NAME } from '../server/topics/names.ts'
@@ -29,6 +37,11 @@ export interface SurvivorOptions {
   readonly name?: string | undefined
   /** The algorithm, if it is your own or has custom quorums. Default: Raft or Paxos, as recorded in `data`. */
   readonly consensus?: ConsensusFactory | undefined
+  /**
+   * Makes the unopened storage of a host that passes `storage` to `openStore`. It is opened and closed by the call.
+   * Default: the storage that `data` records, if the command has it.
+   */
+  readonly storage?: ((host: NodeId) => HostStorage) | undefined
 }
 
 /** A stopped host whose storage is open and locked. */
@@ -45,7 +58,7 @@ export async function withSurvivors<T>(
   work: (survivors: readonly Survivor[]) => T | Promise<T>,
 ): Promise<T> {
   const { data, lost = [] } = options
-  const storages: ReturnType<typeof fsStorage>[] = []
+  const storages: HostStorage[] = []
   const survivors: Survivor[] = []
   try {
     for (const host of await list(data)) {
@@ -57,7 +70,7 @@ export async function withSurvivors<T>(
       const consensus =
         options.consensus ??
         choose(consensusChoices, algorithm, 'consensus')({ hibernateAfterMs: 0 })
-      const storage = fsStorage(join(data, host), { onDamage: 'repair', scrubBytesPerSecond: 0 })
+      const storage = await storageOf(options, host)
       await storage.open({
         cluster,
         host,
@@ -66,6 +79,7 @@ export async function withSurvivors<T>(
         metrics: noMetrics,
       })
       storages.push(storage)
+      await checkPairing(storage, join(data, host))
       const groups = offlineGroups(host, storage, consensus)
       const kv = offlineKv(groups, ringOf(file), options.name)
       const log = offlineLog(groups, join(data, `${host}.topics`), LOG_NAME)
@@ -92,6 +106,23 @@ export async function withSurvivors<T>(
   } finally {
     await Promise.all(storages.map((storage) => storage.close()))
   }
+}
+
+async function storageOf({ data, storage }: SurvivorOptions, host: NodeId): Promise<HostStorage> {
+  const directory = join(data, host)
+  const name = (await storedStorage(directory)) ?? (storage ? 'custom' : 'fs')
+  if (name === 'fs') return fsStorage(directory, { onDamage: 'repair', scrubBytesPerSecond: 0 })
+  if (storage !== undefined) {
+    const made = storage(host)
+    requirePart('the result of storage', made, ['open', 'group'], 'sqliteStorage(directory)')
+    return made
+  }
+  if (name !== 'custom')
+    return choose(storageChoices, name, 'storage')({ directory, onDamage: 'repair' })
+  throw new QuorateError(
+    'INVALID_OPTIONS',
+    `host ${host} in ${data} has a custom storage: call recoverStore({ data, lost, storage: (host) => … }) from a program`,
+  )
 }
 
 function inspectRanges(

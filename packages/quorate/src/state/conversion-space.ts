@@ -10,7 +10,8 @@ import { QuorateError } from '@quorate/core'
  * @throws QuorateError `NO_SPACE`
  */
 export function checkConversionSpace(directory: string, target: 'memory' | 'disk'): void {
-  const sources = target === 'memory' ? ['state'] : ['log', 'snapshots']
+  const sources =
+    target === 'memory' ? ['state'] : ['log', 'snapshots', 'log.sqlite', 'sqlite-snapshots']
   const needed = sources.reduce((sum, name) => sum + bytesOf(join(directory, name)), 0)
   if (needed === 0) return
   const { bavail, bsize } = fs.statfsSync(directory)

@@ -18,7 +18,12 @@ const refused: readonly [string, unknown, RegExp][] = [
   ['a misspelt option', { dta: 'x' }, /is "data" meant/],
 
   ['no place for data', {}, /data: '\.\/data'/],
-  ['two places for data', { data: 'x', storage }, /storage or data, not both/],
+  ['an empty path beside a storage', { data: '', storage }, /needs a data directory/],
+  [
+    'a volatile storage beside data',
+    { data: 'x', storage: Object.assign(memoryStorage(), { supports: { durable: false } }) },
+    /must be durable/,
+  ],
   ['a URL as directory', { data: new URL('file:///x') }, /data: '\.\/data'.* got an object \(URL/],
   ['a directory as storage', { storage: './data' }, /such as fsStorage\('\.\/data'\), got/],
   ['a storage that was not called', { storage: memoryStorage }, /has to be called/],
@@ -68,7 +73,7 @@ const refused: readonly [string, unknown, RegExp][] = [
   [
     'joining with files that keep no addresses',
     { storage: fsStorage('./unused'), id: 'a', peers: { a: peers.a }, join: peers.b },
-    /which keeps the addresses .* pass data instead of storage/,
+    /which keeps the addresses .* pass data beside storage/,
   ],
   ['a host alone that rejoins', { storage, rejoin: true }, /start a single host without it/],
   ['text as rejoin', { storage, rejoin: 'no' }, /rejoin must be true or false/],

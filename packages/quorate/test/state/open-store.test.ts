@@ -135,7 +135,7 @@ test.each([
   [{ state: 'disk', kv: { database: {} } }, /exclude each other/],
   [
     { state: 'disk', data: undefined, storage: memoryStorage() },
-    /needs the log in a data directory/,
+    /needs a data directory and a durable storage/,
   ],
 ])('invalid options are refused before anything is written: %#', async (options, message) => {
   await expect(start(options as StoreOptions)).rejects.toThrow(message)

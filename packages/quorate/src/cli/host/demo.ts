@@ -20,6 +20,8 @@ import { CommandEnd } from '../../process/exit-codes.ts'
 import { counted, printNote, printResult } from '../../output/report.ts'
 import type { Lines } from '../../output/report.ts'
 import { untilStopped } from '../../process/until-stopped.ts'
+import { urlHost } from '../../net/address.ts'
+import { withCommands } from './conversion-commands.ts'
 import { withCluster } from './node.ts'
 import { integer } from '../options/options.ts'
 
@@ -127,10 +129,21 @@ async function checkLayout(options: DemoOptions): Promise<ClusterFile['hosts']> 
     return []
   }
   if (layout !== layoutOf(options)) {
-    throw new CommandEnd(
+    const refusal = new CommandEnd(
       'config',
       `${options.data} holds a cluster made with ${layout}: start it with these, or choose another --data`,
     )
+    if (options.storage === 'memory' || saved?.storage === 'memory') throw refusal
+    const flags = [...layout.matchAll(/--(\w+) (\w+)/g)].map(
+      ([, name = '', value]) => [name, value] as const,
+    )
+    const skip = saved?.hasServices === true ? 'topics,blobs' : undefined
+    throw withCommands(refusal, {
+      data: options.data,
+      source: Object.fromEntries(flags),
+      client: { connect: `ws://${urlHost(options.bind)}:${options.port}/client`, skip },
+      note: skip ? 'Only a swap in the console also converts topics and blobs. ' : '',
+    })
   }
   return file?.hosts ?? []
 }

@@ -6,10 +6,12 @@ import { addToClusterFile, DEFAULT_DATA } from '../options/cluster-file.ts'
 import type { NodeOptions } from '../../config/host-options.ts'
 import { parseFiles } from '../../config/settings.ts'
 import { consensusChoices, storageChoices } from '../../host/choices.ts'
+import { needsConversion } from '../../host/conversion.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import { createLogger, logLevels } from '../../output/log.ts'
 import { printResult } from '../../output/report.ts'
 import { isWebSocketUrl, isOrigin } from '../../net/address.ts'
+import { withHostCommands } from './conversion-commands.ts'
 import type { RunningHost } from './run-host.ts'
 import { runHost } from './run-host.ts'
 import { tuneV8 } from '../../process/tune-v8.ts'
@@ -232,7 +234,7 @@ export async function runNode(command: Command, options: NodeOptions): Promise<v
     host = await runHost(options, logger, { isGiven, signal: stopping.signal })
   } catch (error) {
     if (isQuorateError(error, 'ABORTED')) return
-    throw error
+    throw needsConversion(error) ? await withHostCommands(error, options, isGiven) : error
   }
   reload = () => void host.reload()
   const { clientAddress, dashboard, redis } = host

@@ -49,6 +49,7 @@ export async function translateFlags(
     wording: FLAG_WORDING,
     initial,
     expected: Object.fromEntries(Object.entries(initial).filter(([name]) => isGiven(name))),
+    storageName: flags.storage,
     isVolatile: flags.storage === 'memory',
     isInitialMember: flags.peers !== undefined,
     askToJoin: flags.join === undefined ? undefined : (request) => ask(flags, request),

@@ -38,7 +38,8 @@ type Read = (call: Call) => Promise<object>
 /** Starts to record the history, and returns the console's part of the HTTP server. */
 export function openConsole(
   context: ConsoleContext,
-): Pick<HttpContext, 'view' | 'consoleRoutes'> & Pick<Closeable, 'close'> {
+): Pick<HttpContext, 'view' | 'consoleRoutes'> &
+  Pick<Closeable, 'close'> & { readonly recorder: Recorder } {
   const { host, kv, topics, activity, consensus, storage } = context
   const recorder: Recorder = new Recorder({
     id: host.id,
@@ -82,6 +83,7 @@ export function openConsole(
   }
   return {
     view,
+    recorder,
     consoleRoutes: new Map(
       Object.entries(routes).map(([name, read]) => [`/api/console/${name}`, read]),
     ),

@@ -1,0 +1,111 @@
+// The shell commands that convert a data directory to another algorithm, storage or partitioner. They repeat the
+// refused command line, so that its ports, peers, services and configuration file still apply.
+import { basename } from 'node:path'
+import type { NodeOptions } from '../../config/host-options.ts'
+import { conversionPaths, storedParts } from '../../host/conversion.ts'
+import { urlHost } from '../../net/address.ts'
+import { freePort } from '../../net/ports.ts'
+
+/** Flags by name. `true` is a switch, `false` removes the switch, and `undefined` changes nothing. */
+type Flags = Readonly<Record<string, string | number | boolean | undefined>>
+
+interface Conversion {
+  readonly data: string
+  /** The changes to the refused command that start the existing store, and the new one. */
+  readonly source: Flags
+  readonly target?: Flags
+  /** The flags of `backup` and `restore`. */
+  readonly client: Flags
+  /** Variables that override switches in a configuration file, which no flag can undo. */
+  readonly variables?: { readonly source: string; readonly target: string }
+  readonly note: string
+}
+
+/** Adds the commands to an error, which `printError` prints one per line. */
+export function withCommands(error: Error, conversion: Conversion): Error {
+  const { data, source, target, client, variables, note } = conversion
+  const { directory, backup } = conversionPaths(data)
+  const given = process.argv.slice(2)
+  const commands = [
+    `${variables?.source ?? ''}${commandLine(given, source)} &`,
+    commandLine(['backup', backup], client),
+    'kill $! && wait $!',
+    `${variables?.target ?? ''}${commandLine(given, { ...target, data: directory })} &`,
+    commandLine(['restore', backup], client),
+  ]
+  const message = `${error.message}. ${note}To convert the store into ${directory}, stop its clients and run these commands; with users, add an admin's --token-file to backup`
+  return Object.assign(error, { message, commands })
+}
+
+/** Adds the commands to a refusal of `serve` or `node`, unless only a program can open the store. */
+export async function withHostCommands(
+  error: Error,
+  flags: NodeOptions,
+  isGiven: (name: string) => boolean,
+): Promise<Error> {
+  const { data, id, bind, advertise = bind, tlsCert, tlsKey, tlsCa } = flags
+  const { plan, storage } = await storedParts(data, id)
+  if (plan === undefined || storage === 'custom') return error
+  const { cluster, consensus, shards, replicas, redisSlots = false } = plan
+  const changed = Object.entries({ cluster, consensus, shards, replicas }).filter(
+    ([name, value]) => value !== flags[name as keyof NodeOptions],
+  )
+  const port = flags.clientPort || (await freePort(bind))
+  const both = { rejoin: false, 'client-port': flags.clientPort ? undefined : port }
+  const addsSlots = flags.redisSlots === true && !redisSlots
+  const isAlone = plan.members.length === 1 && flags.join === undefined
+  return withCommands(error, {
+    data,
+    source: {
+      ...both,
+      ...Object.fromEntries(changed.filter(([name]) => isGiven(name))),
+      ...(storage !== flags.storage && { storage }),
+      ...(addsSlots && { 'redis-slots': false }),
+    },
+    target: {
+      ...both,
+      // Omitted flags stood for the stored values.
+      ...Object.fromEntries(changed.filter(([name]) => !isGiven(name))),
+      ...(redisSlots && flags.shards !== 'auto' && { 'redis-slots': true }),
+      'no-bootstrap': false,
+    },
+    client: {
+      connect: `${tlsCert === undefined ? 'ws' : 'wss'}://${urlHost(advertise)}:${port}/client`,
+      'tls-cert': tlsCert,
+      'tls-key': tlsKey,
+      'tls-ca': tlsCa,
+    },
+    variables: {
+      source: addsSlots ? 'QUORATE_REDIS_SLOTS=false ' : '',
+      target: flags.bootstrap === false ? 'QUORATE_BOOTSTRAP=true ' : '',
+    },
+    note: isAlone
+      ? ''
+      : 'Each host prints its own commands: complete each step on all hosts before the next, but back up and restore on one only. ',
+  })
+}
+
+function commandLine(given: readonly string[], flags: Flags): string {
+  let words = given
+  for (const [name, value] of Object.entries(flags)) {
+    if (value === undefined) continue
+    const flag = `--${name}`
+    const isSwitch = typeof value === 'boolean'
+    words = words.filter(
+      (word, at, all) => word.split('=')[0] !== flag && (isSwitch || all[at - 1] !== flag),
+    )
+    if (value !== false) words = [...words, flag, ...(isSwitch ? [] : [String(value)])]
+  }
+  return [...program(), ...words].map(quoted).join(' ')
+}
+
+/** Under npx or an npm script, `quorate` is not on the user's path. */
+function program(): readonly string[] {
+  const path = process.argv[1] ?? 'quorate'
+  const isOnPath = basename(path) === 'quorate' && !path.includes('node_modules')
+  return isOnPath ? ['quorate'] : ['node', path]
+}
+
+function quoted(word: string): string {
+  return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", String.raw`'\''`)}'`
+}

@@ -1,0 +1,115 @@
+// A store changes its algorithm, storage or partitioner by backup and restore. A start that is refused for such a
+// change gets the steps in its error: as code from here, or as shell commands from the CLI.
+import { existsSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { isQuorateError, QuorateError } from '@quorate/core'
+import type { ClusterPlan } from '../membership/host-table.ts'
+import { hostFilePath, readHostFile } from '../membership/host-table.ts'
+import { idOf } from './checks.ts'
+import type { StartOptions } from './start-options.ts'
+import { chosenStorage, storedStorage } from './storage-pairing.ts'
+
+const CONVERTIBLE: readonly unknown[] = ['consensus', 'storage', 'shards', 'redisSlots']
+/** How the host record refuses options; it is the only witness if there is no address table. */
+const RECORD_CONFLICT = /its stored data has (consensus|shards|key hashing checksum) (\w+)/
+
+/** What a host directory was created with, as far as it is recorded there. */
+export interface StoredParts {
+  readonly plan?: ClusterPlan | undefined
+  readonly storage?: string | undefined
+}
+
+/** Whether a start was refused for a change that a conversion can make. */
+export function needsConversion(error: unknown): error is QuorateError {
+  if (!isQuorateError(error)) return false
+  return CONVERTIBLE.includes(error.details['mismatch']) || RECORD_CONFLICT.test(error.message)
+}
+
+/** Reads the parts of a host without opening its storage. */
+export async function storedParts(data: string, id: string): Promise<StoredParts> {
+  const table = await readHostFile(hostFilePath(data, id)).catch(() => undefined)
+  const plan = table && {
+    ...table.plan,
+    replicas: table.plan.replicasOverride ?? table.plan.replicas,
+  }
+  return { plan, storage: await storedStorage(join(data, id)) }
+}
+
+/** Unused paths beside `data`, so that a repeated conversion cannot restore the backup of an earlier attempt. */
+export function conversionPaths(data: string): { directory: string; backup: string } {
+  for (let count = 2; ; count++) {
+    const directory = `${resolve(data)}-${count}`
+    const backup = `${directory}.qbk`
+    if (!existsSync(directory) && !existsSync(backup)) return { directory, backup }
+  }
+}
+
+/** Adds the program that converts the store to a refusal of `openStore`. */
+export async function withConversionCode(
+  error: QuorateError,
+  options: StartOptions,
+): Promise<QuorateError> {
+  const { data, storage, partitioner, shards, replicas, host } = options
+  const stored = data === undefined ? {} : await storedParts(data, idOf(options))
+  const { plan } = stored
+  const { directory, backup } = conversionPaths(data ?? 'store')
+  const isStorageNew = error.details['mismatch'] === 'storage' && chosenStorage(options) !== 'fs'
+  const target = [
+    data !== undefined && `data: ${JSON.stringify(directory)}`,
+    storage && !isStorageNew && 'storage: emptyStorage',
+    // Omitted options stood for the stored values.
+    plan && !partitioner && shards === undefined && `shards: ${JSON.stringify(plan.shards)}`,
+    plan && !partitioner && replicas === undefined && `replicas: ${plan.replicas}`,
+    plan &&
+      plan.cluster !== (host?.cluster ?? 'quorate') &&
+      `host: { ...options().host, cluster: '${plan.cluster}' }`,
+    options.kv?.bootstrap === false && 'kv: { ...options().kv, bootstrap: true }',
+  ]
+  const file = JSON.stringify(backup)
+  const cluster =
+    options.peers === undefined
+      ? ''
+      : '; open and close each store on all hosts, and back up and restore on one'
+  const lines = [
+    `${error.message}. To convert the store, run this, where options() returns your new options${cluster}. Then keep the options of target:`,
+    "const fs = await import('node:fs')",
+    `const source = ${openCall(originalOptions(error, options, stored))}`,
+    `await fs.promises.writeFile(${file}, source.kv.backup(), { mode: 0o600 })`,
+    'await source.close()',
+    `const target = ${openCall(target)}`,
+    `await target.kv.restore(() => fs.createReadStream(${file}))`,
+    'await target.close()',
+  ]
+  return new QuorateError(error.code, lines.join('\n  '), { details: error.details })
+}
+
+type Overrides = readonly (string | false | undefined)[]
+
+function openCall(overrides: Overrides): string {
+  return `await openStore({ ${['...options()', ...overrides].filter(Boolean).join(', ')} })`
+}
+
+/** Parts that only the program can make appear as variables, such as `originalStorage`. */
+function originalOptions(
+  { message, details }: QuorateError,
+  options: StartOptions,
+  { plan, storage }: StoredParts,
+): Overrides {
+  const [, field, value] = RECORD_CONFLICT.exec(message) ?? []
+  const given = options.consensus?.name ?? 'raft'
+  const name = plan?.consensus ?? (field === 'consensus' ? value : given)
+  const isBuiltIn = name === 'raft' || name === 'paxos'
+  const consensus = isBuiltIn ? `(await import('quorate/${name}')).${name}()` : 'originalConsensus'
+  const isOtherStorage = details['mismatch'] === 'storage'
+  const isOtherPartitioner = !plan && field !== undefined && field !== 'consensus'
+  const layout = (['shards', 'replicas'] as const)
+    .filter((option) => options[option] !== undefined)
+    .map((option) => `${option}: undefined`)
+  return [
+    name !== given && `consensus: ${consensus}`,
+    isOtherStorage && `storage: ${storage === 'fs' ? 'undefined' : 'originalStorage'}`,
+    ...(plan || isOtherPartitioner ? layout : []),
+    plan && options.partitioner && 'partitioner: undefined',
+    isOtherPartitioner && 'partitioner: originalPartitioner',
+  ]
+}
