@@ -1,6 +1,7 @@
 // Refuses to create a store where the options probably miss an existing one: beside its data, or beside its hosts.
 import { existsSync, readdirSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
+import { isRanged } from '@quorate/cluster/internal'
 import type { HostStorage, Logger, NodeId, Partitioner } from '@quorate/core'
 import { isId } from '@quorate/core'
 import { hostFilePath, readHostFile } from '../membership/host-table.ts'
@@ -139,6 +140,8 @@ function initialMembersOf(
 }
 
 function ownersOf(partitioner: Partitioner): readonly NodeId[] {
+  // For ranges, `shards` is only an upper bound.
+  if (isRanged(partitioner)) return partitioner.ranges.flatMap(({ owners }) => owners)
   return Array.from({ length: partitioner.shards }, (_, shard) => partitioner.owners(shard)).flat()
 }
 

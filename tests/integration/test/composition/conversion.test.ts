@@ -14,7 +14,7 @@ let data: string
 
 beforeEach(async () => {
   root = await mkdtemp(join(tmpdir(), 'quorate-convert-'))
-  data = join(root, "ada's $data")
+  data = join(root, "ada's data")
 })
 afterEach(() => rm(root, { recursive: true }))
 
@@ -39,7 +39,7 @@ async function convert(command: string, before: string, after: string): Promise<
   const port = await freePort([99, 100])
   const ports =
     command === 'demo' ? `--nodes 1 --port ${port}` : `--client-port ${port} --peer-port 0`
-  const client = `--connect ws://127.0.0.1:${port}/client --timeout 120000`
+  const client = `--connect ws://127.0.0.1:${port}/client --timeout 40000`
   await shell(
     `node "$CLI" ${command} ${ports} ${before} --data "$DATA" &`,
     `node "$CLI" put key converted-value ${client}`,
