@@ -73,6 +73,21 @@ test('fields that are added to initial appear without a migration, and deleted o
     },
   ))
 
+test('a new nested field returns after old code has replaced its object', () => {
+  const replacing = { ...commands, reset: (state: State) => void (state['stats'] = { count: 5 }) }
+  const withStats = (stats: object) =>
+    release({ initial: { score: 0, stats }, commands: replacing })
+  const [old, next] = [withStats({ count: 0 }), withStats({ count: 0, max: 9 })]
+  return deployed(next, async ({ shard, deploy }) => {
+    await shard('a').add(1)
+    await deploy(old, 'abc')
+    await shard('a').reset()
+    expect(await shard('b').state()).toEqual({ score: 1, stats: { count: 5 } })
+    await deploy(next, 'abc')
+    expect(await shard('b').state()).toEqual({ score: 1, stats: { count: 5, max: 9 } })
+  })
+})
+
 test('a migration sees new top-level fields, and nested ones are added after it', () =>
   deployed(release({ initial: { score: 0, stats: { ada: 1 } } }), async ({ shard, deploy }) => {
     await shard('a').add(1)

@@ -3,6 +3,7 @@
 // Writes go to the state itself, and are undone before anything else can see them. The undo must be exact, or the replica
 // that runs a command would order its keys unlike the others. A deleted key therefore stays in place with the value
 // `undefined`, and the proxy hides it; a key that is added again is listed last, although it has not moved.
+import { AssignedObjects } from './assigned.ts'
 import { effectsOf } from './effects.ts'
 import type { Effects, Visited, Written } from './effects.ts'
 import { checkKey, isContainer } from './values.ts'
@@ -23,8 +24,7 @@ export class Draft {
   readonly #visited = new Map<unknown, Visited>()
   readonly #written = new Map<Container, Undoable>()
   readonly #added: AddedKeys | undefined
-  /** The assigned objects whose prototypes are removed until the undo. */
-  readonly #stripped: Container[] | undefined
+  readonly #assigned: AssignedObjects | undefined
   #isWritable: boolean
   readonly #traps: ProxyHandler<Container> = {
     get: (target, key) => this.#get(target, key as string),
@@ -37,10 +37,10 @@ export class Draft {
 
   /**
    * @param added - shared by the drafts of a batch; without it, the draft is read-only
-   * @param stripsAssigned - whether any key is safe at once in an assigned object, as in `(state.counts ??= {})[key]`
+   * @param guardsAssigned - whether assigned objects are treated as {@link AssignedObjects}
    */
-  constructor(root: Container, added?: AddedKeys, stripsAssigned: boolean = false) {
-    this.#stripped = stripsAssigned ? [] : undefined
+  constructor(root: Container, added?: AddedKeys, guardsAssigned: boolean = false) {
+    if (guardsAssigned) this.#assigned = new AssignedObjects((value) => this.#visited.has(value))
     this.#added = added
     this.#isWritable = added !== undefined
     if (this.#isWritable) this.#trapEnumeration()
@@ -54,9 +54,11 @@ export class Draft {
    */
   finish(): Effects {
     this.#isWritable = false
-    return effectsOf([...this.#written.values()], (value) =>
+    const effects = effectsOf([...this.#written.values()], (value) =>
       isContainer(value) ? (this.#visited.get(value)?.target ?? value) : value,
     )
+    this.#assigned?.restore()
+    return effects
   }
 
   /** Restores the state. Later drafts of the batch must be undone first. */
@@ -68,7 +70,7 @@ export class Draft {
       for (const key of created) delete target[key]
       added.length = addedBefore
     }
-    for (const object of this.#stripped ?? []) Reflect.setPrototypeOf(object, Object.prototype)
+    this.#assigned?.restore()
     // A callback that outlives its command must get read-only proxies for the assigned keys too.
     this.#written.clear()
   }
@@ -103,16 +105,8 @@ export class Draft {
     }
     if (!previous.has(key)) previous.set(key, target[key])
     target[key] = value
-    this.#strip(value)
+    this.#assigned?.add(value)
     return true
-  }
-
-  #strip(value: unknown): void {
-    if (this.#stripped === undefined || !isContainer(value)) return
-    if (Object.getPrototypeOf(value) !== Object.prototype || !Reflect.setPrototypeOf(value, null))
-      return
-    this.#stripped.push(value)
-    for (const member of Object.values(value)) this.#strip(member)
   }
 
   #beginWrites(target: Container): Undoable {

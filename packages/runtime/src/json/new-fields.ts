@@ -22,6 +22,19 @@ export function missingFields(state: Container, fields: readonly Field[]): Field
   return fields.filter(([path, key]) => newFields(valueAt(state, path), { [key]: null }).length > 0)
 }
 
+/**
+ * Returns a function that tells which of `fields` have since been lost because the object that held them was replaced. A
+ * field that was deleted by name is not among them.
+ */
+export function watchErasure(state: Container, fields: readonly Field[]): () => Field[] {
+  const missing = new Set(missingFields(state, fields))
+  const parents = new Map(fields.map((field) => [field, valueAt(state, field[0])]))
+  return () =>
+    missingFields(state, fields).filter(
+      (field) => !missing.has(field) && parents.get(field) !== valueAt(state, field[0]),
+    )
+}
+
 /** The value at a path, if there is one. */
 export function valueAt(root: Container, path: Path): unknown {
   return path.reduce<unknown>((value, key) => (isContainer(value) ? value[key] : undefined), root)

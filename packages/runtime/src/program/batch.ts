@@ -3,6 +3,10 @@
 import { QuorateError } from '@quorate/core'
 import { Draft } from '../json/draft.ts'
 import type { AddedKeys } from '../json/draft.ts'
+import { valueAt, watchErasure } from '../json/new-fields.ts'
+import type { Field } from '../json/new-fields.ts'
+import { copyOf } from '../json/values.ts'
+import type { Container } from '../json/values.ts'
 import type { ProgramContext } from './context.ts'
 import { lineOf } from './entries.ts'
 import type { Step } from './entries.ts'
@@ -33,6 +37,7 @@ export class Batch {
   readonly #added: AddedKeys = new Map()
   /** For a retry that arrives in the same batch. */
   readonly #responses = new Map<string, string>()
+  readonly #erasedFields: (() => Field[]) | undefined
   #opened = 0
   #growth = 0
   /** How many functions were refused for lack of space. */
@@ -43,6 +48,8 @@ export class Batch {
   constructor(context: Pick<ProgramContext, 'machine' | 'checkGrowth'>, nowMs: number | undefined) {
     this.#context = context
     this.#nowMs = nowMs
+    const { state, unknownFields } = context.machine
+    if (unknownFields.length > 0) this.#erasedFields = watchErasure(state, unknownFields)
   }
 
   /** The effects, in lines that are quick to apply. */
@@ -69,8 +76,19 @@ export class Batch {
       this.#setTimer(id, { ...timer, at: this.#now() + POSTPONE_MS })
   }
 
+  /** Ends the batch, and restores the state. */
   undo(): void {
+    const erased = this.#erasedFields?.() ?? []
     for (const draft of this.#drafts.splice(0).reverse()) draft.undo()
+    if (erased.length > 0) this.#undeclare(erased)
+  }
+
+  /** `state.stats = { count: 0 }` in old code drops a new `stats.max`. The release that has the field must add it again. */
+  #undeclare(fields: readonly Field[]): void {
+    const { version, ledger } = this.#context.machine
+    const initial = copyOf(ledger?.initial as Container, 'initial')
+    for (const [path, key] of fields) delete (valueAt(initial, path) as Container)[key]
+    this.#add(JSON.stringify(['version', version, initial] satisfies Step))
   }
 
   /** Returns the growth of the state. */

@@ -5,6 +5,7 @@ import type { Clock, Command, LogIndex, MaybePromise, NodeId, StateMachine } fro
 import { ReplayDraft } from '../compat/replay-draft.ts'
 import { Draft } from '../json/draft.ts'
 import { missingFields, newFields, valueAt } from '../json/new-fields.ts'
+import type { Field } from '../json/new-fields.ts'
 import { decodeTree, encodeTree } from '../json/snapshot.ts'
 import { Tree } from '../json/tree.ts'
 import { copyOf, emptyLike } from '../json/values.ts'
@@ -64,6 +65,8 @@ export class ProgramMachine implements StateMachine {
   applying: Promise<void> | undefined
   /** The index of the switch to effects, if the log before it has commands for replay. */
   replayedUntil: LogIndex | undefined
+  /** The nested fields that only other releases have in `initial`. Valid while `fitsProgram`. */
+  unknownFields: readonly Field[] = []
   /** Called after entries or a snapshot were applied. */
   onChange: () => void = ignore
   readonly #clock: Pick<Clock, 'defer'>
@@ -89,8 +92,12 @@ export class ProgramMachine implements StateMachine {
   get fitsProgram(): boolean {
     if (this.ledger?.version !== this.program.version) return false
     const { initial } = this.ledger
-    if (this.#declared !== initial && newFields(initial, this.program.initial).length === 0)
+    if (this.#declared !== initial && newFields(initial, this.program.initial).length === 0) {
       this.#declared = initial
+      this.unknownFields = newFields(this.program.initial, initial).filter(
+        ([path]) => path.length > 0,
+      )
+    }
     return this.#declared === initial
   }
 

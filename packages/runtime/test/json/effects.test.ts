@@ -146,13 +146,30 @@ test('a callback that outlives its command cannot change what the command has as
   expect(() => ((stateOf(draft)['job'] as Container)['late'] = 1)).toThrow('only a running command')
 })
 
-test('an assigned object has no prototype until the undo', () => {
+test('any key is safe in assigned objects until the command ends', () => {
   const draft = new Draft(treeOf({}).root, new Map(), true)
-  const counts = (stateOf(draft)['counts'] ??= {}) as Container
-  expect([counts['constructor'], counts['__proto__']]).toEqual([undefined, undefined])
-  draft.undo()
-  expect(counts['constructor']).toBe(Object)
+  const user = (stateOf(draft)['user'] ??= {}) as Container
+  const tags = (user['tags'] ??= {}) as Record<string, Container>
+  for (const key of ['constructor', '__proto__']) (tags[key] ??= {})['n'] = 1
+  expect(draft.finish().changes).toEqual([
+    '["set",["state"],"user",{"tags":{"constructor":{"n":1},"__proto__":{"n":1}}}]',
+  ])
+  expect([user['constructor'], tags['constructor'], 'n' in {}]).toEqual([Object, Object, false])
 })
+
+test.for(['finish', 'undo'] as const)(
+  '%s restores a constant that was assigned and changed',
+  (end) => {
+    const defaults = { points: 0, items: [{ id: 1 }] }
+    const draft = new Draft(treeOf({}).root, new Map(), true)
+    const player = (stateOf(draft)['ada'] = defaults)
+    player.points++
+    player.items.push({ id: ++player.items[0]!.id })
+    Object.assign(player, { name: 'Ada' })
+    draft[end]()
+    expect(defaults).toStrictEqual({ points: 0, items: [{ id: 1 }] })
+  },
+)
 
 test('a write through a copy of property descriptors is logged', () => {
   const draft = new Draft(treeOf({ list: [] }).root, new Map())
