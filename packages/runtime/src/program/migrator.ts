@@ -15,6 +15,8 @@ import { Upload, catchUp, propose } from './proposer.ts'
 
 /** A claim ends after this long without progress. A slow migration can make its host seem unreachable, so each expiry doubles that limit. */
 const CLAIM_MS = { unreachable: 4_000, reachable: 60_000 }
+/** The claim lasts longer for a large state, whose copy and migration function show no progress and block their host. */
+const CLAIM_BYTES_PER_MS = 20_000
 /** A failed migration is tried again after this long, since commands may have corrected the data. */
 const RETRY_MS = 60_000
 const COMMIT_MS = 60_000
@@ -69,7 +71,8 @@ export class Migrator {
     const limitMs = host.reachable(migrator)
       ? CLAIM_MS.reachable
       : backoffMs(this.#expired.size, CLAIM_MS.unreachable, CLAIM_MS.reachable)
-    if (nowMs - this.#progress[1] >= limitMs) this.#expired.add(revision)
+    const workMs = machine.tree.bytes / CLAIM_BYTES_PER_MS
+    if (nowMs - this.#progress[1] >= limitMs + workMs) this.#expired.add(revision)
     return !this.#expired.has(revision)
   }
 
