@@ -175,6 +175,21 @@ test('a large migration takes effect once, although its host crashes during the 
     expect(await on('a').cluster.admin.verify()).toMatchObject([{ problems: [] }])
   }))
 
+test('the claim of a silent host lasts longer on a large state', () =>
+  deployed(release(), async ({ shard, deploy, on, sim, pass, start }) => {
+    await shard('a').add(1)
+    await deploy(timesTen, 'a')
+    const deploying = deploy(timesTen, 'b')
+    const machine = machineOf(on('c').part)
+    while (machine.ledger?.migrator === undefined) await pass(1)
+    const { migrator } = machine.ledger
+    sim.crash(migrator)
+    machine.tree.bytes += 200e6
+    await expect(shard('c').add(1)).rejects.toThrow('is being migrated')
+    expect(await shard('c').add(1)).toBe(2)
+    await Promise.all([start(migrator), deploying])
+  }))
+
 test('a backup of an earlier version is migrated after its restore, and one of a later version is refused', async () => {
   const backups: (() => AsyncGenerator<Uint8Array>)[] = []
   await deployed(release(), async ({ shard, deploy, on }) => {

@@ -3,21 +3,11 @@
 import { isContainer } from './values.ts'
 import type { Container } from './values.ts'
 
-/** Commands are synchronous, so only one has assigned objects at a time. */
-let adopt: ((value: unknown) => void) | undefined
-
-/** A prototype without properties, so that any key is safe. It also sees each new property, as in `user.tags ??= {}`. */
-const WATCHER: object = new Proxy(Object.create(null) as object, {
-  set(_target, key, value: unknown, receiver: object) {
-    adopt?.(value)
-    const property = { value, writable: true, enumerable: true, configurable: true }
-    return Reflect.defineProperty(receiver, key, property)
-  },
-})
-
 export class AssignedObjects {
   /** The members of each object when it was assigned. */
   readonly #before = new Map<Container, Container>()
+  /** The objects whose prototypes are removed, so that any key is safe. */
+  readonly #stripped: Container[] = []
   readonly #isState: (value: Container) => boolean
 
   constructor(isState: (value: Container) => boolean) {
@@ -28,25 +18,23 @@ export class AssignedObjects {
   add(value: unknown): void {
     if (!isContainer(value) || this.#isState(value) || this.#before.has(value)) return
     const prototype: unknown = Object.getPrototypeOf(value)
-    if (prototype === Object.prototype) Reflect.setPrototypeOf(value, WATCHER)
-    else if (prototype !== null && !Array.isArray(value)) return
+    if (prototype !== Object.prototype && prototype !== null && !Array.isArray(value)) return
+    if (prototype === Object.prototype && Reflect.setPrototypeOf(value, null))
+      this.#stripped.push(value)
     const members = (Array.isArray(value) ? value.slice() : { ...value }) as Container
-    if (this.#before.size === 0) adopt = (member) => this.add(member)
     this.#before.set(value, members)
     for (const member of Object.values(members)) this.add(member)
   }
 
   /** Makes the objects what they were. One may be a constant, which would carry this command's changes into the next. */
   restore(): void {
-    adopt = undefined
     for (const [object, members] of this.#before) {
       for (const key of Object.keys(object))
         if (!Object.hasOwn(members, key)) Reflect.deleteProperty(object, key)
       for (const key of Object.getOwnPropertyNames(members))
         if (object[key] !== members[key]) Reflect.set(object, key, members[key])
-      if (Object.getPrototypeOf(object) === WATCHER)
-        Reflect.setPrototypeOf(object, Object.prototype)
     }
+    for (const object of this.#stripped.splice(0)) Reflect.setPrototypeOf(object, Object.prototype)
     this.#before.clear()
   }
 }

@@ -30,6 +30,8 @@ export class Draft {
     get: (target, key) => this.#get(target, key as string),
     set: (target, key, value) => this.#set(target, key, value),
     deleteProperty: (target, key) => this.#set(target, key, undefined),
+    has: (target, key) => target[key as string] !== undefined,
+    getOwnPropertyDescriptor: (target, key) => this.#descriptorOf(target, key as string),
     defineProperty: () => false,
     preventExtensions: () => false,
     setPrototypeOf: () => false,
@@ -43,7 +45,8 @@ export class Draft {
     if (guardsAssigned) this.#assigned = new AssignedObjects((value) => this.#visited.has(value))
     this.#added = added
     this.#isWritable = added !== undefined
-    if (this.#isWritable) this.#trapEnumeration()
+    // A query has no deleted keys to hide, and enumerates faster without the trap.
+    if (this.#isWritable) this.#traps.ownKeys = (target) => this.#keysOf(target)
     this.root = this.#visit(root, undefined, '').proxy
   }
 
@@ -120,17 +123,12 @@ export class Draft {
     return written
   }
 
-  /** Hides deleted keys, and keeps descriptors from exposing the state. Queries enumerate twice as fast without this. */
-  #trapEnumeration(): void {
-    const traps = this.#traps
-    traps.has = (target, key) => target[key as string] !== undefined
-    traps.ownKeys = (target) => this.#keysOf(target)
-    traps.getOwnPropertyDescriptor = (target, key: string) => {
-      const descriptor = Reflect.getOwnPropertyDescriptor(target, key)
-      if (descriptor?.value === undefined) return undefined
-      if (!isContainer(descriptor.value)) return descriptor
-      return { configurable: true, enumerable: true, get: () => this.#get(target, key) }
-    }
+  /** Hides deleted keys, and keeps descriptors from exposing the state. */
+  #descriptorOf(target: Container, key: string): PropertyDescriptor | undefined {
+    const descriptor = Reflect.getOwnPropertyDescriptor(target, key)
+    if (descriptor?.value === undefined) return undefined
+    if (!isContainer(descriptor.value)) return descriptor
+    return { configurable: true, enumerable: true, get: () => this.#get(target, key) }
   }
 
   #keysOf(target: Container): (string | symbol)[] {

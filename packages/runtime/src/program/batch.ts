@@ -37,7 +37,7 @@ export class Batch {
   readonly #added: AddedKeys = new Map()
   /** For a retry that arrives in the same batch. */
   readonly #responses = new Map<string, string>()
-  readonly #erasedFields: (() => Field[]) | undefined
+  readonly #erased: Field[] = []
   #opened = 0
   #growth = 0
   /** How many functions were refused for lack of space. */
@@ -48,8 +48,6 @@ export class Batch {
   constructor(context: Pick<ProgramContext, 'machine' | 'checkGrowth'>, nowMs: number | undefined) {
     this.#context = context
     this.#nowMs = nowMs
-    const { state, unknownFields } = context.machine
-    if (unknownFields.length > 0) this.#erasedFields = watchErasure(state, unknownFields)
   }
 
   /** The effects, in lines that are quick to apply. */
@@ -76,18 +74,17 @@ export class Batch {
       this.#setTimer(id, { ...timer, at: this.#now() + POSTPONE_MS })
   }
 
-  /** Ends the batch, and restores the state. */
   undo(): void {
-    const erased = this.#erasedFields?.() ?? []
     for (const draft of this.#drafts.splice(0).reverse()) draft.undo()
-    if (erased.length > 0) this.#undeclare(erased)
   }
 
   /** `state.stats = { count: 0 }` in old code drops a new `stats.max`. The release that has the field must add it again. */
   #undeclare(fields: readonly Field[]): void {
+    if (fields.length === 0) return
+    this.#erased.push(...fields)
     const { version, ledger } = this.#context.machine
     const initial = copyOf(ledger?.initial as Container, 'initial')
-    for (const [path, key] of fields) delete (valueAt(initial, path) as Container)[key]
+    for (const [path, key] of this.#erased) delete (valueAt(initial, path) as Container)[key]
     this.#add(JSON.stringify(['version', version, initial] satisfies Step))
   }
 
@@ -122,7 +119,8 @@ export class Batch {
 
   /** @param freed - the bytes that the command may use even on a full host */
   #invoke(kind: Outcome['kind'], call: Invocation, freed: number = 0): string {
-    const { tree, program } = this.#context.machine
+    const { tree, program, state, unknownFields } = this.#context.machine
+    const erased = unknownFields.length > 0 ? watchErasure(state, unknownFields) : undefined
     const draft = new Draft(tree.root, this.#added, program.hasContext)
     const self = program.hasContext ? this.#thisOf(draft, call.user) : program.commands
     let response: string
@@ -133,6 +131,7 @@ export class Batch {
       if (growth > freed) this.#reserve(growth)
       this.#growth += growth - freed
       this.#keep(draft, changes)
+      if (erased !== undefined) this.#undeclare(erased())
     } catch (error) {
       draft.undo()
       const timeError = this.#timeError
