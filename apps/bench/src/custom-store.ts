@@ -40,7 +40,12 @@ async function measure(data: string): Promise<void> {
   const [port, rowBytes] = [Number(values.port), Number(values['row-bytes'])]
   const rows = (Number(values.megabytes) * 1e6) / rowBytes
   await Promise.all(HOSTS.map((id) => start({ id, data, port, version: 1 })))
-  const rates = [await order('a', 'compare', 64), await order('a', 'compare', 1)]
+  const rates: object[] = []
+  for (const leader of [1, 0]) {
+    for (const id of HOSTS) await order(id, 'follow', leader)
+    for (const callers of [64, 1])
+      rates.push({ onLeader: leader === 0, ...((await order('a', 'compare', callers)) as object) })
+  }
   await order('a', 'fill', rows, rowBytes)
   await order('a', 'startLoad')
   const snapshot = await order('a', 'snapshot')

@@ -69,6 +69,15 @@ export class Orders {
     return { callers, perSecond: round(median(warm.map(([own]) => own))), ratio }
   }
 
+  /** Hands this host's leaderships to another, because the extra hop of a call would outweigh what is compared. */
+  async follow(leader: number): Promise<void> {
+    await this.#shard.add(this.#nextKey())
+    const { host } = this.#store
+    for (const replica of host.replicas())
+      if (replica.consensus().leader === host.id && host.id !== HOSTS[leader])
+        await replica.transferLeadership(HOSTS[leader]!)
+  }
+
   async fill(rows: number, bytes: number): Promise<void> {
     const step = Math.ceil(200_000 / bytes)
     for (let from = 0; from < rows; from += step) await this.#shard.fill(from, step, bytes)
