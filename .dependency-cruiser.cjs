@@ -182,7 +182,7 @@ module.exports = {
           '^packages/$1/',
           ...entryPoints,
           '^packages/kv/test/support/cluster\\.ts$',
-          '^packages/storage-sqlite/test/support/driver\\.ts$',
+          '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',
           // Stores test their hooks on the fixtures of the cluster layer.
           '^packages/cluster/test/support/',
           '^packages/runtime/test/support/manual-clock\\.ts$',
@@ -202,7 +202,7 @@ module.exports = {
           '^packages/kv/test/contract/',
           '^packages/kv/test/support/(?:cluster|eventually|still-hosts|turns)\\.ts$',
           '^packages/runtime/test/support/(?:manual-clock|wires|list-machine)\\.ts$',
-          '^packages/storage-sqlite/test/support/driver\\.ts$',
+          '^packages/storage-(?:sqlite/test/support/driver|adapter/test/support/samples)\\.ts$',
           // All tests of a worker take their ports from one range.
           '^packages/quorate/test/free-port\\.ts$',
           // The replay of the specifications compares stored votes and promises.

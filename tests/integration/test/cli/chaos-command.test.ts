@@ -3,6 +3,7 @@ import { mkdtemp, readFile, readdir, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
 import type { CommandResult } from '../support/processes.ts'
 import { freePort, runCommand } from '../support/processes.ts'
 
@@ -24,11 +25,13 @@ async function chaos(flags: string): Promise<CommandResult> {
 }
 
 describe('chaos', () => {
-  it(
-    'kills all hosts, blocks a link and replaces a host with seed 1, and finds no violation',
+  it.for(['fs', 'sqlite'])(
+    'on %s, kills all hosts, blocks a link and replaces a host with seed 1, and finds no violation',
     { tags: 'soak' },
-    async () => {
-      const result = await chaos('--seed 1 --seconds 12 --recovery 400 --json')
+    async (storage, context) => {
+      // SQLite needs a driver.
+      if (storage === 'sqlite' && !hasSqlite) context.skip()
+      const result = await chaos(`--storage ${storage} --seed 1 --seconds 12 --recovery 400 --json`)
       const { findings, faults } = JSON.parse(result.out) as Report
       expect(findings.flatMap(({ violations }) => violations)).toEqual([])
       // A slow machine may leave a guarantee without a call to check.
@@ -49,6 +52,7 @@ describe('chaos', () => {
   it.each([
     ['--faults kill,fire', 2, 'It takes some of kill,'],
     ['--seconds 3600 --rate 1000', 2, 'lower --seconds or --rate'],
+    ['--storage memory', 2, 'fs, sqlite'],
     ['--replicas 5', 2, 'raise --nodes'],
     ['--seed 1', 8, 'is not empty'],
   ])('refuses %s in a used directory, and changes nothing', async (flags, code, remedy) => {

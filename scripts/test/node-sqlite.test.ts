@@ -1,0 +1,30 @@
+// CI runs on Node 20, where SQLite storage uses better-sqlite3. This repeats its tests on Nodes that have node:sqlite.
+import { spawnSync } from 'node:child_process'
+import type { TestContext } from 'vitest'
+import { expect, it } from 'vitest'
+import { otherNodes } from '../other-nodes.mjs'
+import { root } from '../setup.mjs'
+
+const FILES = ['packages/storage-sqlite', 'tests/integration/test/recovery/sqlite-faults.test.ts']
+
+function testOn(major: number, context: TestContext): void {
+  const [, node] = [...otherNodes()].find(([name]) => name.includes(`@${major}.`)) ?? []
+  // Other Nodes are installed only on Linux x64.
+  if (node === undefined) return context.skip(`needs Node ${major}`)
+  const { status, stdout, stderr } = spawnSync(
+    node,
+    ['node_modules/vitest/vitest.mjs', 'run', '--maxWorkers=1', ...FILES],
+    {
+      cwd: root,
+      encoding: 'utf8',
+      env: { ...process.env, QUORATE_TESTS: 'all' },
+      timeout: 500_000,
+    },
+  )
+  expect(status === 0 ? 'passed' : stdout + stderr).toBe('passed')
+  expect(stderr).not.toContain('Skipping SQLite tests')
+}
+
+it('SQLite storage passes its tests on Node 22', (context) => testOn(22, context))
+
+it('SQLite storage passes its tests on Node 24', { tags: 'soak' }, (context) => testOn(24, context))
