@@ -12,6 +12,7 @@ const APPLICATION_ID = 0x51_75_6f_72
 const SCHEMA_VERSION = 1
 const SCHEMA = `
   PRAGMA auto_vacuum = INCREMENTAL;
+  VACUUM;
   BEGIN;
   PRAGMA application_id = ${APPLICATION_ID};
   PRAGMA user_version = ${SCHEMA_VERSION};
