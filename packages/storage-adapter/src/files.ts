@@ -173,5 +173,9 @@ async function syncDirectory(path: string): Promise<void> {
   // Windows cannot sync a directory.
   if (process.platform === 'win32') return
   const directory = await open(path, 'r')
-  await directory.sync().finally(() => directory.close())
+  try {
+    await directory.sync()
+  } finally {
+    await directory.close()
+  }
 }

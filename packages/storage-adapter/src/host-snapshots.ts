@@ -42,11 +42,15 @@ export class HostSnapshots {
     const draft = await this.#store.create(name).catch(throwTyped)
     let [offset, checksum, isOpen] = [0, 0, true]
     const complete = async (): Promise<SnapshotMeta> => {
-      owner.assertOpen()
-      const meta = metaOf(target, offset, checksum)
-      await draft.finish()
-      owner.assertOpen()
-      return meta
+      try {
+        owner.assertOpen()
+        const meta = metaOf(target, offset, checksum)
+        await draft.finish()
+        owner.assertOpen()
+        return meta
+      } finally {
+        await draft.close()
+      }
     }
     return {
       get offset() {
@@ -62,12 +66,10 @@ export class HostSnapshots {
       finish: async () => {
         assert(isOpen, 'a snapshot writer must not be used after finish or close')
         isOpen = false
-        const meta = await complete()
-          .finally(() => draft.close())
-          .catch((error: unknown) => {
-            this.remove(name)
-            throwTyped(error)
-          })
+        const meta = await complete().catch((error: unknown) => {
+          this.remove(name)
+          throwTyped(error)
+        })
         await owner.adopt({ name, meta })
         return meta
       },

@@ -10,7 +10,7 @@ import { integer, withOutput } from '../options/options.ts'
 export function addStore(program: Command): void {
   const store = program
     .command('store')
-    .description('check or repair the data of a stopped host that uses --storage fs')
+    .description('check or repair the data of a stopped host (fs storage only)')
   withLock(
     store.command('verify').description('check every byte; exit code 9 if anything is damaged'),
   )
