@@ -3,7 +3,9 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
+import { fillCycles } from '../support/fill-cycles.ts'
 import { processCluster } from '../support/processes.ts'
+import { mountVolume, usedMebibytes } from '../support/volumes.ts'
 
 const ids = ['a', 'b', 'c']
 
@@ -46,5 +48,25 @@ it.skipIf(!hasSqlite).each(['raft', 'paxos'])(
       stored.push(...found.map((each) => each && Buffer.from(each.value).toString()))
     }
     expect(stored).toEqual(acknowledged)
+  },
+)
+
+// Skipped without a driver.
+it.skipIf(!hasSqlite)(
+  'a cluster on SQLite recovers three times from full volumes and kill -9',
+  { tags: 'soak' },
+  async (context) => {
+    const volumes = ids.map(() => mountVolume(context, 112))
+    const cluster = await processCluster({ ids, consensus: 'raft', storage: 'sqlite' })
+    onTestFinished(() => cluster.remove())
+    await fillCycles(cluster, {
+      ids,
+      start: (id) => cluster.start(id, ['--data', volumes[ids.indexOf(id)] as string]),
+      valueBytes: 200_000,
+      writers: 8,
+      isFull: async (_client, liveBytes) => liveBytes > 20e6,
+      emptied: () =>
+        vi.waitFor(() => expect(Math.max(...volumes.map(usedMebibytes))).toBeLessThan(48), 240_000),
+    })
   },
 )
