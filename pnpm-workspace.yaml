@@ -5,6 +5,7 @@ packages:
   - docs
   - examples
   - scripts
+  - scripts/build-tools
 
 catalog:
   '@arethetypeswrong/cli': 0.18.5

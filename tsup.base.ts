@@ -2,7 +2,8 @@
 // types and maps beside them, so that no two packages differ in how they are published.
 import { resolve } from 'node:path'
 import type { Options } from 'tsup'
-import { writeDeclarations } from './scripts/declarations.mjs'
+import { manifestOf, writeDeclarations } from './scripts/declarations.mjs'
+import { versionCheck } from './scripts/version-check.mjs'
 
 export function packageBuild(entry: Record<string, string>, overrides: Options = {}): Options {
   return {
@@ -15,6 +16,7 @@ export function packageBuild(entry: Record<string, string>, overrides: Options =
       const sources = Object.entries(entry).map(([name, file]) => [name, resolve(file)] as const)
       writeDeclarations(resolve('dist'), Object.fromEntries(sources), {})
     },
+    banner: { js: versionCheck(manifestOf('.')) },
     sourcemap: true,
     splitting: true,
     treeshake: false,

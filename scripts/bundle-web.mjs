@@ -25,6 +25,5 @@ export async function bundleWeb(outdir, parts) {
     const text = readFileSync(join(page.absWorkingDir ?? root, folder, 'LICENSE'), 'utf8')
     return `${folder.split('/').at(-1)}\n\n${text}`
   })
-  // pnpm packs the project's own licence only if no file is named like one.
   writeFileSync(join(outdir, 'NOTICES.txt'), licences.join('\n\n'))
 }

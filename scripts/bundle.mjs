@@ -8,6 +8,7 @@ import { fileURLToPath } from 'node:url'
 import { build } from 'esbuild'
 import { bundleWeb } from './bundle-web.mjs'
 import { findParts, manifestOf, writeDeclarations } from './declarations.mjs'
+import { versionCheck } from './version-check.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const packages = join(root, 'packages')
@@ -44,6 +45,7 @@ async function writeModules(entries, parts) {
     bundle: true,
     format: 'esm',
     alias: parts,
+    banner: { js: versionCheck(manifestOf(home)) },
     sourcemap: true,
     logLevel: 'warning',
     // The result has paths of sources in it, and is the same wherever the build was started.
@@ -99,8 +101,8 @@ function isFresh() {
     )
     return [join(at, 'package.json'), ...nested, ...files]
   })
-  const own = ['bundle.mjs', 'bundle-web.mjs', 'declarations.mjs'].map((name) =>
-    join(root, 'scripts', name),
+  const own = ['bundle.mjs', 'bundle-web.mjs', 'declarations.mjs', 'version-check.mjs'].map(
+    (name) => join(root, 'scripts', name),
   )
   return [...own, ...inputs].every((path) => !existsSync(path) || statSync(path).mtimeMs < built)
 }

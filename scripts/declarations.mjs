@@ -11,9 +11,9 @@ const PACKAGES = join(dirname(dirname(fileURLToPath(import.meta.url))), 'package
  * The package.json of a package's folder.
  * @param {string} folder
  * @returns {{
- *   name: string, exports?: Record<string, any>,
+ *   name: string, version: string, exports?: Record<string, any>,
  *   dependencies: Record<string, string>, peerDependencies?: Record<string, string>,
- *   optionalDependencies?: Record<string, string>, repository?: string,
+ *   optionalDependencies?: Record<string, string>,
  * }}
  */
 export function manifestOf(folder) {

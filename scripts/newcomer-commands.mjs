@@ -1,11 +1,16 @@
 // Runs what a reader types: a block of shell commands to its end, or one that goes on until ctrl-C, which
 // reaches every process that it has started, as on a terminal.
 import { spawn } from 'node:child_process'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
-import { delimiter } from 'node:path'
+import { delimiter, join } from 'node:path'
+import { quoted } from './pack.mjs'
+import { root } from './setup.mjs'
 
 /** How long an installation or a start may take before it counts as one that hangs. */
 const TIMEOUT_MS = 400_000
+/** How many checks run at a time: they often wait for a registry. */
+const CONCURRENCY = 3
 
 /** The environment of a terminal outside of this repository: no settings and no tools of the npm that runs this. */
 const environment = Object.fromEntries(
@@ -13,7 +18,8 @@ const environment = Object.fromEntries(
     ([name]) => !/^(?:npm_(?!config_)|PNPM_|NODE_(?:OPTIONS|PATH|ENV)$)/i.test(name),
   ),
 )
-const path = (process.env.PATH ?? '')
+/** The directories of that terminal's PATH. */
+export const terminalPath = (process.env.PATH ?? '')
   .split(delimiter)
   .filter((directory) => !/node_modules|node-gyp-bin/.test(directory))
 
@@ -36,7 +42,7 @@ const path = (process.env.PATH ?? '')
 export function start(commands, folder, tools = []) {
   const child = spawn('bash', ['-ec', commands], {
     cwd: folder,
-    env: { ...environment, PATH: [...tools, ...path].join(delimiter) },
+    env: { ...environment, PATH: [...tools, ...terminalPath].join(delimiter) },
     detached: true,
     stdio: ['ignore', 'pipe', 'pipe'],
   })
@@ -108,6 +114,44 @@ export function start(commands, folder, tools = []) {
  */
 export function run(commands, folder, tools = []) {
   return start(commands, folder, tools).ended()
+}
+
+/**
+ * Runs all checks, a few at a time, and rejects with every failure.
+ * @param {readonly { title: string, check: () => Promise<void> }[]} checks
+ */
+export async function runAll(checks) {
+  const waiting = checks.values()
+  /** @type {string[]} */
+  const failures = []
+  const worker = async () => {
+    for (const { title, check } of waiting)
+      await check().catch((error) => failures.push(`${title}\n${error.message}`))
+  }
+  await Promise.all(Array.from({ length: CONCURRENCY }, worker))
+  if (failures.length > 0) throw new Error(failures.join('\n\n'))
+}
+
+/**
+ * Creates a project without dependencies, and returns its directory.
+ * @param {string} folder
+ */
+export function emptyProject(folder) {
+  mkdirSync(folder)
+  writeFileSync(join(folder, 'package.json'), '{ "private": true }\n')
+  return folder
+}
+
+/**
+ * Creates a directory for PATH that has only the workspace's pnpm, and returns it.
+ * @param {string} parent
+ */
+export function pnpmTool(parent) {
+  const bin = join(parent, 'bin')
+  mkdirSync(bin)
+  const pnpm = quoted(join(root, 'node_modules', 'pnpm', 'bin', 'pnpm.cjs'))
+  writeFileSync(join(bin, 'pnpm'), `#!/bin/sh\nexec node ${pnpm} "$@"\n`, { mode: 0o755 })
+  return bin
 }
 
 /**

@@ -1,26 +1,16 @@
 // `npm run newcomer`: each way to install that docs/get-started/install.md names, in an empty directory, and then the
 // commands of README.md, up to a value that outlives the leader that accepted it. It runs the text of these
 // documents, so that a command which a reader copies is one that works. `--sample` tries two of the ways.
-import {
-  chmodSync,
-  copyFileSync,
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-} from 'node:fs'
-import { writeFileSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { freePort, run, start } from './newcomer-commands.mjs'
+import { freePort, pnpmTool, run, runAll, start } from './newcomer-commands.mjs'
 import { otherNodes } from './other-nodes.mjs'
 import { programProblems } from './pack-consumer.mjs'
-import { packAll } from './pack.mjs'
+import { createCommand, installCommands, pack } from './pack.mjs'
 import { main, root } from './setup.mjs'
+import { withDependencies } from './workspace.mjs'
 
-/** How many newcomers there are at a time: they mostly wait for a registry. */
-const CONCURRENCY = 3
 const CLONE = '/path/to/quorate'
 const program = 'parts-cluster.mjs'
 
@@ -31,6 +21,19 @@ const program = 'parts-cluster.mjs'
 function commandsOf(file) {
   const text = readFileSync(join(root, file), 'utf8')
   return [...text.matchAll(/^```sh\n([\s\S]*?)^```$/gm)].map(([, block = '']) => block)
+}
+
+/**
+ * The commands that a block of the install guide stands for: itself, or what its `npm run pack` prints.
+ * @param {string} block
+ */
+function expand(block) {
+  const [, names] = /^npm run pack -- (.+)\n$/.exec(block) ?? []
+  if (names === undefined) return [block]
+  const packed = `${CLONE}/packed`
+  if (names === 'create-quorate')
+    return [`${createCommand(packed)}\ncd notes\nnpm install\nnpm test`]
+  return Object.values(installCommands(packed, withDependencies(names.split(' '))))
 }
 
 /** What README.md says to type once `quorate` is installed: the demo, and commands that use it. */
@@ -130,14 +133,12 @@ await main(async () => {
   const work = mkdtempSync(join(tmpdir(), 'quorate-newcomer-'))
   try {
     const packed = join(work, 'packed')
-    packAll(packed)
-    const bin = join(work, 'bin')
-    mkdirSync(bin)
-    const pnpm = join(root, 'node_modules', 'pnpm', 'bin', 'pnpm.cjs')
-    writeFileSync(join(bin, 'pnpm'), `#!/bin/sh\nexec node '${pnpm}' "$@"\n`)
-    chmodSync(join(bin, 'pnpm'), 0o755)
+    pack(packed)
+    const bin = pnpmTool(work)
 
-    const ways = commandsOf('docs/get-started/install.md').map((text) => ({ text, tools: [bin] }))
+    const ways = commandsOf('docs/get-started/install.md')
+      .flatMap(expand)
+      .map((text) => ({ text, tools: [bin] }))
     const packedWay = ways.find(({ text }) => /^npm install .*\/quorate\.tgz$/m.test(text))
     if (packedWay === undefined)
       throw new Error('no installation of the packed quorate is documented')
@@ -147,30 +148,20 @@ await main(async () => {
     // The last way installs from git on the newest Node.
     const sample = ways.filter((way) => way === ways.at(-1) || way.text.includes('create-quorate'))
     const chosen = process.argv.includes('--sample') ? sample : ways
-    const waiting = [...chosen.entries()]
-    /** @type {string[]} */
-    const failures = []
-    const newcomers = async () => {
-      for (let next = waiting.shift(); next !== undefined; next = waiting.shift()) {
-        const [at, { text, tools }] = next
+    const checks = chosen.map(({ text, tools }, at) => ({
+      title: `$ ${text.trim()}`,
+      async check() {
         const folder = join(work, `newcomer-${at}`)
         mkdirSync(folder)
         const commands = text.replaceAll(`${CLONE}/packed`, packed).replaceAll(CLONE, root)
         const started = performance.now()
-        try {
-          const result = await follow(commands, folder, tools)
-          const node = (await run('node --version', folder, tools)).trim()
-          const seconds = ((performance.now() - started) / 1000).toFixed(0)
-          console.log(`$ ${text.trim()}\n  ${result} (node ${node}, ${seconds} s)`)
-        } catch (error) {
-          failures.push(
-            `$ ${text.trim()}\n${error instanceof Error ? error.message : String(error)}`,
-          )
-        }
-      }
-    }
-    await Promise.all(Array.from({ length: CONCURRENCY }, newcomers))
-    if (failures.length > 0) throw new Error(failures.join('\n\n'))
+        const result = await follow(commands, folder, tools)
+        const node = (await run('node --version', folder, tools)).trim()
+        const seconds = ((performance.now() - started) / 1000).toFixed(0)
+        console.log(`$ ${text.trim()}\n  ${result} (node ${node}, ${seconds} s)`)
+      },
+    }))
+    await runAll(checks)
     console.log(`${chosen.length} installations, each up to a value that outlives its leader`)
   } finally {
     rmSync(work, { recursive: true, force: true })

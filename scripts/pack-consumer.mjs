@@ -45,7 +45,7 @@ const others = {
  * @param {string} folder of the unpacked package
  * @returns {string[]}
  */
-function entryPoints(folder) {
+export function entryPoints(folder) {
   const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
   return Object.keys(manifest.exports)
     .filter((key) => !key.endsWith('.json') && !key.includes('*'))

@@ -1,5 +1,5 @@
 // Compiles every TypeScript block of the documentation, and runs the first one of each README, unless it is
-// marked `ts compiled`, and those marked `ts run`, against the sources: an example that a reader copies is a promise like any other.
+// marked `ts compiled`, and those marked `ts run`, against the sources. `npm run install-check` runs the first example of each package.
 import { spawnSync } from 'node:child_process'
 import {
   existsSync,
@@ -66,21 +66,15 @@ export function expectedOutput(code) {
 }
 
 /**
- * The packages that the first example of a text imports and its `npm install` lines leave out, where
- * there are such lines: they may lie in node_modules by way of others, and with pnpm they do not.
- * @param {string} text
- * @param {string} code of the first example
+ * Describes the expected lines that an example did not print, or returns an empty string.
+ * @param {string} code
+ * @param {string} output
  */
-export function notInstalled(text, code) {
-  const installed = [...text.matchAll(/^npm install (.*)$/gm)].flatMap(([, names = '']) =>
-    names.split(' '),
-  )
-  if (installed.length === 0) return []
-  const imported = code.split('\n').flatMap((row) => {
-    const [, name] = /from '(@quorate\/[^/']+)/.exec(row.replace(/\/\/.*/, '')) ?? []
-    return name === undefined ? [] : [name]
-  })
-  return [...new Set(imported)].filter((name) => !installed.includes(name))
+export function outputProblem(code, output) {
+  const printed = output.split('\n').map((row) => row.trim())
+  const missing = expectedOutput(code).filter((row) => !printed.includes(row))
+  if (missing.length === 0) return ''
+  return `did not print ${missing.map((row) => JSON.stringify(row)).join(', ')} but\n${output}`
 }
 
 /** What an `@example` may use without declaring it. It is one line, so that errors keep their line numbers. */
@@ -216,10 +210,10 @@ function typecheck(folder) {
 /**
  * Bundles one example from the sources and runs it in a process of its own.
  * @param {string} entry
- * @param {string[]} expected
+ * @param {string} code
  * @returns {Promise<string>} what went wrong, or an empty string
  */
-async function run(entry, expected) {
+async function run(entry, code) {
   const outfile = entry.replace(/\.ts$/, '.mjs')
   const alias = Object.fromEntries(
     Object.entries(paths()).map(([name, [file = '']]) => [name, file]),
@@ -251,10 +245,7 @@ async function run(entry, expected) {
   if (result.error !== undefined) return result.error.message
   if (result.status !== 0)
     return `ended with code ${result.status ?? result.signal}\n${result.stderr}`
-  const printed = result.stdout.split('\n').map((row) => row.trim())
-  const missing = expected.filter((row) => !printed.includes(row))
-  if (missing.length === 0) return ''
-  return `did not print ${missing.map((row) => JSON.stringify(row)).join(', ')} but\n${result.stdout}`
+  return outputProblem(code, result.stdout)
 }
 
 /** Checks the documents named as arguments, or all of them. */
@@ -286,18 +277,14 @@ async function checkAll() {
         }),
       )
     }
-    for (const { file, line, code } of examples.filter(({ isFirst }) => isFirst)) {
-      const missing = notInstalled(readFileSync(join(root, file), 'utf8'), code)
-      if (missing.length > 0)
-        failures.push(`${file}:${line} is not told to install ${missing.join(' ')}`)
-    }
     let ran = 0
     for (const [name, example] of modules) {
       // Examples for a test runner describe tests; only a runner can run them.
       if (!example.isRun || /from '(?:vitest|node:test)'/.test(example.code)) continue
+      if (example.isFirst && example.file.startsWith('packages/')) continue
       ran++
-      const problem = await run(join(folder, `${name}.ts`), expectedOutput(example.code)).catch(
-        (error) => String(error),
+      const problem = await run(join(folder, `${name}.ts`), example.code).catch((error) =>
+        String(error),
       )
       if (problem !== '') failures.push(`${example.file}:${example.line} ${problem}`)
     }

@@ -10,7 +10,13 @@ import { fileURLToPath } from 'node:url'
 export const root = dirname(dirname(fileURLToPath(import.meta.url)))
 
 const stamp = join(root, 'node_modules', '.quorate-setup')
+const buildToolsStamp = join(root, 'node_modules', '.quorate-build-tools')
 const groups = ['packages', 'apps', 'tests']
+
+/** The root's package.json. */
+export function rootManifest() {
+  return JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'))
+}
 
 /** Every package.json of the workspace, relative to the root. */
 function manifests() {
@@ -24,6 +30,7 @@ function manifests() {
     'docs/package.json',
     'examples/package.json',
     'scripts/package.json',
+    'scripts/build-tools/package.json',
     ...nested,
   ]
     .filter((file) => existsSync(join(root, file)))
@@ -58,9 +65,7 @@ function isInstalled(wanted) {
  * @returns {[command: string, args: string[]]}
  */
 function pnpmCommand() {
-  const [, version] = JSON.parse(
-    readFileSync(join(root, 'package.json'), 'utf8'),
-  ).packageManager.split('@')
+  const [, version] = rootManifest().packageManager.split('@')
   const installed = join(root, 'node_modules', 'pnpm')
   if (existsSync(join(installed, 'package.json'))) {
     const found = JSON.parse(readFileSync(join(installed, 'package.json'), 'utf8')).version
@@ -70,17 +75,18 @@ function pnpmCommand() {
   return [npx, ['--yes', '--prefer-offline', `pnpm@${version}`]]
 }
 
-/** Installs when needed; throws with pnpm's own output on the terminal when that fails. */
-export function setup() {
-  const wanted = fingerprint()
-  if (isInstalled(wanted)) return
-  console.log('Installing dependencies (only when the lockfile has changed) …')
+/**
+ * Runs `pnpm install`; throws with pnpm's own output on the terminal when that fails.
+ * @param {string[]} filters
+ */
+function install(filters) {
   const [command, args] = pnpmCommand()
   const result = spawnSync(
     command,
     [
       ...args,
       'install',
+      ...filters,
       '--frozen-lockfile',
       '--prefer-offline',
       '--reporter=append-only',
@@ -100,7 +106,25 @@ export function setup() {
     const reason = result.error?.message ?? `pnpm ended with code ${result.status ?? result.signal}`
     throw new Error(`the installation failed: ${reason}`)
   }
+}
+
+/** Installs the dependencies of the whole workspace, if needed. */
+export function setup() {
+  const wanted = fingerprint()
+  if (isInstalled(wanted)) return
+  console.log('Installing dependencies (only when the lockfile has changed) …')
+  install([])
   writeFileSync(stamp, wanted)
+}
+
+/** Installs only what builds the packages, if needed. A full installation is kept complete. */
+export function setupBuildTools() {
+  if (existsSync(stamp)) return setup()
+  const wanted = fingerprint()
+  if (existsSync(buildToolsStamp) && readFileSync(buildToolsStamp, 'utf8') === wanted) return
+  console.log('Installing the build tools …')
+  install(['--filter=.', '--filter=@quorate/build-tools', '--prod=false'])
+  writeFileSync(buildToolsStamp, wanted)
 }
 
 /**

@@ -191,6 +191,7 @@ export const longTests = [
   'scripts/test/create-quorate.test.ts',
   'scripts/test/import-cycles.test.ts',
   'scripts/test/node-sqlite.test.ts',
+  'scripts/test/publish-target.test.ts',
   'scripts/test/prepare.test.ts',
   'scripts/test/tidy.test.ts',
   'tests/integration/',

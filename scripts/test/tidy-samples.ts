@@ -131,6 +131,7 @@ export const samples: readonly Sample[] = [
   sample('no-machine-paths', 'README.md', 'GET /users/home and ./work/x', 0),
 
   sample('no-registry-hosts', 'package.json', `"url": "${registry}"`, 1),
+  sample('no-registry-hosts', '.npmrc', ['registry=http:/', 'verdaccio:4873'].join('/'), 1),
   sample('no-registry-hosts', 'README.md', 'Install it from the registry. Then go on.', 0),
 
   sample('no-tarballs', 'pnpm-lock.yaml', '    resolution: {tarball: x.tgz}', 1),

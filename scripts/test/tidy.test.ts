@@ -50,7 +50,7 @@ function pack(change: Partial<Manifest> = {}, rest: Partial<PackageFolder> = {})
     folder: 'raft',
     manifest: { ...good, ...change },
     files: new Set(['src/index.ts', 'dist/index.js', 'dist/index.d.ts', 'dist/chunk-A1.js']),
-    readme: '# @quorate/raft\n\nnpm install @quorate/raft\n\n```ts\n1\n```\n',
+    readme: '# @quorate/raft\n\n```sh\nnpm run pack -- raft\n```\n\n```ts\n1\n```\n',
     documented: ['src/index.ts'],
     ...rest,
   }

@@ -103,15 +103,16 @@ export function readmeProblems(pack: PackageFolder): Problem[] {
   const name = packageName(pack.folder)
   const problems: Problem[] = []
   if (!pack.readme.startsWith(`# ${name}\n`)) problems.push(say(`does not open with "# ${name}"`))
+  const command = `npm run pack -- ${pack.folder}`
+  const [, firstCode = ''] = /^```.*\n(.*)/m.exec(pack.readme) ?? []
+  if (!`${firstCode} `.startsWith(`${command} `))
+    problems.push(say(`does not begin with "${command}"`))
   // npm runs such a package, and nothing imports it.
   if (name.startsWith('create-')) {
     const [, initializer = ''] = name.split('create-')
     if (!pack.readme.includes(`npm create ${initializer}`))
       problems.push(say(`does not say "npm create ${initializer}"`))
     return problems
-  }
-  if (!new RegExp(`npm (?:install|i|add) .*${name}`).test(pack.readme)) {
-    problems.push(say(`does not say "npm install ${name}"`))
   }
   if (!/^```ts\b/m.test(pack.readme)) problems.push(say('has no example'))
   return problems

@@ -5,7 +5,7 @@ import type { FileRule, Problem } from './rule.ts'
 const machinePath =
   /(?<![\w.~/-])(?:\/(?:home|Users|root|work|mnt|private)\/[\w.-]+|[A-Z]:\\\\?(?:Users|work)\\)/
 const registryHost =
-  /(?:registry\.[\w-]+\.\w+|npm\.pkg\.|unpkg\.com|jsdelivr\.net|artifac(?:tory)|codeartif(?:act)|verda(?:ccio)|\.pkgs\.)/i
+  /(?:registry\.[\w-]+\.\w+|npm\.pkg\.|unpkg\.com|jsdelivr\.net|artifac(?:tory)|codeartif(?:act)|\/\/[\w.-]*verdaccio|\.pkgs\.)/i
 const sharedNotes = /\.\.\/shared\/|\bteam\.md\b/
 
 function scan(

@@ -1,0 +1,72 @@
+// Package selection, published manifests and the version check. `npm run install-check` installs real tarballs.
+import { execFileSync, spawnSync } from 'node:child_process'
+import { join } from 'node:path'
+import { runInNewContext } from 'node:vm'
+import { describe, expect, it } from 'vitest'
+import { quoted } from '../pack.mjs'
+import { versionCheck } from '../version-check.mjs'
+import { catalogVersion, publishedManifest, withDependencies } from '../workspace.mjs'
+
+describe('npm run pack', () => {
+  it.each([
+    [['ring'], ['ring', 'core']],
+    [
+      ['ring', '@quorate/raft', '@quorate/ring'],
+      ['ring', 'raft', 'core'],
+    ],
+    [['conformance'], ['conformance', 'core', 'sim', 'runtime']],
+    [['create-quorate'], ['create-quorate', 'quorate']],
+  ])('selects %j with its dependencies', (names, folders) => {
+    expect(withDependencies(names).map(({ folder }) => folder)).toEqual(folders)
+  })
+
+  it('rejects an unknown name before doing anything, and lists the valid names', () => {
+    const args = [join(import.meta.dirname, '../pack.mjs'), 'ring', 'rung']
+    const result = spawnSync(process.execPath, args, { encoding: 'utf8' })
+    expect(result).toMatchObject({ status: 1, stdout: '' })
+    expect(result.stderr).toMatch(/^unknown package "rung"; choose from: .* ring, /)
+  })
+
+  it('quotes paths for the shell', () => {
+    const path = `/a b/Ada's "$x" (é)*`
+    expect(execFileSync('sh', ['-c', `printf %s ${quoted(path)}`], { encoding: 'utf8' })).toBe(path)
+  })
+
+  it('pins workspace dependencies and also declares them as peers', () => {
+    const dependencies = { '@quorate/core': 'workspace:^', ws: 'catalog:' }
+    expect(
+      publishedManifest({ version: '1.2.3', dependencies, peerDependencies: { keyv: '^5' } }),
+    ).toEqual({
+      version: '1.2.3',
+      dependencies: { '@quorate/core': '1.2.3', ws: catalogVersion('ws') },
+      peerDependencies: { '@quorate/core': '1.2.3', keyv: '^5' },
+    })
+  })
+})
+
+describe.each(['Node', 'a browser'])('the version check in %s', (platform) => {
+  function warningsOf(versions: Record<string, string>): string[] {
+    const warnings: string[] = []
+    const warn = (text: string): number => warnings.push(text)
+    const code = Object.entries(versions).map(([name, version]) => versionCheck({ name, version }))
+    runInNewContext(
+      code.join('\n'),
+      platform === 'Node' ? { process: { emitWarning: warn } } : { console: { warn } },
+    )
+    return warnings
+  }
+
+  it('is silent for packages of one version', () => {
+    expect(warningsOf({ quorate: '1.0.0', '@quorate/kv': '1.0.0' })).toEqual([])
+  })
+
+  it('warns once per additional version, with both versions and the remedy', () => {
+    expect(
+      warningsOf({ quorate: '1.0.0', '@quorate/core': '1.0.1', '@quorate/kv': '1.0.1' }),
+    ).toEqual([
+      expect.stringMatching(
+        /^quorate 1\.0\.0 and @quorate\/core 1\.0\.1 .* Install the same version/,
+      ),
+    ])
+  })
+})
