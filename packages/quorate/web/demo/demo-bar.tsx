@@ -2,36 +2,39 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Parts } from '../../src/dev/demo/demo-view.ts'
+import { PART_NAMES } from '../../src/dev/demo/part-names.ts'
 import { Segments } from '../ui/parts.tsx'
 import { SwapDialog } from './swap-dialog.tsx'
 import type { Demo } from './use-demo.ts'
 
+const PARTS = [
+  ['consensus', 'Consensus'],
+  ['storage', 'Storage'],
+  ['partitioner', 'Partitioner'],
+] as const
+
 export function DemoBar({ demo, isEmpty }: { demo: Demo; isEmpty: boolean }): JSX.Element {
   const { view, isBusy, problem, dismiss, run } = demo
-  const { consensus, storage, hasTraffic } = view
+  const { consensus, storage, partitioner, hasTraffic } = view
   const [target, setTarget] = useState<Parts>()
   const propose = (change: Partial<Parts>): void => {
     dismiss()
-    setTarget({ consensus, storage, ...change })
+    setTarget({ consensus, storage, partitioner, ...change })
   }
   return (
     <section class="demo bar" aria-label="Demo controls">
       <div class="buttons">
         <b>Demo</b>
-        <Segments
-          label="Consensus"
-          options={{ raft: 'Raft', paxos: 'Paxos' }}
-          value={consensus}
-          disabled={isBusy}
-          set={(name) => propose({ consensus: name })}
-        />
-        <Segments
-          label="Storage"
-          options={{ fs: 'Disk', memory: 'Memory' }}
-          value={storage}
-          disabled={isBusy}
-          set={(name) => propose({ storage: name })}
-        />
+        {PARTS.map(([part, label]) => (
+          <Segments
+            key={part}
+            label={label}
+            options={PART_NAMES[part]}
+            value={view[part]}
+            disabled={isBusy}
+            set={(name) => propose({ [part]: name })}
+          />
+        ))}
       </div>
       <div class="buttons">
         <button

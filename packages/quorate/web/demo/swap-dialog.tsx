@@ -2,12 +2,15 @@
 import type { JSX } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Parts } from '../../src/dev/demo/demo-view.ts'
-import { partName } from '../ui/format.ts'
+import { differingNames } from '../../src/dev/demo/part-names.ts'
 import { Alert, Dialog } from '../ui/parts.tsx'
 import type { Demo } from './use-demo.ts'
 
 /** Every variant has the same number of lines, so that they compare line by line. */
-function programOf({ consensus, storage }: Parts): readonly string[] {
+function programOf(
+  { consensus, storage, partitioner }: Parts,
+  hashShards: number,
+): readonly string[] {
   return [
     "import { openStore } from 'quorate'",
     `import { ${consensus} } from 'quorate/${consensus}'`,
@@ -15,7 +18,8 @@ function programOf({ consensus, storage }: Parts): readonly string[] {
     '',
     'const store = await openStore({',
     `  consensus: ${consensus}(),`,
-    `  storage: ${storage}Storage(${storage === 'fs' ? "'./store'" : ''}),`,
+    `  storage: ${storage}Storage(${storage === 'memory' ? '' : "'./store'"}),`,
+    `  shards: ${partitioner === 'ranges' ? "'auto'" : hashShards},`,
     '})',
   ]
 }
@@ -32,11 +36,10 @@ export function SwapDialog({
   const { view, isBusy, problem, run } = demo
   const [from] = useState(view)
   const result = view.generation !== from.generation && !isBusy ? view.lastSwap : undefined
-  const part = from.consensus === to.consensus ? 'storage' : 'consensus'
-  const before = programOf(from)
+  const before = programOf(from, view.hashShards)
   return (
     <Dialog
-      title={`${result ? 'Swapped' : 'Swap'} ${partName(from[part])} for ${partName(to[part])}`}
+      title={`${result ? 'Swapped' : 'Swap'} ${differingNames(from, to)} for ${differingNames(to, from)}`}
       close={close}
     >
       <div class="stack">
@@ -45,7 +48,7 @@ export function SwapDialog({
           disconnected meanwhile. In your own program, these lines change:
         </p>
         <pre class="diff" tabIndex={0}>
-          {programOf(to).map((line, at) =>
+          {programOf(to, view.hashShards).map((line, at) =>
             line === before[at] ? (
               <span>{line}</span>
             ) : (
@@ -70,16 +73,25 @@ export function SwapDialog({
         )}
         {problem && <Alert>{problem}.</Alert>}
         {result && (
-          <p class="callout good" role="status">
-            <b>The new cluster has your data.</b> It runs in <code>{result.newDirectory}</code>. The
-            backup is <code>{result.backup}</code>.
-            {result.oldDirectories.length > 0 && (
-              <>
-                {' '}
-                The old host directories are kept: <code>{result.oldDirectories.join(', ')}</code>.
-              </>
-            )}
-          </p>
+          <>
+            <p class="callout good" role="status">
+              <b>The new cluster has your data.</b> The charts of the overview continue, and mark
+              the swap.
+            </p>
+            <details>
+              <summary>Files</summary>
+              <p>
+                The cluster runs in <code>{result.newDirectory}</code>. The backup is{' '}
+                <code>{result.backup}</code>.
+              </p>
+              {result.oldDirectories.length > 0 && (
+                <p>
+                  The old host directories are kept: <code>{result.oldDirectories.join(', ')}</code>
+                  .
+                </p>
+              )}
+            </details>
+          </>
         )}
         <div class="buttons end">
           <button class={result ? 'primary' : ''} onClick={close}>

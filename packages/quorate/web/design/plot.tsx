@@ -22,6 +22,8 @@ export interface PlotProps {
   readonly most: number
   /** The times of faults, in seconds. */
   readonly marks: readonly number[]
+  /** Named moments, oldest first. */
+  readonly labels?: readonly { readonly second: number; readonly text: string }[]
   /** Set if `seconds` are Unix times of a running system. */
   readonly monitor?: Monitor
 }
@@ -49,6 +51,27 @@ function drawMarks(plot: UPlot, marks: readonly number[]): void {
     ctx.lineTo(x, bbox.top + bbox.height)
   }
   ctx.stroke()
+  ctx.restore()
+}
+
+/** Names stand above their lines. Of names that would overlap, the latest is drawn. */
+function drawLabels(plot: UPlot, labels: PlotProps['labels'] = []): void {
+  const { ctx, bbox } = plot
+  ctx.save()
+  ctx.fillStyle = colourOf('--soft')()
+  ctx.font = `600 ${11 * devicePixelRatio}px ${getComputedStyle(document.body).fontFamily}`
+  ctx.textAlign = 'left'
+  ctx.textBaseline = 'bottom'
+  let taken = Infinity
+  for (const { second, text } of labels.toReversed()) {
+    const x = Math.round(plot.valToPos(second, 'x', true))
+    ctx.fillRect(x, bbox.top, devicePixelRatio, bbox.height)
+    const { width } = ctx.measureText(text)
+    const left = Math.min(x - width / 2, ctx.canvas.width - width)
+    if (left + width > taken) continue
+    ctx.fillText(text, left, bbox.top - devicePixelRatio)
+    taken = left - 4 * devicePixelRatio
+  }
   ctx.restore()
 }
 
@@ -83,7 +106,12 @@ function optionsOf(current: () => PlotProps): UPlot.Options {
         width: 2,
       })),
     ],
-    hooks: { draw: [(plot) => drawMarks(plot, current().marks)] },
+    hooks: {
+      draw: [
+        (plot) => drawMarks(plot, current().marks),
+        (plot) => drawLabels(plot, current().labels),
+      ],
+    },
   }
 }
 
@@ -107,7 +135,7 @@ function monitoring(options: UPlot.Options, current: () => Monitor): UPlot.Optio
   }
   return {
     ...options,
-    padding: [10, 24, 0, 0],
+    padding: [14, 24, 0, 0],
     scales: { ...options.scales, x: { time: true, range: () => current().span } },
     axes: [
       {

@@ -1,4 +1,4 @@
-// The last hour of requests, errors, latency, memory and disk. Dashed lines mark host failures.
+// The last hour of requests, errors, latency, memory and disk. Dashed lines mark host failures, and solid lines swaps.
 import type { JSX } from 'preact'
 import type { History, Point } from '../../src/server/console/view.ts'
 import { useParameter } from '../data/use-route.ts'
@@ -39,6 +39,10 @@ export function Charts({ points, events }: History): JSX.Element {
   const marks = events
     .filter(({ level, atMs }) => level === 'bad' && atMs >= fromMs && atMs <= toMs)
     .map(({ atMs }) => atMs / 1_000)
+  const swaps = shown.flatMap(({ atMs, swap }) =>
+    swap === undefined ? [] : { second: atMs / 1_000, text: swap },
+  )
+  const swapped = swaps.map(({ text }) => `; swapped to ${text}`).join('')
   return (
     <Card
       title="Metrics"
@@ -49,18 +53,19 @@ export function Charts({ points, events }: History): JSX.Element {
           const lines = Object.entries(fields).map(([label, field], at) => ({
             label,
             colour: colour ?? COLOURS[at] ?? '',
-            values: shown.map((point) => point[field]),
+            values: shown.map((point) => (point.swap === undefined ? point[field] : null)),
           }))
           const most = Math.max(0, ...lines.flatMap(({ values }) => values.map(Number)))
           return (
             <figure key={title} data-points={shown.length}>
               <figcaption>{title}</figcaption>
-              <div class="plot" role="img" aria-label={`${title}: up to ${format(most)}`}>
+              <div class="plot" role="img" aria-label={`${title}: up to ${format(most)}${swapped}`}>
                 <Plot
                   seconds={shown.map(({ atMs }) => atMs / 1_000)}
                   lines={lines}
                   most={Math.max(1, most)}
                   marks={marks}
+                  labels={swaps}
                   monitor={{
                     span: [fromMs / 1_000, toMs / 1_000],
                     format,

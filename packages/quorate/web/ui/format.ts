@@ -1,4 +1,5 @@
 // Numbers, sizes, durations and keys as the console writes them.
+import { PART_NAMES } from '../../src/dev/demo/part-names.ts'
 import type { Bytes } from '../../src/server/console/view.ts'
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB']
@@ -56,5 +57,5 @@ export function sum(values: readonly number[]): number {
 
 /** The display name of an algorithm or a storage. */
 export function partName(name: string): string {
-  return { raft: 'Raft', paxos: 'Paxos', fs: 'Disk', memory: 'Memory' }[name] ?? name
+  return PART_NAMES.consensus[name] ?? PART_NAMES.storage[name] ?? name
 }

@@ -3,6 +3,7 @@ import type { ChildProcess } from 'node:child_process'
 import { execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises'
+import { isBuiltin } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -10,6 +11,7 @@ import { promisify } from 'node:util'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
+import type { History } from '../../../../packages/quorate/src/server/console/view.ts'
 import {
   lacksBrowser,
   launchBrowser,
@@ -163,6 +165,15 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(await violationsOf(page)).toEqual([])
     await click('Done')
     await see('playground · Paxos · Disk')
+    await page.reload()
+    await see('Swapped Raft for Paxos')
+    await page.getByRole('img', { name: /^Latency: .*; swapped to Paxos$/ }).waitFor()
+    const { points } = (await (await fetch(`${origin}/api/console/state`)).json()) as History
+    const beforeSwap = points.slice(
+      0,
+      points.findIndex(({ swap }) => swap === 'Paxos'),
+    )
+    expect(beforeSwap.some(({ writes }) => writes > 0)).toBe(true)
     expect(await readdir(join(folder, 'data/a'))).toContain('log')
   })
 
@@ -206,6 +217,19 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     expect(await entries('sample/c')).toEqual(sample)
   })
 
+  // The installation has no better-sqlite3, but later versions of Node have their own driver.
+  it.skipIf(isBuiltin('node:sqlite'))(
+    'names a missing SQLite driver before it changes anything',
+    async () => {
+      await click('SQLite')
+      expect(await act('Swap')).toContain('better-sqlite3')
+      await see('better-sqlite3')
+      await click('Cancel')
+      await click('Dismiss')
+      expect(await readdir(join(folder, 'data'))).not.toContain('swap-2')
+    },
+  )
+
   it('swaps disk for memory, and keeps the data when a swap fails', async () => {
     await visit(page, 'Seats')
     await click('Memory')
@@ -221,6 +245,15 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await click('Dismiss')
     await rm(obstacle, { recursive: true })
     await see('playground · Paxos · Memory')
+    expect(await entries('sample/c')).toEqual(sample)
+  })
+
+  it('swaps the hash ring for ranges', async () => {
+    await click('Ranges')
+    expect(await page.locator('ins').allTextContents()).toEqual(["  shards: 'auto',"])
+    expect(await act('Swap')).toBeUndefined()
+    await click('Done')
+    expect(await (await fetch(`${origin}/api/cluster`)).json()).toHaveProperty('shards.length', 1)
     expect(await entries('sample/c')).toEqual(sample)
   })
 

@@ -58,7 +58,8 @@ export async function openClientPorts(
   const http = hostHttp(parts, { signIn, measured, names, storage, tls, clientAuth })
   open.push(gracefulClose(http))
   refuseOtherUpgrades(http, ['/client', topics && TOPICS_PATH, STORES_PATH])
-  if (flags.demoGate !== undefined) serveOrders(kv, connectionGate(http, flags.demoGate === 'open'))
+  if (flags.demoGate !== undefined)
+    serveOrders(kv, http.recorder, connectionGate(http, flags.demoGate === 'open'))
   const remedy = 'stop the program that uses it, or choose another one with --client-port'
   const port = await listen(http, clientPort, bind, remedy)
   const users = connectionUsers(signIn, (request) => access.callerOf(request) !== undefined)

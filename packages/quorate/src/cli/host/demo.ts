@@ -91,7 +91,15 @@ export function addDemo(program: Command): void {
         proxy = await dashboardProxy(origins, routes, options.port + DASHBOARD_OFFSET, options.bind)
         const dashboard = proxy.origin
         printResult(options, { dashboard, data: options.data, hosts }, () =>
-          introduction({ ...options, ...cluster.file, nodes: hosts.length }, dashboard),
+          introduction(
+            {
+              ...options,
+              ...cluster.parts,
+              shards: cluster.shardsOf(cluster.file),
+              nodes: hosts.length,
+            },
+            dashboard,
+          ),
         )
         await stopped
       } finally {

@@ -13,6 +13,7 @@ import { TOPICS_PATH } from '../../server/topics/names.ts'
 import type { HostAction, HostReady } from '../supervisor/local-cluster.ts'
 import type { DemoCluster } from './demo-cluster.ts'
 import type { DemoAction, DemoView, Parts, SwapResult } from './demo-view.ts'
+import { PART_NAMES } from './part-names.ts'
 import { loadSampleBlobs, loadSampleKeys, loadSampleTopic } from './sample-data.ts'
 import { sampleSeats } from './sample-seats.ts'
 import { startTraffic } from './sample-traffic.ts'
@@ -25,25 +26,27 @@ export type Credentials = Readonly<Record<string, string>>
 /** The controls of one demo. */
 export class DemoActions {
   readonly #cluster: DemoCluster
+  readonly #connectKv: typeof connect
   #step: string | undefined
   #lastSwap: SwapResult | undefined
   #traffic: Pick<Closeable, 'close'> | undefined
   #isClosed = false
 
-  constructor(cluster: DemoCluster) {
+  constructor(cluster: DemoCluster, connectKv: typeof connect = connect) {
+    this.#connectKv = connectKv
     this.#cluster = cluster
   }
 
   view(): DemoView {
-    const { consensus, storage, generation, hasServices } = this.#cluster.file
+    const { generation, hasServices } = this.#cluster.file
     const progress = {
       hasTraffic: this.#traffic !== undefined,
       step: this.#step,
       lastSwap: this.#lastSwap,
     }
     return {
-      consensus,
-      storage,
+      ...this.#cluster.parts,
+      hashShards: this.#cluster.hashShards,
       generation,
       hasServices,
       hosts: this.#cluster.processes.states(),
@@ -139,9 +142,16 @@ export class DemoActions {
     await retried(() => loadSampleBlobs(this.#running()[0]?.dashboard ?? '', user))
   }
 
-  async #swap({ consensus, storage }: Parts, user: Credentials): Promise<void> {
+  async #swap(change: Partial<Parts>, user: Credentials): Promise<void> {
+    const { consensus, storage, partitioner } = { ...this.#cluster.parts, ...change }
     choose(consensusChoices, consensus, 'consensus')
-    choose(storageChoices, storage, 'storage')
+    choose(PART_NAMES.partitioner, partitioner, 'partitioner')
+    // Making a storage touches no file, but reports a missing driver while the cluster still serves.
+    choose(
+      storageChoices,
+      storage,
+      'storage',
+    )({ directory: this.#cluster.directory, onDamage: 'halt' })
     this.#requireAllHosts()
     const members = await this.#members(user)
     const foreign = members.find((id) => !Object.hasOwn(this.view().hosts, id))
@@ -153,7 +163,7 @@ export class DemoActions {
       )
     await this.#withoutTraffic(user, async () => {
       this.#lastSwap = await this.#cluster.swap(
-        { consensus, storage },
+        { consensus, storage, partitioner },
         (step) => (this.#step = step),
         members[0],
       )
@@ -220,7 +230,7 @@ export class DemoActions {
 
   #connect(headers: Credentials): Promise<KvClient> {
     const addresses = this.#running().map(({ clientAddress }) => clientAddress)
-    return connect({ addresses, dialer: webSocketDialer({ headers }) })
+    return this.#connectKv({ addresses, dialer: webSocketDialer({ headers }) })
   }
 
   #connectLog(headers: Credentials): Promise<Log> {

@@ -5,13 +5,17 @@ import { join } from 'node:path'
 import { QuorateError } from '@quorate/core'
 import type { ClusterOptions } from '../../config/host-options.ts'
 import { hostFilePath } from '../../membership/host-table.ts'
+import type { History } from '../../server/console/view.ts'
 import type { HostReady, LocalCluster, PlannedHost } from '../supervisor/local-cluster.ts'
 import { checkPorts, planHosts, startLocalCluster } from '../supervisor/local-cluster.ts'
 import type { DemoFile } from './demo-file.ts'
 import { HOSTS_MAX, demoFilePath, directoryOf, readDemoFile, writeDemoFile } from './demo-file.ts'
 import type { Parts, SwapResult } from './demo-view.ts'
+import { withSwap } from './swap-history.ts'
 
 const BACKUP = 'previous.backup'
+/** For a demo that was started with `--shards auto`. */
+const HASH_SHARDS = 16
 const SERVICES = ['topics', 'blobs']
 
 /** What a demo is started with. */
@@ -65,6 +69,26 @@ export class DemoCluster {
     return directoryOf(this.#context.options.data, this.file.generation)
   }
 
+  get parts(): Parts {
+    const { consensus, storage } = this.file
+    return {
+      consensus,
+      storage,
+      partitioner: this.shardsOf(this.file) === 'auto' ? 'ranges' : 'hash',
+    }
+  }
+
+  get hashShards(): number {
+    const { shards } = this.#context.options
+    return shards === 'auto' ? HASH_SHARDS : shards
+  }
+
+  /** The value of `--shards` for the hosts of a cluster. */
+  shardsOf({ partitioner }: DemoFile): ClusterOptions['shards'] {
+    if (partitioner === undefined) return this.#context.options.shards
+    return partitioner === 'ranges' ? 'auto' : this.hashShards
+  }
+
   /** Starts the cluster that the previous run ended with, or a new one. */
   async start(): Promise<void> {
     const { layout, report } = this.#context
@@ -115,7 +139,7 @@ export class DemoCluster {
    */
   async swap(to: Parts, onStep: (step: string) => void, member?: string): Promise<SwapResult> {
     const { data } = this.#context.options
-    const [old, oldDirectory] = [this.file, this.directory]
+    const [old, oldDirectory, from] = [this.file, this.directory, this.parts]
     let generation = old.generation + 1
     while (existsSync(directoryOf(data, generation))) generation++
     const directory = directoryOf(data, generation)
@@ -134,7 +158,7 @@ export class DemoCluster {
     try {
       onStep('Backing up the data')
       await this.#setGate(false)
-      await this.processes.order({ type: 'backup', file: backup }, member)
+      const { history } = await this.processes.order({ type: 'backup', file: backup }, member)
       try {
         onStep('Starting the new cluster')
         await this.#launch(next)
@@ -145,9 +169,11 @@ export class DemoCluster {
           skip: old.hasServices && !hasServices ? SERVICES : [],
         })
         await this.#save(next)
+        await this.#passOn(history && withSwap(history, from, to))
       } catch (cause) {
         onStep('Returning to the previous cluster')
         const outcome = await this.#rollBack(old, backup)
+        await this.#passOn(history)
         throw new QuorateError(
           'UNAVAILABLE',
           `the swap failed (${(cause as Error).message}); ${outcome}`,
@@ -160,8 +186,16 @@ export class DemoCluster {
     const oldDirectories = next.initial
       .flatMap((id) => [join(oldDirectory, id), join(oldDirectory, `${id}.topics`)])
       .filter((path) => existsSync(path))
-    const from = { consensus: old.consensus, storage: old.storage }
     return { from, to, oldDirectories, newDirectory: directory, backup }
+  }
+
+  /** A host that fails here copies the history from a peer when it restarts. */
+  async #passOn(history: History | undefined): Promise<void> {
+    if (history === undefined) return
+    const hosts = Object.keys(this.processes.states())
+    await Promise.allSettled(
+      hosts.map((id) => this.processes.order({ type: 'inherit', history }, id)),
+    )
   }
 
   async #rollBack(old: DemoFile, backup: string): Promise<string> {
@@ -201,7 +235,8 @@ export class DemoCluster {
       ...(this.file.hasServices && !isVolatile ? SERVICES.map((name) => `--${name}`) : []),
     ]
     const state = isVolatile && file.generation > 0 ? { state: 'memory' as const } : {}
-    const settings = { ...options, ...state, consensus, storage, data, flags }
+    const shards = this.shardsOf(file)
+    const settings = { ...options, ...state, consensus, storage, shards, data, flags }
     this.#processes = await startLocalCluster(
       cli,
       isVolatile ? all : planned(file.initial),

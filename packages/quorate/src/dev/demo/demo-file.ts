@@ -6,12 +6,15 @@ import { consensusChoices, storageChoices } from '../../host/choices.ts'
 import { replaceFile } from '../../membership/small-file.ts'
 import { CommandEnd } from '../../process/exit-codes.ts'
 import type { Parts } from './demo-view.ts'
+import { PART_NAMES } from './part-names.ts'
 
 /** Hosts are named by letters. */
 export const HOSTS_MAX = 26
 
 /** The current cluster of a demo. */
-export interface DemoFile extends Parts {
+export interface DemoFile extends Omit<Parts, 'partitioner'> {
+  /** Default: as the flag `--shards` says. */
+  readonly partitioner?: string | undefined
   /** The flags that the demo was first started with. */
   readonly layout: string
   readonly generation: number
@@ -54,6 +57,7 @@ export async function readDemoFile(path: string): Promise<DemoFile | undefined> 
       typeof file.hasServices === 'boolean' &&
       Object.hasOwn(consensusChoices, file.consensus) &&
       Object.hasOwn(storageChoices, file.storage) &&
+      Object.hasOwn(PART_NAMES.partitioner, file.partitioner ?? 'hash') &&
       Number.isSafeInteger(file.generation) &&
       file.initial.length > 0 &&
       [file.initial, file.added].every((ids) => ids.every((id) => /^[a-z]$/.test(id)))

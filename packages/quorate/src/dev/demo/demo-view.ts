@@ -4,6 +4,8 @@
 export interface Parts {
   readonly consensus: string
   readonly storage: string
+  /** `hash` or `ranges`. */
+  readonly partitioner: string
 }
 
 /** A completed swap. */
@@ -20,6 +22,8 @@ export interface SwapResult {
 export interface DemoView extends Parts {
   /** The number of the current cluster, which grows with every swap. */
   readonly generation: number
+  /** The number of shards with the partitioner `hash`. */
+  readonly hashShards: number
   readonly hosts: Readonly<Record<string, 'running' | 'paused' | 'stopped'>>
   /** Whether the hosts run topics and blobs. */
   readonly hasServices: boolean
@@ -36,4 +40,4 @@ export type DemoAction =
       readonly host: string
     }
   | { readonly action: 'add' | 'load' | 'enable-services' | 'start-traffic' | 'stop-traffic' }
-  | ({ readonly action: 'swap' } & Parts)
+  | ({ readonly action: 'swap' } & Partial<Parts>)

@@ -5,29 +5,41 @@ import { createReadStream } from 'node:fs'
 import { writeFile } from 'node:fs/promises'
 import { QuorateError } from '@quorate/core'
 import type { Kv } from '@quorate/kv'
+import type { Recorder } from '../../server/console/recorder.ts'
+import type { History } from '../../server/console/view.ts'
 
 const TIMEOUT_MS = 60_000
 
 /** One step. */
 export type HostOrder =
   | { readonly type: 'gate'; readonly isOpen: boolean }
+  | { readonly type: 'inherit'; readonly history: History }
   | { readonly type: 'backup'; readonly file: string }
   | { readonly type: 'restore'; readonly file: string; readonly skip: readonly string[] }
 
+/** A host's response to an order. */
+export interface OrderReply {
+  readonly error?: string
+  /** For a backup: the console's history until it began. */
+  readonly history?: History | undefined
+}
+
 /** Executes the orders of the parent process. */
-export function serveOrders(kv: Kv, setGate: (isOpen: boolean) => void): void {
+export function serveOrders(kv: Kv, recorder: Recorder, setGate: (isOpen: boolean) => void): void {
   const execute = async (order: HostOrder): Promise<void> => {
     const within = { timeoutMs: TIMEOUT_MS }
     if (order.type === 'gate') setGate(order.isOpen)
+    else if (order.type === 'inherit') await recorder.inherit(order.history)
     else if (order.type === 'backup')
       await writeFile(order.file, kv.backup(within), { mode: 0o600, flush: true })
     else await kv.restore(() => createReadStream(order.file), { ...within, skip: order.skip })
   }
-  const reply = (error?: string): void => void (process.connected && process.send?.({ error }))
+  const reply = (message: OrderReply): void => void (process.connected && process.send?.(message))
   process.on('message', (order: HostOrder) => {
+    const history = order.type === 'backup' ? recorder.history() : undefined
     execute(order).then(
-      () => reply(),
-      (error: unknown) => reply((error as Error).message),
+      () => reply({ history }),
+      (error: unknown) => reply({ error: (error as Error).message }),
     )
   })
 }
@@ -37,11 +49,11 @@ export function serveOrders(kv: Kv, setGate: (isOpen: boolean) => void): void {
  *
  * @throws QuorateError `UNAVAILABLE` if the order fails or the host exits
  */
-export function sendOrder(child: ChildProcess, order: HostOrder): Promise<void> {
+export function sendOrder(child: ChildProcess, order: HostOrder): Promise<OrderReply> {
   return new Promise((resolve, reject) => {
-    const onReply = ({ error }: { error?: string }): void => {
+    const onReply = ({ error, history }: OrderReply): void => {
       child.off('message', onReply).off('exit', onExit)
-      if (error === undefined) resolve()
+      if (error === undefined) resolve({ history })
       else reject(new QuorateError('UNAVAILABLE', `the ${order.type} step failed: ${error}`))
     }
     const onExit = (): void => onReply({ error: 'the host has exited' })

@@ -8,7 +8,7 @@ import { checkPort } from '../../net/ports.ts'
 import type { ClusterOptions } from '../../config/host-options.ts'
 import { CommandEnd, exitOfCode } from '../../process/exit-codes.ts'
 import { isWildcard, urlHost } from '../../net/address.ts'
-import type { HostOrder } from './host-orders.ts'
+import type { HostOrder, OrderReply } from './host-orders.ts'
 import { sendOrder } from './host-orders.ts'
 import { awaitMigrations } from './migrations.ts'
 
@@ -64,7 +64,7 @@ export interface LocalCluster {
   /** Starts a host that joins the cluster. */
   add(host: PlannedHost): Promise<void>
   /** Has a running host, by default the first, execute an order. */
-  order(order: HostOrder, id?: string): Promise<void>
+  order(order: HostOrder, id?: string): Promise<OrderReply>
   /** Stops all processes; resolves when none is left. */
   stop(): Promise<void>
 }
@@ -194,7 +194,7 @@ export async function startLocalCluster(
   const order: LocalCluster['order'] = async (given, id = hosts[0]?.id ?? '') => {
     const running = states.get(id) === 'running' ? children.get(id) : undefined
     if (running === undefined) throw new QuorateError('UNAVAILABLE', `host ${id} is not running`)
-    await sendOrder(running, given)
+    return sendOrder(running, given)
   }
   const allStates: LocalCluster['states'] = () =>
     Object.fromEntries(hosts.map(({ id }) => [id, states.get(id) ?? 'stopped']))

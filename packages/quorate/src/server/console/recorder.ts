@@ -50,6 +50,15 @@ export class Recorder {
     return { points: this.#points.filter(({ atMs }) => atMs > sinceMs), events: this.#events }
   }
 
+  /** Continues the history of a cluster that this one replaces. The requests of the restore are not counted. */
+  async inherit({ points, events }: History): Promise<void> {
+    this.#isBackfilled = true
+    // Only sets the counters that the next point subtracts.
+    this.#addPoint(await this.collect(), this.#context.clock.now())
+    this.#points = points.slice(-POINTS_MAX)
+    this.#events = events.slice(-EVENTS_MAX)
+  }
+
   /** Requests reports at the next tick, because something has changed. */
   wake(): void {
     this.#isDue = true

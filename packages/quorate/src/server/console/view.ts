@@ -108,6 +108,8 @@ export interface Point {
   readonly dataBytes: number
   /** The used space of the data volume; `null` without one. */
   readonly diskBytes: number | null
+  /** Set if this is no sample, but the moment of a swap in the demo: the names of the new parts. */
+  readonly swap?: string | undefined
 }
 
 /** A change of hosts, leaders or placement. */

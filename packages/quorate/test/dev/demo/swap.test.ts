@@ -3,20 +3,19 @@ import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
+import type { KvClient } from '@quorate/kv'
 import { DemoActions } from '../../../src/dev/demo/demo-actions.ts'
 import type { DemoContext } from '../../../src/dev/demo/demo-cluster.ts'
 import { DemoCluster } from '../../../src/dev/demo/demo-cluster.ts'
 import * as supervisor from '../../../src/dev/supervisor/local-cluster.ts'
 import * as files from '../../../src/membership/small-file.ts'
+import type { History } from '../../../src/server/console/view.ts'
 
-vi.mock('@quorate/kv', async (original) => ({
-  ...(await original<object>()),
-  connect: async () => ({
-    admin: { placement: async () => ({ hosts: { b: 'active' } }) },
-    async close() {},
-  }),
-}))
+const PAXOS = { consensus: 'paxos', storage: 'fs', partitioner: 'hash' }
+const history = { points: [], events: [{ atMs: 1, level: 'info', text: 'earlier' }] } as const
+const client = { admin: { placement: async () => ({ hosts: { b: 'active' } }) }, async close() {} }
 
+let inherited: History | undefined
 let data: string
 let failing: string | undefined
 let running: { readonly data: string; isOpen: boolean } | undefined
@@ -28,7 +27,7 @@ function step(name: string): void {
 }
 
 async function startDemo(report: DemoContext['report'] = () => {}): Promise<DemoCluster> {
-  const options = { data, consensus: 'raft', storage: 'fs', nodes: 1, port: 0 }
+  const options = { data, consensus: 'raft', storage: 'fs', shards: 4, nodes: 1, port: 0 }
   const cluster = new DemoCluster({
     cli: '',
     layout: '',
@@ -41,6 +40,7 @@ async function startDemo(report: DemoContext['report'] = () => {}): Promise<Demo
 
 beforeEach(async () => {
   data = await mkdtemp(join(tmpdir(), 'quorate-swap-'))
+  inherited = undefined
   const { replaceFile } = files
   vi.spyOn(files, 'replaceFile').mockImplementation(async (path, text) => {
     const isCommit = path === join(data, 'demo.json')
@@ -65,6 +65,8 @@ beforeEach(async () => {
         step(order.type)
         if (order.type === 'gate') host.isOpen = order.isOpen
         else if (host.isOpen) throw new Error('clients can write during the swap')
+        if (order.type === 'inherit') inherited = order.history
+        return { history }
       },
       async stop() {
         running = undefined
@@ -82,10 +84,9 @@ it.each(['gate', 'backup', 'start', 'restore', 'rename', 'directory sync'])(
   async (name) => {
     const cluster = await startDemo()
     failing = name
-    await expect(cluster.swap({ consensus: 'paxos', storage: 'fs' }, () => {})).rejects.toThrow(
-      `${name} failed`,
-    )
+    await expect(cluster.swap(PAXOS, () => {})).rejects.toThrow(`${name} failed`)
     expect(running).toEqual({ data, isOpen: true })
+    expect(inherited).toEqual(['gate', 'backup'].includes(name) ? undefined : history)
     await cluster.stop()
     await startDemo()
     expect(running).toEqual({ data, isOpen: true })
@@ -94,12 +95,23 @@ it.each(['gate', 'backup', 'start', 'restore', 'rename', 'directory sync'])(
 
 it('a restart after a swap to memory reports the empty cluster and the backup', async () => {
   const cluster = await startDemo()
-  const { backup } = await cluster.swap({ consensus: 'raft', storage: 'memory' }, () => {})
+  const { backup } = await cluster.swap({ ...PAXOS, storage: 'memory' }, () => {})
   await cluster.stop()
   const lines: string[] = []
   await startDemo((line) => lines.push(line))
   expect(running).toEqual({ data: join(data, 'swap-1'), isOpen: true })
   expect(lines).toEqual([expect.stringContaining(`starts empty; ${backup}`)])
+})
+
+it('swaps the partitioner, marks the history, and keeps the choice after a restart', async () => {
+  await (await startDemo()).swap({ ...PAXOS, partitioner: 'ranges' }, () => {})
+  expect(inherited).toMatchObject({
+    points: [{ swap: 'Paxos, Ranges' }],
+    events: [{ text: 'earlier' }, { text: 'Swapped Raft, Hash ring for Paxos, Ranges' }],
+  })
+  await (await startDemo()).swap(PAXOS, () => {})
+  const { calls } = vi.mocked(supervisor.startLocalCluster).mock
+  expect(calls.map(([, , { shards }]) => shards)).toEqual([4, 'auto', 'auto', 4])
 })
 
 it('takes the backup through a member after the first host has left', async () => {
@@ -109,14 +121,17 @@ it('takes the backup through a member after the first host has left', async () =
     { id: 'b', clientAddress: '', dashboard: '' },
   ])
   const order = vi.spyOn(cluster.processes, 'order')
-  await new DemoActions(cluster).run({ action: 'swap', consensus: 'paxos', storage: 'fs' }, {})
+  await new DemoActions(cluster, async () => client as unknown as KvClient).run(
+    { action: 'swap', consensus: 'paxos', storage: 'fs' },
+    {},
+  )
   expect(order).toHaveBeenCalledWith(expect.objectContaining({ type: 'backup' }), 'b')
 })
 
 it('reports the old host directories, not their parent that contains the new cluster', async () => {
   const cluster = await startDemo()
   await mkdir(join(data, 'a'))
-  expect(await cluster.swap({ consensus: 'paxos', storage: 'fs' }, () => {})).toMatchObject({
+  expect(await cluster.swap(PAXOS, () => {})).toMatchObject({
     oldDirectories: [join(data, 'a')],
     newDirectory: join(data, 'swap-1'),
   })
