@@ -27,7 +27,7 @@ export function planTopics(options: StartOptions): OpenTopics | undefined {
   const { topics = false, data, isVolatile } = options
   if (topics === false) return undefined
   if (isVolatile === true)
-    throw invalid('topics are kept on disk: use --storage fs, or omit --topics')
+    throw invalid('topics are kept on disk: use --storage fs or sqlite, or omit --topics')
   const given = topics === true ? {} : topics
   rejectUnknownOptions(
     given,

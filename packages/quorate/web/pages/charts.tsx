@@ -11,7 +11,7 @@ const COLOURS = ['--h0', '--h1']
 
 interface Chart {
   readonly title: string
-  readonly lines: Readonly<Record<string, keyof Point>>
+  readonly lines: Readonly<Record<string, Exclude<keyof Point, 'swap'>>>
   readonly format: (value: number) => string
   readonly colour?: string
 }

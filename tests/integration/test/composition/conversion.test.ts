@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { hasSqlite } from '../../../../packages/storage-sqlite/test/support/driver.ts'
 import { CLI, freePort, runCommand } from '../support/processes.ts'
 
 let root: string
@@ -61,7 +62,22 @@ it('serve converts the algorithm and partitioner, and keeps omitted settings', a
   expect(target).toContain('--consensus=paxos --shards auto --cluster shop --data')
 })
 
-it('demo converts its cluster', { tags: 'soak' }, async () => {
+// Needs a SQLite driver.
+it.skipIf(!hasSqlite)('serve converts the storage', async () => {
+  expect(await convert('serve', '--shards 1', '--storage sqlite')).toContain(
+    '--storage sqlite --shards 1',
+  )
+  const { err } = await runCommand(
+    'serve',
+    '--data',
+    `${data}-2`,
+    '--peer-port=0',
+    '--client-port=0',
+  )
+  expect(err).toContain('start it with --storage sqlite')
+})
+
+it('demo converts its cluster', async () => {
   expect(await convert('demo', '--shards 1', '--shards 1 --consensus paxos')).toContain('paxos')
 })
 

@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import type { AbortOptions, Logger } from '@quorate/core'
 import { webSockets } from '@quorate/transport-ws'
 import type { NodeOptions } from '../../config/host-options.ts'
+import { invalid } from '../../host/checks.ts'
 import { choose, consensusChoices, storageChoices } from '../../host/choices.ts'
 import { PEER_BACKOFF } from '../../host/plan.ts'
 import type { HostParts, StartedHost } from '../../host/start-host.ts'
@@ -90,6 +91,10 @@ function chosenParts(
 ): PartFactories & { reload(next: Credentials): void } {
   const storageOf = choose(storageChoices, flags.storage, '--storage')
   choose(consensusChoices, flags.consensus, '--consensus')
+  if (flags.storage === 'sqlite' && (flags.lock === false || flags.onDamage === 'repair'))
+    throw invalid(
+      '--storage sqlite always locks its data and halts on damage: omit --no-lock and --on-damage repair',
+    )
   let transport: ReturnType<typeof webSockets> | undefined
   return {
     consensus: (name) =>

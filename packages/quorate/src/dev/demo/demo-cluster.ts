@@ -236,7 +236,8 @@ export class DemoCluster {
     ]
     const state = isVolatile && file.generation > 0 ? { state: 'memory' as const } : {}
     const shards = this.shardsOf(file)
-    const settings = { ...options, ...state, consensus, storage, shards, data, flags }
+    const damage = storage === 'sqlite' && file.generation > 0 && { onDamage: 'halt' as const }
+    const settings = { ...options, ...state, ...damage, consensus, storage, shards, data, flags }
     this.#processes = await startLocalCluster(
       cli,
       isVolatile ? all : planned(file.initial),

@@ -39,6 +39,10 @@ async function run(...flags: string[]): Promise<readonly string[]> {
   return warnings
 }
 
+it.each(['--no-lock', '--on-damage=repair'])('refuses %s with SQLite', async (flag) => {
+  await expect(run('--storage', 'sqlite', flag)).rejects.toThrow('always locks its data')
+})
+
 it('accepts as many clients from one address as it is set to', async () => {
   await run('--storage', 'memory', '--connections-per-address', '1')
   const { port } = new URL(host?.clientAddress ?? '')
