@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { isQuorateError, QuorateError } from '@quorate/core'
 import type { ClusterPlan } from '../membership/host-table.ts'
-import { hostFilePath, readHostFile } from '../membership/host-table.ts'
+import { hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
 import { idOf } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
 import { chosenStorage, storedStorage } from './storage-pairing.ts'
@@ -12,16 +12,20 @@ import { chosenStorage, storedStorage } from './storage-pairing.ts'
 const CONVERTIBLE: readonly unknown[] = ['consensus', 'storage', 'shards', 'redisSlots']
 /** How the host record refuses options; it is the only witness if there is no address table. */
 const RECORD_CONFLICT = /its stored data has (consensus|shards|key hashing checksum) (\w+)/
+/** How a storage refuses the files of another. */
+const OTHER_FILES = /holds the data of \w+Storage:/
 
 /** What a host directory was created with, as far as it is recorded there. */
 export interface StoredParts {
   readonly plan?: ClusterPlan | undefined
+  readonly hasPeers?: boolean
   readonly storage?: string | undefined
 }
 
 /** Whether a start was refused for a change that a conversion can make. */
 export function needsConversion(error: unknown): error is QuorateError {
   if (!isQuorateError(error)) return false
+  if (OTHER_FILES.test(error.message)) return true
   return CONVERTIBLE.includes(error.details['mismatch']) || RECORD_CONFLICT.test(error.message)
 }
 
@@ -32,7 +36,8 @@ export async function storedParts(data: string, id: string): Promise<StoredParts
     ...table.plan,
     replicas: table.plan.replicasOverride ?? table.plan.replicas,
   }
-  return { plan, storage: await storedStorage(join(data, id)) }
+  const hasPeers = presentHosts(table?.hosts ?? []).length > 1
+  return { plan, hasPeers, storage: await storedStorage(join(data, id)) }
 }
 
 /** Unused paths beside `data`, so that a repeated conversion cannot restore the backup of an earlier attempt. */
@@ -100,7 +105,7 @@ function originalOptions(
   const name = plan?.consensus ?? (field === 'consensus' ? value : given)
   const isBuiltIn = name === 'raft' || name === 'paxos'
   const consensus = isBuiltIn ? `(await import('quorate/${name}')).${name}()` : 'originalConsensus'
-  const isOtherStorage = details['mismatch'] === 'storage'
+  const isOtherStorage = details['mismatch'] === 'storage' || OTHER_FILES.test(message)
   const isOtherPartitioner = !plan && field !== undefined && field !== 'consensus'
   const layout = (['shards', 'replicas'] as const)
     .filter((option) => options[option] !== undefined)
@@ -109,6 +114,7 @@ function originalOptions(
     name !== given && `consensus: ${consensus}`,
     isOtherStorage && `storage: ${storage === 'fs' ? 'undefined' : 'originalStorage'}`,
     ...(plan || isOtherPartitioner ? layout : []),
+    typeof details['shards'] === 'number' && `shards: ${details['shards']}`,
     plan && options.partitioner && 'partitioner: undefined',
     isOtherPartitioner && 'partitioner: originalPartitioner',
   ]

@@ -1,7 +1,7 @@
 // The layout of the store and the addresses of its hosts: from the options, from the address table (ID.hosts.json), or
 // from the cluster that the host joins. Whether the host is new, returning or wiped is decided later, by `createKv`.
 import { join } from 'node:path'
-import { compareIds, QuorateError } from '@quorate/core'
+import { compareIds, isQuorateError, QuorateError } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { readHostRecord } from '@quorate/runtime'
@@ -121,6 +121,9 @@ async function fromCluster(
     const isReadmitted = hosts.some((entry) => entry.id === id && entry.stamp > 0)
     return { plan, hosts: withAddresses(hosts, peers), exists: hasRun || isReadmitted }
   } catch (error) {
+    const mismatch = table && !fresh && differing(request.expected, table.plan)
+    if (mismatch && isQuorateError(error, 'INVALID_OPTIONS'))
+      throw new QuorateError(error.code, error.message, { cause: error, details: { mismatch } })
     if (exitOf(error) !== 'unavailable') throw error
     // The other hosts may be starting too.
     if (isInitialMember) {
@@ -284,8 +287,8 @@ async function readTable(options: StartOptions): Promise<HostFile | undefined> {
   }
 }
 
-function refusal(why: string): QuorateError {
-  return invalid(`cannot open the store: ${why}`)
+function refusal(why: string, details: QuorateError['details'] = {}): QuorateError {
+  return new QuorateError('INVALID_OPTIONS', `cannot open the store: ${why}`, { details })
 }
 
 /**
@@ -305,7 +308,10 @@ export function checkStored(
   let stored = 1
   while (host.stores(`${name}-${stored}`)) stored++
   if (stored === shards) return
-  throw refusal(`it has ${stored} shards, not ${shards}: set ${wording.option('shards', stored)}`)
+  throw refusal(`it has ${stored} shards, not ${shards}: set ${wording.option('shards', stored)}`, {
+    mismatch: 'shards',
+    shards: stored,
+  })
 }
 
 /**

@@ -28,9 +28,10 @@ export async function checkDirectory(
   if (members === undefined) return
   const refusal = (found: string, remedy: string): Error =>
     invalid(`${found}: ${remedy}; a new store needs another directory`)
+  const directory: unknown = storage && Reflect.get(storage, 'directory')
+  if (typeof directory === 'string' && hasLog(directory)) return
   if (data === undefined) {
-    const directory: unknown = storage && Reflect.get(storage, 'directory')
-    if (typeof directory !== 'string' || hasLog(directory)) return
+    if (typeof directory !== 'string') return
     const host = hostsIn(directory).find((name) => existsSync(hostFilePath(directory, name)))
     if (host === undefined) return
     throw refusal(
@@ -55,7 +56,7 @@ export async function checkDirectory(
       `${data} is itself the directory of a host`,
       name === id || existsSync(hostFilePath(parent, name))
         ? `open it with ${wording.option('data', parent)} and ${wording.option('id', name)}`
-        : `open it with storage: fsStorage(${JSON.stringify(data)}), or move its files to ${join(data, id)}`,
+        : `open it with storage: ${hasSqliteLog(data) ? 'sqlite' : 'fs'}Storage(${JSON.stringify(data)}), or move its files to ${join(data, id)}`,
     )
   }
   if (existsSync(join(data, id))) return
@@ -123,8 +124,12 @@ function namesIn(directory: string): readonly string[] {
   }
 }
 
+function hasSqliteLog(directory: string): boolean {
+  return existsSync(join(directory, 'log.sqlite'))
+}
+
 function hasLog(directory: string): boolean {
-  if (isPaired(directory)) return true
+  if (isPaired(directory) || hasSqliteLog(directory)) return true
   return ['log', 'meta', 'snapshots'].every((name) => existsSync(join(directory, name)))
 }
 

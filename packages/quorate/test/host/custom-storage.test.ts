@@ -6,7 +6,9 @@ import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import type { HostStorage } from '@quorate/core'
 import { fsStorage } from '@quorate/storage-fs'
 import { memoryDisk, memoryStorage } from '@quorate/storage-memory'
+import { sqliteStorage } from '@quorate/storage-sqlite'
 import { memoryNetwork } from '@quorate/transport-memory'
+import { hasSqlite } from '../../../storage-sqlite/test/support/driver.ts'
 import type { Store, StoreOptions } from '../../src/index.ts'
 import { defineStore, openStore, recoverStore } from '../../src/index.ts'
 
@@ -92,6 +94,14 @@ it('joins, replaces a lost storage and recovers from quorum loss, with all servi
   await c.kv.put('key', 'value')
 
   await c.close()
+  const withOtherShards = open({
+    id: 'c',
+    peers: { c: 'memory:c' },
+    transport: network.transport(),
+    join: a.clientAddress,
+    shards: 2,
+  })
+  await expect(withOtherShards).rejects.toThrow('To convert the store')
   disks.delete('c')
   await expect(start('c', a.clientAddress)).rejects.toThrow(`delete ${join(data, 'c')}`)
   await rm(join(data, 'c'), { recursive: true })
@@ -156,9 +166,31 @@ it('refuses an older copy of the storage, and catches up an older copy of data',
 
 it('adds data to a store that had only a storage', async () => {
   await write({ data: undefined })
+  await expect(open({ data: undefined, shards: 2 })).rejects.toThrow('...options(), shards: 1 }')
   expect(await read({ state: 'disk' })).toBe('value')
   expect(await read()).toBe('value')
 })
+
+// Needs a SQLite driver.
+it.skipIf(!hasSqlite)(
+  'opens the directory of a SQLite storage as data only with that storage',
+  async () => {
+    await write({ data: undefined, storage: sqliteStorage(data) })
+    await expect(open({ storage: undefined })).rejects.toThrow('storage: sqliteStorage(')
+    expect(await read({ storage: sqliteStorage(data) })).toBe('value')
+  },
+)
+
+// Needs a SQLite driver.
+it.skipIf(!hasSqlite)(
+  'gives conversion steps for SQLite in the directory of an fsStorage',
+  async () => {
+    await write({ data: undefined, storage: fsStorage(data) })
+    await expect(open({ data: undefined, storage: sqliteStorage(data) })).rejects.toThrow(
+      /originalStorage.*emptyStorage/s,
+    )
+  },
+)
 
 it('accepts only an fsStorage of the host directory in place of the default', async () => {
   await write({ storage: undefined })

@@ -44,7 +44,7 @@ export async function withHostCommands(
   isGiven: (name: string) => boolean,
 ): Promise<Error> {
   const { data, id, bind, advertise = bind, tlsCert, tlsKey, tlsCa } = flags
-  const { plan, storage } = await storedParts(data, id)
+  const { plan, hasPeers, storage } = await storedParts(data, id)
   if (plan === undefined || storage === 'custom') return error
   const { cluster, consensus, shards, replicas, redisSlots = false } = plan
   const changed = Object.entries({ cluster, consensus, shards, replicas }).filter(
@@ -53,7 +53,6 @@ export async function withHostCommands(
   const port = flags.clientPort || (await freePort(bind))
   const both = { rejoin: false, 'client-port': flags.clientPort ? undefined : port }
   const addsSlots = flags.redisSlots === true && !redisSlots
-  const isAlone = plan.members.length === 1 && flags.join === undefined
   return withCommands(error, {
     data,
     source: {
@@ -79,9 +78,10 @@ export async function withHostCommands(
       source: addsSlots ? 'QUORATE_REDIS_SLOTS=false ' : '',
       target: flags.bootstrap === false ? 'QUORATE_BOOTSTRAP=true ' : '',
     },
-    note: isAlone
-      ? ''
-      : 'Each host prints its own commands: complete each step on all hosts before the next, but back up and restore on one only. ',
+    note:
+      hasPeers !== true
+        ? ''
+        : 'Each host prints its own commands: complete each step on all hosts before the next, but back up and restore on one only. ',
   })
 }
 

@@ -102,7 +102,8 @@ export class Recorder {
     if (!isPoint && !this.#isDue) return
     this.#isDue = false
     const reports = await this.collect()
-    if (isPoint) this.#addPoint(reports, nowMs)
+    // `inherit` may have counted meanwhile.
+    if (isPoint && this.#pointMs < nowMs) this.#addPoint(reports, nowMs)
     if (!this.#isBackfilled && reports.size > 1) await this.#backfill(reports)
   }
 
