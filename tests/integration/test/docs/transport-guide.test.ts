@@ -1,5 +1,6 @@
 // Runs the code of the transport guide: its conformance tests, and a store of three hosts over its TCP transport.
 import { once } from 'node:events'
+import { rmSync } from 'node:fs'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -21,7 +22,7 @@ const code = Array.from(guide.matchAll(/^```ts\b.*\n([\s\S]*?)^```$/gm), ([, blo
 const file = fileURLToPath(new URL('./.transport-guide.ts', import.meta.url))
 await writeFile(file, code)
 // The import registers the conformance tests.
-const { openHost } = (await import(/* @vite-ignore */ file).finally(() => rm(file))) as {
+const { openHost } = (await import(/* @vite-ignore */ file).finally(() => rmSync(file))) as {
   openHost: (id: string, peers: object, data: string) => Promise<Store>
 }
 

@@ -11,7 +11,6 @@ import { promisify } from 'node:util'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { eventually } from '../../../../packages/kv/test/support/eventually.ts'
-import type { History } from '../../../../packages/quorate/src/server/console/view.ts'
 import {
   lacksBrowser,
   launchBrowser,
@@ -168,7 +167,9 @@ describe.skipIf(lacksBrowser)('the console of an installed demo', () => {
     await page.reload()
     await see('Swapped Raft for Paxos')
     await page.getByRole('img', { name: /^Latency: .*; swapped to Paxos$/ }).waitFor()
-    const { points } = (await (await fetch(`${origin}/api/console/state`)).json()) as History
+    const { points } = (await (await fetch(`${origin}/api/console/state`)).json()) as {
+      points: { writes: number; swap?: string }[]
+    }
     const beforeSwap = points.slice(
       0,
       points.findIndex(({ swap }) => swap === 'Paxos'),
