@@ -14,7 +14,7 @@ const layers = {
     'replica json',
     'space',
     'lanes',
-    'snapshot',
+    'snapshot health',
     'rpc',
     'api metrics',
     'time',

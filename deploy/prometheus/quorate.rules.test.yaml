@@ -161,6 +161,22 @@ tests:
 
   - interval: 1m
     input_series:
+      - { series: 'quorate_host_slow{instance="a"}', values: 1x5 }
+      - { series: 'quorate_host_stalled{instance="b"}', values: 1x5 }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: QuorateHostSlow
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: a }
+            exp_annotations: { summary: Host a has a slow disk or failing snapshots }
+      - eval_time: 1m
+        alertname: QuorateHostStalled
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b }
+            exp_annotations: { summary: Host b makes no progress }
+
+  - interval: 1m
+    input_series:
       - { series: 'kv_set_shards_under_replicated{instance="a"}', values: 0x20 }
       - { series: 'kv_set_replicas_not_running{instance="a"}', values: 1x20 }
     alert_rule_test:

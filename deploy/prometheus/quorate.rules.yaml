@@ -10,6 +10,19 @@ groups:
         annotations:
           summary: Host {{ $labels.instance }} does not answer
 
+      - alert: QuorateHostSlow
+        expr: quorate_host_slow > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Host {{ $labels.instance }} has a slow disk or failing snapshots
+
+      - alert: QuorateHostStalled
+        expr: quorate_host_stalled > 0
+        labels: { severity: critical }
+        annotations:
+          summary: Host {{ $labels.instance }} makes no progress
+
       - alert: QuorateNoQuorum
         expr: quorate_groups_without_quorum > 0
         for: 30s

@@ -111,7 +111,7 @@ export async function readEntries(
   const records = await backend.read(group, first, last)
   if (records.length !== last - first + 1)
     throw corrupt(
-      `reading entries ${first} to ${last} of group "${group}" returned ${records.length} entries`,
+      `reading entries ${first} to ${last} of group "${group}" returned ${records.length} entries (in a new backend, check that read() compares indexes as numbers and includes both ends)`,
     )
   const seed = seedOf(group)
   return records.map((record, at) => {

@@ -42,7 +42,13 @@ export class SetRequests {
       case 'verify':
         return encodeAnswerJson(await this.#verify({ ...request, op: 'kind-verify' }, timeoutMs))
       case 'set-report':
-        return encodeAnswerJson(setReport(this.#context.sets, this.#mapReplica.votes))
+        return encodeAnswerJson(
+          setReport(
+            this.#context.sets,
+            this.#mapReplica.votes,
+            this.#context.store.host.health().progress?.verdict === 'stalled',
+          ),
+        )
       default:
         return encodeAnswerJson(await this.#answerForKind(request, timeoutMs))
     }

@@ -33,13 +33,22 @@ interface IndexedReport extends Omit<SetReport, 'voters' | 'leads'> {
   readonly leads: ReadonlyMap<ShardId, number>
 }
 
-/** The report of this host. */
-export function setReport(sets: LocalSets, votesInMap: boolean): SetReport {
-  const voters = [...sets.open.keys()].filter((shard) => isVoting(sets.running(shard)?.replica))
+/** The report of this host. The votes of a stalled host do not count. */
+export function setReport(sets: LocalSets, votesInMap: boolean, isStalled: boolean): SetReport {
+  const voters = [...sets.open.keys()].filter(
+    (shard) => !isStalled && isVoting(sets.running(shard)?.replica),
+  )
   const leads = sets.led().map((shard) => [shard, sets.running(shard)?.bytes?.() ?? 0] as const)
   const kinds = [...sets.kinds.keys(), ...sets.services.keys()]
   const stores = [...sets.stores].map((store) => store.report())
-  return { kinds, votesInMap, voters, leads, stores, limits: sets.quota.limits }
+  return {
+    kinds,
+    votesInMap: votesInMap && !isStalled,
+    voters,
+    leads,
+    stores,
+    limits: sets.quota.limits,
+  }
 }
 
 /** Whether a replica works and its vote counts. */

@@ -52,6 +52,7 @@ export interface HostReport {
   readonly clockOffsetMs?: number | undefined
   /** Whether its disk is full or nearly full. */
   readonly spaceLow?: boolean | undefined
+  readonly progress?: HostStatus['progress']
 }
 
 interface ReportedReplica {
@@ -149,15 +150,19 @@ export function statusOf(parts: StatusParts): KvStatus {
       ...(report?.services === undefined ? {} : { services: report.services }),
       ...(report?.clockOffsetMs === undefined ? {} : { clockOffsetMs: report.clockOffsetMs }),
       ...(report?.spaceLow === true && { spaceLow: true }),
+      ...(report?.progress && { progress: report.progress }),
       ...(report?.onDisk === true && { onDisk: true }),
     }
   })
+  const stalled = new Set(
+    hosts.flatMap(({ id, progress }) => (progress?.verdict === 'stalled' ? id : [])),
+  )
   const map = mapStatus(parts)
   let failuresTolerated = map === undefined ? hosts.length : spareVotes(map)
   for (const { shard, voters } of shards) {
     // A replica on a replaced disk may have the log and still wait for its admission.
     const voting = (byShard.get(shard) ?? []).filter(
-      (own) => own.voters.includes(own.host) && own.isJoining !== true,
+      (own) => own.voters.includes(own.host) && own.isJoining !== true && !stalled.has(own.host),
     )
     const available = voters.filter((id) => voting.some(({ host }) => host === id))
     failuresTolerated = Math.min(failuresTolerated, spareVotes({ voters, available }))

@@ -51,9 +51,9 @@ export class StoreReports {
     const address = this.addresses.known.get(this.#store.host.id)
     const services =
       this.#store.services.size === 0 ? undefined : Object.fromEntries(this.#store.services)
-    const { votesInMap } = this.#context.administration
-    const spaceLow =
-      this.#store.host.health().reasons.some(({ code }) => code === 'SPACE_LOW') || undefined
+    const { reasons, progress } = this.#store.host.health()
+    const votesInMap = progress?.verdict !== 'stalled' && this.#context.administration.votesInMap
+    const spaceLow = reasons.some(({ code }) => code === 'SPACE_LOW') || undefined
     const omitted = localOmittedGroups(this.#store.host)
     const quotaBytes = this.#store.quota.bytes === Infinity ? undefined : this.#store.quota.bytes
     return {
@@ -68,6 +68,7 @@ export class StoreReports {
       replicas,
       clockOffsetMs,
       spaceLow,
+      progress,
     }
   }
 

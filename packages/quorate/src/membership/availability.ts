@@ -8,10 +8,14 @@ export function votersOf({ voters, owners }: ShardStatus): readonly string[] {
 }
 
 function silentVoters({ hosts }: KvStatus, shard: ShardStatus): readonly string[] {
-  return votersOf(shard).filter((id) => hosts.some((host) => host.id === id && !host.reachable))
+  return votersOf(shard).filter((id) =>
+    hosts.some(
+      (host) => host.id === id && (!host.reachable || host.progress?.verdict === 'stalled'),
+    ),
+  )
 }
 
-/** Whether at least half of the voters of a shard did not answer. */
+/** Whether at least half of the voters of a shard did not answer or have stalled. */
 export function lacksQuorum(status: KvStatus, shard: ShardStatus): boolean {
   const { length } = silentVoters(status, shard)
   return length > 0 && length * 2 >= votersOf(shard).length
@@ -26,7 +30,8 @@ export function missingQuorums(
   if (lost.length === 0) return undefined
   const silent = [...new Set(lost.flatMap((shard) => silentVoters(status, shard)))].toSorted()
   const shards = shardList(lost.map(({ shard }) => shard))
-  return `no quorum in ${shards}: ${silent.join(', ')} did not answer`
+  const hasStalled = status.hosts.some(({ id, reachable }) => reachable && silent.includes(id))
+  return `no quorum in ${shards}: ${silent.join(', ')} ${hasStalled ? 'stalled or ' : ''}did not answer`
 }
 
 /** `shard 1`, or `shards 1, 2`. */

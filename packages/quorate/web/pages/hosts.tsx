@@ -27,7 +27,7 @@ export function usagesOf(
 
 /** The name of a host with its state. The demo knows why a host is unreachable. */
 export function HostName({
-  host: { id, reachable, state },
+  host: { id, reachable, state, verdict },
   demo,
 }: {
   host: HostView
@@ -35,7 +35,11 @@ export function HostName({
 }): JSX.Element {
   const process = demo?.view.hosts[id]
   const word =
-    process === 'paused' || process === 'stopped' ? process : reachable ? 'up' : 'unreachable'
+    process === 'paused' || process === 'stopped'
+      ? process
+      : reachable
+        ? (verdict ?? 'up')
+        : 'unreachable'
   return (
     <span class="buttons">
       <b>Host {id}</b>

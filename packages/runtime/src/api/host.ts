@@ -66,6 +66,11 @@ export interface HostOptions {
    * after this time, `close` rejects with `TIMEOUT`. Default 5,000.
    */
   readonly closeTimeoutMs?: number | undefined
+  /**
+   * A write that is pending for this many milliseconds counts as a failed disk: all replicas stop with `STORAGE_FAILED`. At
+   * least 5,000; `Infinity` waits for ever. Default 20,000.
+   */
+  readonly diskTimeoutMs?: number | undefined
 }
 
 /** What a replica is made of. */
@@ -158,6 +163,17 @@ export interface HealthReason {
   readonly message: string
 }
 
+/** Why a connected host makes too little progress. */
+export interface HostProgress {
+  /**
+   * `slow`: its disk is much slower than those of its peers, or its snapshots fail. It votes, but avoids leading.
+   * `stalled`: writes or applies do not complete, so it does not count for fault tolerance.
+   */
+  readonly verdict: 'slow' | 'stalled'
+  /** What was measured, in words. */
+  readonly reason: string
+}
+
 /** How a host is. */
 export interface HostHealth {
   /**
@@ -165,8 +181,10 @@ export interface HostHealth {
    * `failed`: a replica has stopped for good, or the host is not open.
    */
   readonly status: 'ok' | 'degraded' | 'failed'
-  /** Why it is not `ok`; at most 100. */
+  /** Why it is not `ok`, besides `progress`; at most 100. */
   readonly reasons: readonly HealthReason[]
+  /** Set while the host is slow or stalled. Its status is then `degraded` or `failed`. */
+  readonly progress?: HostProgress | undefined
 }
 
 /** One process's share of a cluster. */

@@ -45,6 +45,9 @@ import type { Readiness } from '../replica/successor.ts'
 import { answerLeaderless, LEADERLESS_SERVICE } from '../snapshot/leaderless.ts'
 import { answerReadiness, SUCCESSOR_SERVICE } from '../replica/successor.ts'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
+import { ProgressMonitor } from '../health/progress-monitor.ts'
+import { slowRequestLog } from '../health/slow-requests.ts'
+import { HostRecords } from './record-storage.ts'
 import { Guards } from './guards.ts'
 import { healthOf } from './health.ts'
 import type {
@@ -87,6 +90,7 @@ const OPTIONS: readonly (keyof HostOptions)[] = [
   'tracer',
   'drainTimeoutMs',
   'closeTimeoutMs',
+  'diskTimeoutMs',
 ]
 const REPLICA_OPTIONS: readonly (keyof ReplicaOptions)[] = [
   'group',
@@ -150,6 +154,7 @@ class RunningHost implements Host {
   readonly #outbox: Outbox
   readonly #calls: Calls
   readonly #guards: Guards
+  readonly #monitor: ProgressMonitor
   readonly #ticker: Ticker
   readonly #snapshots: SnapshotServer
   readonly #context: ReplicaContext
@@ -192,7 +197,18 @@ class RunningHost implements Host {
       this.#outbox,
       start.fork('calls'),
     )
-    this.#guards = new Guards(options, start.fork(`disk/${id}`))
+    const records = new HostRecords(storage, (write) => this.#monitor.disk.watch(write))
+    this.#guards = new Guards(options, start.fork(`disk/${id}`), records)
+    this.#monitor = new ProgressMonitor({
+      clock,
+      logger,
+      records,
+      meters: this.#meters,
+      calls: this.#calls,
+      peers: this.#reachable,
+      replicas: this.#replicas,
+      diskTimeoutMs: diskTimeoutOf(options),
+    })
     this.#ticker = createTicker(clock, TICK_GRID_MS, this.#meters.stallSeconds)
     const served = new ServedChunks(clock, limits)
     this.#snapshots = createSnapshotServer(
@@ -232,6 +248,8 @@ class RunningHost implements Host {
       served,
       compactor,
       peerSpace,
+      monitor: this.#monitor,
+      reportSlowRequest: slowRequestLog(clock, logger),
       storage: options.storage,
       drainTimeoutMs: duration(options.drainTimeoutMs, 'drainTimeoutMs', 1_000),
       closeTimeoutMs: duration(options.closeTimeoutMs, 'closeTimeoutMs', 5_000),
@@ -321,6 +339,7 @@ class RunningHost implements Host {
   async createReplica(options: ReplicaOptions): Promise<HostedReplica> {
     rejectUnknownOptions(options, REPLICA_OPTIONS, 'createReplica')
     this.#checkOpen()
+    if (this.#monitor.failure !== undefined) throw this.#monitor.failure
     requirePart('the consensus of createReplica', options.consensus, ['create'], 'raft()')
     for (const name of ['stateBytes', 'mayGrow'] as const) {
       if (options[name] !== undefined && typeof options[name] !== 'function')
@@ -342,6 +361,7 @@ class RunningHost implements Host {
   }
 
   guard(guard: GroupGuard): GuardHandle {
+    this.#monitor.wake()
     return this.#guards.add(guard, (peer) => {
       for (const replica of this.#replicas.values()) {
         if (guard.owns(replica.group)) replica.peer(peer, 'reachable')
@@ -422,6 +442,7 @@ class RunningHost implements Host {
       spaceLow,
       this.#replicas.values(),
       this.#guards.obstacles(),
+      this.#monitor.progress,
     )
   }
 
@@ -451,6 +472,7 @@ class RunningHost implements Host {
     const wasOpen = this.#status === 'open'
     this.#status = 'closing'
     this.#context.compactor.close()
+    this.#monitor.close()
     if (wasOpen) await this.drain(options)
     this.#listening = false
     this.#calls.close()
@@ -602,6 +624,14 @@ async function rejoined(replica: HostedReplica): Promise<HostedReplica> {
     await replica.release().catch(ignore)
     throw error
   }
+}
+
+function diskTimeoutOf({ diskTimeoutMs = 20_000 }: HostOptions): number {
+  if (diskTimeoutMs >= 5_000) return diskTimeoutMs
+  throw new Failure(
+    'INVALID_OPTIONS',
+    'diskTimeoutMs must be at least 5000 milliseconds, or Infinity',
+  )
 }
 
 function duration(value: number | undefined, name: string, fallback: number): number {

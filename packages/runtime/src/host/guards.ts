@@ -3,12 +3,13 @@ import { membersOf, membershipOf } from '@quorate/core'
 import type { GroupId, NodeId, Random } from '@quorate/core'
 import type { GroupGuard, GuardHandle } from '../api/guard.ts'
 import type { HostOptions, ReplicaOptions } from '../api/host.ts'
-import { readHostRecord, writeHostRecord } from './record-storage.ts'
+import type { HostRecords } from './record-storage.ts'
 
 /** The guards of one host. */
 export class Guards {
   readonly #options: HostOptions
   readonly #random: Random
+  readonly #records: HostRecords
   readonly #guards = new Set<GroupGuard>()
   readonly #byGroup = new Map<GroupId, GroupGuard>()
   /** Shared groups without a guard that were given members: on a new disk they would vote at once. */
@@ -17,7 +18,8 @@ export class Guards {
   #hasLostDisk = false
 
   /** @param random - different at each start of the host */
-  constructor(options: HostOptions, random: Random) {
+  constructor(options: HostOptions, random: Random, records: HostRecords) {
+    this.#records = records
     this.#options = options
     this.#random = random
   }
@@ -39,8 +41,8 @@ export class Guards {
     return {
       diskId: storage.identity?.()?.store ?? word() + word(),
       rejoin,
-      read: () => readHostRecord(storage, guard.name),
-      write: (record) => writeHostRecord(storage, guard.name, record),
+      read: () => this.#records.read(guard.name),
+      write: (record) => this.#records.write(guard.name, record),
       admitted,
       reportLoss: () => {
         this.#hasLostDisk = this.#wasEmpty

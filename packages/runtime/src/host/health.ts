@@ -1,6 +1,6 @@
 // The health of a host, for a probe: one word, and the reasons for operators.
 import type { Lifecycle } from '@quorate/core'
-import type { HealthReason, HostHealth } from '../api/host.ts'
+import type { HealthReason, HostHealth, HostProgress } from '../api/host.ts'
 import type { HostedReplica } from '../replica/hosted-replica.ts'
 
 const REASONS_MAX = 100
@@ -12,6 +12,7 @@ export function healthOf(
   spaceLow: boolean,
   replicas: Iterable<HostedReplica>,
   obstacles: readonly string[],
+  progress: HostProgress | undefined,
 ): HostHealth {
   if (status !== 'open') {
     return { status: 'failed', reasons: [{ code: 'NOT_OPEN', message: `the host is ${status}` }] }
@@ -35,6 +36,7 @@ export function healthOf(
       add({ code: 'NO_LEADER', group, message: 'no leader is known' })
     }
   }
+  if (progress !== undefined) return { status: failed ? 'failed' : 'degraded', reasons, progress }
   if (failed) return { status: 'failed', reasons }
   return { status: reasons.length === 0 ? 'ok' : 'degraded', reasons }
 }

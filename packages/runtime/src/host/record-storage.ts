@@ -1,5 +1,6 @@
 // Stores a host record as the hard state of a group without a log, which every storage writes atomically.
 import type { GroupAlgorithm, HostStorage, LogStorage } from '@quorate/core'
+import { Exclusive } from '../time/exclusive.ts'
 
 const ALGORITHM: GroupAlgorithm = { name: 'host-record', format: 1 }
 
@@ -22,6 +23,51 @@ export function writeHostRecord(
     await log.load()
     await log.write({ seq: 1, hardState: record, append: [] })
   })
+}
+
+/** The host records of a running host. A record's group can be open only once, so calls take turns. */
+export class HostRecords {
+  readonly #storage: HostStorage
+  readonly #onWrite: (write: Promise<void>) => void
+  readonly #turns = new Exclusive()
+  /** The first record that was found or written. */
+  #probed: string | undefined
+
+  constructor(storage: HostStorage, onWrite: (write: Promise<void>) => void) {
+    this.#storage = storage
+    this.#onWrite = onWrite
+  }
+
+  get canProbe(): boolean {
+    return this.#probed !== undefined && this.#storage.supports.durable
+  }
+
+  async read(name: string): Promise<Uint8Array | undefined> {
+    const record = await this.#turns.run(() => readHostRecord(this.#storage, name))
+    if (record !== undefined) this.#probed ??= name
+    return record
+  }
+
+  write(name: string, record: Uint8Array): Promise<void> {
+    this.#probed ??= name
+    return this.#writing(() => writeHostRecord(this.#storage, name, record))
+  }
+
+  /** Writes a record again, to test the disk. */
+  async probe(): Promise<void> {
+    const name = this.#probed
+    if (name === undefined || !this.canProbe || this.#storage.spaceLow) return
+    await this.#writing(async () => {
+      const record = await readHostRecord(this.#storage, name)
+      if (record !== undefined) await writeHostRecord(this.#storage, name, record)
+    })
+  }
+
+  #writing(job: () => Promise<void>): Promise<void> {
+    const write = this.#turns.run(job)
+    this.#onWrite(write)
+    return write
+  }
 }
 
 function groupOf(name: string): string {

@@ -9,6 +9,7 @@ import type {
   WriteBatch,
 } from '@quorate/core'
 import { abortError, assert, isQuorateError, offAbort, onAbort, QuorateError } from '@quorate/core'
+import type { DiskWatch } from '../health/disk-watch.ts'
 
 const FULL_RETRY_MS = 1_000
 
@@ -39,6 +40,7 @@ export class StorageLane {
   durableSeq = 0
   readonly #log: Pick<LogStorage, 'write'>
   readonly #clock: Clock
+  readonly #disk: DiskWatch | undefined
   readonly #handlers: StorageLaneHandlers
   /** Batches that are written and not known to be durable, in order of `seq`. */
   #unfinished: WriteBatch[] = []
@@ -51,7 +53,13 @@ export class StorageLane {
   readonly #waiters = new Set<Waiter>()
 
   /** A lane on which nothing has been written. */
-  constructor(log: Pick<LogStorage, 'write'>, clock: Clock, handlers: StorageLaneHandlers) {
+  constructor(
+    log: Pick<LogStorage, 'write'>,
+    clock: Clock,
+    handlers: StorageLaneHandlers,
+    disk?: DiskWatch,
+  ) {
+    this.#disk = disk
     this.#log = log
     this.#clock = clock
     this.#handlers = handlers
@@ -108,7 +116,9 @@ export class StorageLane {
   }
 
   #submit(batch: WriteBatch): void {
-    this.#log.write(batch).then(
+    const write = this.#log.write(batch)
+    this.#disk?.watch(write)
+    write.then(
       () => this.#onWritten(batch.seq),
       (error: unknown) => this.#onError(error, batch),
     )

@@ -34,6 +34,10 @@ export interface Meters {
   readonly replicas: Level
   /** `quorate_replicas_leading`. */
   readonly leading: Level
+  /** `quorate_host_slow`. */
+  readonly slow: Gauge
+  /** `quorate_host_stalled`. */
+  readonly stalled: Gauge
   /** `quorate_leader_changes_total`. */
   readonly leaderChanges: Counter
   /** `quorate_commit_to_apply_seconds`. */
@@ -91,6 +95,16 @@ export function createMeters(metrics: Metrics, host: NodeId): Meters {
     readsPending: level('quorate_reads_pending', 'Read barriers not passed yet'),
     replicas: level('quorate_replicas', 'Replicas that run'),
     leading: level('quorate_replicas_leading', 'Replicas that lead their group'),
+    slow: metrics.gauge(
+      'quorate_host_slow',
+      '1 while the disk is much slower than those of its peers, or snapshots fail',
+      labels,
+    ),
+    stalled: metrics.gauge(
+      'quorate_host_stalled',
+      '1 while disk writes or applies do not complete',
+      labels,
+    ),
     leaderChanges: count('quorate_leader_changes_total', 'Changes of leader seen by replicas'),
     applySeconds: distribution(
       'quorate_commit_to_apply_seconds',

@@ -2,6 +2,8 @@
 // state machine has applied the returned index.
 import type { CallId, CallOptions, Clock, Limits, LogIndex, ReadMode } from '@quorate/core'
 import { abortError, QuorateError } from '@quorate/core'
+import { SLOW_REQUEST_MS } from '../health/slow-requests.ts'
+import type { Stage } from '../health/slow-requests.ts'
 import type { Meters } from '../metrics/metrics.ts'
 import type { Waiter } from '../time/waiting.ts'
 import { answered } from '../time/waiting.ts'
@@ -12,6 +14,8 @@ interface Round {
   readonly waiters: Set<Waiter<LogIndex>>
   /** The core's answer, once there is one. */
   index: LogIndex
+  /** When the core passed it, if it then had to wait for the state machine. */
+  passedAt?: number
   forget(): void
 }
 
@@ -30,13 +34,20 @@ export class Barriers {
   readonly #context: BarriersContext
   readonly #appliedIndex: () => LogIndex
   readonly #onWaiting: () => void
+  readonly #onSlow: ((waitedMs: number, stage: Stage) => void) | undefined
   readonly #waiting = new Map<string, Round>()
   readonly #rounds = new Map<CallId, Round>()
   readonly #passed = new Set<Round>()
   #size = 0
 
   /** Without readers; `onWaiting` is called for the first reader of a round. */
-  constructor(context: BarriersContext, appliedIndex: () => LogIndex, onWaiting: () => void) {
+  constructor(
+    context: BarriersContext,
+    appliedIndex: () => LogIndex,
+    onWaiting: () => void,
+    onSlow?: (waitedMs: number, stage: Stage) => void,
+  ) {
+    this.#onSlow = onSlow
     this.#context = context
     this.#appliedIndex = appliedIndex
     this.#onWaiting = onWaiting
@@ -78,7 +89,9 @@ export class Barriers {
       },
       (waiter) => {
         const round = this.#join(mode, waiter)
+        const begunAt = clock.now()
         leave = () => {
+          this.#reportIfSlow(round, begunAt)
           round.waiters.delete(waiter)
           if (round.waiters.size === 0) round.forget()
         }
@@ -108,7 +121,7 @@ export class Barriers {
     round.index = index
     round.forget = () => void this.#passed.delete(round)
     if (index <= applied) for (const waiter of round.waiters) waiter.resolve(applied)
-    else this.#passed.add(round)
+    else this.#passed.add(Object.assign(round, { passedAt: this.#context.clock.now() }))
   }
 
   /** The core rejected a round; returns whether the id is that of a round. */
@@ -131,6 +144,15 @@ export class Barriers {
   rejectAll(error: QuorateError): void {
     const rounds = [...this.#waiting.values(), ...this.#rounds.values(), ...this.#passed]
     for (const { waiters } of rounds) for (const waiter of waiters) waiter.reject(error)
+  }
+
+  #reportIfSlow({ mode, passedAt = Infinity }: Round, begunAt: number): void {
+    const waitedMs = this.#context.clock.now() - begunAt
+    if (waitedMs < SLOW_REQUEST_MS) return
+    this.#onSlow?.(
+      waitedMs,
+      mode === 'local' || passedAt - begunAt < waitedMs / 2 ? 'apply' : 'quorum',
+    )
   }
 
   #join(mode: ReadMode, waiter: Waiter<LogIndex>): Round {

@@ -134,7 +134,7 @@ export class CoreDriver
     this.#contained = contained
     this.#apply = new ApplyLane(context, options.stateMachine, appliedIndex, this)
     this.stalls = new StallWatch(context.clock, owner, this.#apply)
-    this.#storage = new StorageLane(log, context.clock, this)
+    this.#storage = new StorageLane(log, context.clock, this, context.monitor.disk)
     this.space = new GroupSpace(context, this, options, newest)
     let policy = options.snapshots ?? DEFAULT_POLICY
     if (isDurableStateMachine(this.stateMachine)) {
@@ -160,6 +160,23 @@ export class CoreDriver
   /** Whether the state machine may have only a part of a snapshot. */
   get isRestoring(): boolean {
     return this.#apply.isRestoring && this.stateMachine.restoresAtomically !== true
+  }
+
+  get isApplying(): boolean {
+    return this.#apply.dueForMs > 0
+  }
+
+  get isWriting(): boolean {
+    return this.#storage.durableSeq < this.#storage.lastSeq
+  }
+
+  /** Whether it has stalled. The restore of a large snapshot may take any time. */
+  get isOverdue(): boolean {
+    return this.stalls.isStalled && !this.#apply.isRestoring
+  }
+
+  get snapshotProblem(): SnapshotTaker['problem'] {
+    return this.#taker.problem
   }
 
   /** How many restores have begun that a query could see a part of. */
@@ -216,7 +233,7 @@ export class CoreDriver
     if (avoid === this.#avoids) return
     this.#avoids = avoid
     this.#core.avoidLeading?.(avoid)
-    if (!this.stalls.isStalled || this.#apply.isRestoring) return
+    if (!this.isOverdue) return
     const message = 'applies, or a read of the log or of a snapshot, are overdue; check the storage'
     this.#context.logger.warn({ group: this.group }, message)
   }

@@ -18,6 +18,8 @@ import type {
   SnapshotMeta,
   Tracer,
 } from '@quorate/core'
+import type { MonitoredReplica, ProgressMonitor } from '../health/progress-monitor.ts'
+import type { ReportSlowRequest } from '../health/slow-requests.ts'
 import type { Calls } from '../rpc/calls.ts'
 import type { InWindow } from '../snapshot/chunk-windows.ts'
 import type { Readiness } from './successor.ts'
@@ -62,6 +64,9 @@ export interface ReplicaContext {
   readonly storage: Pick<HostStorage, 'spaceLow'>
   /** Frees disk space across all groups. */
   readonly compactor: Compactor
+  /** Whether this host makes progress. */
+  readonly monitor: Pick<ProgressMonitor, 'disk' | 'ofDisk'>
+  readonly reportSlowRequest: ReportSlowRequest
   /** Which hosts are low on disk space. */
   readonly peerSpace: PeerSpace
   /**
@@ -103,7 +108,7 @@ export interface ReplicaStart {
 }
 
 /** A replica as its host sees it. */
-export interface HostedReplica extends Replica {
+export interface HostedReplica extends Replica, MonitoredReplica {
   readonly consensusFactory: ConsensusFactory
   /** The algorithm's tag in frames. */
   readonly tag: number

@@ -1,9 +1,9 @@
 // Transfers leadership away from a replica that should not lead any longer, because its host is
-// closing or its disk is full, after its pending calls.
+// closing, slow or out of disk space, after its pending calls.
 import type { AbortOptions, CallOptions, ConsensusStatus, GroupId, NodeId } from '@quorate/core'
 import { findSuccessor } from './successor.ts'
 import type { ReplicaContext } from './hosted-replica.ts'
-import { RoomWatch } from './room-watch.ts'
+import { YieldWatch } from './yield-watch.ts'
 import { within } from '../time/waiting.ts'
 
 /** How long a leader without room looks for another one at a time. */
@@ -16,6 +16,8 @@ export interface LeavingOwner {
   readonly leads: boolean
   /** Whether its disk is full, or nearly so. */
   readonly cramped: boolean
+  /** Whether its disk or its snapshots hold up its group. */
+  readonly isSlow: boolean
   /** Whether its disk is full and refuses writes. */
   readonly full: boolean
   consensus(): ConsensusStatus
@@ -37,20 +39,20 @@ export class Leaving {
   draining = false
   readonly #context: LeavingContext
   readonly #owner: LeavingOwner
-  readonly #watch: RoomWatch
+  readonly #watch: YieldWatch
 
   /** Does nothing before the first call. */
   constructor(context: LeavingContext, owner: LeavingOwner) {
     this.#context = context
     this.#owner = owner
-    this.#watch = new RoomWatch(context.clock, {
-      leadsWithoutRoom: () => owner.leads && owner.cramped,
+    this.#watch = new YieldWatch(context.clock, {
+      shouldYield: () => owner.leads && (owner.cramped || owner.isSlow),
       yieldLeadership: (signal) => this.#yield(signal),
     })
   }
 
-  /** Free space or the role may have changed: a leader with a full disk looks for a successor. */
-  checkRoom(): void {
+  /** A leader that is slow or low on space looks for a successor. */
+  reconsider(): void {
     this.#watch.check()
   }
 
@@ -77,11 +79,11 @@ export class Leaving {
     this.#watch.close()
   }
 
-  /** Has a member with room lead, once what is pending has ended: on a full disk it may never end. */
+  /** Has a member with room lead, once what is pending has ended: on a full or slow disk it may never end. */
   async #yield(signal: AbortSignal): Promise<void> {
     const { clock } = this.#context
     const until = clock.now() + YIELD_MS
-    const pending = this.#owner.full ? undefined : this.#owner.pending()
+    const pending = this.#owner.full || this.#owner.isSlow ? undefined : this.#owner.pending()
     if (pending !== undefined) await within(clock, pending, YIELD_MS, { signal })
     await this.#transferLeadership(true, until, signal)
   }

@@ -2,6 +2,7 @@
 // recognised when they are applied, and ended honestly when they cannot be.
 import type { CallId, Clock, Limits, ProposeOptions, Random, Timer } from '@quorate/core'
 import { abortError, BytePool, CallTable, QuorateError, offAbort, onAbort } from '@quorate/core'
+import { SLOW_REQUEST_MS } from '../health/slow-requests.ts'
 import type { Origin } from '../lanes/envelope.ts'
 import { drawOrigin, wrapCommand } from '../lanes/envelope.ts'
 import type { Meters } from '../metrics/metrics.ts'
@@ -12,6 +13,7 @@ const SWEEP_MS = 50
 interface Proposal {
   /** Its sequence number. */
   readonly id: number
+  readonly begunAt: number
   readonly deadline: number
   readonly bytes: number
   readonly operations: number
@@ -47,6 +49,9 @@ export class Proposals {
   readonly origin: Origin
   readonly #context: ProposalsContext
   readonly #onWaiting: () => void
+  readonly #onSlow: (waitedMs: number) => void
+  /** The last proposal that was reported as slow. */
+  #slowSequence = 0
   readonly #pending = new CallTable<Proposal>()
   readonly #batches = new Map<CallId, { readonly first: number; readonly last: number }>()
   #waiting: { readonly proposal: Proposal; readonly payload: Uint8Array }[] = []
@@ -58,7 +63,13 @@ export class Proposals {
   #whenEmpty: (() => void)[] = []
 
   /** An empty table; `onWaiting` is called for the first proposal of a batch. */
-  constructor(context: ProposalsContext, random: Random, onWaiting: () => void) {
+  constructor(
+    context: ProposalsContext,
+    random: Random,
+    onWaiting: () => void,
+    onSlow: (waitedMs: number) => void,
+  ) {
+    this.#onSlow = onSlow
     this.#context = context
     this.#onWaiting = onWaiting
     this.origin = drawOrigin(random)
@@ -87,10 +98,12 @@ export class Proposals {
     this.#checkRoom(command)
     const { clock, meters } = this.#context
     const sequence = ++this.#lastSequence
+    const begunAt = clock.now()
     return new Promise<Uint8Array>((resolve, reject) => {
       const proposal: Proposal = {
         id: sequence,
-        deadline: clock.now() + timeoutOf(options),
+        begunAt,
+        deadline: begunAt + timeoutOf(options),
         bytes: command.length,
         operations: batchSize ?? 1,
         signal,
@@ -212,6 +225,12 @@ export class Proposals {
     this.#sweeper = undefined
     const { clock } = this.#context
     const now = clock.now()
+    const isSlow = ({ id, begunAt }: Proposal): boolean =>
+      id > this.#slowSequence && now - begunAt >= SLOW_REQUEST_MS
+    for (const { id, begunAt } of this.#pending.matching(isSlow)) {
+      this.#slowSequence = id
+      this.#onSlow(now - begunAt)
+    }
     for (const proposal of this.#pending.matching(({ deadline }) => deadline <= now)) {
       this.#fail(proposal, late(proposal))
     }

@@ -39,7 +39,8 @@ import { BATCH_SIZE_MAX } from '../lanes/envelope.ts'
 import { algorithmTag } from '../rpc/frame.ts'
 import type { Readiness } from './successor.ts'
 import { readinessOf } from './successor.ts'
-import type { ReplicaOptions } from '../api/host.ts'
+import type { Stage } from '../health/slow-requests.ts'
+import type { HostProgress, ReplicaOptions } from '../api/host.ts'
 import type { ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import type { LeavingOwner } from './leaving.ts'
 import { Leaving } from './leaving.ts'
@@ -51,6 +52,8 @@ import { ResultPacer } from './result-pacer.ts'
 
 /** How long a host may take to answer whether it can lead. */
 const ASK_MS = 1_000
+/** A write of this age explains a slow request. */
+const LATE_WRITE_MS = 100
 
 // A host may have thousands of these, most of them idle: what only a busy one needs is made when it
 // is needed first.
@@ -198,8 +201,11 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       throw new Failure('PROPOSAL_DROPPED', 'this host is about to leave and transfers leadership')
     }
     if (this.#proposals === undefined) {
-      this.#proposals = new Proposals(this.#context, this.#random.fork('proposals'), () =>
-        this.#flushSoon(),
+      this.#proposals = new Proposals(
+        this.#context,
+        this.#random.fork('proposals'),
+        () => this.#flushSoon(),
+        (waitedMs) => this.#reportSlow('write', waitedMs, () => this.#stageOfWrite()),
       )
       this.#driver.recognise(this.#proposals.origin)
     }
@@ -211,7 +217,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const blocking = this.#context.peerSpace.blocking(this.#membership.voters)
     if (blocking === undefined && !this.cramped) return
     if (!this.full && this.#mayGrow?.(command) === false) return
-    this.#checkRoom()
+    this.reconsiderLeading()
     this.#context.meters.proposals.add('no_space')
     throw lowOnSpace(blocking ?? [this.id], blocking !== undefined)
   }
@@ -229,7 +235,28 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       this.#context,
       () => this.#driver.appliedIndex,
       () => this.#flushSoon(),
+      (waitedMs, stage) => this.#reportSlow('read', waitedMs, () => stage),
     ))
+  }
+
+  #reportSlow(request: 'read' | 'write', waitedMs: number, stage: () => Stage): void {
+    this.#context.reportSlowRequest(() => ({
+      group: this.group,
+      leader: this.#leader,
+      request,
+      waitedMs: Math.round(waitedMs),
+      stage: stage(),
+    }))
+  }
+
+  /** A leader applies a committed entry once its own disk has it. */
+  #stageOfWrite(): Stage {
+    const { commitIndex, appliedIndex } = this.consensus()
+    if (this.#driver.isApplying) return 'apply'
+    const isDiskLate =
+      commitIndex > appliedIndex || this.#context.monitor.disk.pendingMs > LATE_WRITE_MS
+    if (this.#driver.isWriting && isDiskLate) return 'disk'
+    return commitIndex > appliedIndex ? 'apply' : 'quorum'
   }
 
   async query(
@@ -301,10 +328,10 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     const { calls, reachable } = this.#context
     if (!reachable(to)) return
     const readiness = await readinessOf(to, this.group, calls.call.bind(calls), options)
-    if (readiness !== 'avoids' && (readiness !== 'cramped' || this.cramped)) return
+    if (readiness !== 'avoids' && (readiness !== 'cramped' || this.cramped || this.isSlow)) return
     throw new Failure(
       'CONFLICT',
-      `host ${to} should not lead: it is leaving, its disk is full or its replica has stalled`,
+      `host ${to} should not lead: it is leaving, its disk is full or slow, or its replica has stalled`,
     )
   }
 
@@ -335,6 +362,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
 
   get avoidsLeading(): boolean {
     if (this.full || this.#driver.stalls.isStalled || this.#driver.stalls.wasSlow) return true
+    if (this.isSlow) return true
     if (!this.cramped && this.#leaving?.draining !== true) return false
     // The core may transfer leadership at once, and pending calls would then end without an
     // outcome.
@@ -345,11 +373,33 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     return this.full || this.#context.storage.spaceLow
   }
 
+  get isSlow(): boolean {
+    return this.#context.monitor.ofDisk !== undefined || this.#driver.snapshotProblem !== undefined
+  }
+
+  get progress(): HostProgress | undefined {
+    const { running, isOverdue, snapshotProblem } = this.#driver
+    if (!running) return undefined
+    if (isOverdue)
+      return { verdict: 'stalled', reason: `applies or reads of group ${this.group} are overdue` }
+    return (
+      snapshotProblem && {
+        verdict: 'slow',
+        reason: `a snapshot of group ${this.group} ${snapshotProblem}`,
+      }
+    )
+  }
+
+  fail(error: QuorateError): void {
+    this.#driver.onFailed(error)
+  }
+
   canLead(): Readiness {
     if (this.#status !== 'open' || this.#leaving?.draining || this.full) return 'avoids'
     if (this.#driver.stalls.isStalled || this.#pendingRefills > 0) return 'avoids'
     if (!this.#membership.voters.includes(this.id)) return 'no'
-    return this.cramped ? 'cramped' : 'yes'
+    if (this.#context.monitor.ofDisk?.verdict === 'stalled') return 'avoids'
+    return this.cramped || this.isSlow ? 'cramped' : 'yes'
   }
 
   pending(): Promise<void> | undefined {
@@ -406,9 +456,8 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     return this.#leaving
   }
 
-  /** A leader with a full disk looks for a successor. */
-  #checkRoom(): void {
-    if (this.leads && this.cramped) this.#leavingOf().checkRoom()
+  reconsiderLeading(): void {
+    if (this.leads && (this.cramped || this.isSlow)) this.#leavingOf().reconsider()
   }
 
   #callsOf(): CoreCalls {
@@ -458,7 +507,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
       { group: this.group },
       'the disk is full: proposals are refused until there is room',
     )
-    this.#checkRoom()
+    this.reconsiderLeading()
   }
 
   #reject({ id, code, reason, leader }: Rejection): void {
@@ -512,7 +561,7 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#epoch = epoch
     this.#membership = membership
     if (before === 'leader' && role !== 'leader') this.#onDeposed(leader)
-    if (before !== 'leader') this.#checkRoom()
+    if (before !== 'leader') this.reconsiderLeading()
     if (moved) {
       logger.debug({ group: this.group, role, leader, epoch }, 'leadership changed')
       this.#events?.emit('leadership', { role, leader, epoch })

@@ -16,7 +16,7 @@ export type AskHost = (
 ) => Promise<Uint8Array>
 
 /**
- * Whether a replica could lead its group from now on; `cramped`: it could, on a disk that is nearly
+ * Whether a replica could lead its group from now on; `cramped`: it could, but is slow or its disk is nearly
  * full; `avoids`: it should not, since its host is closing, its disk is full or it has stalled;
  * `no`: it is not a voter as far as it knows. Hosts of the first release answer `no` in both cases, and treat
  * `avoids` as `no`.

@@ -9,7 +9,7 @@ import type {
   StateMachine,
   Timer,
 } from '@quorate/core'
-import { abortError, offAbort, onAbort, QuorateError } from '@quorate/core'
+import { abortError, isQuorateError, offAbort, onAbort, QuorateError } from '@quorate/core'
 import type { SnapshotPolicy } from '../api/host.ts'
 import { inTurns } from './in-turns.ts'
 import type { Meters } from '../metrics/metrics.ts'
@@ -18,6 +18,12 @@ import { ignore } from '../time/waiting.ts'
 
 /** The pause after a first snapshot that failed. */
 const RETRY_MS = 5_000
+/** A snapshot that writes nothing for so long hangs. */
+const HUNG_MS = 30_000
+/** How long a failed snapshot counts, unless a later one succeeds. */
+const FAILURE_MS = 60_000
+/** Errors that say nothing about the state machine or the health of the disk. */
+const EXPECTED: ReadonlySet<string> = new Set(['ABORTED', 'CLOSED', 'CONFLICT', 'NO_SPACE'])
 /** The least time between two replacements of an unreadable snapshot: the disk may damage each one. */
 const REPLACE_MS = 30_000
 /** By default, the number of entries causes a snapshot only once they have this many times the bytes of the last one. */
@@ -102,6 +108,9 @@ export class SnapshotTaker {
   #taking: Taking | undefined
   #retry: Timer | undefined
   #closed = false
+  /** When the snapshot that is being written has last made progress. */
+  #progressAtMs: number | undefined
+  #failedAtMs: number | undefined
 
   /** For a replica whose log names the snapshot `newest`. */
   constructor(
@@ -122,6 +131,14 @@ export class SnapshotTaker {
   /** The id of the group's snapshot. */
   get lastId(): string | undefined {
     return this.#lastId
+  }
+
+  /** Why peers cannot expect a snapshot from this replica. */
+  get problem(): 'hangs' | 'has failed' | undefined {
+    if (this.#progressAtMs === undefined && this.#failedAtMs === undefined) return undefined
+    const nowMs = this.#host.clock.now()
+    if (nowMs - (this.#progressAtMs ?? nowMs) >= HUNG_MS) return 'hangs'
+    return nowMs - (this.#failedAtMs ?? -Infinity) < FAILURE_MS ? 'has failed' : undefined
   }
 
   /** Whether a snapshot is being taken. */
@@ -236,10 +253,13 @@ export class SnapshotTaker {
     const done = this.#context
       .exclusive(() => this.#write(abort.signal))
       .finally(() => {
+        this.#progressAtMs = undefined
         if (this.#taking === taking) this.#taking = undefined
       })
-    // Waiting callers get the error; without any it can be ignored.
-    done.catch(ignore)
+    done.catch((error: unknown) => {
+      if (!isQuorateError(error) || !EXPECTED.has(error.code))
+        this.#failedAtMs = this.#host.clock.now()
+    })
     const taking: Taking = { abort, done, waiters: 0 }
     // Later callers do not join a cancelled snapshot.
     onAbort(abort.signal, () => {
@@ -253,6 +273,7 @@ export class SnapshotTaker {
     const started = this.#host.clock.now()
     const captured = await this.#capture(signal)
     if (captured === undefined) return this.#lastIndex
+    this.#progressAtMs = this.#host.clock.now()
     const writer = await this.#context.log
       .snapshotWriter(captured.position)
       .catch(async (error: unknown) => {
@@ -263,9 +284,11 @@ export class SnapshotTaker {
       for await (const chunk of inTurns(this.#host.clock, captured.chunks)) {
         this.#check(signal)
         await writer.write(chunk)
+        this.#progressAtMs = this.#host.clock.now()
       }
       this.#check(signal)
       const snapshot = await writer.finish()
+      this.#failedAtMs = undefined
       const { meters, clock } = this.#host
       meters.snapshotBytesTaken.add(snapshot.sizeBytes)
       meters.snapshotSecondsTaken.record((clock.now() - started) / 1_000)

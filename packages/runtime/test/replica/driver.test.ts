@@ -104,8 +104,8 @@ describe('messages', () => {
       sendAfterPersist: [{ to: 'b', message: `ack-${message}` }],
     }))
     for (const message of ['write', 'early', 'late', 'write']) {
-      replica.receive('b', message)
       await clock.advance(6_000)
+      replica.receive('b', message)
     }
     while (storage.writes.length > 0) storage.writes[0]?.resolve()
     await clock.settle()

@@ -125,7 +125,8 @@ describe.each(kinds)('$name', ({ input, ends: [late, aborted, failed], call }) =
     a.emit({ persist: a.batch() })
     a.storage.writes[0]?.reject(new Error('EIO'))
     await a.clock.settle()
-    expect([pending.state, a.clock.timers]).toEqual([failed, 0])
+    // Only the timer of the host's progress monitor remains.
+    expect([pending.state, a.clock.timers]).toEqual([failed, 1])
     await expect(call(a)).rejects.toMatchObject({ code: 'STORAGE_FAILED' })
   })
 

@@ -232,7 +232,8 @@ describe('the policy', () => {
     await a.clock.advance(4_999)
     expect(recorded(a)).toEqual([])
     await a.clock.advance(1)
-    expect([recorded(a), a.clock.timers]).toEqual([['full 1'], 0])
+    // Only the timer of the host's progress monitor remains.
+    expect([recorded(a), a.clock.timers]).toEqual([['full 1'], 1])
   })
 
   it('with `initial` takes none after a start from a snapshot', async () => {

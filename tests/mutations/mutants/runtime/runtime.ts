@@ -201,7 +201,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'runtime-full-leader-stays',
-    file: `${src}/replica/room-watch.ts`,
+    file: `${src}/replica/yield-watch.ts`,
     find: `        this.#timer = undefined
         this.check()
 `,

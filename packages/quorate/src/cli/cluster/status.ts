@@ -64,8 +64,8 @@ function missingSpace({ hosts, shards }: KvStatus): string | undefined {
   return `${refusing.length} of ${shards.length} shards refuse puts: disk space is low on ${low.join(', ')}; delete data or enlarge the volumes`
 }
 
-function standing({ reachable, suspect, spaceLow }: KvStatus['hosts'][number]): string {
-  if (reachable) return spaceLow === true ? 'up, disk space low' : 'up'
+function standing({ reachable, suspect, spaceLow, progress }: KvStatus['hosts'][number]): string {
+  if (reachable) return (progress?.verdict ?? 'up') + (spaceLow === true ? ', disk space low' : '')
   return suspect ? 'suspect: does not answer' : 'does not answer'
 }
 
@@ -229,6 +229,9 @@ export function statusLines(status: KvStatus): string[] {
     '',
     ...table(hosts),
     '',
+    ...status.hosts.flatMap(({ id, progress }) =>
+      progress ? `host ${id} is ${progress.verdict}: ${progress.reason}` : [],
+    ),
     missing,
     ...redundancyLines(status),
     '',

@@ -36,6 +36,7 @@ export function clusterViewOf(
       id,
       state,
       reachable,
+      verdict: known?.progress?.verdict,
       address,
       shards: replicasOf.get(id) ?? [],
       holds,

@@ -16,6 +16,7 @@ type Found = Generator<readonly [level: Finding['level'], text: string, advice: 
 export function findingsOf(view: Facts, status: KvStatus): readonly Finding[] {
   return [
     ...availability(view, status),
+    ...slowHosts(status),
     ...resources(status),
     ...stores(status),
     ...placement(view),
@@ -79,6 +80,16 @@ function* availability(view: Facts, status: KvStatus): Found {
       'One host failure would cause an outage',
       'Run at least three hosts, and set `quorate replicas 3`.',
     ]
+}
+
+function* slowHosts({ hosts }: KvStatus): Found {
+  for (const { id, progress } of hosts)
+    if (progress !== undefined)
+      yield [
+        'degraded',
+        `Host ${id} is ${progress.verdict}: ${progress.reason}`,
+        'Check its disk and its log. Restart no other host until it has recovered or is replaced.',
+      ]
 }
 
 function* resources({ hosts }: KvStatus): Found {

@@ -28,6 +28,8 @@ export interface HostView
   readonly shards: readonly ShardView[]
   /** The shards of which it is a voter, whether or not it answers. */
   readonly holds: readonly number[]
+  /** Set while it makes too little progress. */
+  readonly verdict?: 'slow' | 'stalled' | undefined
   /** Its quota and the usage of it, if it has one. */
   readonly quotaBytes?: number | undefined
   readonly usedBytes?: number | undefined

@@ -14,7 +14,7 @@ const REASONS_MAX = 100
 
 /** Why a host cannot serve some or all requests. */
 interface Obstacle {
-  readonly code: HealthReason['code'] | 'NO_QUORUM' | 'REMOVED' | 'JOINING'
+  readonly code: HealthReason['code'] | 'NO_QUORUM' | 'REMOVED' | 'JOINING' | 'STALLED'
   /** The shard or the shard map; `undefined` if the whole host is affected. */
   readonly group?: string | undefined
   readonly message: string
@@ -44,7 +44,10 @@ export function readinessOf(
   const reasons: Obstacle[] = withSets
     .filter((replica) => !reachesQuorum(host, replica))
     .map(({ group }) => noQuorum('this host does not reach a majority of its voters', group))
-  reasons.push(...host.health().reasons.filter(matters))
+  const { reasons: problems, progress } = host.health()
+  reasons.push(...problems.filter(matters))
+  if (progress?.verdict === 'stalled')
+    reasons.unshift({ code: 'STALLED', message: progress.reason })
   // A host with a new disk can forward requests, but a rolling restart must wait until it votes again.
   if (kv.identity?.status().state === 'joining')
     reasons.push({
