@@ -11,6 +11,7 @@ import {
   mapRouteOf,
   mayLackMap,
   operationNames,
+  checkBootstrapQuorum,
   checkQuotaBytes,
   defaultQuotaBytes,
 } from '@quorate/cluster/internal'
@@ -106,6 +107,11 @@ export interface KvOptions {
    */
   readonly bootstrap?: boolean | undefined
   /**
+   * How many initial members must be connected and empty to create a cluster. With `'all'`, hosts that start without their
+   * disks create no second cluster while one initial member has data or is down. Restarts need only a majority. Default `'majority'`.
+   */
+  readonly bootstrapQuorum?: 'majority' | 'all' | undefined
+  /**
    * How long the only initial member waits before it creates a cluster on an empty disk, in milliseconds. Set it above the
    * longest reconnect delay of the transport, so that the hosts of an existing cluster can object. Default 0.
    */
@@ -191,6 +197,7 @@ const OPTIONS: OptionNames<KvOptions> = {
   managed: true,
   rejoin: true,
   bootstrap: true,
+  bootstrapQuorum: true,
   bootstrapDelayMs: true,
   refusesSeparateStores: true,
   compareEveryMs: true,
@@ -278,6 +285,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     hosts: () => [...new Set([...store.hosts, ...(managed?.unlistedHosts() ?? mapHosts)])],
     rejoin: options.rejoin === true,
     mayBootstrap: options.bootstrap !== false,
+    bootstrapQuorum: options.bootstrapQuorum,
     bootstrapDelayMs,
     refusesSeparateStores: options.refusesSeparateStores,
     mayLackMap: mayLackMap(store, options.consensus, mapHosts),
@@ -352,6 +360,7 @@ function checkNames(options: KvOptions): void {
   if (options.snapshots) checkOptionNames('createKv.snapshots', options.snapshots, SNAPSHOTS)
   if (options.history) checkHistory(options.history)
   checkDatabase(options)
+  checkBootstrapQuorum(options.bootstrapQuorum)
   const { managed } = options
   if (!managed) return
   checkOptionNames('createKv.managed', managed, MANAGED)

@@ -6,6 +6,7 @@ import type { Cluster } from '../api/cluster.ts'
 import type { BackupOptions, BackupProgress, BackupSource, RestoreOptions } from '../backup/api.ts'
 import { backUpCluster, restoreCluster } from '../backup/without-keys.ts'
 import { StartingAdministration } from '../hosts/administration.ts'
+import { checkBootstrapQuorum } from '../identity/decide.ts'
 import { HostIdentity } from '../identity/host-identity.ts'
 import type { KvIdentity } from '../identity/host-identity.ts'
 import { MapMachine, hostTable } from '../map/map-machine.ts'
@@ -35,6 +36,11 @@ export interface ClusterOptions extends PlacementOptions {
   readonly rejoin?: boolean | undefined
   /** Whether an empty host may create a new cluster. Set it to `false` once the cluster exists. Default `true`. */
   readonly bootstrap?: boolean | undefined
+  /**
+   * How many initial members must be connected and empty to create a cluster. With `'all'`, hosts that start without their
+   * disks create no second cluster while one initial member has data or is down. Restarts need only a majority. Default `'majority'`.
+   */
+  readonly bootstrapQuorum?: 'majority' | 'all' | undefined
   /** How long the only initial member waits for peers before it bootstraps, in milliseconds. Default 0. */
   readonly bootstrapDelayMs?: number | undefined
   /**
@@ -70,6 +76,7 @@ const OPTIONS: OptionNames<ClusterOptions> = {
   replicas: true,
   rejoin: true,
   bootstrap: true,
+  bootstrapQuorum: true,
   bootstrapDelayMs: true,
   quotaBytes: true,
 }
@@ -89,6 +96,7 @@ const OPTIONS: OptionNames<ClusterOptions> = {
  */
 export async function createCluster(options: ClusterOptions): Promise<StandaloneCluster> {
   checkOptions(options)
+  checkBootstrapQuorum(options.bootstrapQuorum)
   checkQuotaBytes(options.quotaBytes ?? Infinity)
   const {
     host,
@@ -128,6 +136,7 @@ export async function createCluster(options: ClusterOptions): Promise<Standalone
     hosts: () => store.hosts,
     rejoin,
     mayBootstrap: options.bootstrap !== false,
+    bootstrapQuorum: options.bootstrapQuorum,
     bootstrapDelayMs: options.bootstrapDelayMs ?? 0,
     mayLackMap: mayLackMap(store, consensus, mapHosts),
   })

@@ -1,4 +1,5 @@
 // Decides how a host starts, and whether it may keep running. Pure: all evidence is passed in (ADR 53).
+import { QuorateError } from '@quorate/core'
 import type { ErrorCode, NodeId } from '@quorate/core'
 import { bootstrapConflict, layoutConflict } from './layout.ts'
 import { beganAlone, diskOf, isEstablished, isSolitary } from './record.ts'
@@ -19,6 +20,8 @@ export interface StartFacts {
   readonly rejoin: boolean
   /** The option `bootstrap`. */
   readonly mayBootstrap: boolean
+  /** The option `bootstrapQuorum`. */
+  readonly bootstrapQuorum?: 'majority' | 'all' | undefined
   /** Whether a connected peer with a separate store of the same name prevents a bootstrap. */
   readonly refusesSeparateStores?: boolean | undefined
   /** Whether running peers have had time to connect and respond. */
@@ -59,6 +62,13 @@ export function decideStart(facts: StartFacts): Decision {
   if (state === 'new') return decideEmpty(facts)
   // A host that has had all of its shards has lost nothing: the option was left in its configuration.
   return { action: facts.rejoin && heldShards === undefined ? 'rejoin' : 'resume' }
+}
+
+/** @throws QuorateError `INVALID_OPTIONS` */
+export function checkBootstrapQuorum(value: unknown = 'majority'): void {
+  if (value === 'majority' || value === 'all') return
+  const message = `bootstrapQuorum must be "majority" or "all", got ${String(value)}`
+  throw new QuorateError('INVALID_OPTIONS', message)
 }
 
 /** Classifies a peer. */
@@ -208,7 +218,8 @@ function decideNewCluster(facts: StartFacts, peers: readonly Hello[]): Decision 
     ![own, ...peers].some((other) => knowsOtherDisk(other, one))
   const counted = isUnanimous ? empty : empty.filter(isFirstDisk)
   const isMajority = absent(counted).length * 2 < members.length
-  if (isUnanimous || (hasWaited && isMajority && isFirstDisk(own))) {
+  const acceptsMajority = hasWaited && facts.bootstrapQuorum !== 'all'
+  if (isUnanimous || (acceptsMajority && isMajority && isFirstDisk(own))) {
     const cluster = [own, ...counted].map(({ record }) => record.disk).sort()
     // If the majority includes 0.1.0 hosts, lists might not overlap: the cluster gets its id after their upgrade.
     return { action: 'bootstrap', cluster: cluster.length * 2 > members.length ? cluster : [] }

@@ -63,7 +63,7 @@ export interface KvIdentity {
 /** What an identity works with. */
 export interface IdentityContext extends Pick<
   StartFacts,
-  'rejoin' | 'mayBootstrap' | 'mayLackMap' | 'refusesSeparateStores'
+  'rejoin' | 'mayBootstrap' | 'bootstrapQuorum' | 'mayLackMap' | 'refusesSeparateStores'
 > {
   readonly store: PlacedStore
   readonly options: Layout
@@ -329,6 +329,7 @@ export class HostIdentity implements KvIdentity {
         contacts.flatMap(([host, { legacy }]) => (legacy?.sharesData ? { host } : []))[0],
       rejoin,
       mayBootstrap,
+      bootstrapQuorum: this.#context.bootstrapQuorum,
       refusesSeparateStores,
       unlistedBy: [...this.#unlistedBy].find((peer) => !this.#context.store.host.reachable(peer)),
       hasWaited: this.#waitedMs >= GRACE_MS,

@@ -6,7 +6,14 @@ import { createService } from './service.js'
 const { ID = 'a', PORT = '3001', DATA = './data', PEERS, SECRET } = process.env
 const peers = PEERS && Object.fromEntries(PEERS.split(',').map((peer) => peer.split('=')))
 
-const opening = openStore({ id: ID, data: DATA, peers: peers || undefined, secret: SECRET })
+const opening = openStore({
+  id: ID,
+  data: DATA,
+  peers: peers || undefined,
+  secret: SECRET,
+  // The first start waits for every host, so that hosts without their disks never create a second store.
+  kv: { bootstrapQuorum: 'all' },
+})
 const serving = serve()
 serving.catch((error) => {
   console.error(`host ${ID}: ${error.message}`)

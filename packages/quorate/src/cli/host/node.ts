@@ -103,6 +103,14 @@ export function withHost(command: Command): Command {
     )
     .option('--rejoin', 'this host has lost its data: do not vote until a leader has readmitted it')
     .option('--no-bootstrap', 'never create a new cluster on an empty disk')
+    .addOption(
+      new Option(
+        '--bootstrap-quorum <members>',
+        'how many initial members must be connected and empty to create the cluster; all is safer',
+      )
+        .choices(['majority', 'all'])
+        .default('majority'),
+    )
     .option('--tls-cert <file>', "this host's TLS certificate, for peers and clients")
     .option('--tls-key <file>', 'the private key of --tls-cert')
     .option('--tls-ca <file>', 'the certificate authority (CA) of hosts and clients')
