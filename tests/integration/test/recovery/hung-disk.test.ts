@@ -29,8 +29,8 @@ test('a host with a hung disk is reported, stops, and returns with its data', as
   const readyz = new URL('/readyz', cluster.addresses[2]!.replace('ws:', 'http:'))
   await expect.poll(async () => (await fetch(readyz)).text(), PATIENT).toContain('STALLED')
   expect([(await fetch(readyz)).status, await tolerated()]).toEqual([503, 0])
-  const { stdout } = await cluster.run('status', '--connect', cluster.addresses[0]!)
-  expect(stdout).toContain('host c is stalled: a disk write has been pending')
+  const { out } = await cluster.run('status', '--connect', cluster.addresses[0]!)
+  expect(out).toContain('host c is stalled: a disk write has been pending')
   for (const key of 'abcdefgh') await client.put(key, '1', { timeoutMs: 60_000 })
   await expect.poll(() => cluster.log('c'), PATIENT).toContain('has not completed in 20 s')
 
