@@ -94,6 +94,8 @@ export class Reservations {
   }
 
   #renew(): void {
+    this.#timer = undefined
+    if (this.#held.size === 0) return
     this.#tell('renew')
     this.#timer = this.#router.clock.setTimer(RENEW_MS, () => this.#renew())
   }
@@ -106,8 +108,10 @@ export class Reservations {
       footprint: NOTHING,
       waitedMs: 0,
     } as const
-    // After a failure the reservation expires.
-    for (const shard of this.#held) this.#router.query(shard, query, {}, WHAT).catch(() => {})
+    // After a failure the reservation expires. An attempt may never end, and its timer must not outlive the store.
+    const failed = (error: unknown): void =>
+      void (isQuorateError(error, 'CLOSED') && this.#held.clear())
+    for (const shard of this.#held) this.#router.query(shard, query, {}, WHAT).catch(failed)
   }
 }
 
