@@ -1,10 +1,11 @@
 // A store changes its algorithm, storage or partitioner by backup and restore. A start that is refused for such a
 // change gets the steps in its error: as code from here, or as shell commands from the CLI.
 import { existsSync } from 'node:fs'
-import { join, resolve } from 'node:path'
+import { join, resolve, sep } from 'node:path'
 import { isQuorateError, QuorateError } from '@quorate/core'
 import type { ClusterPlan } from '../membership/host-table.ts'
 import { hostFilePath, presentHosts, readHostFile } from '../membership/host-table.ts'
+import { hasStateDatabase } from '../state/state-database.ts'
 import { idOf } from './checks.ts'
 import type { StartOptions } from './start-options.ts'
 import { chosenStorage, storedStorage } from './storage-pairing.ts'
@@ -15,10 +16,13 @@ const RECORD_CONFLICT = /its stored data has (consensus|shards|key hashing check
 /** How a storage refuses the files of another. */
 const OTHER_FILES = /holds the data of \w+Storage:/
 
+const NOT_CONVERTED = 'Groups of replicate and createReplica are not converted.'
+
 /** What a host directory was created with, as far as it is recorded there. */
 export interface StoredParts {
   readonly plan?: ClusterPlan | undefined
   readonly hasPeers?: boolean
+  readonly isOnDisk?: boolean
   readonly storage?: string | undefined
 }
 
@@ -37,7 +41,12 @@ export async function storedParts(data: string, id: string): Promise<StoredParts
     replicas: table.plan.replicasOverride ?? table.plan.replicas,
   }
   const hasPeers = presentHosts(table?.hosts ?? []).length > 1
-  return { plan, hasPeers, storage: await storedStorage(join(data, id)) }
+  return {
+    plan,
+    hasPeers,
+    isOnDisk: hasStateDatabase(join(data, id, 'state')),
+    storage: await storedStorage(join(data, id)),
+  }
 }
 
 /** Unused paths beside `data`, so that a repeated conversion cannot restore the backup of an earlier attempt. */
@@ -58,17 +67,26 @@ export async function withConversionCode(
   const stored = data === undefined ? {} : await storedParts(data, idOf(options))
   const { plan } = stored
   const { directory, backup } = conversionPaths(data ?? 'store')
-  const isStorageNew = error.details['mismatch'] === 'storage' && chosenStorage(options) !== 'fs'
+  const isStorageNew =
+    error.details['mismatch'] === 'storage' &&
+    chosenStorage(options) !== 'fs' &&
+    !isInside(data, storage)
   const target = [
     data !== undefined && `data: ${JSON.stringify(directory)}`,
     storage && !isStorageNew && 'storage: emptyStorage',
+    ...(['blobs', 'topics'] as const).map(
+      (name) =>
+        directoryOf(options[name]) !== undefined &&
+        `${name}: { ...options().${name}, directory: ${JSON.stringify(`${directory}-${name}`)} }`,
+    ),
     // Omitted options stood for the stored values.
+    stored.isOnDisk === true && options.state === undefined && "state: 'disk'",
     plan && !partitioner && shards === undefined && `shards: ${JSON.stringify(plan.shards)}`,
     plan && !partitioner && replicas === undefined && `replicas: ${plan.replicas}`,
     plan &&
       plan.cluster !== (host?.cluster ?? 'quorate') &&
       `host: { ...options().host, cluster: '${plan.cluster}' }`,
-    options.kv?.bootstrap === false && 'kv: { ...options().kv, bootstrap: true }',
+    kvOverrides(options),
   ]
   const file = JSON.stringify(backup)
   const cluster =
@@ -76,7 +94,7 @@ export async function withConversionCode(
       ? ''
       : '; open and close each store on all hosts, and back up and restore on one'
   const lines = [
-    `${error.message}. To convert the store, run this, where options() returns your new options${cluster}. Then keep the options of target:`,
+    `${error.message}. To convert the store, run this, where options() returns your new options${cluster}. ${NOT_CONVERTED} Then keep the options of target:`,
     "const fs = await import('node:fs')",
     `const source = ${openCall(originalOptions(error, options, stored))}`,
     `await fs.promises.writeFile(${file}, source.kv.backup(), { mode: 0o600 })`,
@@ -89,6 +107,29 @@ export async function withConversionCode(
 }
 
 type Overrides = readonly (string | false | undefined)[]
+
+function directoryOf(part: unknown): string | undefined {
+  const directory: unknown = Reflect.get(Object(part), 'directory')
+  return typeof directory === 'string' ? directory : undefined
+}
+
+/** The old directory will be deleted, so the new storage must not be in it. */
+function isInside(data: string | undefined, storage: unknown): boolean {
+  const directory = directoryOf(storage)
+  return (
+    data !== undefined &&
+    directory !== undefined &&
+    (resolve(directory) + sep).startsWith(resolve(data) + sep)
+  )
+}
+
+function kvOverrides({ kv }: StartOptions): string | false {
+  const changes = [
+    kv?.bootstrap === false && 'bootstrap: true',
+    kv?.database && 'database: emptyDatabase',
+  ].filter(Boolean)
+  return changes.length > 0 && `kv: { ...options().kv, ${changes.join(', ')} }`
+}
 
 function openCall(overrides: Overrides): string {
   return `await openStore({ ${['...options()', ...overrides].filter(Boolean).join(', ')} })`

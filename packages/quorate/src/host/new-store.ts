@@ -165,6 +165,7 @@ export function checkNewStore(
   const { peers, partitioner, transport, kv: { name = 'kv' } = {} } = options
   const groups = storage.groups().map(({ id }) => id)
   if (groups.some((group) => group.replace(/-(\d+|map)$/, '') === name)) return
+  if (groups.length === 0) checkNoLogNearby(storage, options)
   const other = groups.find((group) => group.endsWith('-map'))?.slice(0, -'-map'.length)
   const isStore = [`${other}-host`, `${other}-0`].some((group) => groups.includes(group))
   if (other !== undefined && isStore && !groups.includes(`${name}-host`))
@@ -183,4 +184,17 @@ export function checkNewStore(
   throw invalid(
     `the transport knows ${known.join(', ')}, but without peers host ${idOf(options)} would create a separate store: also pass peers to openStore, with the address of every host including this one`,
   )
+}
+
+/** A refused start leaves an empty log at the wrong path, which {@link checkDirectory} then takes for the host's. */
+function checkNoLogNearby(storage: HostStorage, options: StartOptions): void {
+  const given: unknown = Reflect.get(storage, 'directory')
+  const own = typeof given === 'string' ? resolve(given) : undefined
+  for (const parent of [options.data, own]) {
+    const found = parent && resolve(parent, idOf(options))
+    if (found && found !== own && hasSqliteLog(found))
+      throw invalid(
+        `the storage is empty, but ${found} holds the log of host ${idOf(options)}: open it with sqliteStorage(${JSON.stringify(found)}); a new store needs another directory`,
+      )
+  }
 }

@@ -198,3 +198,24 @@ it('accepts only an fsStorage of the host directory in place of the default', as
   expect(await read({ storage: fsStorage(join(data, 'a')) })).toBe('value')
   expect(await read({ storage: undefined })).toBe('value')
 })
+
+it.skipIf(!hasSqlite)(
+  'a SQLite path one level too high is refused, with and without data',
+  async () => {
+    await write({ data: undefined, storage: sqliteStorage(join(data, 'a')) })
+    for (const given of [data, undefined])
+      await expect(open({ data: given, storage: sqliteStorage(data) })).rejects.toThrow(
+        'holds the log of host a',
+      )
+    const { kv } = await open({ storage: sqliteStorage(join(data, 'a')) })
+    expect((await kv.get('key'))?.text()).toBe('value')
+  },
+)
+
+it('the target of a conversion shares no directory with its source', async () => {
+  const blobs = { directory: join(root, 'blocks') }
+  await write({ storage: undefined, blobs })
+  await expect(open({ storage: fsStorage(join(data, 'new')), blobs })).rejects.toThrow(
+    /target = .*storage: emptyStorage, blobs: .*data-2-blobs/,
+  )
+})

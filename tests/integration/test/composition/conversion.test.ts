@@ -56,10 +56,11 @@ async function convert(command: string, before: string, after: string): Promise<
 it('serve converts the algorithm and partitioner, and keeps omitted settings', async () => {
   const target = await convert(
     'serve',
-    '--shards 1 --cluster shop',
+    '--shards 1 --cluster shop --state disk',
     '--consensus=paxos --shards auto --no-bootstrap',
   )
-  expect(target).toContain('--consensus=paxos --shards auto --cluster shop --data')
+  expect(target).toContain('--consensus=paxos --shards auto --cluster shop --state disk --data')
+  expect(target).toMatch(/^ *test -s /)
 })
 
 // Needs a SQLite driver.

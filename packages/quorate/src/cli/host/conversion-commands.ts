@@ -19,18 +19,22 @@ interface Conversion {
   /** Variables that override switches in a configuration file, which no flag can undo. */
   readonly variables?: { readonly source: string; readonly target: string }
   readonly note: string
+  /** Whether another host may take the backup. */
+  readonly hasPeers?: boolean | undefined
 }
 
 /** Adds the commands to an error, which `printError` prints one per line. */
 export function withCommands(error: Error, conversion: Conversion): Error {
-  const { data, source, target, client, variables, note } = conversion
+  const { data, source, target, client, variables, note, hasPeers } = conversion
   const { directory, backup } = conversionPaths(data)
   const given = process.argv.slice(2)
+  const start = `${variables?.target ?? ''}${commandLine(given, { ...target, data: directory })} &`
   const commands = [
     `${variables?.source ?? ''}${commandLine(given, source)} &`,
     commandLine(['backup', backup], client),
     'kill $! && wait $!',
-    `${variables?.target ?? ''}${commandLine(given, { ...target, data: directory })} &`,
+    // Pasted lines continue after a failed backup, and must not leave an empty store on the port.
+    hasPeers === true ? start : `test -s ${quoted(backup)} && { ${start} }`,
     commandLine(['restore', backup], client),
   ]
   const message = `${error.message}. ${note}To convert the store into ${directory}, stop its clients and run these commands; with users, add an admin's --token-file to backup`
@@ -44,7 +48,7 @@ export async function withHostCommands(
   isGiven: (name: string) => boolean,
 ): Promise<Error> {
   const { data, id, bind, advertise = bind, tlsCert, tlsKey, tlsCa } = flags
-  const { plan, hasPeers, storage } = await storedParts(data, id)
+  const { plan, hasPeers, isOnDisk, storage } = await storedParts(data, id)
   if (plan === undefined || storage === 'custom') return error
   const { cluster, consensus, shards, replicas, redisSlots = false } = plan
   const changed = Object.entries({ cluster, consensus, shards, replicas }).filter(
@@ -55,6 +59,7 @@ export async function withHostCommands(
   const addsSlots = flags.redisSlots === true && !redisSlots
   return withCommands(error, {
     data,
+    hasPeers,
     source: {
       ...both,
       ...Object.fromEntries(changed.filter(([name]) => isGiven(name))),
@@ -66,6 +71,7 @@ export async function withHostCommands(
       // Omitted flags stood for the stored values.
       ...Object.fromEntries(changed.filter(([name]) => !isGiven(name))),
       ...(redisSlots && flags.shards !== 'auto' && { 'redis-slots': true }),
+      ...(isOnDisk === true && !isGiven('state') && { state: 'disk' }),
       'no-bootstrap': false,
     },
     client: {
