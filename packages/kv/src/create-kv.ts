@@ -272,6 +272,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     quotaBytes: quotaOf(options),
     onDisk: options.database !== undefined && options.leaveDatabase !== true,
     unlistedHosts: () => managed?.unlistedHosts() ?? [],
+    hasNeverJoined: (id) => identity.hasNeverJoined(id),
     clusterIds: () => identity.published.cluster,
     rejects: (peer) => identity.rejects(peer),
     administration,

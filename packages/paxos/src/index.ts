@@ -47,6 +47,7 @@ function factory(options: ResolvedOptions): ConsensusFactory<PaxosMessage> {
     format: FORMAT,
     codec: paxosCodec,
     isCommitNotice: ({ type }) => type === 'decide',
+    hasOrderedEpochs: true,
     create: (init) => new PaxosCore(recover(init, options)),
     // Recovery leaves one voter, and judges by majorities what may be lost.
     recovery: options.quorums === undefined ? recovery : undefined,

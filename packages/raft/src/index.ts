@@ -40,6 +40,7 @@ function factory(options: ResolvedOptions): ConsensusFactory<RaftMessage> {
     format: FORMAT,
     codec: raftCodec,
     isCommitNotice: ({ type }) => type === 'commit',
+    hasOrderedEpochs: true,
     create: (init) => new RaftCore(recover(init, options)),
     recovery,
   }

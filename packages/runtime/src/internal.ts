@@ -1,4 +1,5 @@
 // What `@quorate/cluster` builds custom stores from. It is not a public API, and may change in any release.
+export { proposerOf } from './lanes/envelope.ts'
 export type { ProgramEnvironment } from './program/context.ts'
 export { ProgramMachine } from './program/machine.ts'
 export { errorResponse } from './program/messages.ts'

@@ -84,6 +84,11 @@ export function relationOf(own: Hello, peer: Hello): Relation {
   return (conflictWith(own, peer) ?? conflictWith(peer, own)) ? 'other-layout' : 'accepted'
 }
 
+/** Whether two hosts must have the same committed history. The data of a replaced disk no longer counts. */
+export function sharesHistory(own: Hello, peer: Hello): boolean {
+  return relationOf(own, peer) === 'accepted' && relationOf(peer, own) === 'accepted'
+}
+
 /** Whether a host accepts an unlisted host that remembers it: an empty disk has lost the list of its peers too. */
 export function adoptsPeer({ state, cluster }: HostRecord, peerCluster: string): boolean {
   const mayBeSame = cluster.length === 0 || cluster.includes(peerCluster)
@@ -99,6 +104,7 @@ export function hasOtherInitialMap(own: Hello, peer: Hello): boolean {
 function refusalByRecord({ own, rejoin, mayLackMap }: StartFacts): Refusal | undefined {
   const { state, layout, reason = EMPTY_IT } = own.record
   if (state === 'foreign') return refuse('CLUSTER_MISMATCH', reason)
+  if (own.record.halted !== undefined) return refuse('CLUSTER_MISMATCH', own.record.halted)
   if (state === 'recovering') {
     return refuse('STORAGE_CORRUPT', 'a recovery was interrupted: run "quorate recover" again')
   }

@@ -1,6 +1,6 @@
 // Exchanges host records with connected peers, and recognises peers of release 0.1.0, which have none.
 import { backoffMs, decodeUtf8, isQuorateError } from '@quorate/core'
-import type { NodeId, Unsubscribe } from '@quorate/core'
+import type { GroupId, NodeId, Unsubscribe } from '@quorate/core'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { decodeHello, encodeIdentity } from './record.ts'
 import type { Hello } from './record.ts'
@@ -40,8 +40,14 @@ interface LegacyReport {
 /** What an exchange works with. */
 export interface ExchangeContext {
   readonly store: PlacedStore
-  /** This host's hello, once its record is loaded. */
-  hello(): Promise<Hello>
+  /** This host's hello for a peer, once its record is loaded. It includes the history of `groups`. */
+  hello(
+    peer: NodeId,
+    contact: Contact,
+    groups: readonly GroupId[],
+  ): Promise<{ readonly hello: Hello; readonly onReceived: () => void }>
+  /** Checks a peer's hello before it can admit that peer. */
+  check(hello: Hello, contact: Contact): Promise<void>
   /** Whether the data of 0.1.0 peers affects the decision. */
   needsReports(): boolean
   onChange(): void
@@ -64,8 +70,11 @@ export class Exchange {
     if (host.guard === undefined) return
     this.#cleanup = [
       host.serve(this.#service, async (request, { from }) => {
-        this.#update(this.#contact(from), { hello: decodeHello(request, from) })
-        return encodeIdentity(await context.hello())
+        const [contact, hello] = [this.#contact(from), decodeHello(request, from)]
+        await context.check(hello, contact)
+        this.#update(contact, { hello })
+        const groups = hello.history?.groups.map(([group]) => group) ?? []
+        return encodeIdentity((await context.hello(from, contact, groups)).hello)
       }),
       host.on('peer', ({ peer, state }) => {
         this.contacts.delete(peer)
@@ -107,32 +116,51 @@ export class Exchange {
   }
 
   #greet(peer: NodeId): void {
-    if (this.#cleanup.length === 0) return
+    this.greet(peer).catch(() => {})
+  }
+
+  /** Exchanges hellos that include the history of `groups`. Resolves with whether the peer runs the store and has responded. */
+  async greet(peer: NodeId, groups: readonly GroupId[] = []): Promise<boolean> {
+    if (this.#cleanup.length === 0) return false
     const { clock, logger } = this.#context.store.host
     const contact = this.#contact(peer)
     contact.retryAtMs = clock.now() + backoffMs(contact.retries, RETRY_MIN_MS, RETRY_MAX_MS)
-    this.#identify(peer)
-      .then((found) => this.#update(contact, found))
-      .catch((error: unknown) =>
-        logger.debug({ peer, error }, 'a peer did not send its host record'),
-      )
+    try {
+      const found = await this.#identify(peer, () => this.#askRecord(peer, contact, groups))
+      this.#update(contact, found)
+      return (found.hello ?? found.legacy) !== undefined
+    } catch (error) {
+      logger.debug({ peer, error }, 'a peer did not send its host record')
+      return false
+    }
   }
 
-  async #identify(peer: NodeId): Promise<Pick<Contact, 'hello' | 'legacy'>> {
-    const hello = await this.#askRecord(peer)
+  async #identify(
+    peer: NodeId,
+    askRecord: () => Promise<Hello | undefined>,
+  ): Promise<Pick<Contact, 'hello' | 'legacy'>> {
+    const hello = await askRecord()
     if (hello !== undefined) return { hello }
     // Any response to the empty request, although an error, shows that the store runs there.
     if (!(await this.#call(peer, this.#context.store.service, new Uint8Array(0)))) return {}
     // A current release may have opened its store between the two calls.
-    const opened = await this.#askRecord(peer)
+    const opened = await askRecord()
     if (opened !== undefined) return { hello: opened }
     return { legacy: this.#context.needsReports() ? await this.#askReport(peer) : {} }
   }
 
-  async #askRecord(peer: NodeId): Promise<Hello | undefined> {
-    const request = encodeIdentity(await this.#context.hello())
-    const response = await this.#call(peer, this.#service, request)
-    return response && decodeHello(response, peer)
+  async #askRecord(
+    peer: NodeId,
+    contact: Contact,
+    groups: readonly GroupId[],
+  ): Promise<Hello | undefined> {
+    const own = await this.#context.hello(peer, contact, groups)
+    const response = await this.#call(peer, this.#service, encodeIdentity(own.hello))
+    if (response === undefined) return undefined
+    own.onReceived()
+    const hello = decodeHello(response, peer)
+    await this.#context.check(hello, contact)
+    return hello
   }
 
   async #askReport(peer: NodeId): Promise<LegacyPeer> {

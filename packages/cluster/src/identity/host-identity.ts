@@ -3,10 +3,11 @@ import { QuorateError, isQuorateError } from '@quorate/core'
 import type { GroupId, NodeId, Replica, Timer } from '@quorate/core'
 import type { GuardHandle } from '@quorate/runtime'
 import type { PlacedStore } from '../hosts/placed-store.ts'
-import { adoptsPeer, decideStart, hasOtherInitialMap, relationOf } from './decide.ts'
+import { adoptsPeer, decideStart, hasOtherInitialMap, relationOf, sharesHistory } from './decide.ts'
 import type { Refusal, Start, StartFacts } from './decide.ts'
 import { Exchange } from './exchange.ts'
 import type { Contact } from './exchange.ts'
+import { HistoryWatch } from './history-watch.ts'
 import { bootstrapConflict, layoutConflict } from './layout.ts'
 import type { Layout } from './layout.ts'
 import { migratedRecord } from './migrate.ts'
@@ -95,6 +96,7 @@ export class HostIdentity implements KvIdentity {
   readonly #exchange: Exchange
   readonly #loaded: Promise<void>
   #writer!: RecordWriter
+  #history!: HistoryWatch
   /** The record as loaded or migrated; peers see it until the first write. */
   #initial!: HostRecord
   #startReplicas: (() => Promise<void>) | undefined
@@ -119,7 +121,17 @@ export class HostIdentity implements KvIdentity {
     this.#groups = new RegExp(`^${store.name}-(\\d+|map)$`)
     this.#exchange = new Exchange({
       store,
-      hello: () => this.#loaded.then(() => this.#hello(this.published)),
+      hello: async (peer, contact, groups) => {
+        await this.#loaded
+        const { history, onReceived } = this.#history.report(peer, contact, groups)
+        const hello = { ...this.#hello({ ...this.published, history: undefined }), history }
+        return { hello, onReceived }
+      },
+      check: async (hello, contact) => {
+        await this.#loaded
+        if (hello.history && !this.#isStopped && sharesHistory(this.#hello(this.record), hello))
+          this.#history.receive(hello.host, contact, hello.history)
+      },
       needsReports: () => this.record.state === 'new' || isSolitary(this.record),
       onChange: () => this.#evaluate(),
     })
@@ -135,6 +147,7 @@ export class HostIdentity implements KvIdentity {
           : undefined,
       onUnknownPeer: (peer, cluster) => this.#onUnknownPeer(peer, cluster),
       onUnlisted: (peer) => void this.#unlistedBy.add(peer),
+      observe: (...replica) => this.#history.observe(...replica),
       obstacle: () => this.#obstacle,
     })
     this.#loaded = this.#load()
@@ -220,9 +233,24 @@ export class HostIdentity implements KvIdentity {
     return reason ? this.#errorOf({ code: 'INVALID_OPTIONS', reason }) : undefined
   }
 
+  /** Whether an initial member has not taken part in the cluster yet, as far as this host knows. */
+  hasNeverJoined(host: NodeId): boolean {
+    const { layout, cluster } = this.record
+    if (layout?.members.includes(host) !== true || host === this.#context.store.host.id)
+      return false
+    const disk = diskOf(this.record, host)?.disk
+    const theirs = this.#exchange.contacts.get(host)?.hello?.record
+    return (
+      disk === undefined ||
+      (theirs?.state === 'new' && theirs.disk === disk && !cluster.includes(disk))
+    )
+  }
+
   /** Whether requests must be neither sent to a peer nor accepted from it. */
   rejects(peer: NodeId): boolean {
-    return this.#isRefused || this.#exchange.contacts.get(peer)?.isRejected === true
+    return (
+      this.#isRefused || this.#isHalted || this.#exchange.contacts.get(peer)?.isRejected === true
+    )
   }
 
   /** Makes no more decisions, and waits for replicas that are starting. */
@@ -237,12 +265,16 @@ export class HostIdentity implements KvIdentity {
   async close(): Promise<void> {
     this.#exchange.close()
     this.#handle?.close()
-    if (this.#context.store.host.status === 'open') await this.#writer?.idle()
+    await this.#history?.close()
   }
 
   /** Peers rely on what they are told, so they see only what survives a crash. */
   get published(): HostRecord {
     return this.#writer.durable ?? this.#initial
+  }
+
+  get #isHalted(): boolean {
+    return this.#history?.halted !== undefined
   }
 
   get #waitedMs(): number {
@@ -291,6 +323,12 @@ export class HostIdentity implements KvIdentity {
       async (record) => handle?.write(record),
       () => this.#exchange.broadcast(),
     )
+    this.#history = new HistoryWatch({
+      host,
+      writer: this.#writer,
+      exchange: this.#exchange,
+      onHalted: (reason) => this.#fail(this.#errorOf({ code: 'CLUSTER_MISMATCH', reason })),
+    })
     if (latest.state !== 'new') return
     if (handle?.rejoin === true && !rejoin && options.members.includes(host.id)) {
       const message = `host ${host.id} was created with rejoin, so its store must be too (createKv: with rejoin)`
@@ -338,7 +376,7 @@ export class HostIdentity implements KvIdentity {
   }
 
   #evaluate(): void {
-    if (this.#startReplicas === undefined || this.#isStopped) return
+    if (this.#startReplicas === undefined || this.#isStopped || this.#isHalted) return
     const decision = decideStart(this.#facts())
     if (decision.action === 'refuse') return this.#refuse(decision)
     this.#meetPeers()
@@ -406,6 +444,7 @@ export class HostIdentity implements KvIdentity {
   }
 
   #admits(peer: NodeId, group?: GroupId): boolean {
+    if (this.#isHalted) return false
     const contact = this.#exchange.contacts.get(peer)
     const wouldDiverge =
       contact?.hasOtherInitialMap === true && group === `${this.#context.store.name}-map`

@@ -16,18 +16,21 @@ export interface KvRecoveryState {
   readonly isRecovering: boolean
   /** Whether the host has stopped permanently because a peer rejected its disk. */
   readonly isRejected: boolean
+  /** Set if the host has stopped because of a history conflict or a rollback, which only a recovery clears. */
+  readonly isHalted?: true | undefined
   /** Whether clients had to sign in. */
   readonly hasUsers: boolean
 }
 
 export async function recoveryState(storage: HostStorage, name: string): Promise<KvRecoveryState> {
-  const { cluster, recoveries = [], state } = await read(storage, name)
+  const { cluster, recoveries = [], state, halted } = await read(storage, name)
   const hasUsers = storage.groups().some(({ id }) => id.startsWith(`${name}-users-`))
   return {
     cluster,
     recoveries,
     isRecovering: state === 'recovering',
     isRejected: state === 'foreign',
+    ...(halted !== undefined && { isHalted: true }),
     hasUsers,
   }
 }
@@ -43,7 +46,7 @@ export async function beginRecovery(
   const disks = record.disks.map((known) =>
     known.disk === record.disk ? { ...known, disk: SOME_DISK } : known,
   )
-  const cleared = { disks, generation: undefined, reason: undefined }
+  const cleared = { disks, generation: undefined, reason: undefined, halted: undefined }
   await writeHostRecord(
     storage,
     name,

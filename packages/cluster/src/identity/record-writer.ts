@@ -1,6 +1,6 @@
 // Writes a host record, one write at a time, and combines changes that arrive meanwhile.
 import { encodeIdentity } from './record.ts'
-import type { HostRecord } from './record.ts'
+import type { HostRecord, StoredHistory } from './record.ts'
 
 /** The latest and the durable version of a host record. */
 export class RecordWriter {
@@ -38,6 +38,21 @@ export class RecordWriter {
       await this.#write(encodeIdentity(record))
       this.#durable = record
       this.#onDurable()
+    })
+    this.#lane = done.catch(() => {})
+    return done
+  }
+
+  /** Makes a history durable. Unlike other changes it is dropped after a failure, so that a full disk delays nothing. */
+  saveHistory(history: StoredHistory): Promise<void> {
+    const done = this.#lane.then(async () => {
+      const { isDirty, latest } = this
+      if (!isDirty && JSON.stringify(history) === JSON.stringify(latest.history)) return
+      const record = { ...latest, history }
+      await this.#write(encodeIdentity(record))
+      this.#durable = record
+      this.latest = { ...this.latest, history }
+      if (isDirty) this.#onDurable()
     })
     this.#lane = done.catch(() => {})
     return done

@@ -1,6 +1,8 @@
 // The host record: what a host durably knows about its own disk, its cluster and the disks of its peers (ADR 53).
 import { QuorateError, decodeUtf8, encodeUtf8 } from '@quorate/core'
-import type { NodeId } from '@quorate/core'
+import type { GroupId, NodeId } from '@quorate/core'
+import type { Position, Span } from './commit-history.ts'
+import type { DiskCounter, Reading } from './disk-counter.ts'
 import type { Layout } from './layout.ts'
 
 /**
@@ -47,6 +49,36 @@ export interface HostRecord {
   readonly excludesLegacy?: true | undefined
   /** In state `foreign`: the cause and the remedy. */
   readonly reason?: string | undefined
+  /** Why the host must not start before a recovery: a history conflict or a rollback. Its data stays usable for that recovery. */
+  readonly halted?: string | undefined
+  /** Written when the disk allows, and not sent to peers. */
+  readonly history?: StoredHistory | undefined
+}
+
+/** What a host stores to detect rollbacks and history conflicts after a restart. */
+export interface StoredHistory {
+  /** The last recovery when it was written. A later recovery invalidates it. */
+  readonly recovery?: string | undefined
+  readonly counter?: DiskCounter | undefined
+  readonly peers: readonly (readonly [NodeId, Reading])[]
+  /** The last committed positions of the most recently written groups. */
+  readonly commits: readonly (readonly [GroupId, Position])[]
+}
+
+/** The proof that two hosts have committed different entries. */
+export interface Conflict {
+  readonly group: GroupId
+  readonly hosts: readonly [NodeId, NodeId]
+  readonly spans: readonly [Span, Span]
+}
+
+/** The part of a hello that is specific to its receiver. */
+export interface HistoryReport {
+  readonly counter?: DiskCounter | undefined
+  /** The latest reading of the receiver's counter. */
+  readonly reading?: Reading | undefined
+  readonly groups: readonly (readonly [GroupId, readonly Span[]])[]
+  readonly conflict?: Conflict | undefined
 }
 
 /** What hosts tell each other on every connection, and when their record changes. */
@@ -60,6 +92,8 @@ export interface Hello {
   readonly mapVersion: number
   /** Whether it has a snapshot of the shard map. Without one, a replica derives the initial map from its own options. */
   readonly hasMapSnapshot?: boolean | undefined
+  /** Absent up to release 0.2.0. */
+  readonly history?: HistoryReport | undefined
 }
 
 /** What a record knows about the disk of a host. */

@@ -101,6 +101,7 @@ export interface StatusParts {
   readonly hosts: readonly NodeId[]
   /** Hosts that the answering host cannot reach. */
   readonly suspects: ReadonlySet<NodeId>
+  readonly hasNeverJoined?: ((host: NodeId) => boolean) | undefined
   /** The received reports. */
   readonly reports: readonly HostReport[]
   /** How many replicas each shard should have. */
@@ -136,6 +137,7 @@ export function statusOf(parts: StatusParts): KvStatus {
       id,
       reachable: report !== undefined,
       suspect: parts.suspects.has(id),
+      ...(parts.hasNeverJoined?.(id) === true && { neverJoined: true }),
       address: report?.address,
       leads: shards.filter(({ leader }) => leader === id).length,
       replicas: report?.replicas.length ?? 0,

@@ -15,6 +15,7 @@ const REPORT_TIMEOUT_MS = 1_000
 /** The sources of reports. */
 export interface StoreReportsContext {
   readonly store: Pick<PlacedStore, 'host' | 'name' | 'ask' | 'suspects' | 'group'> & {
+    readonly hasNeverJoined?: ((host: NodeId) => boolean) | undefined
     readonly hosts: readonly NodeId[]
     readonly routes: RouteTable
     readonly quota: Quota
@@ -104,6 +105,7 @@ export class StoreReports {
       cluster: this.#store.host.cluster,
       mapVersion: this.#store.routes.version,
       hosts: this.#store.hosts,
+      hasNeverJoined: this.#store.hasNeverJoined,
       suspects: this.#store.suspects(),
       reports: reports.filter((report) => report !== undefined),
       replicas: this.#store.replicationFactor,

@@ -73,6 +73,7 @@ export interface StoreContext {
   readonly unlistedHosts: () => readonly NodeId[]
   /** Whether a peer's data belongs to another cluster, or to a retired disk. */
   readonly rejects?: ((peer: NodeId) => boolean) | undefined
+  readonly hasNeverJoined?: ((host: NodeId) => boolean) | undefined
   /** The ids of the disks that bootstrapped the cluster; empty while unknown. */
   readonly clusterIds?: (() => readonly string[]) | undefined
   /** Creates the handler of placement requests; called before the store can be reached. */
@@ -97,6 +98,7 @@ export class Store implements PlacedStore {
   readonly quota: Quota
   /** The lists of two hosts overlap if they belong to one cluster. */
   readonly clusterIds: () => readonly string[]
+  readonly hasNeverJoined: ((host: NodeId) => boolean) | undefined
   /** Which user has opened which session. */
   readonly owners: SessionOwners
   /** Forwards a client's request to another host. */
@@ -128,6 +130,7 @@ export class Store implements PlacedStore {
     const { host, name, partitioner, version, suspectAfterMs, administration } = context
     this.host = host
     this.name = name
+    this.hasNeverJoined = context.hasNeverJoined
     this.clusterIds = context.clusterIds ?? (() => [])
     this.partitioner = partitioner
     this.fingerprint = fingerprint(partitioner)

@@ -1,5 +1,5 @@
 // Hosts on simulated time that can be stopped, wiped and restarted with unchanged options.
-import { QuorateError, createRandom, silentLogger } from '@quorate/core'
+import { QuorateError, createRandom, noMetrics, silentLogger } from '@quorate/core'
 import type { HostStorage } from '@quorate/core'
 import { raft } from '@quorate/raft'
 import { hashRing } from '@quorate/ring'
@@ -30,6 +30,7 @@ export class Fleet extends StillHosts {
   failsSnapshots = false
   readonly #stores = new Map<string, HostedKv>()
   readonly #diskIds = new Map<MemoryDisk, string>()
+  readonly #writes = new Map<MemoryDisk, ((storage: HostStorage) => Promise<void>)[]>()
   readonly #options: Partial<KvOptions>
   #starts = 0
 
@@ -69,6 +70,22 @@ export class Fleet extends StillHosts {
     for (const id of ids) this.disks.delete(id)
   }
 
+  /** Copies the logs of a host that has no snapshots. The result puts the copy in its place, once the host has stopped. */
+  snapshot(id: string): () => Promise<void> {
+    const disk = this.disks.get(id) as MemoryDisk
+    const writes = [...(this.#writes.get(disk) ?? [])]
+    return async () => {
+      const copy = memoryDisk()
+      const storage = this.#storage(copy)
+      const context = { clock: this.clock, logger: silentLogger, metrics: noMetrics }
+      await this.run(storage.open({ cluster: 'quorate', host: id, ...context }))
+      for (const write of writes) await this.run(write(storage))
+      await this.run(storage.close())
+      this.#diskIds.set(copy, this.#diskIds.get(disk) as string)
+      this.disks.set(id, copy)
+    }
+  }
+
   pass(ms: number): Promise<void> {
     return pass(this.clock, ms, 25)
   }
@@ -96,9 +113,21 @@ export class Fleet extends StillHosts {
 
   #storage(disk: MemoryDisk): HostStorage {
     const storage = memoryStorage({ disk })
+    const writes = this.#writes.get(disk) ?? []
+    this.#writes.set(disk, writes)
     const openGroup = storage.group.bind(storage)
     storage.group = (...args) => {
       const log = openGroup(...args)
+      const write = log.write.bind(log)
+      log.write = (batch) => {
+        writes.push(async (other) => {
+          const copy = other.group(...args)
+          await copy.load()
+          await copy.write({ ...batch, seq: 1 })
+          await copy.close()
+        })
+        return write(batch)
+      }
       const snapshotWriter = log.snapshotWriter.bind(log)
       log.snapshotWriter = (position) =>
         this.failsSnapshots

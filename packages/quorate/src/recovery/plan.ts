@@ -104,7 +104,7 @@ export function planRecovery(
     recoveries,
     isNeeded:
       behind.length > 0 ||
-      reports.some(({ isRecovering }) => isRecovering) ||
+      reports.some(({ isRecovering, isHalted }) => isRecovering || isHalted) ||
       all.some(({ hasQuorum }) => !hasQuorum),
     groups,
     // A finished transaction leaves no record, so the survivors cannot tell which ones a shard has missed.

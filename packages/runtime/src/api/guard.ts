@@ -1,5 +1,12 @@
 // The contract between a host and a service, such as a store, that verifies the identity of its peers.
-import type { GroupId, NodeId } from '@quorate/core'
+import type {
+  DurableState,
+  Entry,
+  GroupId,
+  LogIndex,
+  NodeId,
+  SnapshotPosition,
+} from '@quorate/core'
 
 /** Protects the groups of one service from peers whose data belongs elsewhere. */
 export interface GroupGuard {
@@ -17,8 +24,22 @@ export interface GroupGuard {
   onUnknownPeer(peer: NodeId, cluster: string): void
   /** A peer has refused a connection because this host is not among its peers. */
   onUnlisted?(peer: NodeId): void
+  /** A replica of the service is starting from this state. Called only for algorithms with `hasOrderedEpochs`. */
+  observe?(group: GroupId, stored: DurableState, commitIndex: LogIndex): CommitObserver
   /** Why the service does not serve, for `Host.health`; `undefined` if it does. */
   obstacle(): string | undefined
+}
+
+/** Follows what one replica commits, for a {@link GroupGuard}. */
+export interface CommitObserver {
+  /** These consecutive entries are about to be applied. */
+  committed(entries: readonly Entry[]): void
+  /** A snapshot of another replica is about to be installed. */
+  installed(snapshot: SnapshotPosition): void
+  /** Rejects if the state of the replica must not be replaced by the state of this leader. */
+  beforeRefill(leader: NodeId): Promise<void>
+  /** The replica has stopped. */
+  stopped(): void
 }
 
 /** What a host provides to a {@link GroupGuard}. */

@@ -539,7 +539,7 @@ class RunningHost implements Host {
     const log = this.#options.storage.group(group, { name, format })
     let replica: HostedReplica
     try {
-      replica = await openReplica(this.#context, options, log)
+      replica = await openReplica(this.#context, options, log, this.#guards.ownerOf(group))
     } catch (error) {
       await log.close()
       throw error

@@ -76,6 +76,10 @@ export class Guards {
     this.#unguarded.delete(group)
   }
 
+  ownerOf(group: GroupId): GroupGuard | undefined {
+    return this.#byGroup.get(group)
+  }
+
   admits(group: GroupId, peer: NodeId): boolean {
     const owner = this.#byGroup.get(group)
     if (owner !== undefined) return owner.admits(peer, group)

@@ -1,7 +1,7 @@
 // A proposal's identity travels inside its entry, so that a proposer recognises its own commands
 // when they are applied, at any index and after any change of leader.
 import { assert, QuorateError } from '@quorate/core'
-import type { BytePool, Random } from '@quorate/core'
+import type { BytePool, Entry, Random } from '@quorate/core'
 
 const VERSION = 1
 /** Adds a batch size. Earlier releases stop at this version instead of misreading the command (ADR 66). */
@@ -58,6 +58,11 @@ export function wrapCommand(
 /** Whether a payload has a batch of operations. */
 export function hasBatch(payload: Uint8Array): boolean {
   return payload[0] === BATCH_VERSION
+}
+
+/** The first 32 bits of the origin of an entry; 0 unless it is a command. */
+export function proposerOf({ kind, payload }: Entry): number {
+  return kind === 'command' ? word(payload, 1) : 0
 }
 
 /** What an entry's payload holds. */

@@ -94,6 +94,7 @@ export class CoreDriver
   readonly stalls: StallWatch
   /** Its disk use. */
   readonly space: GroupSpace
+  readonly observer: ReplicaStart['observer']
   readonly #context: ReplicaContext
   readonly #owner: CoreDriverOwner
   readonly #core: ConsensusCore
@@ -121,10 +122,11 @@ export class CoreDriver
     context: ReplicaContext,
     owner: CoreDriverOwner,
     options: ReplicaOptions,
-    { log, core, random, appliedIndex, contained, newest }: ReplicaStart,
+    { log, core, random, appliedIndex, contained, newest, observer }: ReplicaStart,
   ) {
     this.group = options.group
     this.log = log
+    this.observer = observer
     this.stateMachine = options.stateMachine
     this.#context = context
     this.#owner = owner
@@ -298,6 +300,7 @@ export class CoreDriver
   /** No input reaches the core from now on, and nothing leaves it. */
   stop(cause: QuorateError): void {
     this.running = false
+    this.observer?.stopped()
     this.#context.ticker.remove(this)
     this.#fetcher?.close().catch(ignore)
     this.#taker.stop()
@@ -330,6 +333,7 @@ export class CoreDriver
     }
     if (effects.install !== undefined) this.#install(effects.install)
     if (effects.apply.some(isLargeBatch) && this.#owner.leads) this.#context.sendNoticesSoon()
+    if (effects.apply.length > 0) this.observer?.committed(effects.apply)
     this.#apply.apply(effects.apply)
     // The state machine may have thrown: nothing would end what the rest of the step begins.
     if (!this.running) return
@@ -354,6 +358,7 @@ export class CoreDriver
   }
 
   #install(snapshot: SnapshotMeta): void {
+    this.observer?.installed(snapshot)
     this.#apply.install(snapshot, this.#storage.lastSeq, () => this.log.readSnapshot(snapshot.id))
   }
 

@@ -20,6 +20,7 @@ import type {
 } from '@quorate/core'
 import type { MonitoredReplica, ProgressMonitor } from '../health/progress-monitor.ts'
 import type { ReportSlowRequest } from '../health/slow-requests.ts'
+import type { CommitObserver } from '../api/guard.ts'
 import type { Calls } from '../rpc/calls.ts'
 import type { InWindow } from '../snapshot/chunk-windows.ts'
 import type { Readiness } from './successor.ts'
@@ -103,6 +104,7 @@ export interface ReplicaStart {
   readonly contained: { readonly entries: number; readonly bytes: number } | undefined
   /** Its newest snapshot. */
   readonly newest: SnapshotMeta | undefined
+  readonly observer?: CommitObserver | undefined
   /** Whether its core has never stored its state. */
   readonly isFresh: boolean
 }

@@ -10,6 +10,7 @@ import type {
 } from '@quorate/core'
 import { isDurableStateMachine, isQuorateError, membershipOf, QuorateError } from '@quorate/core'
 import { flushRestored, isCheckpoint } from '../snapshot/checkpoint.ts'
+import type { GroupGuard } from '../api/guard.ts'
 import type { ReplicaOptions } from '../api/host.ts'
 import type { HostedReplica, ReplicaContext, ReplicaStart } from './hosted-replica.ts'
 import { RunningReplica } from './replica.ts'
@@ -19,6 +20,7 @@ export async function openReplica(
   context: ReplicaContext,
   options: ReplicaOptions,
   log: LogStorage,
+  guard?: GroupGuard,
 ): Promise<HostedReplica> {
   const { stateMachine, consensus, members } = options
   const limits = coreLimitsOf(context.coreLimits, options)
@@ -56,6 +58,9 @@ export async function openReplica(
     appliedIndex,
     contained: containedOf(recovered, appliedIndex),
     newest: snapshot,
+    observer: consensus.hasOrderedEpochs
+      ? guard?.observe?.(options.group, recovered, core.status().commitIndex)
+      : undefined,
     isFresh: recovered.hardState === undefined,
   })
   replica.start(recovered.faulty.length > 0)

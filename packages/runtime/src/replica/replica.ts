@@ -349,6 +349,11 @@ export class RunningReplica implements CoreDriverOwner, LeavingOwner {
     this.#checkOpen()
     this.#pendingRefills++
     try {
+      const { observer } = this.#driver
+      if (observer !== undefined && this.#leader !== undefined && !this.leads) {
+        await observer.beforeRefill(this.#leader)
+        this.#checkOpen()
+      }
       await this.#callsOf().refill(options)
     } finally {
       this.#pendingRefills--

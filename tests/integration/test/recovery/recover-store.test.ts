@@ -1,5 +1,5 @@
 // `recoverStore` on the directories of real stores: what survives, what is refused, and that the cluster grows again.
-import { mkdtemp, rm } from 'node:fs/promises'
+import { cp, mkdtemp, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { ConsensusFactory, ConsensusRecovery } from '@quorate/core'
@@ -246,4 +246,35 @@ describe.each<ConsensusFactory>([raft(TIMING), paxos(TIMING)])(
       },
     )
   },
+)
+
+test.each([
+  { consensus: raft(TIMING), kept: ['b'], lost: ['a', 'c'], value: 'acknowledged' },
+  { consensus: paxos(TIMING), kept: ['a', 'c'], lost: ['b'], value: 'later' },
+])(
+  'after a history conflict, the cluster is recovered from $kept with their data',
+  async ({ consensus, kept, lost, value }) => {
+    const cluster = await startCluster(consensus, ['a', 'b', 'c'])
+    const { data, kv, start, stop, wipe } = cluster
+    const write = (id: string, text: string) => Promise.all(KEYS.map((key) => kv(id).put(key, text, CALL)))
+    await write('a', 'old')
+    await stop('a', 'b', 'c')
+    await cp(data('a'), data('copy'), { recursive: true })
+    await start('a', 'b')
+    await write('b', 'acknowledged')
+    await stop('a', 'b')
+    await wipe('a')
+    await rename(data('copy'), data('a'))
+    await start('a', 'c')
+    await write('c', 'later')
+    expect(String(await cluster.refusal('b'))).toMatch(/history conflict/)
+    await stop('a', 'b', 'c')
+    const reports = await Promise.all(kept.map((id) => recoveryReport({ data: data(id) })))
+    for (const id of kept) await recoverStore({ data: data(id), lost, reports })
+    await Promise.all(lost.map(wipe))
+    await start(...kept)
+    await start(...lost)
+    for (const key of KEYS) expect((await kv('c').get(key, CALL))?.text()).toBe(value)
+  },
+  240_000,
 )

@@ -197,7 +197,7 @@ export function omittedGroupLines({
 export function statusLines(status: KvStatus): string[] {
   const hosts = status.hosts.map((host) => [
     host.id,
-    standing(host),
+    host.neverJoined === true ? 'missing: has never joined' : standing(host),
     ...(host.reachable
       ? [`leads ${host.leads}`, counted(host.replicas, 'replica'), stateOf(host), clockOf(host)]
       : []),
