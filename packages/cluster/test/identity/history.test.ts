@@ -10,7 +10,11 @@ const stored: DurableState = {
   snapshot: undefined,
   firstIndex: 1,
   lastIndex: 9,
-  epochs: [{ from: 0, epoch: 0 }, { from: 1, epoch: 1 }, { from: 6, epoch: 2 }],
+  epochs: [
+    { from: 0, epoch: 0 },
+    { from: 1, epoch: 1 },
+    { from: 6, epoch: 2 },
+  ],
   tail: [],
   membershipEntries: [],
   faulty: [],
@@ -34,7 +38,9 @@ test('a recorded position counts only if an undamaged log has it', () => {
   expect(new CommitHistory(stored, 3, [8, 2]).end).toEqual([8, 2])
   expect(new CommitHistory(stored, 3, [8, 1]).end).toEqual([3, 1])
   expect(new CommitHistory(stored, 3, [10, 2]).end).toEqual([3, 1])
-  expect(new CommitHistory({ ...stored, faulty: [{ first: 5, last: 6 }] }, 3, [8, 2]).spans).toEqual([])
+  expect(
+    new CommitHistory({ ...stored, faulty: [{ first: 5, last: 6 }] }, 3, [8, 2]).spans,
+  ).toEqual([])
 })
 
 test('a rolled-back counter lacks a reading even after it has overtaken it', () => {

@@ -256,7 +256,8 @@ test.each([
   async ({ consensus, kept, lost, value }) => {
     const cluster = await startCluster(consensus, ['a', 'b', 'c'])
     const { data, kv, start, stop, wipe } = cluster
-    const write = (id: string, text: string) => Promise.all(KEYS.map((key) => kv(id).put(key, text, CALL)))
+    const write = (id: string, text: string) =>
+      Promise.all(KEYS.map((key) => kv(id).put(key, text, CALL)))
     await write('a', 'old')
     await stop('a', 'b', 'c')
     await cp(data('a'), data('copy'), { recursive: true })

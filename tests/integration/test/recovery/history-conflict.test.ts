@@ -2,7 +2,7 @@
 import { paxos } from '@quorate/paxos'
 import { raft } from '@quorate/raft'
 import { describe, expect, test } from 'vitest'
-import { Fleet } from '../support/fleet.ts'
+import { Fleet } from '../../../../packages/kv/test/support/fleet.ts'
 
 const TIMING = { electionTimeoutMs: 300, heartbeatIntervalMs: 100 }
 const CONFLICT = /history conflict in group "kv-.*history-conflict\.md/
