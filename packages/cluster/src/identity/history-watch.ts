@@ -255,11 +255,11 @@ export class HistoryWatch {
       if (exchanged.isReporting || !contact.isAdmitted || !contact.hello?.history) continue
       if (this.#unsent(peer, contact).length === 0) continue
       exchanged.isReporting = true
-      const done = (hasResponded: unknown): void => {
+      const onEnd = (hasResponded: unknown): void => {
         exchanged.isReporting = false
         if (hasResponded === true) again()
       }
-      exchange.greet(peer).then(done, done)
+      exchange.greet(peer).then(onEnd, onEnd)
     }
   }
 
