@@ -89,6 +89,7 @@ function prepare(address) {
   editText('packages/quorate/src/cli.ts', (text) =>
     text.replace(/\.version\('.*'\)/, `.version('${version}')`),
   )
+  editText('packages/cluster/src/version.ts', (text) => text.replace(/'.*'/, `'${version}'`))
   run(root, 'npx', '--no-install', 'oxfmt', 'package.json', 'packages/*/package.json')
   run(root, 'npx', '--no-install', 'vitest', 'run', 'scripts/test', '--reporter=dot')
   run(root, 'npm', 'run', '--silent', 'pack')

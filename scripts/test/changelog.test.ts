@@ -25,5 +25,6 @@ it('withRelease adds no section for empty changesets', () => {
 it('the changelog and the CLI name the version of the packages', () => {
   const { version } = JSON.parse(read('packages/quorate/package.json')) as { version: string }
   expect(/^## (.*)$/m.exec(read('CHANGELOG.md'))?.[1]).toBe(version)
+  expect(read('packages/cluster/src/version.ts')).toContain(`VERSION = '${version}'`)
   expect(read('packages/quorate/src/cli.ts')).toContain(`.version('${version}')`)
 })

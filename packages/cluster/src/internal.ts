@@ -112,6 +112,8 @@ export { decodeRequest, encodeAnswerJson, encodeRequest } from './protocol/admin
 export type { GroupView, PlacementRequest } from './protocol/admin.ts'
 
 // Hosts: their features, health, clocks and memory limits.
+export { FeatureLevel } from './hosts/feature-level.ts'
+export { StoredFact } from './hosts/stored-fact.ts'
 export { HostFeatures, notSupported } from './hosts/features.ts'
 export {
   QUOTA_BYTES_MIN,

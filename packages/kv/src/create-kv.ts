@@ -316,6 +316,7 @@ export async function createKv(options: KvOptions): Promise<HostedKv> {
     await identity.open()
     await shards.open()
     await identity.start(async () => {
+      await store.level.load(() => sets.isConfirmed)
       if (options.managed === undefined)
         await startFixedPlacement(store, identity, shards.startReplica)
       else
@@ -547,6 +548,8 @@ class EmbeddedKv extends LockingOperations implements HostedKv {
       // Their errors are known. Open logs would keep the host from starting the store again.
       ...this.#store.stopped().map((replica) => replica.close(options).catch(() => {})),
       this.#managed()?.close(options),
+      this.#store.level.close(),
+      this.#store.storedUsers.close(),
     ])
     await this.#shards.close()
     this.#lifecycle = 'closed'

@@ -4,6 +4,7 @@ import type { NodeId, Unsubscribe } from '@quorate/core'
 import type { Host } from '@quorate/runtime'
 import { serveOmittedGroups } from '../backup/omitted-groups.ts'
 import type { Administration } from '../hosts/administration.ts'
+import { FeatureLevel } from '../hosts/feature-level.ts'
 import { HostFeatures } from '../hosts/features.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { Suspicion } from '../hosts/suspicion.ts'
@@ -35,6 +36,7 @@ export class BareStore implements PlacedStore {
   readonly partitioner: PlacedStore['partitioner']
   readonly router: PeerChannel
   readonly features: HostFeatures
+  readonly level: FeatureLevel
   readonly alwaysHasSets = true
   readonly callers: Set<NodeId> = new Set()
   routes: PlacedStore['routes'] = { version: 1, ranged: false, route: noShard }
@@ -79,7 +81,9 @@ export class BareStore implements PlacedStore {
       },
     })
     this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })
+    this.level = new FeatureLevel(host, name)
     this.features = new HostFeatures({
+      level: this.level,
       ask: this.ask.bind(this),
       clock: host.clock,
       suspicion: this.#suspicion,

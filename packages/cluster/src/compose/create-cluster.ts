@@ -147,6 +147,7 @@ export async function createCluster(options: ClusterOptions): Promise<Standalone
   try {
     await identity.open()
     await identity.start(async () => {
+      await store.level.load(() => sets.isConfirmed)
       managed = await managedPlacement({
         ...parts,
         consensus,
@@ -263,6 +264,7 @@ class OwnCluster extends HostCluster implements StandaloneCluster {
     store.close(reason)
     await this.identity.stop()
     await managed()?.stop()
+    await store.level.close()
     await managed()?.close(options)
   }
 }

@@ -8,6 +8,9 @@ import { errorOf } from '../protocol/reply.ts'
 import type { Reply } from '../protocol/reply.ts'
 import type { AdminMessage } from '../routing/peer-channel.ts'
 import { SHORT_ANSWER_MS } from '../rpc/slow-line.ts'
+import { VERSION } from '../version.ts'
+import { VERSION_IS, versionIn } from './feature-level.ts'
+import type { FeatureLevel } from './feature-level.ts'
 import type { Suspicion } from './suspicion.ts'
 
 /** The features of the cluster layer. `resizing`: see ADR 55. `sets`: the map has kinds, sets and services. */
@@ -19,6 +22,10 @@ const EARLY_TIMEOUT_MS = SHORT_ANSWER_MS
 const LOOK_EVERY_MS = 250
 /** Between the features of a host and its name, where another one reports them. */
 const OF = '@'
+/** Begins the entry of a report that has the host's stored feature level. */
+const LEVEL_IS = 'level='
+/** After a start, hosts have this long to connect before the stored level stands in for them, unless a call needs it. */
+const CONNECT_MS = 3_000
 
 /** A host that is not known to have a feature. */
 export interface HostWithout {
@@ -40,6 +47,8 @@ export interface HostFeaturesContext {
   readonly suspicion: Pick<Suspicion, 'staysSuspect'>
   /** The features that the store adds. */
   readonly own?: readonly string[] | undefined
+  /** Stands in for hosts that have been down since this host started. */
+  readonly level?: FeatureLevel | undefined
   /** Sends a request to a host. */
   ask(host: NodeId, request: AdminMessage): Promise<Reply>
 }
@@ -50,6 +59,9 @@ export class HostFeatures {
   /** The last answer of each host; without one, what another host has reported of it. */
   readonly #known = new Map<NodeId, readonly string[]>()
   readonly #asking = new Map<NodeId, Promise<boolean>>()
+  /** The feature levels that hosts have stored, with an entry for each host that has answered. */
+  readonly #levels = new Map<NodeId, readonly string[] | undefined>()
+  #look: FeatureLook | undefined
 
   constructor(context: HostFeaturesContext) {
     this.#context = context
@@ -60,7 +72,16 @@ export class HostFeatures {
     const others = [...this.#known].flatMap(([host, features]) =>
       features.map((feature) => `${feature}${OF}${host}`),
     )
-    return [...CLUSTER_FEATURES, ...(this.#context.own ?? []), ...others]
+    const level = this.#context.level?.features
+    // Earlier releases take these entries for features that they do not know.
+    const facts = [VERSION_IS + VERSION, ...(level ? [LEVEL_IS + level.join()] : [])]
+    return [...CLUSTER_FEATURES, ...(this.#context.own ?? []), ...facts, ...others]
+  }
+
+  /** The last known version of a host. */
+  versionOf(host: NodeId): string | undefined {
+    const features = this.#known.get(host)
+    return features ? versionIn(features) : this.#context.level?.versionOf(host)
   }
 
   /** Whether all of some hosts are known to have a feature; asks none. */
@@ -70,6 +91,8 @@ export class HostFeatures {
 
   /** Asks each host as soon as it can be reached, so that its features are known once it is down. */
   learnEarly({ host, hosts }: FeatureLook): Unsubscribe {
+    this.#look = { host, hosts }
+    const recallAtMs = host.clock.now() + CONNECT_MS
     const asked = new Set<NodeId>()
     // It can come back with another release, also on a connection that replaces its last one.
     const stop = host.on('peer', ({ peer }) => void asked.delete(peer))
@@ -84,6 +107,11 @@ export class HostFeatures {
           () => void asked.delete(id),
         )
       }
+      for (const left of this.#context.level?.update(hosts(), this.#known) ?? []) {
+        // A host of another release may join under its name.
+        for (const memory of [asked, this.#known, this.#levels]) memory.delete(left)
+      }
+      if (host.clock.now() >= recallAtMs) this.#recall()
       timer = host.clock.setTimer(LOOK_EVERY_MS, look)
     }
     timer = host.clock.setTimer(LOOK_EVERY_MS, look)
@@ -117,6 +145,7 @@ export class HostFeatures {
         this.#learn(host, withinMs).then(heard, () => heard(false))
       }
     })
+    this.#recall()
     const without = hosts
       .filter((host) => !this.allHave(feature, [host]))
       .map((host) => ({ host, isSilent: !answered.has(host) }))
@@ -143,6 +172,27 @@ export class HostFeatures {
     )
   }
 
+  /**
+   * Assumes the stored level for unreachable hosts. All reachable hosts, and at least half of all, must have answered
+   * first: they may have seen a downgrade while this host was down.
+   */
+  #recall(): void {
+    const { level } = this.#context
+    if (level?.features === undefined || this.#look === undefined) return
+    const { host } = this.#look
+    const hosts = this.#look.hosts()
+    const silent = hosts.filter((id) => !this.#levels.has(id))
+    if (silent.length * 2 > hosts.length || silent.some((id) => host.reachable(id))) return
+    for (const id of silent) {
+      const version = level.versionOf(id)
+      if (version === undefined || this.#known.has(id)) continue
+      const agreed = level.features.filter((feature) =>
+        hosts.every((other) => this.#levels.get(other)?.includes(feature) !== false),
+      )
+      this.#known.set(id, [...agreed, VERSION_IS + version])
+    }
+  }
+
   /** Resolves with whether the host has answered. */
   #learn(host: NodeId, timeoutMs: number): Promise<boolean> {
     const before = this.#asking.get(host)
@@ -157,7 +207,10 @@ export class HostFeatures {
     const reply = await this.#context.ask(host, { kind: 'admin', timeoutMs, payload })
     if (!reply.ok && !isQuorateError(errorOf(reply.error), 'MALFORMED')) return false
     // A host of the first release cannot read the request, and has no features.
-    const reported = reply.ok ? (JSON.parse(decodeUtf8(reply.body)) as readonly string[]) : []
+    const entries = reply.ok ? (JSON.parse(decodeUtf8(reply.body)) as readonly string[]) : []
+    const level = entries.find((one) => one.startsWith(LEVEL_IS) && !one.includes(OF))
+    this.#levels.set(host, level?.slice(LEVEL_IS.length).split(','))
+    const reported = entries.filter((one) => !one.startsWith(LEVEL_IS))
     this.#known.set(
       host,
       reported.filter((feature) => !feature.includes(OF)),

@@ -63,6 +63,8 @@ export class Pool<
   #members: ReadonlySet<NodeId> = new Set()
   #connecting: { resolve(welcome: Welcome): void; reject(error: unknown): void } | undefined
   #lastFailure: unknown
+  /** Why each link has last failed to connect. */
+  readonly #failures = new WeakMap<object, unknown>()
   #refreshAfterMs = 0
   #forwardTurn = 0
   /** Separate from `#forwardTurn`: each failed attempt refreshes, and would skip the next host. */
@@ -90,11 +92,8 @@ export class Pool<
     })
     signal?.addEventListener('abort', onAbort, { once: true })
     const timer = this.#options.clock.setTimer(timeoutMs, () => {
-      const tried = this.#options.addresses.join(', ')
       const cause = this.#lastFailure
-      const why = cause instanceof Error ? `: ${cause.message.trim()}` : ''
-      const where = why.includes(tried) ? '' : ` at ${tried}`
-      const message = `no host answered within ${timeoutMs} ms${where}${why}`
+      const message = `no host answered within ${timeoutMs} ms: ${this.#reasons()}`
       this.#connecting?.reject(new QuorateError(code, message, { cause }))
     })
     for (const address of this.#options.addresses) this.#link(address).dial()
@@ -177,7 +176,7 @@ export class Pool<
 
   /** The error of a request that no host can get. */
   unreachable(): QuorateError {
-    const why = this.#lastFailure instanceof Error ? `: ${this.#lastFailure.message}` : ''
+    const why = this.#lastFailure instanceof Error ? `: ${this.#reasons()}` : ''
     return this.#refusal() ?? new QuorateError('UNAVAILABLE', `no host can be reached${why}`)
   }
 
@@ -232,6 +231,16 @@ export class Pool<
     return open
   }
 
+  /** Names each address with its last failure. */
+  #reasons(): string {
+    const reasons = [...this.#byAddress].map(([address, link]) => {
+      const failure = this.#failures.get(link)
+      const reason = failure instanceof Error ? failure.message.trim() : 'no response'
+      return reason.includes(address) ? reason : `${address}: ${reason}`
+    })
+    return reasons.join('; ')
+  }
+
   /** A host's refusal of this client, unless another host has accepted it. */
   #refusal(): QuorateError | undefined {
     if (this.open.length > 0) return undefined
@@ -261,7 +270,7 @@ export class Pool<
       ...this.#options,
       address,
       onWelcome: (welcome) => this.#onWelcome(link, welcome),
-      onFailed: (error) => this.#onFailed(address, error),
+      onFailed: (error) => this.#onFailed(link, error),
       staysOpen: () => this.#isKnownCluster(link),
       shouldRedial: () => this.#keep(link),
     })
@@ -269,7 +278,9 @@ export class Pool<
     return link
   }
 
-  #onFailed(address: string, error: unknown): void {
+  #onFailed(link: Link<Request, Welcome>, error: unknown): void {
+    const { address } = link
+    this.#failures.set(link, error)
     const { logger } = this.#options
     this.#lastFailure = error
     if (!isQuorateError(error) || !FINAL.includes(error.code))
@@ -305,6 +316,7 @@ export class Pool<
       this.#clusterIds = link.clusterIds
       this.#byHost.clear()
     }
+    this.#failures.delete(link)
     this.#lastFailure = undefined
     this.#byHost.set(welcome.host, link)
     this.#options.onWelcome?.(welcome, isReplaced)

@@ -50,6 +50,11 @@ interface Reading {
   readonly atMs: number
 }
 
+/** The most that a host's agreed time can be. With less, hosts would set each other back by their errors and rounding. */
+function latestAgreed({ agreed = Infinity, errorMs }: Reading): number {
+  return agreed + errorMs + 1
+}
+
 /** The time that most hosts of a store agree on, in milliseconds since 1970. */
 export class ClusterTime {
   readonly #context: ClusterTimeContext
@@ -278,7 +283,10 @@ export class ClusterTime {
     if (before !== undefined) {
       const errorMs = before.errorMs + (reading.atMs - before.atMs) * AGEING
       const isSame = Math.abs(before.wall - reading.wall) <= errorMs + reading.errorMs
-      const isAgreed = (before.agreed === undefined) === (reading.agreed === undefined)
+      const isAgreed =
+        before.agreed === undefined || reading.agreed === undefined
+          ? before.agreed === reading.agreed
+          : Math.abs(before.agreed - reading.agreed) <= errorMs + reading.errorMs
       if (isSame && isAgreed && errorMs < reading.errorMs) {
         this.#readings.set(id, { ...before, errorMs, atMs: reading.atMs })
         return
@@ -294,7 +302,9 @@ export class ClusterTime {
     const { host } = this.#context
     const all = this.#clocks()
     const oldest = host.clock.now() - READING_MAX_MS
+    // The last reading of a silent host advances with this host's clock, and would give that clock a second vote.
     const fresh = all
+      .filter((id) => !this.#isAgreed || (host.reachable(id) && !this.#late.has(id)))
       .flatMap((id) => this.#readings.get(id) ?? [])
       .filter(({ atMs }) => atMs > oldest)
     const walls = fresh.map(({ wall }) => wall)
@@ -313,7 +323,9 @@ export class ClusterTime {
     const isAgreed = isClear || before !== undefined
     const isNew = !this.#isKnown || (isAgreed && !this.#isAgreed)
     const last = isNew ? Number.NEGATIVE_INFINITY : (this.#offset as number)
-    this.#offset = Math.min(high, Math.max(low, before ?? low))
+    // Within the bounds no clock is outvoted, and this host's may run fast: the earliest agreed time counts.
+    const limitMs = isMost ? Math.min(...fresh.map(latestAgreed)) : Infinity
+    this.#offset = Math.min(high, Math.max(low, Math.min(before ?? low, limitMs)))
     this.#isKnown = true
     this.#awaitsNew = false
     this.#isAgreed = isAgreed

@@ -17,6 +17,8 @@ type Handler = Parameters<Host['serve']>[1]
 class Machine {
   /** The error of the wall clock. */
   wallOffsetMs = 0
+  /** How much faster than real time both clocks run. */
+  drift = 0
   /** The total suspended time, and the start of the current suspension. */
   #suspendedMs = 0
   #sinceMs: number | undefined
@@ -38,8 +40,8 @@ class Machine {
     const world = this.#world
     const { id } = this
     const clock: Clock = {
-      now: () => (this.#sinceMs ?? world.clock.now()) - this.#suspendedMs,
-      wallNow: () => EPOCH + world.clock.now() + this.wallOffsetMs,
+      now: () => (this.#sinceMs ?? world.clock.now()) * (1 + this.drift) - this.#suspendedMs,
+      wallNow: () => EPOCH + world.clock.now() * (1 + this.drift) + this.wallOffsetMs,
       setTimer: (delayMs, run) => world.clock.setTimer(delayMs, run),
       defer: (run) => world.clock.defer(run),
     }
@@ -186,6 +188,24 @@ describe('cluster time', () => {
       expect(Math.abs(errorMs as number)).toBeLessThanOrEqual(BOUND_MS)
     }
   })
+
+  test.each([0, YEAR, -YEAR])(
+    'does not follow a fast clock with offset %d while one host of three is down',
+    async (offsetMs) => {
+      const world = new World(createRandom(1), ['a', 'b', 'c'])
+      const [a, , c] = world.machines as [Machine, Machine, Machine]
+      a.drift = 1 / 12
+      a.wallOffsetMs = offsetMs
+      for (const machine of world.machines) machine.start()
+      await world.pass(12_000)
+      c.stop()
+      for (let second = 0; second < 120; second++) {
+        await world.pass(1_000)
+        for (const errorMs of world.errors().slice(0, 2))
+          expect(Math.abs(errorMs as number)).toBeLessThanOrEqual(BOUND_MS)
+      }
+    },
+  )
 
   test('is not adopted from a host that started alone on its own clock', async () => {
     const ahead = 3_600_000

@@ -1,5 +1,6 @@
 // What a host knows of the users of its store, and the one check of their rights. It refuses everything where it
-// cannot know who may do what: after a restart, or once it has been cut off from the others for too long.
+// cannot know who may do what: after a restart, or once it has been cut off from the others for too long. Only
+// diagnosis then continues, with the last known users.
 import { decodeChangeResult } from '@quorate/cluster/internal'
 import { QuorateError } from '@quorate/core'
 import type { Clock, Logger, Unsubscribe } from '@quorate/core'
@@ -40,6 +41,11 @@ export interface KvTokenOfUser extends KvToken {
 export interface KvAccess {
   /** Whether clients have to sign in. */
   readonly isOn: boolean
+  /**
+   * The last known users, which no majority may have confirmed; `undefined` if there are none. Use them only to sign in for
+   * status and metrics. {@link refusal} never relies on them.
+   */
+  readonly lastKnown?: Pick<KvAccess, 'has' | 'passwordOf' | 'tokenOf'> | undefined
   /** Whether there is a user of this name. */
   has(user: string): boolean
   /** What the password of a user is compared with; `undefined`: it has none. */
@@ -85,6 +91,8 @@ export class Access implements KvAccess {
   #isOn = false
   #version = 0
   #users: UserTable | undefined
+  /** Also set from the disk, while `#users` comes only from a majority. */
+  #last: { readonly stored: StoredUsers; readonly users: UserTable } | undefined
   readonly #tokens = new Map<string, KvTokenOfUser>()
 
   constructor(context: AccessContext) {
@@ -101,6 +109,31 @@ export class Access implements KvAccess {
     return this.#version
   }
 
+  /** The last known users, for this host's disk. */
+  get stored(): StoredUsers | undefined {
+    return this.#last?.stored
+  }
+
+  get lastKnown(): KvAccess['lastKnown'] {
+    const users = this.#last?.users
+    return (
+      users && {
+        has: (user) => users.has(user),
+        passwordOf: (user) => users.get(user)?.password,
+        tokenOf: (id) => this.#liveToken(id),
+      }
+    )
+  }
+
+  /** Sets the last known users, which permit only diagnosis. */
+  recall(stored: StoredUsers): void {
+    this.#last = { stored, users: new Map(stored.users) }
+    this.#tokens.clear()
+    for (const [user, { tokens }] of stored.users) {
+      for (const token of tokens) this.#tokens.set(token.id, { ...token, user })
+    }
+  }
+
   /** Checks clients from now on, and so refuses them until the users are known. */
   turnOn(): void {
     if (this.#isOn) return
@@ -113,6 +146,7 @@ export class Access implements KvAccess {
     if (!this.#isOn) return
     this.#isOn = false
     this.#version = 0
+    this.#last = undefined
     this.#users = undefined
     this.#tokens.clear()
     this.#changed()
@@ -122,11 +156,8 @@ export class Access implements KvAccess {
   install({ version, users }: StoredUsers): void {
     if (version <= this.#version) return
     this.#version = version
-    this.#users = new Map(users)
-    this.#tokens.clear()
-    for (const [user, { tokens }] of users) {
-      for (const token of tokens) this.#tokens.set(token.id, { ...token, user })
-    }
+    this.recall({ version, users })
+    this.#users = this.#last?.users
     this.#isOn = true
     this.#changed()
   }
@@ -146,6 +177,10 @@ export class Access implements KvAccess {
 
   tokenOf(id: string): KvTokenOfUser | undefined {
     this.#known()
+    return this.#liveToken(id)
+  }
+
+  #liveToken(id: string): KvTokenOfUser | undefined {
     const token = this.#tokens.get(id)
     return token !== undefined && this.#isLive(token) ? token : undefined
   }
@@ -173,7 +208,10 @@ export class Access implements KvAccess {
     if (caller.isOperator !== true) {
       let record: UserRecord | undefined
       try {
-        record = this.#recordOf(caller)
+        if (demand.isDiagnosis === true && this.#last !== undefined)
+          record = this.#recordOf(caller, this.#last.users)
+        // Only confirmed users are a reason for a final refusal: the credentials may be new.
+        record ??= this.#recordOf(caller)
       } catch (error) {
         return error as QuorateError
       }

@@ -22,6 +22,8 @@ export interface Demand {
   readonly needs: readonly KvNeed[]
   /** Whether it is written to the log of a shard: a user without any right must not fill that. */
   readonly isLogged?: boolean | undefined
+  /** Whether it shows only the state of hosts and shards, so that the last known users suffice. */
+  readonly isDiagnosis?: boolean | undefined
   /** Whether the user must be allowed to write some key. */
   readonly ofWriters?: boolean | undefined
   /** Whether only hosts do it among themselves. */
@@ -166,10 +168,11 @@ export function demandOf(request: KvRequest): Demand {
     case 'admin':
       return demandOfAdmin(decodeAdmin(request.payload))
     // They show hosts and shards, and where ranges begin: clients find their way by them.
-    case 'barrier':
     case 'map':
     case 'report':
     case 'status':
+      return { operation: request.kind, needs: [], isDiagnosis: true }
+    case 'barrier':
       return { operation: request.kind, needs: [] }
   }
 }

@@ -46,7 +46,7 @@ export function storeFor(
   const router = new CheckedRouter(store.router, access, caller)
   const status = (options: CallOptions): Promise<KvStatus> =>
     router.checked(
-      () => ({ operation: 'status', needs: [] }),
+      () => ({ operation: 'status', needs: [], isDiagnosis: true }),
       options,
       (own) => store.status(own),
     )

@@ -13,7 +13,7 @@ import type { ShardReplicas } from './shard-replicas.ts'
 type Own = 'store' | 'options' | 'shards' | 'initial' | 'mapMachine' | 'reconcilerHooks'
 
 /** Starts the managed placement of a store on this host. */
-export function startManagedPlacement(
+export async function startManagedPlacement(
   store: Store,
   shards: ShardReplicas,
   options: ManagedOptions,
@@ -21,6 +21,7 @@ export function startManagedPlacement(
 ): Promise<ManagedPlacement> {
   const { partitioner } = store
   const usersMark = new HostMark(store, parts.consensus, 'users')
+  await keepUsersOnDisk(store, usersMark.exists)
   return managedPlacement({
     ...parts,
     store,
@@ -32,4 +33,16 @@ export function startManagedPlacement(
       reconcilerHooks({ store, usersMark, reopenReplica: shards.reopenReplica }, tools),
     rebalancerHooks: (tools) => rebalancerHooks(store, options, tools),
   })
+}
+
+async function keepUsersOnDisk(store: Store, hadUsers: boolean): Promise<void> {
+  const { access, storedUsers } = store
+  const stored = await storedUsers.load(
+    ({ users }) => users?.every(([, { tokens }]) => Array.isArray(tokens)) === true,
+  )
+  // A crash or an earlier release may have left the record behind when the users were removed.
+  if (stored !== undefined && hadUsers) access.recall(stored)
+  const save = (): void => storedUsers.save(access.stored)
+  store.onClose(access.onChange(save))
+  save()
 }

@@ -102,6 +102,8 @@ export interface StatusParts {
   /** Hosts that the answering host cannot reach. */
   readonly suspects: ReadonlySet<NodeId>
   readonly hasNeverJoined?: ((host: NodeId) => boolean) | undefined
+  /** The last known version of a host. */
+  versionOf?(host: NodeId): string | undefined
   /** The received reports. */
   readonly reports: readonly HostReport[]
   /** How many replicas each shard should have. */
@@ -133,8 +135,10 @@ export function statusOf(parts: StatusParts): KvStatus {
   const { name, cluster, mapVersion } = parts
   const hosts = parts.hosts.map((id): HostStatus => {
     const report = parts.reports.find(({ host }) => host === id)
+    const version = parts.versionOf?.(id)
     return {
       id,
+      ...(version !== undefined && { version }),
       reachable: report !== undefined,
       suspect: parts.suspects.has(id),
       ...(parts.hasNeverJoined?.(id) === true && { neverJoined: true }),

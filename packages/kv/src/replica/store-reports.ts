@@ -14,7 +14,7 @@ const REPORT_TIMEOUT_MS = 1_000
 
 /** The sources of reports. */
 export interface StoreReportsContext {
-  readonly store: Pick<PlacedStore, 'host' | 'name' | 'ask' | 'suspects' | 'group'> & {
+  readonly store: Pick<PlacedStore, 'host' | 'name' | 'ask' | 'suspects' | 'group' | 'features'> & {
     readonly hasNeverJoined?: ((host: NodeId) => boolean) | undefined
     readonly hosts: readonly NodeId[]
     readonly routes: RouteTable
@@ -110,6 +110,7 @@ export class StoreReports {
       reports: reports.filter((report) => report !== undefined),
       replicas: this.#store.replicationFactor,
       mapVoters,
+      versionOf: (host) => this.#store.features.versionOf(host),
       shards: this.#store.routes.all,
       ranged: this.#store.routes.ranged,
       group: (shard) => this.#store.group(shard),

@@ -2,7 +2,9 @@
 // request dispatcher.
 import {
   ClusterTime,
+  FeatureLevel,
   HostFeatures,
+  StoredFact,
   SHORT_ANSWER_MS,
   Suspicion,
   fingerprint,
@@ -51,6 +53,7 @@ import { ShardReplica } from './shard-replica.ts'
 import { StoreReports } from './store-reports.ts'
 import { TransactionRecovery } from './transaction-recovery.ts'
 import { WatchStreams } from './watch-streams.ts'
+import type { StoredUsers } from '../users/requests.ts'
 
 /** Bytes that a command's wrapping may need on its way through the layers below. */
 const COMMAND_OVERHEAD_BYTES = 1_024
@@ -92,6 +95,9 @@ export class Store implements PlacedStore {
   readonly reports: StoreReports
   /** The features that its hosts have added since 0.1.0. */
   readonly features: HostFeatures
+  readonly level: FeatureLevel
+  /** The last known users on this host's disk. */
+  readonly storedUsers: StoredFact<StoredUsers>
   /** The users of the store, and the check of their permissions. */
   readonly access: Access
   /** Limits the data on each host. */
@@ -139,6 +145,8 @@ export class Store implements PlacedStore {
     this.events = createEmitter(host.logger)
     const { clock, logger } = host
     this.access = new Access({ clock, logger, timeMs: () => this.timeMs() })
+    this.level = new FeatureLevel(host, name)
+    this.storedUsers = new StoredFact(host, name, 'users')
     this.passOn = withLatePolls(host, this.forward.bind(this))
     this.streams = new WatchStreams(this)
     this.#cleanup.push(() => this.streams.close())
@@ -210,7 +218,13 @@ export class Store implements PlacedStore {
       const times = new RequestTimes(host, name)
       this.#suspicion = new Suspicion({ host, store: name, suspectAfterMs, hosts })
       this.#cleanup.push(() => this.#suspicion.close())
-      this.features = new HostFeatures({ own: FEATURES, ask, clock, suspicion: this.#suspicion })
+      this.features = new HostFeatures({
+        own: FEATURES,
+        ask,
+        clock,
+        suspicion: this.#suspicion,
+        level: this.level,
+      })
       // The prefix of its service differs from those of all stores, whatever their names.
       this.#time = new ClusterTime({ host, store: name, service: `kvtime-${name}`, hosts })
       this.#cleanup.push(() => this.#time.close())

@@ -335,7 +335,11 @@ class ClientConnection implements ConnectionHandlers {
       return this.end('another store')
     }
     // The map is for users too.
-    const refusal = store.access.check(this.caller, { operation: 'connect', needs: [] })
+    const refusal = store.access.check(this.caller, {
+      operation: 'connect',
+      needs: [],
+      isDiagnosis: true,
+    })
     if (refusal !== undefined) {
       this.#out.reply(0, errorReply(0, refusal))
       return this.end('not signed in')

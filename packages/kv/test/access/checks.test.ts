@@ -118,6 +118,23 @@ describe('the users of a host', () => {
     }
   })
 
+  test.each(['outdated', 'from the disk'])('permit only diagnosis if they are %s', (kind) => {
+    access.turnOn()
+    if (kind === 'outdated') install()
+    else access.recall({ version: 1, users: USERS })
+    clock.advance(30_001)
+    if (kind !== 'outdated') access.confirm(1, clock.now())
+    const status: KvRequest = { kind: 'status', timeoutMs: 1 }
+    const check = (caller: KvCaller, request: KvRequest = status): unknown =>
+      access.check(caller, demandOf(request))?.code
+    expect(check(as('ada', 'p'))).toBeUndefined()
+    for (const caller of [as('eve'), as('ada', 'earlier'), as('ada', 't')])
+      expect(check(caller)).toBe('UNAVAILABLE')
+    expect(check(as('root'), adminRequest({ op: 'user-list' }))).toBe('UNAVAILABLE')
+    access.turnOff()
+    expect([access.stored, access.lastKnown]).toEqual([undefined, undefined])
+  })
+
   test('are not replaced by older ones, and begin anew after all were removed', () => {
     let changes = 0
     const forget = access.onChange(() => changes++)

@@ -167,6 +167,14 @@ describe('a client', () => {
     await expect(connect({ addresses: ['x'], dialer })).rejects.toBe(wrong)
   })
 
+  test('names a reason for each address', async () => {
+    const dial = (address: string): Promise<never> =>
+      Promise.reject(new Error(address === 'h1' ? 'no quorum' : 'h2 refused the connection'))
+    await expect(
+      connect({ addresses: ['h1', 'h2'], dialer: { dial }, timeoutMs: 50 }),
+    ).rejects.toThrow('no host answered within 50 ms: h1: no quorum; h2 refused the connection')
+  })
+
   test('without any host there ends in time, or when it is aborted', async () => {
     const options = { addresses: ['nobody'], dialer: memoryNetwork().dialer() }
     await expect(connect({ ...options, timeoutMs: 50 })).rejects.toMatchObject({

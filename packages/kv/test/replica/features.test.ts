@@ -132,6 +132,21 @@ describe('while a host is down', () => {
     }
   })
 
+  test('new commands work, and its version is shown, after all other hosts have restarted', async () => {
+    const cluster = await testCluster({ kv: { partitioner } })
+    try {
+      await eventually(() => cluster.ids.every((id) => storeOf(cluster.kv(id)).level.features))
+      await cluster.kv('a').put('k', 'v')
+      for (const id of ['a', 'b', 'c']) await cluster.kill(id)
+      await Promise.all([cluster.start('a'), cluster.start('b')])
+      expect(await cluster.kv('a').touch('k', later)).toBe(true)
+      const [, , c] = (await cluster.kv('a').status()).hosts
+      expect(c).toMatchObject({ reachable: false, version: expect.stringMatching(/^\d/) })
+    } finally {
+      await cluster.close()
+    }
+  })
+
   test('new commands go on in all shards once one of them has used them', async () => {
     const cluster = await testCluster({ kv: { partitioner } })
     try {

@@ -72,9 +72,9 @@ export async function servePort(
   open.push(httpOf === undefined ? gracefulClose(http, 0) : gracefulClose(http))
   const remedy = 'stop the program that uses it, or choose another client port'
   const address = `ws://${urlHost(name)}:${await listen(http, port, bind, remedy)}`
-  const { authenticate, userOf, callerOf } = connectionUsers(signIn)
+  const { authenticate, authenticateForStatus, userOf, callerOf } = connectionUsers(signIn)
   const clients = { server: http, authenticate, userOf }
-  const listener = webSocketListener(clients)
+  const listener = webSocketListener({ ...clients, authenticate: authenticateForStatus })
   const advertise = isShared ? address : undefined
   const server = await serveKv({ kv, listener, callerOf, advertise })
   open.push(server)

@@ -238,6 +238,8 @@ export interface Host extends Closeable, EventSource<HostEvents> {
   readonly diskId?: string | undefined
   /** Lets a service keep a host record and choose which peers reach its groups. `createKv` calls it. */
   guard?(guard: GroupGuard): GuardHandle
+  /** A further record of a service in this host's storage. It is not replicated. `createKv` calls it. */
+  record?(name: string): Pick<GuardHandle, 'read' | 'write'>
   /** Its health, for a readiness probe; checks every replica. */
   health(): HostHealth
   /**

@@ -369,6 +369,10 @@ class RunningHost implements Host {
     })
   }
 
+  record(name: string): Pick<GuardHandle, 'read' | 'write'> {
+    return this.#guards.record(name)
+  }
+
   replica(group: GroupId): HostedReplica | undefined {
     return this.#replicas.get(group)
   }

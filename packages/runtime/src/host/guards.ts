@@ -33,6 +33,13 @@ export class Guards {
     this.#wasEmpty = this.#options.storage.groups().length === 0
   }
 
+  record(name: string): Pick<GuardHandle, 'read' | 'write'> {
+    return {
+      read: () => this.#records.read(name),
+      write: (record) => this.#records.write(name, record),
+    }
+  }
+
   add(guard: GroupGuard, admitted: (peer: NodeId) => void): GuardHandle {
     const { storage, transport, rejoin = false } = this.#options
     const word = (): string => this.#random.uint32().toString(16).padStart(8, '0')
@@ -41,8 +48,7 @@ export class Guards {
     return {
       diskId: storage.identity?.()?.store ?? word() + word(),
       rejoin,
-      read: () => this.#records.read(guard.name),
-      write: (record) => this.#records.write(guard.name, record),
+      ...this.record(guard.name),
       admitted,
       reportLoss: () => {
         this.#hasLostDisk = this.#wasEmpty

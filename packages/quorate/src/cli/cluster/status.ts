@@ -125,6 +125,15 @@ export function redundancyLines({
   ]
 }
 
+function versionLines({ hosts }: KvStatus): readonly string[] {
+  if (hosts.every(({ version }) => version === undefined)) return []
+  const byVersion = new Map<string, string[]>()
+  for (const { id, version = 'unknown' } of hosts)
+    byVersion.set(version, [...(byVersion.get(version) ?? []), id])
+  const parts = [...byVersion].map(([version, ids]) => `${version} (${ids.join(', ')})`)
+  return [`version: ${parts.join('; ')}`]
+}
+
 /** What lacks replicas. `keys` names the store's own shards that do. */
 export function replicationLine(status: KvStatus, keys: string | undefined): string {
   const short = [keys, someOf(underReplicatedSets(status))].filter(Boolean)
@@ -234,6 +243,7 @@ export function statusLines(status: KvStatus): string[] {
     ),
     missing,
     ...redundancyLines(status),
+    ...versionLines(status),
     '',
     ...table([
       ['shard', 'leader', 'term', 'voters', 'keys', 'bytes', 'applied', ...range],

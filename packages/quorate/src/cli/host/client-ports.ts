@@ -63,9 +63,13 @@ export async function openClientPorts(
   const remedy = 'stop the program that uses it, or choose another one with --client-port'
   const port = await listen(http, clientPort, bind, remedy)
   const users = connectionUsers(signIn, (request) => access.callerOf(request) !== undefined)
-  const { authenticate, userOf, callerOf } = users
+  const { authenticate, authenticateForStatus, userOf, callerOf } = users
   const clients = { server: http, authenticate, userOf, connectionsPerAddressMax }
-  const listener = webSocketListener({ ...clients, path: '/client' })
+  const listener = webSocketListener({
+    ...clients,
+    path: '/client',
+    authenticate: authenticateForStatus,
+  })
   const secure = tls === undefined ? '' : 's'
   const clientAddress = `ws${secure}://${urlHost(advertise)}:${port}/client`
   // An address of this machine alone would lead clients of others astray.

@@ -8,6 +8,8 @@ import type { SignIn } from './sign-in.ts'
 export interface ConnectionUsers {
   /** For the listener: the identity of a connection; `undefined`: it is refused. */
   authenticate(request: IncomingMessage): Promise<string | undefined>
+  /** The same for the listener of key clients, which also serves the status: the last known users may connect. */
+  authenticateForStatus(request: IncomingMessage): Promise<string | undefined>
   /** For the listener: the name of the user behind an identity. */
   userOf(identity: string): string
   /** For the server: the user of a connection. */
@@ -19,13 +21,17 @@ export function connectionUsers(
   signIn: SignIn,
   isAccepted: (request: IncomingMessage) => boolean = () => true,
 ): ConnectionUsers {
-  return {
-    async authenticate(request) {
+  const by =
+    (method: 'callerOf' | 'monitorOf'): ConnectionUsers['authenticate'] =>
+    async (request) => {
       if (!isAccepted(request)) return undefined
       if (!signIn.isNeeded) return ''
-      const caller = await signIn.callerOf(request)
+      const caller = await signIn[method](request)
       return caller && JSON.stringify(caller)
-    },
+    }
+  return {
+    authenticate: by('callerOf'),
+    authenticateForStatus: by('monitorOf'),
     userOf: (identity) => (JSON.parse(identity) as KvCaller).user,
     callerOf: ({ identity = '' }) =>
       identity === '' ? undefined : signIn.onConnection(JSON.parse(identity) as KvCaller),

@@ -14,11 +14,11 @@ import { isSame, isTokenSecret, tokenParts } from './tokens.ts'
 export const SIGN_IN_TTL_MS = 43_200_000
 /** Most passwords that are remembered as right, so that each request of HTTP does not cost a new hash. */
 const RIGHT_MAX = 1_000
-/** Most credentials that are remembered for having read the metrics. */
-const MONITORS_MAX = 100
 const RECOVERY_CHARACTERS_MIN = 32
 /** Who has signed in with the file of an operator: no user can have the name. */
 const RECOVERY = 'recovery token'
+
+type Users = NonNullable<KvAccess['lastKnown']>
 
 /** What users sign in with. */
 export interface SignInContext {
@@ -45,8 +45,6 @@ export class SignIn {
   readonly #right = new Set<string>()
   /** Checks under way, by the same digests: all connections of a program need one hash. */
   readonly #checking = new Map<string, Promise<boolean>>()
-  /** Who has read the metrics, by the digest of the credentials, the least recent first. */
-  readonly #monitors = new Map<string, KvCaller>()
 
   constructor(context: SignInContext) {
     this.#context = context
@@ -67,57 +65,63 @@ export class SignIn {
    *
    * @throws QuorateError `UNAVAILABLE` where this host does not know the users, or has too much to check
    */
-  async callerOf(request: IncomingMessage): Promise<KvCaller | undefined> {
+  async callerOf(
+    request: IncomingMessage,
+    users: Users = this.#context.access,
+  ): Promise<KvCaller | undefined> {
     const address = request.socket.remoteAddress ?? ''
     const { authorization } = request.headers
-    if (authorization === undefined) return this.#byCertificate(request, address)
+    if (authorization === undefined) return this.#byCertificate(request, address, users)
     const [, scheme = '', value = ''] = /^(\w+) +(\S+) *$/.exec(authorization) ?? []
-    if (scheme.toLowerCase() === 'bearer') return this.byToken(value, address)
+    if (scheme.toLowerCase() === 'bearer') return this.byToken(value, address, users)
     if (scheme.toLowerCase() !== 'basic') return this.#failed('', address)
     const text = Buffer.from(value, 'base64').toString('utf8')
     const [, user = '', password = ''] = /^([^:]*):(.*)$/s.exec(text) ?? []
-    return this.byPassword(user, password, address)
+    return this.byPassword(user, password, address, users)
   }
 
   /**
-   * As {@link callerOf}, for the metrics. A host without a majority cannot confirm its users, and that is when alerts
-   * need its metrics: it then accepts credentials that have read them before, unless it knows that they have ended.
+   * As {@link callerOf}, for status and metrics, which are needed most without a majority: the last known users then
+   * suffice. Credentials that do not match them may be newer, so they get `UNAVAILABLE` and no final refusal.
    */
   async monitorOf(request: IncomingMessage): Promise<KvCaller | undefined> {
-    const secure = request.socket as Partial<TLSSocket>
-    const certificate = secure.authorized === true ? secure.getPeerCertificate?.() : undefined
-    const shown = this.#digest(
-      JSON.stringify([request.headers.authorization, certificate?.fingerprint256]),
-    )
-    const caller = await this.callerOf(request).catch((error: unknown) => {
-      const before = this.#monitors.get(shown)
-      if (before === undefined || !isQuorateError(error, 'UNAVAILABLE')) throw error
-      return this.#context.access.isValid(before) ? before : undefined
-    })
-    this.#monitors.delete(shown)
-    if (caller !== undefined) this.#monitors.set(shown, caller)
-    const [oldest] = this.#monitors.keys()
-    if (this.#monitors.size > MONITORS_MAX) this.#monitors.delete(oldest as string)
-    return caller
+    try {
+      return await this.callerOf(request)
+    } catch (error) {
+      const { lastKnown } = this.#context.access
+      if (lastKnown === undefined || !isQuorateError(error, 'UNAVAILABLE')) throw error
+      const caller = await this.callerOf(request, lastKnown)
+      if (caller === undefined) throw error
+      return caller
+    }
   }
 
   /** Signs in with a password; a token in its place is one too. */
-  async byPassword(user: string, password: string, address: string): Promise<KvCaller | undefined> {
+  async byPassword(
+    user: string,
+    password: string,
+    address: string,
+    users: Users = this.#context.access,
+  ): Promise<KvCaller | undefined> {
     if (tokenParts(password) !== undefined) {
-      const caller = await this.byToken(password, address)
+      const caller = await this.byToken(password, address, users)
       return caller === undefined || caller.user === user ? caller : this.#failed(user, address)
     }
-    const stored = this.#context.access.passwordOf(user)
+    const stored = users.passwordOf(user)
     const isRight = await this.#isRight(user, password, stored, address)
     if (!isRight || stored === undefined) return this.#failed(user, address)
     return { user, credential: stored.id, address }
   }
 
   /** Signs in with a token. */
-  async byToken(text: string, address: string): Promise<KvCaller | undefined> {
+  async byToken(
+    text: string,
+    address: string,
+    users: Users = this.#context.access,
+  ): Promise<KvCaller | undefined> {
     const parts = tokenParts(text)
     if (parts === undefined) return this.#byRecovery(text, address)
-    const token = this.#context.access.tokenOf(parts.id)
+    const token = users.tokenOf(parts.id)
     if (token === undefined || !isTokenSecret(parts.secret, token)) {
       return this.#failed(token?.user ?? '', address)
     }
@@ -185,7 +189,7 @@ export class SignIn {
   }
 
   /** A certificate of a host has every right, as that host has; another one is that of the user it names. */
-  #byCertificate({ socket }: IncomingMessage, address: string): KvCaller | undefined {
+  #byCertificate({ socket }: IncomingMessage, address: string, users: Users): KvCaller | undefined {
     const secure = socket as Partial<TLSSocket>
     if (secure.authorized !== true) return undefined
     const { subject, subjectaltname = '' } = secure.getPeerCertificate?.() ?? {}
@@ -197,14 +201,14 @@ export class SignIn {
       return { user: `host ${host.slice(ofHost.length)}`, address, isOperator: true }
     }
     const user = subject?.CN
-    if (typeof user !== 'string' || !this.#context.access.has(user)) return undefined
+    if (typeof user !== 'string' || !users.has(user)) return undefined
     return { user, address }
   }
 
   /** Some clients send a token in place of a name: only the names of users are written to the log. */
   #failed(given: string, address: string): undefined {
     const { access } = this.#context
-    const user = given !== '' && access.has(given) ? given : ''
+    const user = given !== '' && (access.lastKnown ?? access).has(given) ? given : ''
     access.signInFailed({ user, address })
   }
 }

@@ -39,6 +39,13 @@ const FILES: Readonly<Record<string, readonly [file: string, type: string]>> = {
   '/v1/openapi.json': ['openapi.json', 'application/json'],
 }
 
+/** What the last known users may read without a quorum, besides the metrics. */
+const DIAGNOSIS: ReadonlySet<string> = new Set([
+  ...Object.keys(FILES),
+  '/api/cluster',
+  '/api/console/state',
+])
+
 /** Above the 60 s of common load balancers, which respond with 502 if the host closes an idle connection first. */
 const KEEP_ALIVE_MS = 75_000
 const WATCHES_MAX = 1_000
@@ -131,7 +138,8 @@ class HttpSide {
     // Before a password is looked at: a page of another site must not try any.
     if (path !== HOSTS_PATH) checkOrigin(request, names)
     if (signIn.isNeeded && endPageSignIn(path, request, response, signIn.ttlMs)) return
-    const caller = signIn.isNeeded ? await signIn.callerOf(request) : undefined
+    const method = reads && DIAGNOSIS.has(path) ? 'monitorOf' : 'callerOf'
+    const caller = signIn.isNeeded ? await signIn[method](request) : undefined
     if (signIn.isNeeded && caller === undefined) return sendSignIn(response)
     memory.assign(caller?.user)
     this.#bodies.assign(request, caller?.user)
