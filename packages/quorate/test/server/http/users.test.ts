@@ -183,7 +183,7 @@ describe('a client', () => {
   })
 })
 
-it('keeps serving metrics to their reader while the users cannot be confirmed, and nothing else', async () => {
+it('serves metrics but no keys to the last known users while they cannot be confirmed', async () => {
   const { access, admin } = rig.store.kv
   const [reader, other] = [newToken(HOUR), newToken(HOUR)]
   for (const { token } of [reader, other])
@@ -194,11 +194,11 @@ it('keeps serving metrics to their reader while the users cannot be confirmed, a
   })
   try {
     expect(await statusOf('GET', '/metrics', bearer(reader.text))).toBe(200)
-    expect(await statusOf('GET', '/metrics', bearer(other.text))).toBe(503)
+    expect(await statusOf('GET', '/metrics', bearer(other.text))).toBe(200)
     expect(await statusOf('GET', '/metrics', {})).toBe(401)
     expect(await statusOf('GET', '/v1/kv/k/1', bearer(reader.text))).toBe(503)
     await admin.changeUsers({ type: 'remove-token', token: reader.token.id })
-    expect(await statusOf('GET', '/metrics', bearer(reader.text))).toBe(401)
+    expect(await statusOf('GET', '/metrics', bearer(reader.text))).toBe(503)
   } finally {
     cutOff.mockRestore()
   }
