@@ -123,6 +123,7 @@ export const longTests = [
   'packages/quorate/test/server/http/shared-pools.test.ts',
   'packages/quorate/test/server/http/users.test.ts',
   'packages/quorate/test/server/http/watch.test.ts',
+  'packages/quorate/test/server/monitor/diagnosis.test.ts',
   'packages/quorate/test/server/monitor/outages.test.ts',
   'packages/quorate/test/server/topics/topics.test.ts',
   'packages/quorate/test/state/open-store.test.ts',

@@ -73,10 +73,28 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-lifetimes-known-to-one-host',
     file: 'packages/cluster/src/hosts/features.ts',
-    find: '?? []), ...others]',
-    replace: '?? [])]',
+    find: '...facts, ...others]',
+    replace: '...facts]',
     breaks: 'A leader learns from other hosts that one which is down knows a new command.',
-    killedBy: [{ file: features, name: 'also to another host' }],
+    killedBy: [
+      {
+        file: 'packages/cluster/test/hosts/features.test.ts',
+        name: 'are polled until a host responds',
+      },
+    ],
+  },
+  {
+    id: 'kv-facts-level-not-lowered',
+    file: 'packages/cluster/src/hosts/feature-level.ts',
+    find: 'lists.every((list)',
+    replace: 'lists.slice(0, 1).every((list)',
+    breaks: 'One older host lowers the feature level.',
+    killedBy: [
+      {
+        file: 'packages/cluster/test/hosts/feature-level.test.ts',
+        name: 'a downgraded host is down',
+      },
+    ],
   },
   {
     id: 'kv-lifetimes-kept-after-a-downgrade',

@@ -9,9 +9,17 @@ const suspensions = 'packages/runtime/test/time/suspensions.test.ts'
 
 export const mutants: readonly Mutant[] = [
   {
+    id: 'kv-facts-fast-clock',
+    file: 'packages/cluster/src/time/cluster-time.ts',
+    find: 'Math.min(before ?? low, limitMs)',
+    replace: 'before ?? low',
+    breaks: 'With one host down, a fast clock expires no key early.',
+    killedBy: [{ file: unit, name: 'does not follow a fast clock' }],
+  },
+  {
     id: 'kv-time-own-clock',
     file: 'packages/cluster/src/time/cluster-time.ts',
-    find: 'this.#offset = Math.min(high, Math.max(low, before ?? low))',
+    find: 'this.#offset = Math.min(high, Math.max(low, Math.min(before ?? low, limitMs)))',
     replace:
       'this.#offset = Math.min(high, Math.max(low, before ?? low)) < 0 ? 0 : this.#readWall()',
     breaks: 'One wrong clock changes no lifetime.',

@@ -154,6 +154,14 @@ export const mutants: readonly Mutant[] = [
     killedBy: [{ file: http, name: 'is out once its token' }],
   },
   {
+    id: 'kv-facts-stale-users',
+    file: 'packages/kv/src/access/access.ts',
+    find: 'demand.isDiagnosis === true && ',
+    replace: '',
+    breaks: 'Unconfirmed users permit only diagnosis.',
+    killedBy: [{ file: 'packages/kv/test/access/checks.test.ts', name: 'permit only diagnosis' }],
+  },
+  {
     id: 'kv-users-http-as-the-host',
     file: 'packages/quorate/src/server/http/http.ts',
     find: 'const store = this.#store.forCaller(user, memory.reads)',

@@ -26,13 +26,20 @@ it('serves status, metrics and the overview, but no data, after a restart withou
   try {
     const { kv } = stores[0]
     await kv.put('k', 'v')
-    await kv.admin.changeUsers({ type: 'add', name: 'root', admin: true, password: { id: 'p', hash: 'x' } })
+    await kv.admin.changeUsers({
+      type: 'add',
+      name: 'root',
+      admin: true,
+      password: { id: 'p', hash: 'x' },
+    })
     for (const { token } of [valid, revoked])
       await kv.admin.changeUsers({ type: 'add-token', name: 'root', token })
     await kv.admin.changeUsers({ type: 'remove-token', token: revoked.token.id })
     const metrics = async (): Promise<string> =>
       (await fetch(`${stores[0].httpAddress}/metrics`, bearer(valid))).text()
-    await expect.poll(async () => (await metrics()).match(/^kv_member_version/gm), PATIENT).toHaveLength(3)
+    await expect
+      .poll(async () => (await metrics()).match(/^kv_member_version/gm), PATIENT)
+      .toHaveLength(3)
   } finally {
     await Promise.all(stores.map((store) => store.close()))
   }
@@ -49,7 +56,7 @@ it('serves status, metrics and the overview, but no data, after a restart withou
   for (const path of ['/v1/kv/k?consistency=local', '/api/console/keys', '/api/console/admin'])
     expect(await get(path)).toBe(503)
 
-  const dialer = webSocketDialer({ token: valid.text })
+  const dialer = webSocketDialer(bearer(valid))
   await using client = await connect({ addresses: [alone.clientAddress as string], dialer })
   const status = await client.status()
   expect(status.hosts.map(({ reachable }) => reachable)).toEqual([true, false, false])
@@ -59,6 +66,6 @@ it('serves status, metrics and the overview, but no data, after a restart withou
   })
 }, 60_000)
 
-function bearer({ text }: { readonly text: string }): RequestInit {
+function bearer({ text }: { readonly text: string }): { headers: Record<string, string> } {
   return { headers: { authorization: `Bearer ${text}` } }
 }

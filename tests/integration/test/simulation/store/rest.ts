@@ -103,7 +103,9 @@ function unlike(
     const running = host.replicas().map(({ group }) => group)
     if (running.join() !== wanted.toSorted().join()) return `${id} runs ${running.join()}`
     // Besides, a host keeps its host record and its markers.
-    const held = cluster.stored(id).filter((group) => !/^kv-(left-|disk-|host$)/.test(group))
+    const held = cluster
+      .stored(id)
+      .filter((group) => !/^kv-(left-|disk-|(-level-)?host$)/.test(group))
     if (held.join() !== wanted.toSorted().join()) return `the disk of ${id} holds ${held.join()}`
     for (const [shard, { voters, epoch }] of placement.shards.entries()) {
       const status = store.replica(shard)?.consensus()
