@@ -76,7 +76,7 @@ export const longTests = [
   'packages/kv/test/placement/recovery/missed-epochs.test.ts',
   'packages/kv/test/placement/recovery/missed-ranges.test.ts',
   'packages/kv/test/placement/recovery/survivors.test.ts',
-  'packages/kv/test/placement/repair/busy-hosts.test.ts',
+  'packages/kv/test/placement/repair/hung-disks.test.ts',
   'packages/kv/test/protocol/codec.test.ts',
   'packages/kv/test/replica/features.test.ts',
   'packages/kv/test/replica/quota.test.ts',

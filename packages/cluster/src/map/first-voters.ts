@@ -11,13 +11,15 @@ export function inNextEpoch(held: ShardPlacement): ShardPlacement {
 }
 
 /**
- * The first voters of a shard that the store began with. If `replicas` has changed since, the options name other voters,
- * which would be a second group. There are none if an earlier release has ended the first epoch: a late voter then joins.
+ * The first voters of a shard that the store began with. The map decides: changed options would create a second group, or make
+ * a first voter give up its vote. If an earlier release has ended the first epoch, only the options know them, provided that
+ * `replicas` is unchanged. Otherwise there are none, and a late voter joins.
  *
  * @param initial - the map that this host's options give
  */
 export function firstVoters(initial: ShardMap, map: ShardMap, shard: ShardId): readonly NodeId[] {
+  const held = map.shards[shard]
+  if (held?.epoch === 1) return held.voters
   const hasChanged = map.replicas !== undefined && map.replicas !== initial.replicas
-  const held = (hasChanged ? map : initial).shards[shard]
-  return held?.epoch === 1 ? held.voters : (held?.firstVoters ?? [])
+  return held?.firstVoters ?? (hasChanged ? [] : (initial.shards[shard]?.voters ?? []))
 }

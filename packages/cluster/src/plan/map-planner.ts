@@ -4,7 +4,7 @@ import type { NodeId } from '@quorate/core'
 import type { MapChange } from '../protocol/map-changes.ts'
 import type { ShardMap } from '../protocol/shard-map.ts'
 import { unlistedMapHosts } from '../map/map-group.ts'
-import { lackMajority } from './planner.ts'
+import { lackMajority, slowLast } from './planner.ts'
 import { spread, spreadByRank } from './zones.ts'
 import type { HostZones } from './zones.ts'
 
@@ -12,7 +12,9 @@ import type { HostZones } from './zones.ts'
 export interface MapPlanOptions {
   /** Hosts that are considered lost. */
   readonly dead: ReadonlySet<NodeId>
-  /** Hosts that cannot be reached at the moment. Default none. */
+  /** Slow hosts: one holds the map only if no other host can. Default none. */
+  readonly slow?: ReadonlySet<NodeId> | undefined
+  /** Hosts that are unreachable or stalled at the moment. Default none. */
   readonly suspects?: ReadonlySet<NodeId> | undefined
   /** Reachable hosts whose replica of the map has stopped permanently. Default none. */
   readonly stopped?: ReadonlySet<NodeId> | undefined
@@ -34,7 +36,7 @@ type Planned = Omit<MapChange & { readonly type: 'map-plan' }, 'type'>
  */
 export function planMap(placement: ShardMap, options: MapPlanOptions): Planned | undefined {
   const { map, hosts } = placement
-  const { dead, suspects, stopped, unsound, full, zones, asked } = options
+  const { dead, suspects, stopped, unsound, full, slow, zones, asked } = options
   if (map === undefined || map.move !== undefined) return undefined
   // The map refuses a plan that keeps an unlisted host.
   const unlisted = unlistedMapHosts(placement)
@@ -49,7 +51,7 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
     .filter((id) => hosts[id] === 'active' && !dead.has(id) && suspects?.has(id) !== true)
     .filter((id) => !map.hosts.includes(id) && unsound?.has(id) !== true)
     .toSorted((a, b) => held(a) - held(b) || compareIds(a, b))
-  const able = others.filter((id) => full?.has(id) !== true)
+  const able = slowLast(others, slow).filter((id) => full?.has(id) !== true)
   const staying = map.hosts.filter((id) => id !== leaving)
   const target = spread(zones, staying, able, 1)[0] ?? (lost === undefined ? undefined : others[0])
   if (leaving !== undefined && target !== undefined) {
@@ -72,7 +74,14 @@ export function planMap(placement: ShardMap, options: MapPlanOptions): Planned |
  */
 export function planMapShrink(
   { map, hosts }: ShardMap,
-  { dead, suspects, stopped, zones, replicas }: MapPlanOptions & { readonly replicas: number },
+  {
+    dead,
+    suspects,
+    stopped,
+    slow,
+    zones,
+    replicas,
+  }: MapPlanOptions & { readonly replicas: number },
 ): Planned | undefined {
   if (map === undefined || map.move !== undefined) return undefined
   const leaving = map.hosts.find((id) => hosts[id] === 'draining')
@@ -84,6 +93,6 @@ export function planMapShrink(
   if ([...(suspects ?? [])].some(isSpare)) return undefined
   const isDown = (id: NodeId): boolean => [dead, suspects, stopped].some((down) => down?.has(id))
   const size = Math.max(replicas, staying.length - 1 + (staying.length % 2))
-  const to = spreadByRank(zones, staying, size, (id) => (isDown(id) ? 1 : 0))
+  const to = spreadByRank(zones, slowLast(staying, slow), size, (id) => (isDown(id) ? 1 : 0))
   return lackMajority(to, isDown) ? undefined : { to, reason: `host ${leaving} is drained` }
 }

@@ -33,7 +33,9 @@ export interface PlanOptions {
   readonly unsound?: ReadonlySet<NodeId> | undefined
   /** Hosts whose disk is full or nearly full: nothing is moved to them, but balancing takes from them. Default none. */
   readonly full?: ReadonlySet<NodeId> | undefined
-  /** Hosts that cannot be reached at the moment: nothing is moved to them. Default none. */
+  /** Slow hosts: one gets a replica only if no other host can, and none for balance. Default none. */
+  readonly slow?: ReadonlySet<NodeId> | undefined
+  /** Hosts that are unreachable or stalled at the moment: nothing is moved to them. Default none. */
   readonly suspects?: ReadonlySet<NodeId> | undefined
   /** Whether the leader of a shard does not reach a host: the shard is not moved to it. Default: never. */
   readonly isUnreached?: ((id: NodeId, shard: ShardId) => boolean) | undefined
@@ -65,9 +67,11 @@ export function nextMoves(
     return room > 0 ? planMoves(placement, { ...options, skipped }).slice(0, room) : []
   }
   const stuck = new Set<ShardId>()
-  for (const [shard, { voters }] of shards.entries()) {
+  for (const [shard, { voters, move }] of shards.entries()) {
     const isLost = (id: NodeId): boolean => dead.has(id) || failed?.get(shard)?.has(id) === true
     if (lackMajority(voters, isLost)) stuck.add(shard)
+    // The group may already have the voters of its move.
+    if (move !== undefined && lackMajority(move.to, isLost)) stuck.add(shard)
   }
   const planned = within(stuck)
   return planned.length > 0 || stuck.size === 0 ? planned : within(new Set())
@@ -77,6 +81,14 @@ export function nextMoves(
 export function lackMajority(voters: readonly NodeId[], isLost: (id: NodeId) => boolean): boolean {
   const lost = voters.filter(isLost)
   return lost.length > 0 && lost.length * 2 >= voters.length
+}
+
+/** The same hosts in the same order, except that the slow ones come last. */
+export function slowLast(
+  hosts: readonly NodeId[],
+  slow: ReadonlySet<NodeId> | undefined,
+): readonly NodeId[] {
+  return slow?.size ? hosts.toSorted((a, b) => Number(slow.has(a)) - Number(slow.has(b))) : hosts
 }
 
 /** The next moves, the most urgent first; current moves count as done. */
@@ -169,9 +181,9 @@ class Plan {
     }
   }
 
-  /** Removes the replicas beyond the replication factor: first on hosts that are down, then draining, then most loaded. */
+  /** Removes the replicas beyond the replication factor: first on hosts that are down, then draining, slow, most loaded. */
   shrink(): void {
-    const { zones, skipped } = this.#options
+    const { zones, skipped, slow } = this.#options
     for (const [shard, held] of this.#placement.shards.entries()) {
       const replicas = this.#replicasOf(shard)
       if (held.voters.length <= replicas || isBusy(held) || skipped?.has(shard)) continue
@@ -179,7 +191,7 @@ class Plan {
       const rankOf = (id: NodeId): number =>
         isDown(id) ? 2 : Number(this.#placement.hosts[id] === 'draining')
       const byLoad = held.voters.toSorted((a, b) => this.#loadOf(a) - this.#loadOf(b))
-      const to = spreadByRank(zones, byLoad, replicas, rankOf)
+      const to = spreadByRank(zones, slowLast(byLoad, slow), replicas, rankOf)
       if (!lackMajority(to, isDown))
         this.#add(shard, held, to, 'it has too many replicas', 'balance')
     }
@@ -191,7 +203,7 @@ class Plan {
       if (isBusy(held) || held.voters.length === 0) continue
       if (held.voters.length >= this.#replicasOf(shard) || !this.#haveMajority(held.voters, shard))
         continue
-      const others = this.#candidatesFor(shard, held.voters)
+      const others = slowLast(this.#candidatesFor(shard, held.voters), this.#options.slow)
       const size = grownTo(this.#replicasOf(shard), held.voters.length + others.length)
       if (held.voters.length >= size) continue
       const added = spread(this.#options.zones, held.voters, others, size - held.voters.length)
@@ -263,6 +275,7 @@ class Plan {
   ): { shard: ShardId; held: ShardPlacement; from: NodeId; target: NodeId } | undefined {
     for (const target of active) {
       if (!this.#isFree(target)) continue
+      if (this.#options.slow?.has(target)) continue
       if (this.#options.full?.has(target)) continue
       for (const from of active.toReversed()) {
         if (this.#loadOf(from) - this.#loadOf(target) < 2) break
@@ -329,7 +342,8 @@ class Plan {
   ): NodeId | undefined {
     const candidates = this.#candidatesFor(shard, voters)
     const free = isUrgent ? candidates.filter((id) => this.#isFree(id)) : []
-    return spread(this.#options.zones, staying, [...free, ...candidates], 1)[0]
+    const ordered = slowLast([...free, ...candidates], this.#options.slow)
+    return spread(this.#options.zones, staying, ordered, 1)[0]
   }
 
   #candidatesFor(shard: ShardId, voters: readonly NodeId[]): readonly NodeId[] {

@@ -1,6 +1,6 @@
 // The wire format of requests about placement. They are rare and should be readable, so they are JSON.
 import { QuorateError, decodeUtf8, encodeUtf8, isId } from '@quorate/core'
-import type { Membership, NodeId, ShardId } from '@quorate/core'
+import type { LogIndex, Membership, NodeId, ShardId } from '@quorate/core'
 import type { PlacementChange, SetChange } from './map-changes.ts'
 
 /** A request about placement, for the host that can carry it out. */
@@ -35,6 +35,13 @@ export type PlacementRequest<Change = PlacementChange> =
   | { readonly op: 'transfer'; readonly shard: ShardId; readonly to: NodeId }
   /** To a host that is to get a replica. `mayVoteNext`: it answers only once it has caught up; earlier releases ignore that. */
   | { readonly op: 'prepare'; readonly shard: ShardId; readonly mayVoteNext?: boolean | undefined }
+  /** To a member of a shard or of {@link THE_MAP}, with its leader's applied index; see {@link ReplicaProgress}. */
+  | {
+      readonly op: 'progress'
+      readonly shard: ShardId
+      readonly appliedIndex: LogIndex
+      readonly isVoter: boolean
+    }
   /** To a host that is to hold the map. */
   | { readonly op: 'prepare-map' }
   /** To any host: its features, see `hosts/features.ts`. A host of the first release refuses the request. */
@@ -95,6 +102,14 @@ export interface GroupView {
   readonly aheadMs?: number | undefined
   /** The other hosts to which the leader has a connection; absent from earlier releases. */
   readonly reached?: readonly NodeId[] | undefined
+  /** The leader's applied index; absent up to release 0.2.0. */
+  readonly appliedIndex?: LogIndex | undefined
+}
+
+/** Whether a replica counts as a working voter. */
+export interface ReplicaProgress {
+  /** `stalled`: the verdict on its host. `joining`: it is not open, or not admitted. `behind`: its applies lag the leader's. */
+  readonly problem?: 'stalled' | 'joining' | 'behind' | undefined
 }
 
 /** The map, among the shards of {@link FailedReplicas}. */
@@ -108,6 +123,10 @@ export interface FailedReplicas {
   readonly isUnsound: boolean
   /** Whether its disk is full or nearly full: it gets no further replicas, and `shards` has those that it is about to get. */
   readonly isFull?: boolean | undefined
+  /** The verdict on its progress, unless it is well. */
+  readonly verdict?: 'slow' | 'stalled' | undefined
+  /** While it is stalled, the applied index of each replica that is moving to it. */
+  readonly applied?: readonly (readonly [ShardId, LogIndex])[] | undefined
   /** The kinds that it runs, once the map records any. */
   readonly kinds?: readonly string[] | undefined
   /** The shards of sets that it leads. */
@@ -156,6 +175,7 @@ export function decodeRequest(
     (op === 'outcome' && isId(operation)) ||
     ((op === 'group' || op === 'prepare') && whole(shard)) ||
     (op === 'membership' && whole(shard) && ids(voters) && ids(learners) && whole(version)) ||
+    (op === 'progress' && (shard === THE_MAP || whole(shard)) && whole(value['appliedIndex'])) ||
     (op === 'transfer' && whole(shard) && isId(to)) ||
     isSetRequest(value) ||
     isStoreRequest?.(value) === true

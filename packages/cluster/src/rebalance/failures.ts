@@ -1,7 +1,7 @@
-// Failures that the map's leader cannot see from its own connections: stopped replicas on reachable hosts,
+// Failures that the map's leader cannot see from its own connections: stopped replicas, slow and stalled hosts,
 // and missing connections between other hosts.
 import { decodeUtf8 } from '@quorate/core'
-import type { Clock, NodeId, ShardId } from '@quorate/core'
+import type { Clock, LogIndex, NodeId, ShardId } from '@quorate/core'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { placementOf } from '../map/shards.ts'
 import { THE_MAP, encodeRequest } from '../protocol/admin.ts'
@@ -10,8 +10,17 @@ import type { ShardMap } from '../protocol/shard-map.ts'
 import { SHORT_ANSWER_MS } from '../rpc/slow-line.ts'
 
 const NONE: FailedReplicas = { shards: [], isUnsound: false }
+/** A move is abandoned once its new replica has applied nothing on a stalled host for so long. */
+const STALL_PATIENCE_MS = 10_000
 
-/** The known failed replicas. */
+/** A stalled host; times are on the monotonic clock. */
+interface Stall {
+  readonly sinceMs: number
+  /** The applied index of each incoming replica, and when it last grew. */
+  readonly applied: Map<ShardId, { readonly index: LogIndex; readonly atMs: number }>
+}
+
+/** The last reports of the hosts. */
 export class Failures {
   readonly #clock: Pick<Clock, 'now'>
   readonly #store: Pick<PlacedStore, 'ask'>
@@ -19,6 +28,9 @@ export class Failures {
   readonly #since = new Map<NodeId, ReadonlyMap<ShardId, number>>()
   readonly #unsound = new Set<NodeId>()
   readonly #full = new Set<NodeId>()
+  readonly #slow = new Set<NodeId>()
+  /** Kept while a host is unreachable: one whose disk hangs exits. */
+  readonly #stalls = new Map<NodeId, Stall>()
   /** The hosts that can be reached, but do not run the store. */
   readonly #closed = new Set<NodeId>()
   readonly #kinds = new Map<NodeId, readonly string[] | undefined>()
@@ -45,11 +57,31 @@ export class Failures {
     return this.#full
   }
 
+  /** Hosts with the verdict `slow`. */
+  get slow(): ReadonlySet<NodeId> {
+    return this.#slow
+  }
+
+  /** Hosts with the verdict `stalled`. */
+  get stalled(): ReadonlySet<NodeId> {
+    return new Set(this.#stalls.keys())
+  }
+
+  /** Whether a new replica hangs. The backlog after a long restore also stalls a host, but that replica keeps applying. */
+  hangs(host: NodeId, shard: ShardId): boolean {
+    const stall = this.#stalls.get(host)
+    if (stall === undefined) return false
+    const sinceMs = stall.applied.get(shard)?.atMs ?? stall.sinceMs
+    return this.#clock.now() - sinceMs >= STALL_PATIENCE_MS
+  }
+
   /** Removes everything. */
   reset(): void {
     this.#since.clear()
     this.#unsound.clear()
     this.#full.clear()
+    this.#slow.clear()
+    this.#stalls.clear()
     this.#closed.clear()
     this.#kinds.clear()
   }
@@ -59,19 +91,29 @@ export class Failures {
    *
    * @param all - all shards, which have failed on a host whose store is closed
    * @param onLeader - called for each shard of a set that the host leads
+   * @param asksAll - whether to ask all of the hosts instead
    */
   async look(
     hosts: readonly NodeId[],
     all: readonly ShardId[] = [],
     onLeader?: (shard: ShardId, host: NodeId) => void,
+    asksAll = false,
   ): Promise<void> {
     // A host that stops closes its store first; from then on the rules for unreachable hosts apply.
     for (const id of this.#closed) {
       if (hosts.includes(id)) continue
       for (const known of [this.#closed, this.#since, this.#unsound]) known.delete(id)
     }
-    const host = hosts[this.#asked++ % Math.max(1, hosts.length)]
-    if (host === undefined) return
+    const next = this.#asked++ % Math.max(1, hosts.length)
+    const asked = asksAll ? hosts : hosts.slice(next, next + 1)
+    await Promise.all(asked.map((host) => this.#update(host, all, onLeader)))
+  }
+
+  async #update(
+    host: NodeId,
+    all: readonly ShardId[],
+    onLeader?: (shard: ShardId, host: NodeId) => void,
+  ): Promise<void> {
     const before = this.#since.get(host)
     const now = this.#clock.now()
     const report = await this.#ask(host)
@@ -93,6 +135,19 @@ export class Failures {
     if (isFull === true) this.#full.add(host)
     else this.#full.delete(host)
     this.#since.set(host, new Map(shards.map((shard) => [shard, before?.get(shard) ?? now])))
+    if (report !== 'closed') this.#noteVerdict(host, report)
+  }
+
+  #noteVerdict(host: NodeId, { verdict, applied = [] }: FailedReplicas): void {
+    if (verdict === 'slow') this.#slow.add(host)
+    else this.#slow.delete(host)
+    if (verdict !== 'stalled') return void this.#stalls.delete(host)
+    const atMs = this.#clock.now()
+    const stall: Stall = this.#stalls.get(host) ?? { sinceMs: atMs, applied: new Map() }
+    this.#stalls.set(host, stall)
+    for (const [shard, index] of applied) {
+      if (index > (stall.applied.get(shard)?.index ?? 0)) stall.applied.set(shard, { index, atMs })
+    }
   }
 
   /** The report of a host; `undefined` without an answer. */

@@ -7,13 +7,12 @@ import type { MapMove, ShardMap } from '../protocol/shard-map.ts'
 import { hostsForResizing } from '../map/map-group.ts'
 import { planMap, planMapShrink } from '../plan/map-planner.ts'
 import type { MapPlanOptions } from '../plan/map-planner.ts'
-import { lackMajority } from '../plan/planner.ts'
-import type { HostZones } from '../plan/zones.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
 import { hasPromoted, targetOf } from './move-target.ts'
 import { UNCOMMITTED, catchingUp } from './stuck-moves.ts'
 import type { Obstacle } from './stuck-moves.ts'
 import type { Successors } from './successors.ts'
+import { checkVoters, shouldAbandon } from './working-voters.ts'
 
 const STEP_TIMEOUT_MS = 5_000
 
@@ -31,12 +30,14 @@ export interface MapRebalancerContext {
   readonly replicas: number
   /** Reachable hosts whose replica of the map has stopped permanently. */
   readonly stopped: ReadonlySet<NodeId> | undefined
-  /** Hosts where a replica has failed since they started. */
-  readonly unsound: ReadonlySet<NodeId>
-  /** Hosts whose disk is full or nearly full. */
-  readonly full: ReadonlySet<NodeId>
-  /** The zones of hosts. */
-  readonly zones: HostZones | undefined
+  /** Runs a planner on the current map and the current state of the hosts, unless moves are paused. */
+  plan<Plan>(
+    planner: (placement: ShardMap, options: MapPlanOptions) => Plan | undefined,
+  ): Promise<Plan | undefined>
+  /** Whether a host is reachable and not stalled. */
+  works(id: NodeId): boolean
+  /** Whether a new replica of the map hangs on a host. */
+  hangs(id: NodeId): boolean
   /** Ends current work. */
   readonly signal: AbortSignal
   /** Whether a host can be reached. */
@@ -53,17 +54,15 @@ export async function rebalanceMap(
   context: MapRebalancerContext,
   placement: ShardMap,
   dead: ReadonlySet<NodeId>,
-  suspects: ReadonlySet<NodeId>,
 ): Promise<Obstacle | void> {
   const { map, paused } = placement
   if (map?.move !== undefined) return step(context, map.hosts, map.move, dead)
-  const { asked, stopped, unsound, full, zones } = context
-  const away = { dead, suspects, stopped, unsound, full }
+  const { asked, plan } = context
   if (!paused && (await cordonUnlisted(context, placement, dead))) return
-  const planned = paused ? undefined : planMap(placement, { ...away, asked, zones })
+  const planned = await plan((current, options) => planMap(current, { ...options, asked }))
   if (planned === undefined) {
     await removeStrays(context)
-    return paused ? undefined : shrink(context, placement, { ...away, zones })
+    return shrink(context, dead)
   }
   if (planned.to.some((id) => placement.hosts[id] === undefined)) return
   await context.change({ type: 'map-plan', ...planned })
@@ -71,13 +70,15 @@ export async function rebalanceMap(
 
 /** Removes draining hosts that no other host can replace. */
 async function shrink(
-  { reconciler, replicas, change }: MapRebalancerContext,
-  placement: ShardMap,
-  options: MapPlanOptions,
+  { reconciler, replicas, change, plan }: MapRebalancerContext,
+  dead: ReadonlySet<NodeId>,
 ): Promise<Obstacle | void> {
-  const planned = planMapShrink(placement, { ...options, replicas })
-  if (planned === undefined) return
-  const hosts = hostsForResizing(placement, options.dead)
+  const found = await plan((placement, options) => {
+    const smaller = planMapShrink(placement, { ...options, replicas })
+    return smaller && { planned: smaller, hosts: hostsForResizing(placement, dead) }
+  })
+  if (found === undefined) return
+  const { planned, hosts } = found
   if (await reconciler.allHave('resizing', hosts)) return change({ type: 'map-shrink', ...planned })
   return {
     cause: 'not all hosts have confirmed that they can shrink the map: start or upgrade them',
@@ -125,7 +126,7 @@ async function step(
   dead: ReadonlySet<NodeId>,
 ): Promise<Obstacle | void> {
   const { replica, reconciler, change, lagEntriesMax, reachable, successors, signal } = context
-  const { membership, peers, commitIndex, epoch } = replica.consensus()
+  const { membership, peers, commitIndex, appliedIndex, epoch } = replica.consensus()
   const { voters, learners, outgoing, version } = membership
   if (outgoing.length > 0) return UNCOMMITTED
   const within = { timeoutMs: STEP_TIMEOUT_MS, signal }
@@ -134,11 +135,12 @@ async function step(
   const moving = { named, to: planned.to, voters }
   const move = { ...planned, to: targetOf(moving, isLost) }
   const missing = move.to.filter((id) => !voters.includes(id))
-  const back = move.dead !== undefined && voters.includes(move.dead) && reachable(move.dead)
   const isCancelled = context.cancelled.get(THE_MAP) === move.id
   const isOpen = (missing.length > 0 || voters.length > move.to.length) && !hasPromoted(moving)
-  const isDown = (id: NodeId): boolean => isLost(id) || !reachable(id)
-  const hasCause = missing.length > 0 ? back || missing.some(isLost) : lackMajority(move.to, isDown)
+  const hasCause = shouldAbandon(move, voters, {
+    isDown: (id) => isLost(id) || !context.works(id),
+    isOut: (id) => isLost(id) || (!named.includes(id) && context.hangs(id)),
+  })
   if (isOpen && (isCancelled || hasCause)) {
     const kept = learners.filter((id) => !missing.includes(id))
     if (kept.length < learners.length) {
@@ -149,7 +151,8 @@ async function step(
   }
   for (const id of missing) await reconciler.ask(id, { op: 'prepare-map' }, STEP_TIMEOUT_MS)
   // Another leader may have cancelled the move meanwhile, without a change of the members.
-  if (replica.consensus().epoch !== epoch) return
+  const isDeposed = (): boolean => replica.consensus().epoch !== epoch
+  if (isDeposed()) return
   if (missing.some((id) => !learners.includes(id))) {
     const all = [...new Set([...learners, ...missing])]
     await replica.changeMembership({ voters, learners: all }, options)
@@ -161,10 +164,14 @@ async function step(
   }
   const lagging = missing.find((id) => behind(id) > lagEntriesMax)
   if (lagging !== undefined) return catchingUp(lagging)
+  const next = { shard: THE_MAP, voters, to: move.to, appliedIndex }
+  const checked = await checkVoters(reconciler, next, reachable)
+  if ('cause' in checked) return checked
+  if (isDeposed()) return
   if (!move.to.includes(replica.id)) {
     // If the leader itself is replaced, it first transfers leadership, and the next leader
     // continues; if no other host can lead, it is removed anyway.
-    const stays = successors.next(THE_MAP, move, voters)
+    const stays = successors.next(THE_MAP, move, checked.ready)
     if (stays !== undefined) {
       return successors.transfer(stays, () => replica.transferLeadership(stays, within))
     }

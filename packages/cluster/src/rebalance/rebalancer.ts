@@ -24,7 +24,7 @@ import type { GroupView, PlacementRequest } from '../protocol/admin.ts'
 import { decodeChangeResult } from '../protocol/map-changes.ts'
 import type { PlacementChange } from '../protocol/map-changes.ts'
 import type { ShardMap, ShardMove, ShardPlacement } from '../protocol/shard-map.ts'
-import { lackMajority, nextMoves, planLeaders } from '../plan/planner.ts'
+import { nextMoves, planLeaders } from '../plan/planner.ts'
 import type { HostZones } from '../plan/zones.ts'
 import type { Reconciler } from '../reconcile/reconciler.ts'
 import type { GroupRoute } from '../rpc/call-spec.ts'
@@ -36,6 +36,8 @@ import type { RateLimiter } from './rate-limiter.ts'
 import { StuckMoves, UNCOMMITTED, catchingUp, idleDrains, obstacleOf } from './stuck-moves.ts'
 import type { Obstacle } from './stuck-moves.ts'
 import { Successors } from './successors.ts'
+import { checkVoters, shouldAbandon, waitingFor } from './working-voters.ts'
+import type { GroupHosts } from './working-voters.ts'
 
 const STEP_TIMEOUT_MS = 5_000
 /** The default of `replaceAfterMs`. */
@@ -137,6 +139,8 @@ export class Rebalancer {
   #timer: Timer | undefined
   #looking: Promise<void> | undefined
   #leading = false
+  /** Whether all hosts were asked for their reports in the current check. */
+  #hasAskedAll = false
   /** No shard below this one is the next without a replica here to be looked into. */
   #asked = 0
   #closed = false
@@ -171,7 +175,10 @@ export class Rebalancer {
     this.#failures = new Failures(store.host.clock, store)
     const replaceAfterMs = options.replaceAfterMs ?? REPLACE_AFTER_MS
     this.#unreached = new UnreachedHosts(store.host.clock, replaceAfterMs)
-    this.#successors = new Successors(store.host.clock, (id) => this.#reachable(id))
+    this.#successors = new Successors(
+      store.host.clock,
+      (id) => this.#works(id) && !this.#failures.slow.has(id),
+    )
     this.#hooks = context.extend?.({
       reconciler: context.reconciler,
       limiter: this.#limiter,
@@ -237,14 +244,17 @@ export class Rebalancer {
     const dead = this.#dead(now())
     this.#measure(now())
     this.#hooks?.resume(now())
+    this.#hasAskedAll = false
+    // An idle cluster asks one host per check.
+    const isMoving =
+      now().map?.move !== undefined || allShards(now()).some(([, { move }]) => move !== undefined)
+    await this.#askHosts(isMoving)
     await this.#rebalanceMap(now(), dead)
     await this.#carryOut(now(), dead)
-    const hosts = Object.keys(now().hosts).filter((id) => this.#reachable(id))
-    const all = allShards(now()).map(([shard]) => shard)
-    const onLeader = (shard: ShardId, id: NodeId): void => void (this.#routeOf(shard).leader = id)
-    await this.#attempt(() => this.#failures.look(hosts, all, onLeader))
     // One shard or host that can never be as planned must not keep the others from it.
-    await this.#attempt(() => this.#plan(now(), dead))
+    await this.#attempt(() =>
+      this.#begin((placement) => nextMoves(placement, this.#planOptions(dead))),
+    )
     await this.#planSets(now(), dead)
     this.#reportStuck(now())
     await this.#lookAtGroups(now())
@@ -253,6 +263,29 @@ export class Rebalancer {
       if (!now().paused) await this.#hooks?.plan(now())
     })
     if (now().sets !== undefined) await this.#attempt(() => this.#advanceSets())
+  }
+
+  /** Updates the reports of one or all reachable hosts. */
+  async #askHosts(asksAll: boolean): Promise<void> {
+    const { placement } = this.#context.map.machine
+    const hosts = Object.keys(placement.hosts).filter((id) => this.#reachable(id))
+    const all = allShards(placement).map(([shard]) => shard)
+    const onLeader = (shard: ShardId, id: NodeId): void => void (this.#routeOf(shard).leader = id)
+    this.#hasAskedAll = asksAll
+    await this.#attempt(() => this.#failures.look(hosts, all, onLeader, asksAll))
+  }
+
+  /** Makes a plan. If there is something to do, the plan rests on current reports of all hosts. */
+  async #informed<Plan>(
+    plan: (placement: ShardMap) => Plan | undefined,
+  ): Promise<Plan | undefined> {
+    const { machine } = this.#context.map
+    const attempt = (): Plan | undefined =>
+      machine.placement.paused ? undefined : plan(machine.placement)
+    const first = attempt()
+    if (first === undefined || this.#hasAskedAll) return first
+    await this.#askHosts(true)
+    return attempt()
   }
 
   /** Continues the moves of sets for up to one interval, as long as some of them complete. */
@@ -331,9 +364,8 @@ export class Rebalancer {
   async #rebalanceMap(placement: ShardMap, dead: ReadonlySet<NodeId>): Promise<void> {
     const { reconciler, map, options, store } = this.#context
     // An earlier release would ignore the commands of sets, so it must not get the map.
-    const older =
-      placement.kinds &&
-      Object.keys(placement.hosts).filter((id) => !store.features.allHave('sets', [id]))
+    const older = ({ kinds, hosts }: ShardMap): readonly NodeId[] =>
+      kinds ? Object.keys(hosts).filter((id) => !store.features.allHave('sets', [id])) : []
     try {
       const obstacle = await rebalanceMap(
         {
@@ -344,9 +376,15 @@ export class Rebalancer {
           asked: Math.max(this.#context.mapHostsAsked, placement.replicationFactor ?? 0),
           replicas: placement.replicationFactor ?? this.#context.replicas,
           stopped: this.#failed().get(THE_MAP),
-          unsound: new Set([...this.#failures.unsound, ...(older ?? [])]),
-          full: this.#failures.full,
-          zones: this.#context.zones,
+          plan: (planner) =>
+            this.#informed((current) => {
+              const { failed, suspects, slow, full, zones } = this.#planOptions(dead)
+              const unsound = new Set([...this.#failures.unsound, ...older(current)])
+              const stopped = failed?.get(THE_MAP)
+              return planner(current, { dead, suspects, stopped, unsound, slow, full, zones })
+            }),
+          works: (id) => this.#works(id),
+          hangs: (id) => this.#failures.hangs(id, THE_MAP),
           signal: this.#stop.signal,
           reachable: (id) => this.#reachable(id),
           successors: this.#successors,
@@ -355,7 +393,6 @@ export class Rebalancer {
         },
         placement,
         dead,
-        store.suspects(),
       )
       if (obstacle) this.#obstacles.set('shard map', obstacle)
     } catch (error) {
@@ -390,7 +427,7 @@ export class Rebalancer {
     const { reconciler, options, map } = this.#context
     const { epoch } = map.replica.consensus()
     const group = await this.#group(shard)
-    const { membership, behind } = group
+    const { membership, behind, appliedIndex = 0 } = group
     if (!group.settled) return UNCOMMITTED
     if (!(await this.#isStill(shard, planned))) return
     this.#checkLeads(epoch)
@@ -400,9 +437,15 @@ export class Rebalancer {
     const moving = { named, to: planned.to, voters }
     const move = { ...planned, to: targetOf(moving, isLost) }
     const missing = move.to.filter((id) => !voters.includes(id))
-    const isOut = (id: NodeId): boolean =>
-      isLost(id) || (!named.includes(id) && this.#unreached.lasts(group.leader, id))
-    if (!hasPromoted(moving) && (await this.#givenUp(shard, move, group, isOut, epoch))) return
+    const isStuck = (id: NodeId): boolean =>
+      this.#unreached.lasts(group.leader, id) || this.#failures.hangs(id, shard)
+    const hosts: GroupHosts = {
+      isDown: (id) => isLost(id) || !this.#works(id),
+      isOut: (id) => isLost(id) || (!named.includes(id) && isStuck(id)),
+    }
+    if (!hasPromoted(moving) && (await this.#givenUp(shard, move, group, hosts, epoch))) return
+    const stalled = missing.find((id) => !learners.includes(id) && this.#failures.stalled.has(id))
+    if (stalled !== undefined) return waitingFor(stalled, 'stalled')
     const prepare = (id: NodeId): Promise<unknown> =>
       reconciler.ask(
         id,
@@ -427,10 +470,13 @@ export class Rebalancer {
         ? { cause: `leader ${group.leader} cannot reach host ${lagging}` }
         : catchingUp(lagging)
     }
+    const change = { shard, voters, to: move.to, appliedIndex }
+    const checked = await checkVoters(reconciler, change, (id) => this.#reachable(id))
+    if ('cause' in checked) return checked
     if (!move.to.includes(group.leader)) {
       // The leader goes first, so that no write waits for an election; where none of those that stay
       // should lead, it leaves all the same.
-      const stays = this.#successors.next(shard, move, voters)
+      const stays = this.#successors.next(shard, move, checked.ready)
       if (stays !== undefined) return this.#transfer(shard, stays)
     }
     if ((await this.#uncancelled(shard, move)) === undefined) return
@@ -473,25 +519,18 @@ export class Rebalancer {
     throw new QuorateError('NOT_LEADER', 'the map has had another leader meanwhile')
   }
 
-  /**
-   * Abandons a move before the replacement: a repair whose failed host has returned, any move
-   * whose new host has failed or is not reached, and one that only removes a voter and would leave no majority.
-   */
+  /** Abandons a move if it should not change the voters; resolves with whether it has. */
   async #givenUp(
     shard: ShardId,
     move: ShardMove,
     group: GroupView,
-    isLost: (id: NodeId) => boolean,
+    hosts: GroupHosts,
     epoch: Epoch,
   ): Promise<boolean> {
     const { voters, learners, version } = group.membership
-    const back = move.dead !== undefined && voters.includes(move.dead) && this.#reachable(move.dead)
-    const missing = move.to.filter((id) => !voters.includes(id))
-    const isDown = (id: NodeId): boolean => isLost(id) || !this.#reachable(id)
-    const isBlocked = voters.length > move.to.length && lackMajority(move.to, isDown)
-    const hasCause = missing.length > 0 ? back || missing.some(isLost) : isBlocked
+    const hasCause = shouldAbandon(move, voters, hosts)
     // Another leader of the map may have changed the voters since a cancellation that was lost.
-    const isOpen = missing.length > 0 || voters.length > move.to.length
+    const isOpen = move.to.some((id) => !voters.includes(id)) || voters.length > move.to.length
     if (!hasCause && !(isOpen && this.#cancelled.get(shard) === move.id)) return false
     const kept = learners.filter((id) => !move.to.includes(id))
     await this.#onShard(shard, { op: 'membership', shard, voters, learners: kept, version })
@@ -507,34 +546,33 @@ export class Rebalancer {
     return this.#failures.lasting(this.#context.options.replaceAfterMs ?? REPLACE_AFTER_MS)
   }
 
-  async #plan(placement: ShardMap, dead: ReadonlySet<NodeId>): Promise<void> {
-    if (placement.paused) return
-    await this.#begin(nextMoves(placement, this.#planOptions(dead)))
-  }
-
-  async #planSets(placement: ShardMap, dead: ReadonlySet<NodeId>): Promise<void> {
-    if (placement.kinds === undefined || placement.paused) return
-    for (const { name } of placement.kinds) {
-      const unsound = new Set([...this.#failures.unsound, ...this.#failures.lacking(name)])
-      await this.#attempt(() =>
-        this.#begin(nextSetMoves(placement, name, { ...this.#planOptions(dead), unsound })),
-      )
+  async #planSets({ kinds = [] }: ShardMap, dead: ReadonlySet<NodeId>): Promise<void> {
+    for (const { name } of kinds) {
+      const plan = (placement: ShardMap): readonly PlannedMove[] => {
+        const unsound = new Set([...this.#failures.unsound, ...this.#failures.lacking(name)])
+        return nextSetMoves(placement, name, { ...this.#planOptions(dead), unsound })
+      }
+      await this.#attempt(() => this.#begin(plan))
     }
   }
 
   #planOptions(dead: ReadonlySet<NodeId>): PlanOptions & { readonly movesMax: number } {
     const { options, replicas, store, zones } = this.#context
     const { movesMax = 4, movesPerHostMax = 2 } = options
-    const suspects = store.suspects()
-    const { unsound, full } = this.#failures
+    const { unsound, full, slow, stalled } = this.#failures
+    const suspects = new Set([...store.suspects(), ...stalled])
     const isUnreached = (id: NodeId, shard: ShardId): boolean =>
       this.#unreached.lasts(this.#leaderOf(shard), id)
-    const away = { dead, failed: this.#failed(), unsound, full, suspects, isUnreached }
+    const away = { dead, failed: this.#failed(), unsound, full, slow, suspects, isUnreached }
     return { ...away, replicas, zones, movesMax, movesPerHostMax }
   }
 
-  async #begin(planned: readonly PlannedMove[]): Promise<void> {
-    for (const { shard, epoch, to, reason, dead: failed } of planned) {
+  async #begin(plan: (placement: ShardMap) => readonly PlannedMove[]): Promise<void> {
+    const planned = await this.#informed((placement) => {
+      const moves = plan(placement)
+      return moves.length > 0 ? moves : undefined
+    })
+    for (const { shard, epoch, to, reason, dead: failed } of planned ?? []) {
       await this.#change({ type: 'plan', shard, epoch, to, reason, dead: failed })
     }
   }
@@ -561,13 +599,14 @@ export class Rebalancer {
     const { options } = this.#context
     const busy = placement.shards.some(isBusy)
     if (options.balanceLeaders === false || placement.paused || busy) return
-    const leaders = numbers.map((shard) => this.#leaderOf(shard))
     const successors = this.#successors
-    const transfer = planLeaders(
-      placement,
-      leaders,
-      (id) => successors.mayLead(id) && !avoided.includes(id),
-      new Set([...successors.resting()].map((shard) => numbers.indexOf(shard))),
+    const transfer = await this.#informed(() =>
+      planLeaders(
+        placement,
+        numbers.map((shard) => this.#leaderOf(shard)),
+        (id) => successors.mayLead(id) && !avoided.includes(id),
+        new Set([...successors.resting()].map((shard) => numbers.indexOf(shard))),
+      ),
     )
     if (transfer === undefined) return
     const { to } = transfer
@@ -640,6 +679,10 @@ export class Rebalancer {
 
   #reachable(id: NodeId): boolean {
     return this.#context.store.host.reachable(id)
+  }
+
+  #works(id: NodeId): boolean {
+    return this.#reachable(id) && !this.#failures.stalled.has(id)
   }
 
   async #group(shard: ShardId, options?: CallOptions): Promise<GroupView> {

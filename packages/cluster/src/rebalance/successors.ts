@@ -12,7 +12,7 @@ const REST_MS = 600_000
 /** The possible targets. */
 export class Successors {
   readonly #clock: Pick<Clock, 'now'>
-  readonly #reachable: (id: NodeId) => boolean
+  readonly #isWell: (id: NodeId) => boolean
   /** When each host has refused last, on the monotonic clock. */
   readonly #refused = new Map<NodeId, number>()
   /** The hosts that were offered the leadership of each group during its last move. */
@@ -20,16 +20,16 @@ export class Successors {
   /** The number of recent transfers for balance of each shard, and the time of the last one. */
   readonly #balanced = new Map<ShardId, { readonly count: number; readonly atMs: number }>()
 
-  constructor(clock: Pick<Clock, 'now'>, reachable: (id: NodeId) => boolean) {
+  constructor(clock: Pick<Clock, 'now'>, isWell: (id: NodeId) => boolean) {
     this.#clock = clock
-    this.#reachable = reachable
+    this.#isWell = isWell
   }
 
-  /** Whether a host can be reached and has not refused of late. */
+  /** Whether a host is reachable, neither slow nor stalled, and has not refused recently. */
   mayLead(id: NodeId): boolean {
     const refusedAt = this.#refused.get(id)
     if (refusedAt !== undefined && this.#clock.now() - refusedAt < REFUSED_MS) return false
-    return this.#reachable(id)
+    return this.#isWell(id)
   }
 
   /**

@@ -1,12 +1,11 @@
 // Answers the administrative requests that operators and the leader of the shard map send to this host.
-import { QuorateError, decodeUtf8, finishesWithin, sleep } from '@quorate/core'
+import { QuorateError, decodeUtf8, finishesWithin } from '@quorate/core'
 import type { NodeId } from '@quorate/core'
 import { leaveObjections } from '@quorate/runtime'
-import type { OpenShard } from '../api/sets.ts'
 import type { PlacedStore } from '../hosts/placed-store.ts'
 import { encodeChange } from '../map/map-machine.ts'
 import { isSetChange } from '../map/set-changes.ts'
-import { allShards, isSetShard, placementOf, shardName } from '../map/shards.ts'
+import { allShards, isSetShard, shardName } from '../map/shards.ts'
 import type { NumberedShard } from '../map/shards.ts'
 import {
   THE_MAP,
@@ -25,11 +24,8 @@ import type { LocalReplicas } from './local-replicas.ts'
 import type { MapFollower } from './map-follower.ts'
 import { briefAnswer } from './map-reader.ts'
 import type { MapReplica } from './map-replica.ts'
+import { hostProgress, isReady, replicaProgress } from './replica-progress.ts'
 import type { SetRequests } from './set-requests.ts'
-
-/** The other moves wait for the answer. */
-const WAIT_MAX_MS = 1_000
-const LOOK_EVERY_MS = 50
 
 /** The parts of the reconciler that requests are answered from. */
 export interface AdminParts {
@@ -61,6 +57,8 @@ export class AdminHandler {
     switch (request.op) {
       case 'failed':
         return encodeAnswerJson(this.#failed())
+      case 'progress':
+        return encodeAnswerJson(await replicaProgress(this.#context, request))
       case 'where':
         return encodeAnswerJson(follower.mapRoute.members)
       case 'placement': {
@@ -183,6 +181,7 @@ export class AdminHandler {
       shards: [...shards, ...refused, ...stores.refused, ...setReplicas.failed()],
       ...(follower.placement.kinds && { kinds: [...sets.kinds.keys()], leads: sets.led() }),
       isUnsound: this.#isUnsound,
+      ...hostProgress(this.#context, () => incomingGroups(store.host.id, follower.placement)),
       ...((isFull || stores.isFull) && { isFull: true }),
     }
     return withFullDisk(report, store, follower.placement)
@@ -220,47 +219,21 @@ export function incomingShards(host: NodeId, shards: Iterable<NumberedShard>): n
   )
 }
 
+/** Like {@link incomingShards}, for all shards and the map. */
+function incomingGroups(host: NodeId, placement: ShardMap): number[] {
+  const { map } = placement
+  const shards = incomingShards(host, allShards(placement))
+  return map !== undefined && isNew(host, map.hosts, map.move?.to) ? [...shards, THE_MAP] : shards
+}
+
 /** Adds to the report of a host whether its disk is full. Its new replicas then count as failed: they may never catch up. */
 export function withFullDisk(
   report: FailedReplicas,
   { host }: Pick<PlacedStore, 'host'>,
   placement: ShardMap,
 ): FailedReplicas {
-  const { map } = placement
   const { reasons } = host.health()
   if (!reasons.some(({ code }) => code === 'SPACE_LOW' || code === 'DISK_FULL')) return report
-  const coming = incomingShards(host.id, allShards(placement))
-  if (map !== undefined && isNew(host.id, map.hosts, map.move?.to)) coming.push(THE_MAP)
+  const coming = incomingGroups(host.id, placement)
   return { ...report, shards: [...report.shards, ...coming], isFull: true }
-}
-
-/**
- * Whether this host has the replica for a move. One that may vote next also has to have restored its snapshot,
- * which its leader cannot see. If every majority
- * will need it, it has to apply soon all that it now knows to be committed. No repair waits for that: under load a backlog may never
- * shrink.
- */
-async function isReady(
-  { store, sets }: ReconcilerContext,
-  placement: ShardMap,
-  { shard, mayVoteNext }: PlacementRequest & { readonly op: 'prepare' },
-): Promise<boolean> {
-  const current = (): OpenShard | undefined =>
-    isSetShard(shard) ? sets.running(shard) : store.replica(shard)
-  const served = current()
-  if (served === undefined || mayVoteNext !== true) return served !== undefined
-  const { replica } = served
-  const { commitIndex, firstIndex } = replica.consensus()
-  const isNeeded = (placementOf(placement, shard)?.move?.to.length ?? 0) <= 2
-  const neededIndex = isNeeded ? commitIndex : firstIndex - 1
-  for (
-    let waitedMs = 0;
-    replica.consensus().appliedIndex < neededIndex;
-    waitedMs += LOOK_EVERY_MS
-  ) {
-    if (waitedMs >= WAIT_MAX_MS) return false
-    await sleep(store.host.clock, LOOK_EVERY_MS)
-    if (current() !== served) return false
-  }
-  return true
 }

@@ -27,11 +27,11 @@ export async function groupView(
   for (const { id, matchIndex } of status.peers) {
     if (matchIndex > 0) behind[id] = status.commitIndex - matchIndex
   }
-  const { membership, leader } = status
+  const { membership, leader, appliedIndex } = status
   const isJoint = membership.outgoing.length > 0
   const settled = !isJoint && (await hasCommittedMembers(replica, status, timeoutMs))
   const reached = host.reachablePeers?.()
-  return { leader: leader ?? replica.id, membership, settled, behind, reached }
+  return { leader: leader ?? replica.id, membership, settled, behind, reached, appliedIndex }
 }
 
 /** Changes the members or the leader of a group that `replica` leads. */

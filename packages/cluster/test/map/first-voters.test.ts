@@ -30,3 +30,10 @@ test('a shard created by a split does not record its initial voters twice', () =
   const split = { ...first, founders: members }
   expect(inNextEpoch(split)).toEqual({ ...split, epoch: 2 })
 })
+
+test('the map overrides options with other members, unless it has no record', () => {
+  const wrong = { ...mapWith({ voters: ['a', 'd', 'e'] }), replicas: 3 }
+  const of = (shard: ShardPlacement): string =>
+    firstVoters(wrong, { ...mapOf(3), shards: [shard] }, 0).join('')
+  expect([first, inNextEpoch(first), { ...first, epoch: 2 }].map(of)).toEqual(['abc', 'abc', 'ade'])
+})

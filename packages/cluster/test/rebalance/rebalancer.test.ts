@@ -3,7 +3,7 @@ import { QuorateError, noMetrics, silentLogger } from '@quorate/core'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { MapMachine, encodeChange, hostTable } from '../../src/map/map-machine.ts'
 import { THE_MAP, decodeRequest, encodeAnswerJson } from '../../src/protocol/admin.ts'
-import type { FailedReplicas, PlacementRequest } from '../../src/protocol/admin.ts'
+import type { FailedReplicas, PlacementRequest, ReplicaProgress } from '../../src/protocol/admin.ts'
 import type { PlacementChange } from '../../src/protocol/map-changes.ts'
 import { okReply } from '../../src/protocol/reply.ts'
 import type { ShardMap } from '../../src/protocol/shard-map.ts'
@@ -62,6 +62,8 @@ class World {
   /** Hosts that refuse leadership transfers. */
   readonly refusing = new Set<string>()
   readonly failed: Record<string, FailedReplicas> = {}
+  /** What each host responds about its replicas, or the error code instead. */
+  problems: Record<string, ReplicaProgress['problem'] | 'TIMEOUT' | 'MALFORMED'> = {}
   readonly metrics: Record<string, number> = {}
   /** Called before each quorum read of the map. */
   onBarrier: (options: { signal: AbortSignal }) => Promise<void> | void = () => {}
@@ -194,6 +196,11 @@ class World {
   }
 
   #onHost(host: string, request: PlacementRequest): Uint8Array {
+    if (request.op === 'progress') {
+      const problem = this.problems[host]
+      if (problem === 'TIMEOUT' || problem === 'MALFORMED') throw new QuorateError(problem, '')
+      return encodeAnswerJson({ problem })
+    }
     if (request.op === 'prepare') this.#steps.push(`${request.shard}: prepare ${host}`)
     if (request.op === 'prepare-map') this.#steps.push(`map: prepare ${host}`)
     return encodeAnswerJson(this.failed[host] ?? { shards: [], isUnsound: false })
@@ -643,4 +650,107 @@ test('a group does not shrink to a host that has just become unreachable', async
     .submit({ type: 'map-shrink', to: ['b'], reason: '' })
   world.unreachable.add('b')
   expect(await world.check()).toEqual(['map: map-cancel', '0: members abc+', '0: cancel'])
+})
+
+const unwell = (verdict: 'slow' | 'stalled'): FailedReplicas => ({
+  shards: [],
+  isUnsound: false,
+  verdict,
+})
+
+describe.each([
+  ['a shard', 0],
+  ['the map', THE_MAP],
+])('progress in a move of %s', (_, shard) => {
+  function moving(
+    to: string,
+    dead?: string,
+  ): { world: World; group: Group; isMoving: () => boolean } {
+    const world = new World({}).submit(PAUSE)
+    const type = to.length < 3 ? 'map-shrink' : 'map-plan'
+    if (shard === 0) world.move(to, dead)
+    else world.submit({ type, to: ids(to), reason: '', dead })
+    const isMoving = (): boolean =>
+      (world.placement.shards[shard] ?? world.placement.map)?.move !== undefined
+    return { world, group: shard === 0 ? world.group : world.map, isMoving }
+  }
+
+  test.each<readonly [string, World['problems'], string]>([
+    ['ab', { b: 'joining' }, 'abc'],
+    ['ab', { b: 'joining', c: 'stalled' }, 'abc'],
+    ['ab', { b: 'stalled' }, 'abc'],
+    ['ab', { b: 'TIMEOUT' }, 'abc'],
+    ['ab', { b: 'MALFORMED' }, 'ab'],
+    ['ab', { c: 'joining' }, 'ab'],
+    ['abd', { d: 'stalled' }, 'abc'],
+    ['abd', { b: 'stalled' }, 'abd'],
+    ['abd', { d: 'behind' }, 'abd'],
+    ['abd', { b: 'behind', d: 'behind' }, 'abc'],
+    ['abd', { b: 'behind', d: 'behind', c: 'TIMEOUT' }, 'abd'],
+  ])('to %s with %j leaves the voters %s until all replicas work', async (to, problems, voters) => {
+    const { world, group } = moving(to)
+    world.problems = problems
+    group.behind['d'] = 0
+    await world.check()
+    await world.check()
+    expect(group.membership.voters).toEqual(ids(voters))
+    world.problems = {}
+    await world.check()
+    expect(group.membership.voters).toEqual(ids(to))
+  })
+
+  test('leadership skips a voter with a backlog', async () => {
+    const { world, group } = moving('bcd')
+    world.problems = { b: 'behind' }
+    group.behind['d'] = 0
+    await world.check()
+    await world.check()
+    expect(group.leader).toBe('c')
+  })
+
+  test('a stalled target is abandoned ten seconds after its last apply, even if it has exited', async () => {
+    const { world, isMoving } = moving('abd')
+    for (const index of [1, 2, 3, 3]) {
+      world.failed['d'] = { ...unwell('stalled'), applied: [[shard, index]] }
+      await world.check(9_000)
+    }
+    expect(isMoving()).toBe(true)
+    world.unreachable.add('d')
+    await world.check()
+    expect(isMoving()).toBe(false)
+  })
+
+  test('a repair continues if the failed host returns stalled', async () => {
+    const { world, isMoving } = moving('abd', 'c')
+    world.failed['c'] = unwell('stalled')
+    await world.check()
+    expect(isMoving()).toBe(true)
+  })
+})
+
+describe('the verdict on a host', () => {
+  test.each([
+    ['stalled', 'abcde', ['map: map-plan abe', '0: plan abe']],
+    ['stalled', 'abcd', []],
+    ['slow', 'abcde', ['map: map-plan abe', '0: plan abe']],
+    ['slow', 'abcd', ['map: map-plan abd', '0: plan abd']],
+  ] as const)('%s on d, among %s, makes a drain plan %j', async (verdict, hosts, steps) => {
+    const world = new World({}, { hosts }).submit({ type: 'host', id: 'c', state: 'draining' })
+    world.failed['d'] = unwell(verdict)
+    expect(await world.check()).toEqual(steps)
+  })
+
+  test.each(['slow', 'stalled'] as const)('%s excludes it from balancing', async (verdict) => {
+    const world = new World({ balanceLeaders: true }, { shards: many(4, 'abc') })
+    world.failed['b'] = world.failed['d'] = unwell(verdict)
+    expect(await world.check()).toEqual(['0: lead c'])
+  })
+})
+
+test('a move whose next voters have lost their majority does not delay other repairs', async () => {
+  const layout = { shards: ['bac', 'abc'], hosts: 'abcde' }
+  const world = new World({ movesMax: 1, replaceAfterMs: 1_000 }, layout).move('abd')
+  world.unreachable.add('b').add('d')
+  await world.check()
+  expect(await world.check()).toContain('1: plan ace')
 })

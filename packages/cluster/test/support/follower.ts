@@ -78,7 +78,7 @@ export class Follower {
       },
       ask: () => Promise.reject(new Error('no response')),
       replica: (shard: number) =>
-        shard === 0 && this.isOpen ? { machine: { epoch: Infinity } } : undefined,
+        shard === 0 && this.isOpen ? { replica: {}, machine: { epoch: Infinity } } : undefined,
       hasFailed: () => false,
       group: () => 'kv-0',
       remove: () => (this.isOpen = false),

@@ -120,6 +120,7 @@ export const ADMINISTRATION: Readonly<
   fence: 'hosts',
   prepare: 'hosts',
   'prepare-map': 'hosts',
+  progress: 'hosts',
   failed: 'hosts',
   'set-change': 'hosts',
   'set-report': 'hosts',

@@ -83,6 +83,8 @@ export class SimDisk {
   faults: DiskFaults
   /** The current factor on the latency of writes. */
   slowness = 1
+  /** For how many more milliseconds the disk hangs. */
+  hangMs: (() => number) | undefined
   /** Whether a read takes as long as a write. */
   hasSlowReads = false
   /** The files on it, where a storage of files is used. */
@@ -134,7 +136,7 @@ export class SimDisk {
     const { writeMinMs, writeMeanMs, stall } = this.faults
     const stretch = this.#random.fraction() < stall ? 100 : 1
     const drawn = exponential(this.#random, writeMeanMs) * stretch * this.slowness
-    return writeMinMs + Math.min(drawn, WRITE_MS_MAX)
+    return writeMinMs + Math.min(drawn, WRITE_MS_MAX) + (this.hangMs?.() ?? 0)
   }
 
   /** How long a step on a file takes, in milliseconds. */

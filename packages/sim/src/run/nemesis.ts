@@ -68,6 +68,7 @@ export class Nemesis {
       host.oscillator.setRate(1)
       host.disk.faults = disk
       host.disk.slowness = 1
+      host.disk.hangMs = undefined
       host.disk.full = false
       host.disk.failing = false
       host.start()

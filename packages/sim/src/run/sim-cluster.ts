@@ -151,6 +151,8 @@ export interface SimCluster {
   crash(id: NodeId, power?: boolean): void
   /** Ends a host's process and gives it an empty disk. It stays down. */
   wipe(id: NodeId): void
+  /** Hangs a host's disk: writes that begin in the next `forMs` milliseconds complete only after that time. */
+  hangDisk(id: NodeId, forMs: number): void
   /** Ends a host for good. */
   destroy(id: NodeId): void
   /** Whether a host has a process, ready or not. */
@@ -322,6 +324,13 @@ class Cluster implements SimCluster {
     for (const [group, hosts] of this.#hostsOf) {
       if (hosts.size === 1 && hosts.has(id)) this.#watches.delete(group)
     }
+  }
+
+  hangDisk(id: NodeId, forMs: number): void {
+    if (!Number.isFinite(forMs) || forMs < 0)
+      throw new TypeError(`forMs must be a finite number of at least 0, got ${forMs}`)
+    const untilMs = this.nowMs + forMs
+    this.#host(id).disk.hangMs = () => Math.max(0, untilMs - this.nowMs)
   }
 
   destroy(id: NodeId): void {
@@ -548,7 +557,10 @@ class Cluster implements SimCluster {
   #onFailed(host: SimHost, error: unknown): void {
     const codes = ['STORAGE_FAILED', 'NO_SPACE'] as const
     if (!codes.some((code) => isQuorateError(error, code))) return this.#timeline.fail(error)
+    const { scope } = host
     this.#timeline.after(100, () => {
+      // Whoever has ended the process meanwhile decides on its restart.
+      if (scope?.over === true) return
       this.crash(host.id)
       this.#timeline.after(400, () => host.start())
     })

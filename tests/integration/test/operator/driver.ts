@@ -2,7 +2,7 @@
 import type { Clock, NodeId } from '@quorate/core'
 import { QuorateError } from '@quorate/core'
 import type { KvClient } from '@quorate/kv'
-import type { Mistake, Schedule } from './schedule.ts'
+import type { DiskFault, Mistake, Schedule } from './schedule.ts'
 import { HOSTS, REPLICAS, SHARDS } from './schedule.ts'
 import type { CallService } from './services.ts'
 
@@ -48,6 +48,8 @@ export interface Driver {
   kill(host: NodeId): Promise<void>
   /** Deletes all files of a stopped host. */
   wipe(host: NodeId): Promise<void>
+  /** Slows or hangs a disk, in the simulator only. A host that fails because of it is restarted. */
+  disturbDisk?(fault: DiskFault): void
   /** Runs `members leave`; resolves with `false` if the cluster refuses. */
   leave(host: NodeId, through: readonly NodeId[]): Promise<boolean>
   /** A new client that first connects to one of these hosts. */

@@ -43,6 +43,7 @@ export async function runSchedule(
       done.push(`${Math.round(driver.clock.now())} ms ${JSON.stringify(step)}`)
       await operator.perform(step)
     }
+    await operator.outlastDiskFaults()
     await operator.settle()
     stop.abort()
     await load
@@ -82,6 +83,7 @@ class Operator {
   readonly #driver: Driver
   readonly #initial: readonly NodeId[]
   #factor = REPLICAS
+  #disksWellAtMs = 0
 
   constructor(driver: Driver, initial: readonly NodeId[]) {
     this.#driver = driver
@@ -120,7 +122,21 @@ class Operator {
       case 'replicas':
         this.#factor = step.factor
         return this.#order(({ admin }) => admin.setReplicas(step.factor))
+      case 'slow-disk':
+      case 'hang-disk':
+        if (this.#driver.disturbDisk === undefined)
+          throw new Error('this driver has no disk faults')
+        this.#driver.disturbDisk(step)
+        this.#disksWellAtMs = Math.max(this.#disksWellAtMs, this.#driver.clock.now() + step.forMs)
+        return pause(this.#driver, step.leadMs)
     }
+  }
+
+  /** Waits until all disks work, and the hosts that have failed run again. */
+  async outlastDiskFaults(): Promise<void> {
+    const leftMs = this.#disksWellAtMs - this.#driver.clock.now()
+    if (leftMs > 0) await pause(this.#driver, leftMs)
+    await this.#running(this.members)
   }
 
   /** Starts hosts with their usual commands, and waits until all members run. */

@@ -28,6 +28,15 @@ export type Step =
       readonly isWiped: boolean
     }
   | { readonly type: 'replicas'; readonly factor: number }
+  | DiskFault
+
+/** A disk is slow or hangs for `forMs`. The next step begins after `leadMs`, usually during the fault. */
+export interface DiskFault {
+  readonly type: 'slow-disk' | 'hang-disk'
+  readonly host: NodeId
+  readonly forMs: number
+  readonly leadMs: number
+}
 
 export interface Schedule {
   readonly seed: number
@@ -80,6 +89,32 @@ export function replacementOf(seed: number, incidents: number): Schedule {
     ...['d', 'e', 'f'].flatMap((host) => [add(host), remove]),
   ]
   return withIncidents(seed, initial, changes, incidents)
+}
+
+/** Adds a slow disk, a brief hang, and a hang that outlasts the disk timeout of 20 s, each on a member. */
+export function withDiskFaults(schedule: Schedule): Schedule {
+  const random = createRandom(schedule.seed).fork('disks')
+  const faults = (
+    [
+      { type: 'slow-disk', forMs: 5_000 + random.below(15_000) },
+      { type: 'hang-disk', forMs: 1_000 + random.below(14_000) },
+      { type: 'hang-disk', forMs: 24_000 + random.below(6_000) },
+    ] as const
+  ).map((fault) => ({ fault, after: random.below(schedule.steps.length) }))
+  let members = schedule.initial
+  const steps = schedule.steps.flatMap((step, at): Step[] => {
+    if (step.type === 'join') members = [...members, step.host]
+    if (step.type === 'remove') members = without(members, step.host)
+    const added = faults
+      .filter(({ after }) => after === at)
+      .map(({ fault }) => ({
+        ...fault,
+        host: pick(random, members),
+        leadMs: pick(random, [0, 1_000, 8_000]),
+      }))
+    return [step, ...added]
+  })
+  return { ...schedule, steps }
 }
 
 function withIncidents(

@@ -18,12 +18,16 @@ import { dialingNetwork } from './dialing-network.ts'
 import type { Deviation, Driver, HostState, Settings, Setup, WithCluster } from './driver.ts'
 import { PendingCalls, settingsOf, withClient } from './driver.ts'
 import { isRefusal } from './exits.ts'
+import type { DiskFault } from './schedule.ts'
 import { ALL_HOSTS } from './schedule.ts'
 import type { CallService, Services } from './services.ts'
 import { invoke } from './services.ts'
 import { openServices } from './simulated-services.ts'
 
 const RUN_MS_MAX = 3_600_000
+/** A sync of a slow disk takes 300 ms on average. */
+const SLOW_FACTOR = 600
+const RESTART_MS = 1_000
 
 export const inSimulator: WithCluster = async (setup, work) => {
   const cluster: SimCluster = await simCluster({
@@ -75,6 +79,8 @@ class SimulatedDriver implements Driver {
     NodeId,
     { readonly services: Services; readonly calls: PendingCalls }
   >()
+  /** The hosts whose disk has ever hung. */
+  readonly #hung = new Set<NodeId>()
   #clients = 0
 
   constructor(cluster: SimCluster, setup: Setup, lines: string[]) {
@@ -101,6 +107,9 @@ class SimulatedDriver implements Driver {
       snapshots: this.#setup.seed % 2 === 0 ? { everyEntries: 40, keepEntries: 5 } : undefined,
     }
     const exit = (error: unknown): void => this.#exit(host.id, error)
+    host.on('replicaFailed', ({ error }) => {
+      if (isQuorateError(error, 'STORAGE_FAILED')) host.clock.setTimer(0, () => exit(error))
+    })
     try {
       const table = await this.#tables.load(host, settings)
       if (table === undefined) return this.#stop(host.id, 'unavailable')
@@ -130,9 +139,14 @@ class SimulatedDriver implements Driver {
   }
 
   #exit(host: NodeId, error: unknown): void {
-    if (!isRefusal(error)) return this.#cluster.fail(error)
+    const hasDiskFailed = this.#hung.has(host) && isQuorateError(error, 'STORAGE_FAILED')
+    if (!hasDiskFailed && !isRefusal(error)) return this.#cluster.fail(error)
     this.#lines.push(`${Math.round(this.#cluster.nowMs)} ms ${host} exits: ${String(error)}`)
-    this.#stop(host, 'refused')
+    if (!hasDiskFailed) return this.#stop(host, 'refused')
+    this.#stop(host, 'starting')
+    this.#cluster.after(RESTART_MS, () => {
+      if (this.state(host) === 'starting') this.#cluster.start(host)
+    })
   }
 
   #stop(host: NodeId, state: HostState): void {
@@ -154,6 +168,13 @@ class SimulatedDriver implements Driver {
   async wipe(host: NodeId): Promise<void> {
     this.#cluster.wipe(host)
     this.#tables.wipe(host)
+  }
+
+  disturbDisk({ type, host, forMs }: DiskFault): void {
+    if (type === 'slow-disk')
+      return this.#cluster.plan([{ kind: type, atMs: 0, host, forMs, factor: SLOW_FACTOR }])
+    this.#hung.add(host)
+    this.#cluster.hangDisk(host, forMs)
   }
 
   async leave(host: NodeId, through: readonly NodeId[]): Promise<boolean> {

@@ -3,14 +3,14 @@
 import { describe, test } from 'vitest'
 import { algorithms } from './driver.ts'
 import { operateKeys } from './scenarios.ts'
-import { scheduleOf, seedsOf } from './schedule.ts'
+import { scheduleOf, seedsOf, withDiskFaults } from './schedule.ts'
 import { inSimulator } from './simulated-driver.ts'
 
 const INCIDENTS = 6
 
 describe.each(algorithms())('operating a %s cluster in the simulator', (algorithm) => {
   test.each(seedsOf('OPERATOR_SEEDS', 5))('loses no acknowledged write with SOAK_SEED=%i', (seed) =>
-    operateKeys(inSimulator, algorithm, scheduleOf(seed, INCIDENTS)),
+    operateKeys(inSimulator, algorithm, withDiskFaults(scheduleOf(seed, INCIDENTS))),
   )
 })
 
@@ -42,5 +42,16 @@ test('a wiped initial member rejoins after all of its initial peers were removed
       { type: 'remove', host: 'b', isDead: false },
       { type: 'remove', host: 'c', isDead: false },
       { type: 'wipe', host: 'a' },
+    ],
+  }))
+
+test('an initial voter that has stored nothing keeps its vote after a start with wrong peers', () =>
+  operateKeys(inSimulator, 'raft', {
+    seed: 1,
+    initial: ['a', 'b', 'c'],
+    steps: [
+      { type: 'wipe-beside-laggard', host: 'b', laggard: 'c' },
+      { type: 'join', host: 'd' },
+      { type: 'misconfigure', host: 'c', mistake: 'peers', isWiped: false },
     ],
   }))

@@ -195,8 +195,8 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-removal-waits-for-good',
-    file: 'packages/cluster/src/rebalance/rebalancer.ts',
-    find: 'voters.length > move.to.length && lackMajority(move.to, isDown)',
+    file: 'packages/cluster/src/rebalance/working-voters.ts',
+    find: 'voters.length > to.length && lackMajority(to, isDown)',
     replace: 'false',
     breaks: 'A move that only removes a voter does not wait for good for a host that has failed.',
     killedBy: [
@@ -370,8 +370,8 @@ export const mutants: readonly Mutant[] = [
   {
     id: 'kv-moves-unreached-host-awaited',
     file: 'packages/cluster/src/rebalance/rebalancer.ts',
-    find: 'group, isOut, epoch',
-    replace: 'group, isLost, epoch',
+    find: 'this.#unreached.lasts(group.leader, id) || ',
+    replace: '',
     breaks: 'A move ends although the leader of the shard does not reach its new host.',
     killedBy: [
       {
@@ -629,9 +629,7 @@ export const mutants: readonly Mutant[] = [
     find: '[...free, ...candidates]',
     replace: '[...candidates, ...free]',
     breaks: 'A host whose moves never end does not keep other shards from repair.',
-    killedBy: [
-      { file: 'packages/kv/test/placement/repair/busy-hosts.test.ts', name: 'disk hangs' },
-    ],
+    killedBy: ['packages/cluster/test/plan/busy-hosts.test.ts'],
   },
   {
     id: 'kv-moves-refused-writes-are-not-full',
@@ -648,7 +646,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-votes-before-restore',
-    file: 'packages/cluster/src/reconcile/admin-handler.ts',
+    file: 'packages/cluster/src/reconcile/replica-progress.ts',
     find: 'if (waitedMs >= WAIT_MAX_MS) return false',
     replace: 'if (waitedMs >= WAIT_MAX_MS) return true',
     breaks: 'A new replica becomes a voter only once it has restored its snapshot.',
@@ -656,7 +654,7 @@ export const mutants: readonly Mutant[] = [
   },
   {
     id: 'kv-moves-waits-for-lasting-backlog',
-    file: 'packages/cluster/src/reconcile/admin-handler.ts',
+    file: 'packages/cluster/src/reconcile/replica-progress.ts',
     find: '? commitIndex : firstIndex - 1',
     replace: '? commitIndex : commitIndex',
     breaks:
@@ -692,13 +690,13 @@ export const mutants: readonly Mutant[] = [
     find: 'map.replicas !== initial.replicas',
     replace: 'map.replicas < 0',
     breaks: 'A host that first starts after `replicas` has changed founds no second group.',
-    killedBy: ['tests/integration/test/membership/late-founder.test.ts'],
+    killedBy: ['packages/cluster/test/map/first-voters.test.ts'],
   },
   {
     id: 'kv-moves-first-voter-only-joins',
     file: 'packages/cluster/src/map/first-voters.ts',
     find: 'held?.epoch === 1',
-    replace: 'held?.epoch === 1 && !hasChanged',
+    replace: 'held?.epoch === 1 && map.replicas === initial.replicas',
     breaks: 'A shard begins also if a voter that it needs first starts with another `replicas`.',
     killedBy: ['tests/integration/test/membership/late-founder.test.ts'],
   },

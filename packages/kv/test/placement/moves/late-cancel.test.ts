@@ -32,7 +32,7 @@ const wait = (ms: number): Promise<void> => pass(still.clock, ms, 250)
 /** The move to c is cancelled, and c returns while the shard map's disk is full. */
 async function returnDuringCancellation(): Promise<void> {
   still.full.add('a')
-  await wait(4_000)
+  await wait(6_000)
   expect(map.consensus().lastIndex).toBeGreaterThan(map.consensus().commitIndex)
   still.network.heal()
   await wait(12_000)

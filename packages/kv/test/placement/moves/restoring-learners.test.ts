@@ -93,3 +93,40 @@ test('one of three replicas moves under a load that keeps its database behind', 
   const firstVoters = ['a', 'c', 'd']
   expect(shards).toEqual([{ epoch: 2, voters: ['a', 'b', 'd'], firstVoters, left: ['c'] }])
 })
+
+test('a drain of all replicas keeps a majority that applies in time, and ends once the load falls', async () => {
+  const [old, added] = [
+    ['a', 'b', 'c'],
+    ['d', 'e', 'f'],
+  ]
+  const still = new StillHosts(...old, ...added)
+  const open = (id: string) => {
+    const database = new FakeDatabase()
+    database.beforeWrite = () => sleep(still.clock, 200)
+    const partitioner = hashRing({ members: old, shards: 1, replicas: 3 })
+    const managed = { intervalMs: 200 }
+    return still.store(id, {
+      consensus: raft(),
+      partitioner,
+      managed,
+      database,
+      databaseCacheBytes: 65_536,
+    })
+  }
+  const kv = await open('a')
+  for (const id of [...old.slice(1), ...added]) await open(id)
+  await still.run(kv.put('first', 'v'))
+  const load = new AbortController()
+  const write = async (key: string): Promise<void> => {
+    while (!load.signal.aborted) await kv.put(key, new Uint8Array(70_000), { timeoutMs: 4_000 })
+  }
+  const writers = ['k', 'l'].map((key) => tracked(write(key)))
+  await pass(still.clock, 8_000, 50)
+  for (const id of added) await still.run(kv.admin.join(id))
+  for (const id of old) await still.run(kv.admin.drain(id))
+  await pass(still.clock, 20_000, 50)
+  expect(writers.filter(({ isDone }) => isDone)).toEqual([])
+  load.abort()
+  await pass(still.clock, 50_000, 100)
+  expect((await still.run(kv.admin.placement())).shards[0]?.voters).toEqual(added)
+})

@@ -1,0 +1,75 @@
+// Drains and repairs go around a connected host whose disk hangs, and around lost hosts of a running move.
+import { shardedStore } from '@quorate/cluster'
+import type { Cluster } from '@quorate/cluster'
+import type { Replica } from '@quorate/core'
+import { raft } from '@quorate/raft'
+import { hashRing } from '@quorate/ring'
+import { expect, test } from 'vitest'
+import { StillHosts } from '../../support/still-hosts.ts'
+import { pass } from '../../support/turns.ts'
+
+const consensus = raft({ electionTimeoutMs: 1_000, heartbeatIntervalMs: 250 })
+
+test('a drain moves keys, sets and the shard map to a spare if the disk of its target hangs', async () => {
+  const ids = ['a', 'b', 'c', 'd', 'e']
+  const members = ids.slice(0, 3)
+  const still = new StillHosts(...ids)
+  const options = {
+    consensus,
+    partitioner: hashRing({ members, shards: 4, replicas: 3 }),
+    managed: { mapHosts: members },
+  }
+  const first = await still.store('a', options)
+  const stores = [first]
+  for (const id of ids.slice(1)) stores.push(await still.store(id, options))
+  const counters = {
+    name: 'counters',
+    partitioner: { shards: 2, shardOf: () => 0 },
+    initial: {},
+    commands: { touch: () => 1 },
+  }
+  const open = ({ cluster }: typeof first) =>
+    shardedStore({ ...counters, cluster: cluster as Cluster })
+  for (const store of await still.run(Promise.all(stores.slice(0, 3).map(open))))
+    await still.run(store.shard(0).touch())
+  const { admin } = first
+  await still.run(Promise.all([admin.pause(), admin.join('d'), admin.join('e'), admin.drain('c')]))
+  await still.run(Promise.all(stores.slice(3).map(open)))
+  await pass(still.clock, 3_000, 100)
+  still.hanging.add('d')
+  await still.run(admin.resume())
+  await pass(still.clock, 2_500, 10)
+  const during = await still.run(admin.placement())
+  for (const group of [during.map, during.shards[0], during.sets?.[0]?.shards[0]])
+    expect(group?.move?.to).toContain('d')
+  // Far less than `replaceAfterMs`.
+  await pass(still.clock, 60_000, 50)
+  const { map, shards, sets = [] } = await still.run(admin.placement())
+  const all = [...shards, ...sets.flatMap((set) => set.shards)]
+  expect(all.map(({ voters }) => voters.join(''))).toEqual(Array(6).fill('abe'))
+  expect(map).toEqual({ hosts: ['a', 'b', 'e'] })
+})
+
+test('a shard of five is repaired after losing the new voter and another host of its move', async () => {
+  const members = ['a', 'b', 'c', 'd', 'e']
+  const ids = [...members, 'f', 'g']
+  const still = new StillHosts(...ids)
+  const options = {
+    consensus,
+    partitioner: hashRing({ members, shards: 1, replicas: 5 }),
+    managed: { mapHosts: ['a'], replaceAfterMs: 3_000 },
+  }
+  const kv = await still.store('a', options)
+  for (const id of ids.slice(1)) await still.store(id, options)
+  const { admin } = kv
+  await still.run(Promise.all([admin.join('f'), admin.join('g'), admin.transferLeader(0, 'a')]))
+  await still.run(admin.move(0, 'e', 'f'))
+  const leader = kv.replica(0) as Replica
+  while (leader.consensus().membership.learners.length === 0) await pass(still.clock, 100, 50)
+  await still.run(kv.put('k', 'v'))
+  await still.run(leader.changeMembership({ voters: ['a', 'b', 'c', 'd', 'f'] }))
+  for (const id of ['b', 'f']) still.network.cut(id)
+  expect((await still.run(admin.placement())).shards[0]?.move).toBeDefined()
+  await pass(still.clock, 30_000, 100)
+  expect(leader.consensus().membership.voters).toEqual(['a', 'c', 'd', 'e', 'g'])
+})
