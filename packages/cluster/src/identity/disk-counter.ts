@@ -2,7 +2,7 @@
 
 const RUNS_MAX = 8
 
-/** The counter of one disk. */
+/** Increases at each start, when a peer is lost, and periodically while the host commits. */
 export interface DiskCounter {
   /** Changes when the counter starts again: on a new disk, and after a repair or a recovery. */
   readonly id: string

@@ -100,7 +100,7 @@ export function drawAlgorithm(
       : paxos({ ...timing, quorumReads: random.fraction() < 0.3 })
   if (name === 'raft') return { name, consensus }
   // A ballot names its leader, a round does not, and an entry is decided again in later rounds.
-  return { name, consensus, promises: { leaderPerEpoch: false, epochsAgree: false } }
+  return { name, consensus, promises: { leaderPerEpoch: false } }
 }
 
 /** Decides a schedule. Each decision has its own source, so that changing one changes no other. */
